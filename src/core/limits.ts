@@ -91,16 +91,19 @@ export const LIMITS = {
   planLookMs: 1_000,
   /** A plan that makes no progress for this long raises an alert. */
   planStalledMs: 5 * 60_000,
-  /** Default rate limit for streaming records to a node that gains a range. */
-  planBytesPerSecond: 64 * 1024 * 1024,
+  /** Default rate limit for streaming to a node that gains ranges: about what 10 Gbit/s carries. */
+  planBytesPerSecond: 1024 ** 3,
   /** Allowed range of that rate limit. */
   planLeastBytesPerSecond: 64 * 1024,
   planMostBytesPerSecond: 16 * 1024 ** 3,
-  /**
-   * Range groups that a node moves concurrently. A small group spends most of its time waiting for
-   * replies.
-   */
-  planGroupsAtOnce: 3,
+  /** Default rate at which the owners of a range together refill a node that lost its data. */
+  refillBytesPerSecond: 64 * 1024 * 1024,
+  /** Range groups that a node moves concurrently, each from its own sources. */
+  planGroupsAtOnce: 16,
+  /** Streams that a node lists in its report. It counts the others. */
+  planStreamsListed: 3,
+  /** Gaining nodes that the driver asks for progress at once. */
+  planReportsAtOnce: 32,
 
   requestMs: 2_000,
   clientTotalMs: 5_000,

@@ -1229,6 +1229,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"waits_for","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"waitsFor"},
             {"name":"streams","number":8,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanStream","jsonName":"streams"},
             {"name":"slowed_by","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"slowedBy"},
+            {"name":"more_streams","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":0,"jsonName":"moreStreams","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_more_streams"},
           ],
         },
         {
@@ -2034,9 +2038,18 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"paused_for","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"pausedFor"},
             {"name":"stalled_ms","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"stalledMs"},
             {"name":"is_final","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"isFinal","proto3Optional":true},
+            {"name":"interrupted","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.InterruptedPlan","oneofIndex":1,"jsonName":"interrupted","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_is_final"},
+            {"name":"_interrupted"},
+          ],
+        },
+        {
+          name: "InterruptedPlan",
+          field: [
+            {"name":"id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"id"},
+            {"name":"changes","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PlannedChange","jsonName":"changes"},
           ],
         },
         {
@@ -2113,6 +2126,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"moves","number":12,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.TokenMove","jsonName":"moves"},
             {"name":"is_minority_meant","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"isMinorityMeant"},
             {"name":"home","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"home","proto3Optional":true},
+            {"name":"host","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":2,"jsonName":"host","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -2127,6 +2141,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           oneofDecl: [
             {"name":"_bytes_per_second"},
             {"name":"_home"},
+            {"name":"_host"},
           ],
         },
         {

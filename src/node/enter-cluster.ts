@@ -9,11 +9,7 @@ import type { NodeIntent, OpenedDirectory } from './open-directory.js';
 
 /** Timeout for one join attempt, across all seeds. */
 const JOIN_MS = 30_000;
-/**
- * How long a joining node waits while ring changes are blocked, for example by another plan, and
- * how often it retries.
- */
-const TURN_MS = 3_600_000;
+/** How often a joining node retries while ring changes are blocked. */
 const TURN_LOOK_MS = 2_000;
 const DEFAULT_CLUSTER_NAME = 'kv';
 
@@ -71,19 +67,17 @@ async function begin({
 }
 
 /**
- * Joins the cluster, retrying while another plan runs. Only one plan runs at a time, and waiting
- * saves the operator a restart.
+ * Joins the cluster. While older releases run a plan they stage no join, and a plan can take days,
+ * so this waits without a limit.
  */
 async function join(entering: Entering): Promise<string> {
   const { clock, log } = entering.env;
-  const endMs = clock.monotonicMs() + TURN_MS;
   let told = '';
   for (;;) {
     try {
       return await joinNow(entering);
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'KV_PLAN_REFUSED') throw error;
-      if (clock.monotonicMs() > endMs) throw error;
       if (error.message !== told) log.warn(`waiting to join: ${error.message}`);
       told = error.message;
       await new Promise<void>((resolve) => {

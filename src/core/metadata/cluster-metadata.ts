@@ -9,8 +9,8 @@ export type NodeId = string;
 /**
  * The newest supported metadata format. Format 2 adds namespace changes, 3 adds plans, 4 adds
  * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, 6 adds
- * security, scheduled backups, and the author and time of each entry, and 7 adds final plans
- * and the wait for initial nodes.
+ * security, scheduled backups, and the author and time of each entry, and 7 adds final plans,
+ * interrupted plans and the wait for initial nodes.
  */
 export const METADATA_FORMAT = 7;
 
@@ -161,12 +161,16 @@ export type MetadataChange =
       readonly tokens: readonly number[];
       /** The dead member whose tokens are taken over. */
       readonly replaces: NodeId | undefined;
+      /** Allows the entry while a plan runs. */
+      readonly duringPlan?: boolean | undefined;
     }
   | {
       readonly kind: 'stage-leave';
       readonly nodeId: NodeId;
       readonly isDead: boolean;
       readonly isForgotten?: boolean | undefined;
+      /** Allows the entry while a plan runs. */
+      readonly duringPlan?: boolean | undefined;
     }
   | {
       readonly kind: 'stage-replication';
@@ -182,6 +186,8 @@ export type MetadataChange =
   /** Discards the staged changes of one node, or all of them. */
   | { readonly kind: 'discard'; readonly nodeId: NodeId | undefined }
   | { readonly kind: 'begin-plan' }
+  /** Starts the staged removals and replacements of dead nodes ahead of the running plan. */
+  | { readonly kind: 'interrupt-plan'; readonly plan: number }
   /**
    * Identifies the plan and, implicitly, the previous step, so that two drivers cannot both advance
    * it.

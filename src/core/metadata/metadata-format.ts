@@ -33,6 +33,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   'fail-backup': 6,
   forget: 7,
   'revise-plan': 7,
+  'interrupt-plan': 7,
 };
 
 /**
@@ -41,6 +42,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
  */
 export function formatOf(change: MetadataChange): number {
   if (change.kind === 'init' && change.initialNodes !== undefined) return 7;
+  if ('duringPlan' in change && change.duringPlan !== undefined) return 7;
   if (change.kind === 'init' && change.stage !== undefined) return 6;
   if (change.kind === 'create-namespace' && change.namespace.mode !== 'lww') return 5;
   if (change.kind === 'stage-replication' && change.home !== undefined) return 5;

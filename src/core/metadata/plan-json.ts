@@ -1,5 +1,5 @@
 import { unreachable } from '../../stdx/unreachable.js';
-import type { PlannedChange, TopologyPlan } from '../topology/topology-plan.js';
+import type { InterruptedPlan, PlannedChange, TopologyPlan } from '../topology/topology-plan.js';
 import type { EndedPlan, LogRecovery, MetadataChange } from './cluster-metadata.js';
 import type { JsonReader } from './json-reader.js';
 import { readIds, readNode, readTokens } from './node-json.js';
@@ -12,6 +12,7 @@ export const PLAN_KINDS = [
   'stage-rebalance',
   'discard',
   'begin-plan',
+  'interrupt-plan',
   'step-plan',
   'pause-plan',
   'forget',
@@ -30,17 +31,9 @@ export function isPlanKind(kind: string): kind is PlanKind {
 /** Reads an entry of one of the `PLAN_KINDS`. @throws KvError KV_FORMAT_UNKNOWN */
 export function readPlanEntry(kind: PlanKind, reader: JsonReader): MetadataChange {
   switch (kind) {
-    case 'stage-join': {
-      const fields = reader.object(['kind', 'member', 'tokens', 'replaces']);
-      return {
-        kind,
-        member: readNode(fields.member),
-        tokens: readTokens(fields.tokens),
-        replaces: fields.replaces.optional((item) => item.text()),
-      };
-    }
+    case 'stage-join':
     case 'stage-leave':
-      return { kind, ...readLeave(reader) };
+      return readStagedNode(kind, reader);
     case 'stage-replication':
       return { kind, ...readReplication(reader) };
     case 'stage-rebalance':
@@ -52,6 +45,8 @@ export function readPlanEntry(kind: PlanKind, reader: JsonReader): MetadataChang
     case 'begin-plan':
       reader.object(['kind']);
       return { kind };
+    case 'interrupt-plan':
+      return { kind, plan: reader.object(['kind', 'plan']).plan.count() };
     case 'step-plan': {
       const { plan, to } = reader.object(['kind', 'plan', 'to']);
       const step = to.oneOf(['prepare', 'write-both', 'read-new', 'done', 'cancelled']);
@@ -84,6 +79,19 @@ export function readPlanEntry(kind: PlanKind, reader: JsonReader): MetadataChang
     default:
       return unreachable(kind);
   }
+}
+
+function readStagedNode(kind: 'stage-join' | 'stage-leave', reader: JsonReader): MetadataChange {
+  const during = reader.field('duringPlan').optional((item) => ({ duringPlan: item.flag() }));
+  if (kind === 'stage-leave') return { kind, ...readLeave(reader, ['duringPlan']), ...during };
+  const fields = reader.object(['kind', 'member', 'tokens', 'replaces', 'duringPlan']);
+  return {
+    kind,
+    member: readNode(fields.member),
+    tokens: readTokens(fields.tokens),
+    replaces: fields.replaces.optional((item) => item.text()),
+    ...during,
+  };
 }
 
 function readForgetting(kind: 'forget' | 'revise-plan', reader: JsonReader): MetadataChange {
@@ -133,8 +141,8 @@ function readReplication(reader: JsonReader): Replication {
 
 type Leave = Omit<Extract<PlannedChange, { kind: 'leave' }>, 'kind'>;
 
-function readLeave(reader: JsonReader): Leave {
-  const fields = reader.object(['kind', 'nodeId', 'isDead', 'isForgotten']);
+function readLeave(reader: JsonReader, others: readonly 'duringPlan'[] = []): Leave {
+  const fields = reader.object(['kind', 'nodeId', 'isDead', 'isForgotten', ...others]);
   const isForgotten = fields.isForgotten.optional((item) => item.flag());
   return {
     nodeId: fields.nodeId.text(),
@@ -162,6 +170,8 @@ export function readPlan(reader: JsonReader): TopologyPlan {
     'paused',
     'pausedFor',
     'isFinal',
+    'origin',
+    'interrupted',
   ]);
   return {
     id: fields.id.count(),
@@ -171,7 +181,14 @@ export function readPlan(reader: JsonReader): TopologyPlan {
     paused: fields.paused.flag(),
     ...pausedForIn(fields.pausedFor),
     ...fields.isFinal.optional((item) => ({ isFinal: item.flag() })),
+    ...fields.origin.optional((item) => ({ origin: item.count() })),
+    ...fields.interrupted.optional((item) => ({ interrupted: readInterrupted(item) })),
   };
+}
+
+function readInterrupted(reader: JsonReader): InterruptedPlan {
+  const { id, changes, paused } = reader.object(['id', 'changes', 'paused']);
+  return { id: id.count(), changes: changes.list(readPlannedChange), paused: paused.flag() };
 }
 
 function pausedForIn(reader: JsonReader): Pick<TopologyPlan, 'pausedFor'> {

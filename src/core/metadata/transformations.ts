@@ -3,6 +3,7 @@ import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { changeSchedule } from '../backup/schedule.js';
 import { KvError } from '../errors.js';
 import { forgetMembers, revisePlan } from '../topology/forget-entries.js';
+import { interruptPlan } from '../topology/interrupt-plan.js';
 import {
   beginPlan,
   discardStaged,
@@ -56,6 +57,7 @@ const KINDS: ReadonlySet<string> = new Set([
   'stage-rebalance',
   'discard',
   'begin-plan',
+  'interrupt-plan',
   'step-plan',
   'pause-plan',
   'forget',
@@ -119,13 +121,8 @@ function applyChange(
       return alterNamespace(state, change);
     case 'drop-namespace':
       return dropNamespace(state, change.id);
-    case 'stage-join': {
-      // A node that is staged again may take a different position, so discard its earlier change.
-      const isWaiting = memberOf(state, change.member.nodeId)?.state === 'joining';
-      const without = isWaiting ? discardStaged(state, change.member.nodeId) : state;
-      checkNewcomer(without, change.member);
-      return stageJoin(without, change);
-    }
+    case 'stage-join':
+      return stageNewcomer(state, change);
     case 'stage-leave':
       return stageLeave(state, requireMember(state, change.nodeId), change);
     case 'stage-replication':
@@ -136,6 +133,8 @@ function applyChange(
       return discardStaged(state, change.nodeId);
     case 'begin-plan':
       return beginPlan(state);
+    case 'interrupt-plan':
+      return interruptPlan(state, change);
     case 'step-plan':
       return stepPlan(state, change);
     case 'pause-plan':
@@ -162,6 +161,14 @@ function applyChange(
     default:
       return unreachable(change);
   }
+}
+
+function stageNewcomer(state: ClusterMetadata, change: ChangeOf<'stage-join'>): ClusterMetadata {
+  // A node that is staged again may take a different position, so discard its earlier change.
+  const isWaiting = memberOf(state, change.member.nodeId)?.state === 'joining';
+  const without = isWaiting ? discardStaged(state, change.member.nodeId) : state;
+  checkNewcomer(without, change.member);
+  return stageJoin(without, change);
 }
 
 function init(state: ClusterMetadata | undefined, change: ChangeOf<'init'>): ClusterMetadata {

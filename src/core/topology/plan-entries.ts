@@ -15,8 +15,15 @@ import { ringMembers } from '../metadata/replication.js';
 import { afterMoves } from '../ring/rebalance.js';
 import { describePlanned } from './describe-plan.js';
 import { forgottenBy } from './forgotten.js';
+import { adaptChanges, afterStaged, lackOfReplicas } from './later-changes.js';
 import { stateAfter } from './planned-state.js';
-import { jobOf, type PlannedChange, type PlanStep, type TopologyPlan } from './topology-plan.js';
+import {
+  isUrgent,
+  jobOf,
+  type PlannedChange,
+  type PlanStep,
+  type TopologyPlan,
+} from './topology-plan.js';
 
 /**
  * Stages a join. The caller must have validated the new member.
@@ -24,7 +31,7 @@ import { jobOf, type PlannedChange, type PlanStep, type TopologyPlan } from './t
  */
 export function stageJoin(
   state: ClusterMetadata,
-  { member, tokens, replaces }: ChangeOf<'stage-join'>,
+  { member, tokens, replaces, duringPlan }: ChangeOf<'stage-join'>,
 ): ClusterMetadata {
   if (!state.opened)
     throw new KvError(
@@ -36,12 +43,12 @@ export function stageJoin(
   else checkReplaced(state, replaces, tokens);
   const joiner: Member = { ...member, state: 'joining', tokens: [], joinedEpoch: state.epoch + 1 };
   const change: PlannedChange = { kind: 'join', nodeId: member.nodeId, tokens, replaces };
-  return stage({ ...state, members: [...state.members, joiner] }, change);
+  return stage({ ...state, members: [...state.members, joiner] }, change, duringPlan);
 }
 
 function checkReplaced(state: ClusterMetadata, nodeId: NodeId, tokens: readonly number[]): void {
   const dead = state.members.find((member) => member.nodeId === nodeId);
-  if (dead?.state !== 'normal')
+  if (dead === undefined || !canBeDeclaredDead(state, dead))
     throw new KvError('KV_JOIN_REFUSED', `only a member that owns ranges can be replaced`);
   if (isStaged(state, nodeId))
     throw new KvError('KV_JOIN_REFUSED', `${dead.name} is already staged to leave or be replaced`);
@@ -49,13 +56,19 @@ function checkReplaced(state: ClusterMetadata, nodeId: NodeId, tokens: readonly 
     throw new KvError('KV_CONFIG_INVALID', `the tokens do not match those of ${dead.name}`);
 }
 
+/** Whether a member owns ranges, and no plan treats it as dead yet. */
+function canBeDeclaredDead({ plan }: ClusterMetadata, { state, nodeId }: Member): boolean {
+  if (state !== 'leaving') return state === 'normal';
+  return plan !== undefined && !goingIn(plan.changes.filter(isUrgent)).has(nodeId);
+}
+
 /** Stages a member's departure. @throws KvError KV_PLAN_REFUSED */
 export function stageLeave(
   state: ClusterMetadata,
   member: Member,
-  how: Pick<ChangeOf<'stage-leave'>, 'isDead' | 'isForgotten'>,
+  how: Pick<ChangeOf<'stage-leave'>, 'isDead' | 'isForgotten' | 'duringPlan'>,
 ): ClusterMetadata {
-  if (member.state !== 'normal')
+  if (how.isDead ? !canBeDeclaredDead(state, member) : member.state !== 'normal')
     throw refused(`${member.name} is ${member.state}: ${whyNot(state, member)}`);
   const { isDead, isForgotten } = how;
   if (isStaged(state, member.nodeId))
@@ -64,15 +77,18 @@ export function stageLeave(
     ...{ kind: 'leave', nodeId: member.nodeId, isDead },
     ...(isForgotten === true ? { isForgotten } : {}),
   };
-  const after = stage(state, change);
-  if (ringMembers(afterStaged(after)).length === 0)
+  const after = stage(state, change, how.duringPlan);
+  if (ringMembers(stateAfter(after, after.staged ?? [])).length === 0)
     throw refused(`${member.name} is the last member: no node would be left to store the data`);
   return after;
 }
 
-function whyNot({ plan }: ClusterMetadata, { state, name }: Member): string {
+function whyNot({ plan }: ClusterMetadata, { state, name, nodeId }: Member): string {
   if (state === 'removed') return 'it is no longer a member';
-  if (plan !== undefined) return `it is part of plan p-${plan.id}, which you can cancel`;
+  const own = [plan, plan?.interrupted].find((one) =>
+    one?.changes.some((change) => nodeOf(change) === nodeId || goingIn([change]).has(nodeId)),
+  );
+  if (own !== undefined) return `it is part of plan ${jobOf(own)}, which you can cancel`;
   return state === 'joining'
     ? `discard ${name} instead`
     : 'only a member that owns ranges can leave';
@@ -126,8 +142,13 @@ export function stageRebalance(
   return stage(state, { kind: 'rebalance', moves });
 }
 
-function stage(state: ClusterMetadata, change: PlannedChange): ClusterMetadata {
-  if (state.plan !== undefined) throw refusedBeside(state.plan);
+/** Returns the field that a staging entry needs while a plan runs. Older releases reject it. */
+export function duringPlanOf({ plan }: ClusterMetadata): { readonly duringPlan?: true } {
+  return plan === undefined ? {} : { duringPlan: true };
+}
+
+function stage(state: ClusterMetadata, change: PlannedChange, duringPlan = false): ClusterMetadata {
+  if (state.plan !== undefined && !duringPlan) throw refusedBeside(state.plan);
   return { ...state, staged: [...(state.staged ?? []), change] };
 }
 
@@ -156,15 +177,26 @@ export function beginPlan(state: ClusterMetadata): ClusterMetadata {
   const { staged: changes, ...rest } = state;
   if (changes === undefined) throw refused('nothing is staged');
   const epoch = state.epoch + 1;
-  const going = goingIn(changes);
   return {
     ...rest,
-    // The `leaving` state triggers the handover of a node's vote.
-    members: state.members.map((member) =>
-      going.has(member.nodeId) ? { ...member, state: 'leaving' } : member,
-    ),
+    members: withLeaving(state.members, changes),
     plan: { id: epoch, step: 'prepare', stepEpoch: epoch, changes, paused: false },
   };
+}
+
+/**
+ * Marks exactly the nodes that the changes take out as `leaving`, which triggers the handover of
+ * their votes.
+ */
+export function withLeaving(
+  members: readonly Member[],
+  changes: readonly PlannedChange[],
+): readonly Member[] {
+  const going = goingIn(changes);
+  return members.map((member) => {
+    if (going.has(member.nodeId)) return { ...member, state: 'leaving' };
+    return member.state === 'leaving' ? { ...member, state: 'normal' } : member;
+  });
 }
 
 const FOLLOWS: Readonly<Record<PlanStep, PlanStep | 'done'>> = {
@@ -181,6 +213,10 @@ export function stepPlan(
   state: ClusterMetadata,
   { plan: id, to }: ChangeOf<'step-plan'>,
 ): ClusterMetadata {
+  if (to === 'cancelled' && state.plan?.interrupted?.id === id) {
+    const { interrupted, ...running } = state.plan;
+    return { ...withoutJoiners(state, interrupted), plan: running };
+  }
   const plan = requirePlan(state, id);
   if (to === 'cancelled') return cancelPlan(state, plan);
   if (FOLLOWS[plan.step] !== to)
@@ -196,28 +232,60 @@ export function stepPlan(
     throw refused('a leaving node has not handed over its vote yet');
   const { plan: _, ...rest } = state;
   const ended = endedWith(state, plan, 'done');
-  return { ...stateAfter(rest, plan.changes), placementEpoch: epoch, ended };
+  return afterEnd({ ...stateAfter(rest, plan.changes), placementEpoch: epoch, ended }, plan);
 }
 
 /**
- * Joining nodes are removed permanently, because they may already hold records. Leaving nodes stay.
+ * Adapts the staged changes to the ring that a plan left, and resumes the plan that it interrupted.
+ * That plan is cancelled if too few nodes remain for it to finish.
  */
+function afterEnd(ended: ClusterMetadata, { interrupted, origin }: TopologyPlan): ClusterMetadata {
+  const { staged: before, ...rest } = ended;
+  const staged = adaptChanges(ended, before);
+  const state = staged.length === 0 ? rest : { ...rest, staged };
+  if (interrupted === undefined) return state;
+  const changes = adaptChanges(state, interrupted.changes);
+  if (changes.length === 0) return { ...state, ended: endedWith(state, interrupted, 'done') };
+  const members = withLeaving(state.members, changes);
+  const after = stateAfter(state, changes);
+  const canFinish =
+    members.some((member) => member.state === 'normal') &&
+    after.namespaces.every((namespace) => lackOfReplicas(after, namespace) === undefined);
+  if (!canFinish) return withoutJoiners(state, interrupted);
+  const stepEpoch = state.epoch + 1;
+  return {
+    ...state,
+    members,
+    plan: { ...interrupted, changes, step: 'prepare', stepEpoch, origin },
+  };
+}
+
+/** Leaving nodes stay. */
 function cancelPlan(state: ClusterMetadata, plan: TopologyPlan): ClusterMetadata {
   if (plan.isFinal === true) throw refusedAsFinal(state, plan);
   if (plan.step === 'read-new')
     throw refused(
       `plan ${plan.id} can no longer be cancelled: all data has moved and reads go to the new owners`,
     );
+  const { plan: _, ...rest } = withoutJoiners(state, plan);
+  const members = withLeaving(rest.members, []);
+  return afterEnd({ ...rest, members, placementEpoch: state.epoch + 1 }, plan);
+}
+
+/**
+ * Records a plan as cancelled. Its joining nodes are removed permanently, because they may already
+ * hold records.
+ */
+function withoutJoiners(
+  state: ClusterMetadata,
+  plan: Pick<TopologyPlan, 'id' | 'changes'>,
+): ClusterMetadata {
   const joiners = new Set(plan.changes.flatMap((one) => (one.kind === 'join' ? [one.nodeId] : [])));
-  const going = goingIn(plan.changes);
-  const { plan: _, ...rest } = state;
   return {
-    ...rest,
-    members: state.members.map((member) => {
-      if (joiners.has(member.nodeId)) return { ...member, state: 'removed' };
-      return going.has(member.nodeId) ? { ...member, state: 'normal' } : member;
-    }),
-    placementEpoch: state.epoch + 1,
+    ...state,
+    members: state.members.map((member) =>
+      joiners.has(member.nodeId) ? { ...member, state: 'removed' } : member,
+    ),
     ended: endedWith(state, plan, 'cancelled'),
   };
 }
@@ -238,7 +306,7 @@ const ENDED_KEPT = 8;
 
 function endedWith(
   state: ClusterMetadata,
-  { id, changes }: TopologyPlan,
+  { id, changes }: Pick<TopologyPlan, 'id' | 'changes'>,
   end: PlanEnd,
 ): readonly EndedPlan[] {
   const texts = changes.map((change) => describePlanned(state, change));
@@ -278,12 +346,13 @@ export function limitStreams(
 /** Returns the running plan if it has this id. @throws KvError KV_EPOCH_CHANGED */
 export function requirePlan({ plan }: ClusterMetadata, id: number): TopologyPlan {
   if (plan?.id === id) return plan;
+  if (plan?.interrupted?.id === id)
+    throw new KvError(
+      'KV_PLAN_REFUSED',
+      `plan ${jobOf({ id })} is interrupted, and resumes when ${jobOf(plan)} ends`,
+      { hints: [`kv job watch ${jobOf(plan)}`] },
+    );
   throw new KvError('KV_EPOCH_CHANGED', `plan ${id} is not running`);
-}
-
-/** Returns the state after all staged changes. */
-export function afterStaged(state: ClusterMetadata): ClusterMetadata {
-  return stateAfter(state, state.staged ?? []);
 }
 
 function isStaged(state: ClusterMetadata, nodeId: NodeId): boolean {
@@ -303,7 +372,8 @@ function nodeOf(change: PlannedChange): NodeId | undefined {
   return 'nodeId' in change ? change.nodeId : undefined;
 }
 
-function refusedBeside(plan: TopologyPlan): KvError {
+/** Builds the refusal of a change that must wait for the running plan. */
+export function refusedBeside(plan: TopologyPlan): KvError {
   const job = jobOf(plan);
   return new KvError('KV_PLAN_REFUSED', `plan ${job} is running, and only one can run at a time`, {
     hints: [`kv job watch ${job}`],

@@ -60,6 +60,22 @@ export interface TopologyPlan {
   readonly pausedFor?: string | undefined;
   /** The plan has forgotten nodes, and can only finish. */
   readonly isFinal?: boolean | undefined;
+  /**
+   * The id of the first plan in a series of interruptions; absent if there was none. Nodes keep
+   * the data that they received since that plan began, so no purge watermark may rise.
+   */
+  readonly origin?: number | undefined;
+  /** The plan that resumes when this one ends. */
+  readonly interrupted?: InterruptedPlan | undefined;
+}
+
+/** A plan that waits for an urgent one. It has no effect on routing. */
+export type InterruptedPlan = Pick<TopologyPlan, 'id' | 'changes' | 'paused'>;
+
+/** Whether a change removes or replaces a dead node, and may therefore interrupt a plan. */
+export function isUrgent(change: PlannedChange): boolean {
+  if (change.kind === 'leave') return change.isDead;
+  return change.kind === 'join' && change.replaces !== undefined;
 }
 
 /** Returns a plan's job id: `p-12`. */

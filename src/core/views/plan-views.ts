@@ -12,8 +12,9 @@ export interface PlanReport {
   readonly movedBytes: number;
   /** What blocks progress, or empty. */
   readonly waitsFor: string;
-  /** Active streams. */
+  /** The oldest active streams, and the number of others if there are any. */
   readonly streams: readonly PlanStream[];
+  readonly moreStreams?: number | undefined;
   /** The node that throttles streaming and the reason, or empty. */
   readonly slowedBy: string;
 }

@@ -74,6 +74,7 @@ export function planParts(
     plan.step,
     ...(share === undefined ? [] : [`${percent(share)} of ranges`]),
     ...(plan.paused ? [pausedText(plan)] : waitsParts(plan)),
+    ...(plan.interrupted === undefined ? [] : [`${jobOf(plan.interrupted)} is interrupted`]),
   ];
 }
 

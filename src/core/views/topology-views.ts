@@ -85,6 +85,14 @@ export interface PlanView {
   readonly stalledMs: number;
   /** Present if the plan has forgotten nodes, and therefore cannot be cancelled. */
   readonly isFinal?: boolean | undefined;
+  /** The plan that this one interrupted, and that resumes when this one ends. */
+  readonly interrupted?: PlanSummary | undefined;
+}
+
+/** What identifies a plan, whether it is running or interrupted. */
+export interface PlanSummary {
+  readonly id: number;
+  readonly changes: readonly PlannedChangeView[];
 }
 
 /** Staged and running topology changes. */
@@ -104,13 +112,20 @@ export interface TopologyView {
 
 /**
  * The strictness of the checks before a plan starts. `enabled` requires only those that protect
- * data. `skip` requires only that no other plan is running and that nodes declared dead are down.
+ * data. `skip` requires only that no other plan is in the way and that nodes declared dead are down.
  */
 export type PlanChecks = 'strict' | 'enabled' | 'skip';
 
+/** A change for all nodes of one machine. */
+export interface HostChange {
+  readonly action: 'leave' | 'remove' | 'forget' | 'maintain' | 'serve';
+  readonly host: string;
+}
+
 /** A requested topology change. Nodes and namespaces are identified by name. */
 export type TopologyChange =
-  | { readonly action: 'leave' | 'remove' | 'forget'; readonly node: string }
+  | HostChange
+  | { readonly action: HostChange['action']; readonly node: string }
   | { readonly action: 'replace'; readonly node: string; readonly by: string }
   | {
       readonly action: 'replicate';
@@ -130,7 +145,6 @@ export type TopologyChange =
    * nodes requires `isMinorityMeant`.
    */
   | { readonly action: 'recover'; readonly isMinorityMeant: boolean }
-  | { readonly action: 'maintain' | 'serve'; readonly node: string }
   /** Sets the streaming rate limit; undefined for the default. */
   | { readonly action: 'limit'; readonly bytesPerSecond: number | undefined }
   | { readonly action: 'pause' | 'resume' | 'cancel'; readonly plan: number };

@@ -5,7 +5,8 @@ import type { ClusterMetadata, MetadataChange } from '../../core/metadata/cluste
 import { checkAdmission } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { checkDescriptor } from '../../core/metadata/member-rules.js';
-import { afterStaged } from '../../core/topology/plan-entries.js';
+import { afterStaged } from '../../core/topology/later-changes.js';
+import { duringPlanOf } from '../../core/topology/plan-entries.js';
 import type { Random } from '../../env/random.js';
 import type { ChangeDriver } from './change-driver.js';
 import { chooseTokens } from './token-choice.js';
@@ -37,7 +38,7 @@ export async function admitMember(
     const newcomer = { state, taken, settings: metadata.settings, member, vnodes };
     const tokens = chooseTokens(newcomer, random);
     if (!metadata.opened) return { kind: 'join', member, tokens };
-    return { kind: 'stage-join', member, tokens, replaces: undefined };
+    return { kind: 'stage-join', member, tokens, replaces: undefined, ...duringPlanOf(metadata) };
   };
   const by = authenticate && { refusalAt: authenticate };
   const { metadata } = await driver.change(decide, remainingMs, by);

@@ -64,6 +64,8 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
       return 'the staged changes are discarded';
     case 'begin-plan':
       return `plan ${epoch} starts: ${describePlan(state)}`;
+    case 'interrupt-plan':
+      return `plan ${change.plan} is interrupted for: ${describePlan(state)}`;
     case 'step-plan':
     case 'pause-plan':
     case 'forget':

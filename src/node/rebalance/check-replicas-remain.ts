@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
-import { effectiveReplication } from '../../core/metadata/replication.js';
+import { lackOfReplicas } from '../../core/topology/later-changes.js';
 import { stateAfter } from '../../core/topology/planned-state.js';
 
 /**
@@ -22,7 +22,7 @@ export function checkReplicasRemain(state: ClusterMetadata): void {
 /** Whether `checkReplicasRemain` would pass. */
 export function keepsReplicas(state: ClusterMetadata): boolean {
   const after = afterAll(state);
-  return after.namespaces.every((namespace) => lackOf(after, namespace) === undefined);
+  return after.namespaces.every((namespace) => lackOfReplicas(after, namespace) === undefined);
 }
 
 /**
@@ -45,18 +45,6 @@ function refuseWithoutCopies(
   namespace: Pick<Namespace, 'name' | 'replication' | 'home'>,
   hints: readonly string[],
 ): void {
-  const lack = lackOf(after, namespace);
+  const lack = lackOfReplicas(after, namespace);
   if (lack !== undefined) throw new KvError('KV_PLAN_REFUSED', lack, { hints });
-}
-
-function lackOf(
-  after: ClusterMetadata,
-  namespace: Pick<Namespace, 'name' | 'replication' | 'home'>,
-): string | undefined {
-  const { name, home } = namespace;
-  const kept = effectiveReplication(after, namespace);
-  if (home !== undefined && (kept[home] ?? 0) === 0)
-    return `namespace ${name} would have no replicas in its home data centre, ${home}: move its home first`;
-  if (Object.values(kept).some((count) => count > 0)) return undefined;
-  return `namespace ${name} would have no replicas: no nodes remain in its data centres`;
 }

@@ -33,10 +33,10 @@ export function diskChecks(
   const { metadata } = view;
   // An unopened cluster has no data to move, only store overhead.
   const gains = metadata.opened ? gainsOf(view, pieces, reports) : [];
-  const gainers = metadata.members.flatMap(({ nodeId, name }) => {
+  const gainers = metadata.members.flatMap(({ nodeId, name, host }) => {
     const own = gains.filter((gain) => gain.nodeId === nodeId);
     const { diskFreeBytes: free, diskReserveBytes: reserve = 0 } = reports.get(nodeId) ?? {};
-    return own.length === 0 ? [] : [{ name, own, free, reserve }];
+    return own.length === 0 ? [] : [{ name, host, own, free, reserve }];
   });
   const short = gainers.flatMap(({ name, own, free, reserve }): PlanCheck[] => {
     if (free === undefined) return [];
@@ -54,11 +54,36 @@ export function diskChecks(
     return [{ name: WARNS, passed: false, message: doubt }];
   });
   if (short.length > 0) return short;
+  const shared = sharedDiskChecks(gainers);
+  if (shared.length > 0) return shared;
   const silent = gainers.flatMap(({ name, free }) => (free === undefined ? [name] : []));
   if (silent.length === 0)
     return [{ name: 'disk', passed: true, message: 'the moved data fits on the disks' }];
   const message = `${silent.join(' ')} did not report free disk space`;
   return [{ name: WARNS, passed: false, message }];
+}
+
+interface Gainer {
+  readonly name: string;
+  readonly host: string;
+  /** Largest first. */
+  readonly own: readonly Gain[];
+  readonly free: number | undefined;
+}
+
+/** Nodes on one machine may each report the same free space. They do not say whether they do. */
+function sharedDiskChecks(gainers: readonly Gainer[]): readonly PlanCheck[] {
+  const byHost = new Map<string, Gainer[]>();
+  for (const gainer of gainers)
+    byHost.set(gainer.host, [...(byHost.get(gainer.host) ?? []), gainer]);
+  return [...byHost].flatMap(([host, nodes]): PlanCheck[] => {
+    const bytes = nodes.reduce((sum, { own }) => sum + (own[0]?.bytes ?? 0), 0);
+    const free = Math.max(...nodes.map((node) => node.free ?? Infinity));
+    if (nodes.length < 2 || bytes <= free * (1 - FREE_SHARE)) return [];
+    const names = nodes.map(({ name }) => name).join(' ');
+    const message = `${names} on host ${host} would receive up to ${formatSize(bytes)} together: too much if they share one disk with ${formatSize(free)} free`;
+    return [{ name: WARNS, passed: false, message }];
+  });
 }
 
 interface Gain {

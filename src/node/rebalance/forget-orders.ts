@@ -10,23 +10,29 @@ import { deadCheck } from './plan-checks.js';
 import type { PlanKnowledge } from './plan-preview.js';
 
 /**
- * Returns the entry with which the running plan continues without a dead node.
+ * Returns the entry with which the running plan continues without dead nodes.
  * @throws KvError KV_PLAN_REFUSED, KV_USAGE for an unknown node
  */
 export function forgetDuringPlan(
   state: ClusterMetadata,
-  { plan, node, commit }: { plan: TopologyPlan; node: string; commit: boolean },
+  { plan, nodes, commit }: { plan: TopologyPlan; nodes: readonly string[]; commit: boolean },
   knowledge: PlanKnowledge,
 ): ChangeOf<'forget'> {
   const job = jobOf(plan);
-  const member = memberNamed(state, node);
+  const members = nodes.map((name) => memberNamed(state, name));
+  const node = nodes.join(' ');
   if (plan.step === 'prepare')
     throw refused(`plan ${job} has moved no data yet: cancel it, then forget ${node}`, job);
   if (!commit)
-    throw refused(`nothing can be staged while ${job} runs: omit --stage to forget ${node}`, job);
-  const { passed, message } = deadCheck(member, knowledge);
-  if (!passed) throw refused(message, job);
-  const nodeIds = [...new Set([...forgottenBy(state, plan.changes), member.nodeId])];
+    throw refused(
+      `forgetting takes effect at once while ${job} runs: omit --stage to forget ${node}`,
+      job,
+    );
+  const failed = members.map((one) => deadCheck(one, knowledge)).find(({ passed }) => !passed);
+  if (failed !== undefined) throw refused(failed.message, job);
+  const nodeIds = [
+    ...new Set([...forgottenBy(state, plan.changes), ...members.map(({ nodeId }) => nodeId)]),
+  ];
   const alive = { ...state, members: state.members.filter((one) => !nodeIds.includes(one.nodeId)) };
   const after = stateAfter(alive, plan.changes);
   const stranded = state.namespaces.find(

@@ -5,7 +5,10 @@ import type {
   MetadataChange,
 } from '../../core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import type { TopologyChange } from '../../core/views/topology-views.js';
+import { membersOfHost } from '../../core/metadata/members-of-host.js';
+import { duringPlanOf, goingIn } from '../../core/topology/plan-entries.js';
+import { isUrgent, jobOf } from '../../core/topology/topology-plan.js';
+import type { HostChange, TopologyChange } from '../../core/views/topology-views.js';
 
 /** A topology change that is made through ordinary log entries. */
 export type LoggedChange = Exclude<TopologyChange, { action: 'recover' }>;
@@ -15,8 +18,38 @@ export type LoggedChange = Exclude<TopologyChange, { action: 'recover' }>;
  * @throws KvError KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED
  */
 export function entriesOf(state: ClusterMetadata, change: LoggedChange): readonly MetadataChange[] {
-  const entry = entryOf(state, change);
-  return [...withdrawnFor(state, entry), entry];
+  return nodeChangesOf(state, change).flatMap((one) => {
+    const entry = entryOf(state, one);
+    return [...withdrawnFor(state, entry), entry];
+  });
+}
+
+/** Returns the entry that starts the staged changes. Only urgent ones can start beside a plan. */
+export function startEntryOf({ plan }: ClusterMetadata): MetadataChange {
+  return plan === undefined ? { kind: 'begin-plan' } : { kind: 'interrupt-plan', plan: plan.id };
+}
+
+/** Returns the names of the nodes that a change is for. @throws KvError KV_USAGE */
+export function namesIn(
+  state: ClusterMetadata,
+  change: { readonly node: string } | HostChange,
+): readonly string[] {
+  if ('node' in change) return [change.node];
+  const present = state.members.filter((member) => member.state !== 'removed');
+  const members = membersOfHost(present, change.host);
+  // An operator may have begun with one node, before it was clear that the machine is lost.
+  const dead = goingIn(
+    change.action === 'remove' ? (state.plan?.changes.filter(isUrgent) ?? []) : [],
+  );
+  const left = members.filter(({ nodeId }) => !dead.has(nodeId));
+  return (left.length === 0 ? members : left).map(({ name }) => name);
+}
+
+type SingleChange = Exclude<LoggedChange, HostChange>;
+
+function nodeChangesOf(state: ClusterMetadata, change: LoggedChange): readonly SingleChange[] {
+  if (!('host' in change)) return [change];
+  return namesIn(state, change).map((node) => ({ action: change.action, node }));
 }
 
 /**
@@ -38,13 +71,14 @@ function withdrawnFor(
   return isSofter ? [{ kind: 'discard', nodeId }] : [];
 }
 
-function entryOf(state: ClusterMetadata, change: LoggedChange): MetadataChange {
+function entryOf(state: ClusterMetadata, change: SingleChange): MetadataChange {
   switch (change.action) {
     case 'leave':
     case 'remove':
     case 'forget': {
       const { nodeId } = memberNamed(state, change.node);
       const leave = { kind: 'stage-leave', nodeId, isDead: change.action !== 'leave' } as const;
+      if (change.action === 'remove') return { ...leave, ...duringPlanOf(state) };
       return change.action === 'forget' ? { ...leave, isForgotten: true } : leave;
     }
     case 'replace':
@@ -70,7 +104,7 @@ function entryOf(state: ClusterMetadata, change: LoggedChange): MetadataChange {
       return { kind: 'discard', nodeId };
     }
     case 'commit':
-      return { kind: 'begin-plan' };
+      return startEntryOf(state);
     case 'maintain':
     case 'serve': {
       const { nodeId } = memberNamed(state, change.node);
@@ -98,6 +132,15 @@ function replaceEntry(
       'KV_PLAN_REFUSED',
       `${by} already owns ranges: start a new node with --join and use it as the replacement`,
     );
+  const busy = [state.plan, state.plan?.interrupted].find((plan) =>
+    plan?.changes.some((one) => one.kind === 'join' && one.nodeId === newcomer.nodeId),
+  );
+  if (busy !== undefined)
+    throw new KvError(
+      'KV_PLAN_REFUSED',
+      `${by} is already joining in plan ${jobOf(busy)}: remove ${node} instead, or start another new node`,
+      { hints: [`kv node remove ${node} --dry-run`] },
+    );
   // The replacement would get all of the dead node's vnodes, including any that the rebalance
   // assigns to another member.
   if (state.staged?.some(({ kind }) => kind === 'rebalance') === true)
@@ -107,7 +150,13 @@ function replaceEntry(
       { hints: ['kv cluster plan'] },
     );
   const { state: _state, tokens: _tokens, joinedEpoch: _joined, ...member } = newcomer;
-  return { kind: 'stage-join', member, tokens: dead.tokens, replaces: dead.nodeId };
+  return {
+    kind: 'stage-join',
+    member,
+    tokens: dead.tokens,
+    replaces: dead.nodeId,
+    ...duringPlanOf(state),
+  };
 }
 
 /** Finds a member by name, ignoring removed members. @throws KvError KV_USAGE */

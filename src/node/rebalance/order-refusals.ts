@@ -7,7 +7,7 @@ import type {
 import { describePlanned } from '../../core/topology/describe-plan.js';
 import { ownerQuorums, type OwnerQuorum } from '../../core/topology/owner-quorums.js';
 import { rangesOfOwner } from '../../core/topology/owner-ranges.js';
-import { jobOf, type PlannedChange } from '../../core/topology/topology-plan.js';
+import { isUrgent, jobOf, type PlannedChange } from '../../core/topology/topology-plan.js';
 import type { TopologyChange } from '../../core/views/topology-views.js';
 import type { ClusterView } from '../services.js';
 import { memberNamed } from './order-entries.js';
@@ -31,28 +31,32 @@ export function refuseWithout(
 }
 
 /**
- * Refuses maintenance on a node that some range needs for a quorum, in the current or the planned
+ * Refuses maintenance on nodes that some range needs for a quorum, in the current or the planned
  * ring.
  * @throws KvError KV_PLAN_REFUSED
  */
-export function refuseOutage(view: ClusterView, name: string, { stateOf }: PlanKnowledge): void {
+export function refuseOutage(
+  view: ClusterView,
+  names: readonly string[],
+  { stateOf }: PlanKnowledge,
+): void {
   const { metadata } = view;
-  const { nodeId } = memberNamed(metadata, name);
+  const out = new Set(names.map((name) => memberNamed(metadata, name).nodeId));
   const serves = (id: NodeId): boolean =>
-    id !== nodeId && stateOf(id) === 'up' && metadata.maintenance?.includes(id) !== true;
+    !out.has(id) && stateOf(id) === 'up' && metadata.maintenance?.includes(id) !== true;
   const isShort = ({ nodeIds, needed }: OwnerQuorum): boolean =>
-    nodeIds.includes(nodeId) && nodeIds.filter(serves).length < needed;
+    nodeIds.some((id) => out.has(id)) && nodeIds.filter(serves).length < needed;
   const quorumsOf = ownerQuorums(metadata);
   const short = metadata.namespaces.flatMap((namespace) => {
-    const count = rangesOfOwner(view, namespace, nodeId).filter(({ owners }) =>
-      quorumsOf(namespace, owners).some(isShort),
-    ).length;
+    const ranges = [...out].flatMap((nodeId) => rangesOfOwner(view, namespace, nodeId));
+    const lost = ranges.filter(({ owners }) => quorumsOf(namespace, owners).some(isShort));
+    const count = new Set(lost.map(({ start }) => start)).size;
     return count === 0 ? [] : [`${count} ranges of ${namespace.name}`];
   });
   if (short.length === 0) return;
   throw new KvError(
     'KV_PLAN_REFUSED',
-    `without ${name}, ${short.join(' and ')} would have no quorum: bring the other nodes back first`,
+    `without ${names.join(' ')}, ${short.join(' and ')} would have no quorum: bring the other nodes back first`,
     { hints: ['kv status', '--checks skip'] },
   );
 }
@@ -65,7 +69,10 @@ export function refuseBesides(state: ClusterMetadata, change: TopologyChange): v
   if (change.action === 'commit') return;
   // The replacement node's own staged join is expected.
   const by = change.action === 'replace' ? memberNamed(state, change.by).nodeId : undefined;
-  const staged = (state.staged ?? []).filter((one) => one.kind !== 'join' || one.nodeId !== by);
+  const staged = (state.staged ?? [])
+    .filter((one) => one.kind !== 'join' || one.nodeId !== by)
+    // An interruption leaves the other changes staged.
+    .filter((one) => state.plan === undefined || isUrgent(one));
   if (staged.length === 0) return;
   const others = staged.length === 1 ? 'another change is' : `${staged.length} other changes are`;
   throw new KvError(

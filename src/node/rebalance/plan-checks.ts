@@ -1,7 +1,8 @@
-import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { copiesByCentre, effectiveReplication } from '../../core/metadata/replication.js';
 import { isCovered } from '../../core/topology/fencing.js';
 import { forgottenBy } from '../../core/topology/forgotten.js';
+import { adaptChanges } from '../../core/topology/later-changes.js';
 import { stateAfter } from '../../core/topology/planned-state.js';
 import type { PlannedChange } from '../../core/topology/topology-plan.js';
 import { livenessIn } from '../../core/views/node-views.js';
@@ -9,14 +10,16 @@ import type { PlanCheck } from '../../core/views/topology-views.js';
 import { namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';
+import { hostChecks } from './host-checks.js';
 import { piecesOf, type MovedPiece, type PlanKnowledge } from './plan-preview.js';
+import { removalAdvice } from './removal-advice.js';
 
 /** The input to the checks that run before a plan starts. */
 export interface CheckedPlan {
   /** The cluster view as it would be in the plan's `prepare` step. */
   readonly view: ClusterView;
   readonly changes: readonly PlannedChange[];
-  /** The id of another plan that is already running. */
+  /** The id of the plan that is already running. */
   readonly running: number | undefined;
 }
 
@@ -33,6 +36,9 @@ export function checksOf(plan: CheckedPlan, knowledge: PlanKnowledge): readonly 
     quorumCheck(plan, pieces, knowledge),
     upCheck(plan, knowledge),
     copiesCheck(plan),
+    ...resumeChecks(plan),
+    ...hostChecks(plan.view, pieces),
+    ...removalAdvice(plan.view, pieces),
     ...nodesChecks(plan),
     ...diskChecks(plan.view, pieces, knowledge.reports),
     releaseCheck(plan, knowledge),
@@ -40,6 +46,14 @@ export function checksOf(plan: CheckedPlan, knowledge: PlanKnowledge): readonly 
 }
 
 function runningCheck({ running, view, changes }: CheckedPlan): PlanCheck {
+  const { plan } = view.metadata;
+  if (running !== undefined && plan?.origin !== undefined) {
+    const message =
+      plan.interrupted?.id === running
+        ? `interrupts plan p-${running}, which resumes afterwards and keeps the data that it has moved`
+        : `extends plan p-${running}, which keeps the data that it has moved`;
+    return { name: 'running', passed: true, message };
+  }
   const passed = running === undefined;
   const isFinal = forgottenBy(view.metadata, changes).size > 0;
   const final = isFinal
@@ -176,6 +190,10 @@ function upCheck({ view, changes }: CheckedPlan, { stateOf, reports }: PlanKnowl
       return change.kind === 'join' && change.replaces !== undefined ? [change.replaces] : [];
     }),
   );
+  // A node that waits for a later plan has no part in this one.
+  const joiners = new Set(changes.flatMap((one) => (one.kind === 'join' ? [one.nodeId] : [])));
+  for (const { nodeId, state } of view.metadata.members)
+    if (state === 'joining' && !joiners.has(nodeId)) excused.add(nodeId);
   const away = view.metadata.members.filter(
     ({ nodeId, state }) => state !== 'removed' && !excused.has(nodeId) && stateOf(nodeId) !== 'up',
   );
@@ -198,14 +216,29 @@ function upCheck({ view, changes }: CheckedPlan, { stateOf, reports }: PlanKnowl
 
 /** Checks that no namespace loses replicas in any data centre because too few nodes remain. */
 function copiesCheck({ view, changes }: CheckedPlan): PlanCheck {
-  const after = stateAfter(view.metadata, changes);
+  return copiesAfter(view.metadata, changes);
+}
+
+/** Warns if the interrupted plan will lose replicas once the dead nodes are gone. */
+function resumeChecks({ view: { metadata }, changes }: CheckedPlan): readonly PlanCheck[] {
+  const interrupted = metadata.plan?.interrupted;
+  if (interrupted === undefined) return [];
+  const after = stateAfter(metadata, changes);
+  const { passed, message } = copiesAfter(after, adaptChanges(after, interrupted.changes));
+  if (passed) return [];
+  const advice = `after p-${interrupted.id} resumes, ${message}: cancel it to keep them`;
+  return [{ name: 'nodes', passed, message: advice }];
+}
+
+function copiesAfter(state: ClusterMetadata, changes: readonly PlannedChange[]): PlanCheck {
+  const after = stateAfter(state, changes);
   const asked = new Set(
     changes.flatMap((change) => (change.kind === 'replication' ? [change.namespace] : [])),
   );
-  const fewer = view.metadata.namespaces.flatMap((namespace) => {
+  const fewer = state.namespaces.flatMap((namespace) => {
     const planned = after.namespaces.find(({ id }) => id === namespace.id) ?? namespace;
     const left = effectiveReplication(after, planned);
-    const centres = Object.entries(effectiveReplication(view.metadata, namespace));
+    const centres = Object.entries(effectiveReplication(state, namespace));
     const isAsked = asked.has(namespace.id);
     // Extra replicas in one data centre do not help readers in another.
     return centres.flatMap(([dc, now]) => {

@@ -14,16 +14,21 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
+import { firstFew } from '../../stdx/wording.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import { gainedRuns } from './gained-runs.js';
 import { leadOf, type LeadWitness } from './lead.js';
 import { revisedRuns, revisionOf } from './plan-revision.js';
+import { ProgressPoll } from './progress-poll.js';
 
-/** Collects reports from all members, omitting any that do not respond. */
-type AskReports = () => Promise<ReadonlyMap<NodeId, DriverReport>>;
+/** Collects the reports of these nodes, omitting any that do not respond. */
+type AskReports = (nodeIds: readonly NodeId[]) => Promise<ReadonlyMap<NodeId, DriverReport>>;
 
 /** The report fields that the plan driver uses. */
-export interface DriverReport extends Pick<NodeReport, 'planReport' | 'hintsRecovered'> {
+export interface DriverReport extends Pick<
+  NodeReport,
+  'planReport' | 'hintsRecovered' | 'unlisted'
+> {
   readonly hints: readonly Pick<NodeReport['hints'][number], 'target' | 'count' | 'state'>[];
 }
 
@@ -53,6 +58,9 @@ const AT_WORK = '';
 /** The wait reason for a node that has not reported on this step. */
 const TO_BEGIN = 'to start';
 
+/** Wait reasons that the driver reports. */
+const MAX_REASONS = 8;
+
 /** Each node's progress in a step. */
 type StepDone = ReadonlyMap<NodeId, Pick<PlanReport, 'rangesDone' | 'movedBytes'>>;
 
@@ -69,6 +77,7 @@ export class PlanDriver {
   readonly #parts: PlanDriverParts;
   #timer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
+  readonly #poll = new ProgressPoll();
   #waitsFor = '';
   /** Each node's last reported progress in the step, and when any node last advanced. */
   #progress = { of: '', done: NOTHING, sinceMs: 0 };
@@ -234,7 +243,10 @@ export class PlanDriver {
       (nodeId) => liveness.stateOf(nodeId) !== 'down' && !liveness.hasFailedLog(nodeId),
     );
     if (away.length === 0) return stepTo(plan, 'read-new');
-    const names = away.map((nodeId) => peers.nameOf(nodeId)).join(' ');
+    const names = firstFew(
+      away.map((nodeId) => peers.nameOf(nodeId)),
+      ' ',
+    );
     const why = plan.isFinal === true ? '' : ', and cancelling drops the new replicas';
     this.#waitsFor = `${names} to serve again: all data has moved${why}`;
     return undefined;
@@ -244,26 +256,25 @@ export class PlanDriver {
   async #lacking(view: ClusterView, plan: TopologyPlan): Promise<readonly string[]> {
     const { ownId, ask, peers } = this.#parts;
     const asked = [...new Set([ownId, ...this.#gainersOf(view)])];
-    const reports = await ask();
-    const ofStep = [...reports].flatMap(([nodeId, { planReport: report }]) =>
-      report?.stepEpoch === plan.stepEpoch ? [[nodeId, report] as const] : [],
-    );
-    this.#cameOn(`${plan.id} ${plan.stepEpoch}`, new Map(ofStep));
+    const reports = await this.#poll.reports(plan, asked, ask);
+    this.#cameOn(`${plan.id} ${plan.stepEpoch}`, reports);
     /** Node names grouped by wait reason, because most nodes wait for the same peer. */
     const lacking = new Map<string, string[]>();
     for (const nodeId of asked) {
-      const report = reports.get(nodeId)?.planReport;
-      const hasBegun = report?.plan === plan.id && report.stepEpoch === plan.stepEpoch;
-      const isDone = hasBegun && report.isDone;
+      const report = reports.get(nodeId);
+      const isDone = report?.isDone === true;
       // Finishing before it became the driver is not enough: the driver also handles the ranges
       // that no node gains.
       if (isDone && (nodeId !== ownId || this.#parts.hasDriven(plan))) continue;
-      const what = hasBegun ? report.waitsFor : TO_BEGIN;
-      lacking.set(what, [...(lacking.get(what) ?? []), peers.nameOf(nodeId)]);
+      const what = report?.waitsFor ?? TO_BEGIN;
+      const names = lacking.get(what) ?? [];
+      names.push(peers.nameOf(nodeId));
+      lacking.set(what, names);
     }
-    return [...lacking].map(([what, names]) => {
+    const reasons = [...lacking].sort(([a], [b]) => Number(a === AT_WORK) - Number(b === AT_WORK));
+    return reasons.slice(0, MAX_REASONS).map(([what, names]) => {
       if (what === AT_WORK) return AT_WORK;
-      return `${names.join(' ')}${what === TO_BEGIN ? ' ' : ': '}${what}`;
+      return `${firstFew(names, ' ')}${what === TO_BEGIN ? ' ' : ': '}${what}`;
     });
   }
 
@@ -311,7 +322,7 @@ export class PlanDriver {
     // Include suspect nodes, which may respond again soon.
     const alive = leaving.filter(({ nodeId }) => liveness.stateOf(nodeId) !== 'down');
     if (alive.length === 0) return undefined;
-    const reports = await ask();
+    const reports = await ask(alive.map(({ nodeId }) => nodeId));
     const keeper = alive.find(({ nodeId }) => !keepsNoHints(reports.get(nodeId)));
     if (keeper === undefined) return undefined;
     const held = `${keeper.name} to deliver its hints`;
@@ -342,7 +353,7 @@ function forgetEntry(
  */
 function keepsNoHints(report: DriverReport | undefined): boolean {
   if (report === undefined || report.hintsRecovered === false) return false;
-  return report.hints.every(({ count }) => count === 0);
+  return (report.unlisted?.hints ?? 0) === 0 && report.hints.every(({ count }) => count === 0);
 }
 
 /**

@@ -2,7 +2,6 @@ import { KvError } from '../../core/errors.js';
 import { leafRunsOf, leavesIn, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { SlotRun } from '../../core/repair/slot-map.js';
 import { isCovered, isFenced } from '../../core/topology/fencing.js';
 import { forgottenMembers } from '../../core/topology/forgotten.js';
 import { movingRanges, type OwnedRange } from '../../core/topology/owner-ranges.js';
@@ -11,17 +10,18 @@ import type { TopologyPlan } from '../../core/topology/topology-plan.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
+import { pause } from '../../env/pause.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import { slownessOf } from '../repair/repair-pace.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
+import type { GainedSlots } from './cleared-slots.js';
 import { gainedRuns } from './gained-runs.js';
 import { leadOf, type LeadWitness } from './lead.js';
 import { revisedRuns } from './plan-revision.js';
 import { PlanState } from './plan-state.js';
-import { streamRateOf } from './planned-views.js';
 
 export interface PlanFollowerParts {
   readonly ownId: NodeId;
@@ -35,12 +35,8 @@ export interface PlanFollowerParts {
   readonly repairs: Pick<GroupRepairs, 'run'> & {
     readonly pace: Pick<GroupRepairs['pace'], 'slowestOfAll'>;
   };
-  /** Durably deletes this node's data in the given slots. */
-  readonly clear: (
-    namespace: number,
-    runs: readonly SlotRun[],
-    signal: AbortSignal,
-  ) => Promise<unknown>;
+  /** Durably deletes this node's stale data in the given slots. */
+  readonly clear: (slots: GainedSlots, signal: AbortSignal) => Promise<unknown>;
   readonly stopping: AbortSignal;
 }
 
@@ -137,12 +133,14 @@ export class PlanFollower {
   async #makeRoom(view: ClusterView, state: PlanState): Promise<void> {
     const { ownId, clear } = this.#parts;
     if (state.hasRoom) return;
-    const runsOf = view.metadata.plan?.step === 'prepare' ? gainedRuns : revisedRuns;
+    const { plan } = view.metadata;
+    const origin = plan?.step === 'prepare' ? (plan.origin ?? plan.id) : undefined;
+    const runsOf = origin === undefined ? revisedRuns : gainedRuns;
     for (const namespace of view.metadata.namespaces) {
       const runs = runsOf(view, namespace, ownId);
       if (leavesIn(runs) === 0) continue;
       state.waitsFor = `${this.#namesOf([ownId])} to clear stale data from its new ranges`;
-      await clear(namespace.id, runs, state.signal);
+      await clear({ namespace: namespace.id, runs, origin }, state.signal);
       if (state.signal.aborted) return;
     }
     state.waitsFor = '';
@@ -155,21 +153,56 @@ export class PlanFollower {
     state.ranges = sumOf(groups);
     state.rangesDone = sumOf(groups.filter((group) => state.has(keyOf(group))));
     const left = groups.filter((group) => !state.has(keyOf(group)));
-    let waits = '';
-    const isOver = (): boolean => state.signal.aborted;
-    await eachAtOnce(left, LIMITS.planGroupsAtOnce, async (group) => {
-      if (isOver()) return;
-      // A blocked group must not delay the others.
-      const why = await this.#moveGroup(view, group, state).catch(reasonOf);
-      if (isOver()) return;
+    await this.#moveAll(view, left, state);
+    state.isDone = groups.every((group) => state.has(keyOf(group))) && !state.signal.aborted;
+    state.isDriven = state.isDone && isLead;
+  }
+
+  /**
+   * Tries each group once. One group can take hours, so those that fail meanwhile are tried again
+   * until it ends. The next turn takes the rest.
+   */
+  async #moveAll(
+    view: ClusterView,
+    groups: readonly MovingGroup[],
+    state: PlanState,
+  ): Promise<void> {
+    const queue = groups.toReversed();
+    const failed = new Map<MovingGroup, string>();
+    const finished = new AbortController();
+    const idle = AbortSignal.any([finished.signal, state.signal]);
+    const moving = new Set<MovingGroup>();
+    let lastStartedMs = this.#parts.clock.monotonicMs();
+    const work = async (): Promise<void> => {
+      while (!idle.aborted) {
+        const group = queue.pop();
+        if (group !== undefined) {
+          moving.add(group);
+          const why = await this.#moveGroup(view, group, state).catch(reasonOf);
+          moving.delete(group);
+          note(group, why);
+        } else if (moving.size === 0) finished.abort();
+        else await retryLater();
+      }
+    };
+    const note = (group: MovingGroup, why: string | undefined): void => {
+      if (state.signal.aborted) return;
       if (why === undefined) {
+        failed.delete(group);
         state.finish(keyOf(group));
         state.rangesDone += group.ranges;
-      } else waits = why;
-      state.waitsFor = waits;
-    });
-    state.isDone = waits === '' && !isOver();
-    state.isDriven = state.isDone && isLead;
+      } else failed.set(group, why);
+      state.waitsFor = why ?? failed.values().next().value ?? '';
+    };
+    const retryLater = async (): Promise<void> => {
+      const { clock } = this.#parts;
+      await pause(clock, LIMITS.planLookMs, idle);
+      if (queue.length > 0 || clock.monotonicMs() - lastStartedMs < LIMITS.planLookMs) return;
+      lastStartedMs = clock.monotonicMs();
+      for (const group of failed.keys()) if (!moving.has(group)) queue.push(group);
+    };
+    const workers = groups.slice(0, LIMITS.planGroupsAtOnce);
+    await eachAtOnce(workers, workers.length, () => work().finally(() => finished.abort()));
   }
 
   #isLead({ metadata }: ClusterView): boolean {
@@ -219,16 +252,11 @@ export class PlanFollower {
     const stream = this.#streamOf(view, { namespace, owners, runs, ranges });
     state.stream(key, stream);
     let counted = 0;
-    const { metadata } = this.#parts;
     try {
       // If only one owner remains, it has all acknowledged writes and there is nothing to compare.
       await repairs.run(group, {
         signal: state.signal,
-        // A getter, because the rate limit can change during the move.
-        get bytesPerSecond() {
-          const current = metadata.current()?.metadata ?? view.metadata;
-          return streamRateOf(current) / LIMITS.planGroupsAtOnce;
-        },
+        bytesPerSecond: LIMITS.planMostBytesPerSecond,
         isEnough,
         onStep: (step) => {
           // All owners have responded, so clear the previous wait reason.

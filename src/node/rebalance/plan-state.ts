@@ -1,3 +1,4 @@
+import { LIMITS } from '../../core/limits.js';
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
 import type { PlanReport, PlanStream } from '../../core/views/plan-views.js';
 
@@ -67,11 +68,24 @@ export class PlanState {
   /** @param slowest the node that limits the transfer rate, and why */
   report(nowMs: number, slowest: string): PlanReport {
     const { plan, stepEpoch, isDone, ranges, rangesDone, movedBytes, waitsFor } = this;
-    const streams = [...this.#streams.values()].map(({ sinceMs, ...stream }): PlanStream => ({
+    const listed = [...this.#streams.values()].slice(0, LIMITS.planStreamsListed);
+    const moreStreams = this.#streams.size - listed.length;
+    const streams = listed.map(({ sinceMs, ...stream }): PlanStream => ({
       ...stream,
       forMs: nowMs - sinceMs,
     }));
     const slowedBy = streams.length === 0 ? '' : slowest;
-    return { plan, stepEpoch, isDone, ranges, rangesDone, movedBytes, waitsFor, streams, slowedBy };
+    return {
+      plan,
+      stepEpoch,
+      isDone,
+      ranges,
+      rangesDone,
+      movedBytes,
+      waitsFor,
+      streams,
+      slowedBy,
+      ...(moreStreams > 0 && { moreStreams }),
+    };
   }
 }

@@ -42,6 +42,10 @@ export function plannedViews(
       driver: nameOf(lead),
       stalledMs: told?.planStalledMs ?? 0,
       isFinal: plan.isFinal,
+      interrupted: plan.interrupted && {
+        id: plan.interrupted.id,
+        changes: viewsOf(plan.interrupted.changes),
+      },
     },
   };
 }

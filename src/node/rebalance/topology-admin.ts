@@ -15,7 +15,6 @@ import { beginPlan } from '../../core/topology/plan-entries.js';
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type {
-  PlanCheck,
   PlanPreview,
   TopologyChange,
   TopologyOrder,
@@ -28,7 +27,7 @@ import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
 import { forgetDuringPlan, isForgotten, refuseLossyCancel } from './forget-orders.js';
-import { entriesOf, type LoggedChange } from './order-entries.js';
+import { entriesOf, namesIn, startEntryOf, type LoggedChange } from './order-entries.js';
 import {
   refuseBesides,
   refuseOutage,
@@ -110,7 +109,7 @@ export class TopologyAdmin {
     if (wanted.action === 'forget' && before.plan !== undefined) {
       const entry = forgetDuringPlan(
         before,
-        { plan: before.plan, node: wanted.node, commit },
+        { plan: before.plan, nodes: namesIn(before, wanted), commit },
         knowledge,
       );
       return await this.#forget(entry, { dryRun: order.dryRun, knowledge, leftMs, by });
@@ -119,7 +118,7 @@ export class TopologyAdmin {
     if (order.commit) refuseBesides(before, order.change);
     if (order.change.action === 'resume') refuseWithout(before, knowledge);
     if (order.change.action === 'maintain' && order.checks !== 'skip')
-      refuseOutage(this.#current(), order.change.node, knowledge);
+      refuseOutage(this.#current(), namesIn(before, order.change), knowledge);
     if (wanted.action === 'cancel') refuseLossyCancel(before);
     const begins = order.commit || order.change.action === 'commit';
     const tried = this.#entriesOf(before, logged)
@@ -128,16 +127,15 @@ export class TopologyAdmin {
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
     // Check this here too, or a dry run would pass for a change that is later refused.
     await refuseUnreadable(this.#parts, before, formatNeeded(tried, wanted));
-    if (begins) this.#check(tried, before, { order, knowledge });
+    if (begins) this.#check(tried, order, knowledge);
     if (order.dryRun) return this.#viewOf(tried, knowledge);
     const { metadata } = this.#parts;
     const { expected = textsOf(tried, tried.plan?.changes) } = order;
     const decide = (state: ClusterMetadata, change: MetadataChange): MetadataChange | undefined => {
-      if (change.kind === 'begin-plan') {
-        refuseUnseen(state, expected);
-        // A namespace may have been created or a node staged since the trial.
-        refuseDeadEnd(tryOut(state, change));
-      }
+      if (change.kind === 'begin-plan') return checkedStart(state, change, expected);
+      // The plan that was to be interrupted may have ended since the trial.
+      if (change.kind === 'interrupt-plan')
+        return checkedStart(state, startEntryOf(state), expected);
       if (wanted.action === 'cancel') refuseLossyCancel(state);
       if (wanted.action === 'discard') refuseUnseenDiscard(state, change, order.expected);
       return isDone(state, change) ? undefined : change;
@@ -166,12 +164,8 @@ export class TopologyAdmin {
     return this.#viewOf(metadata, knowledge);
   }
 
-  #check(
-    after: ClusterMetadata,
-    before: ClusterMetadata,
-    { order, knowledge }: { readonly order: TopologyOrder; readonly knowledge: PlanKnowledge },
-  ): void {
-    const { checks } = this.#previewOf(after, before.plan?.id, knowledge) ?? { checks: [] };
+  #check(after: ClusterMetadata, order: TopologyOrder, knowledge: PlanKnowledge): void {
+    const { checks } = this.#previewOf(after, knowledge) ?? { checks: [] };
     const blockers = blockersOf(checks, order.checks);
     if (blockers.length === 0 || order.dryRun) return;
     throw new KvError(
@@ -183,7 +177,7 @@ export class TopologyAdmin {
 
   #entriesOf(state: ClusterMetadata, { change, commit }: LoggedOrder): readonly MetadataChange[] {
     const entries = entriesOf(state, change);
-    return commit && change.action !== 'commit' ? [...entries, { kind: 'begin-plan' }] : entries;
+    return commit && change.action !== 'commit' ? [...entries, startEntryOf(state)] : entries;
   }
 
   async #knowledge(): Promise<PlanKnowledge> {
@@ -198,28 +192,22 @@ export class TopologyAdmin {
       cluster: state.clusterName,
       epoch: state.epoch,
       ...plannedViews(state, { stateOf, reportOf: (nodeId) => reports.get(nodeId) }),
-      preview: this.#previewOf(state, undefined, knowledge),
+      preview: this.#previewOf(state, knowledge),
       ended: state.ended ?? [],
     };
   }
 
   /** Previews the running plan, or the staged changes as if they started now. */
-  #previewOf(
-    state: ClusterMetadata,
-    running: number | undefined,
-    knowledge: PlanKnowledge,
-  ): PlanPreview | undefined {
+  #previewOf(state: ClusterMetadata, knowledge: PlanKnowledge): PlanPreview | undefined {
     const { plan, staged } = state;
     const changes = plan?.changes ?? staged;
     if (changes === undefined) return undefined;
     const view = this.#viewWith(state, changes);
     const figures = previewOf(view, knowledge);
-    const judged = { view, changes, running };
+    const { epoch, plan: running } = this.#current().metadata;
     // A running plan was already checked when it started.
-    const checks: readonly PlanCheck[] =
-      plan === undefined || plan.id > this.#current().metadata.epoch
-        ? checksOf(judged, knowledge)
-        : [];
+    const isNew = plan === undefined || (plan.step === 'prepare' && plan.stepEpoch > epoch);
+    const checks = isNew ? checksOf({ view, changes, running: running?.id }, knowledge) : [];
     return { ...figures, checks };
   }
 
@@ -243,6 +231,19 @@ export class TopologyAdmin {
 
 function tryOut(state: ClusterMetadata, change: MetadataChange): ClusterMetadata {
   return applyEntry(state, { epoch: state.epoch + 1, id: TRIED, change });
+}
+
+/** Returns the entry that starts a plan, unless the plan differs from the one that was checked. */
+function checkedStart(
+  state: ClusterMetadata,
+  entry: MetadataChange,
+  expected: readonly string[],
+): MetadataChange {
+  const after = tryOut(state, entry);
+  refuseUnseen(state, expected, after.plan?.changes);
+  // A namespace may have been created or a node staged since the trial.
+  refuseDeadEnd(after);
+  return entry;
 }
 
 /** Returns the metadata format that an order needs, including the later entries of its plan. */
@@ -283,6 +284,10 @@ function halfDone(
   change: TopologyChange,
 ): KvError {
   const { code, message, outcome, replicas } = failure;
+  if (change.action === 'maintain' || change.action === 'serve') {
+    const text = `${message}; only some of the nodes have changed, so repeat the command`;
+    return new KvError(code, text, { outcome: 'unknown', replicas, cause: failure });
+  }
   const isStaged = done.at(-1)?.kind !== 'discard';
   const mayRun = outcome === 'unknown' ? ', unless the plan has started' : '';
   const what = isStaged
@@ -359,7 +364,8 @@ function refused(message: string): KvError {
  * @throws KvError KV_PLAN_REFUSED
  */
 function refuseVoterless(state: ClusterMetadata): void {
-  const { members } = state.staged === undefined ? state : beginPlan(state);
+  const { members } =
+    state.staged === undefined || state.plan !== undefined ? state : beginPlan(state);
   if (members.some((member) => member.state === 'normal')) return;
   throw new KvError(
     'KV_PLAN_REFUSED',

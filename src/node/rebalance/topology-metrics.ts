@@ -36,7 +36,7 @@ export function topologyMetrics(metrics: Metrics, { plan, report, stalledMs }: P
   gauge(
     'kv_plan_streams',
     'Groups of ranges that this node is currently moving.',
-    () => report()?.streams.length ?? 0,
+    () => (report()?.streams.length ?? 0) + (report()?.moreStreams ?? 0),
   );
   gauge(
     'kv_plan_ranges',

@@ -2,11 +2,12 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
 import type { NodeEnv } from '../../env/env.js';
-import { ClusterReports } from '../admin/cluster-reports.js';
+import { ClusterReports, type Answers } from '../admin/cluster-reports.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import { clearOnce, type ClearedSlotsParts } from './cleared-slots.js';
 import { PlanDriver, type PlanDriverParts } from './plan-driver.js';
-import { PlanFollower, type PlanFollowerParts } from './plan-follower.js';
+import { PlanFollower } from './plan-follower.js';
 import { TopologyAdmin, type TopologyAdminParts } from './topology-admin.js';
 import { topologyMetrics } from './topology-metrics.js';
 
@@ -19,7 +20,8 @@ export interface TopologyFoundation {
     PlanDriverParts['liveness'] & { epochOf(nodeId: NodeId): number };
   readonly peers: PeerDirectory;
   readonly repairs: GroupRepairs;
-  readonly clear: PlanFollowerParts['clear'];
+  readonly store: ClearedSlotsParts['store'];
+  readonly clear: ClearedSlotsParts['clear'];
   readonly recover: TopologyAdminParts['recover'];
   /** Builds this node's report. */
   readonly report: () => NodeReport;
@@ -54,15 +56,18 @@ export function wireTopology(foundation: TopologyFoundation): TopologyServices {
   const askAll = async (): Promise<ReadonlyMap<NodeId, NodeReport>> => {
     const members = foundation.metadata.current()?.metadata.members ?? [];
     const there = members.filter(({ state }) => state !== 'removed');
-    const answers = await survey.ask(there.map(({ nodeId }) => nodeId));
-    const reports = new Map<NodeId, NodeReport>();
-    for (const [nodeId, answer] of answers)
-      if (answer.report !== undefined) reports.set(nodeId, answer.report);
-    return reports;
+    return reportsIn(await survey.ask(there.map(({ nodeId }) => nodeId)));
   };
-  const follower = new PlanFollower({ ...foundation, clock, log, epochOf });
+  const ask: PlanDriverParts['ask'] = async (nodeIds) => reportsIn(await survey.ask(nodeIds));
+  const follower = new PlanFollower({
+    ...foundation,
+    clock,
+    log,
+    epochOf,
+    clear: (slots, signal) => clearOnce({ ...foundation, clock }, slots, signal),
+  });
   const hasDriven = follower.hasDriven.bind(follower);
-  const driver = new PlanDriver({ ...foundation, clock, log, epochOf, ask: askAll, hasDriven });
+  const driver = new PlanDriver({ ...foundation, clock, log, epochOf, ask, hasDriven });
   const admin = new TopologyAdmin({ ...foundation, clock, ask: askAll, name: () => report().name });
   topologyMetrics(env.metrics, {
     plan: () => foundation.metadata.current()?.metadata.plan,
@@ -85,4 +90,10 @@ export function wireTopology(foundation: TopologyFoundation): TopologyServices {
       await driver.idle();
     },
   };
+}
+
+function reportsIn(answers: Answers): ReadonlyMap<NodeId, NodeReport> {
+  const reports = new Map<NodeId, NodeReport>();
+  for (const [nodeId, { report }] of answers) if (report !== undefined) reports.set(nodeId, report);
+  return reports;
 }

@@ -5,8 +5,26 @@ import { tokenOfData } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
 import type { RangeRepairResult } from './range-result.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
+import type { SourcePace } from './stream-pace.js';
 
-type Page = Pick<Extract<RepairReply, { readonly kind: 'scanned' }>, 'copies' | 'until'>;
+interface Page extends Pick<
+  Extract<RepairReply, { readonly kind: 'scanned' }>,
+  'copies' | 'until'
+> {
+  /** Index of the partner that served it. */
+  readonly from: number;
+}
+
+/** Where the next page starts. */
+interface Cursor {
+  readonly runs: readonly LeafRun[];
+  readonly after: Uint8Array;
+  /** The gainers may have the page already, so it is kept small. */
+  readonly isProbe: boolean;
+}
+
+/** The size of a probe, and the keys at the end of each page that the gainers are asked for. */
+const PROBE = { bytes: 64 * 1024, keys: 8 };
 
 /** Sorts before all keys. */
 const NO_KEY = new Uint8Array(0);
@@ -27,69 +45,120 @@ export interface BulkCopyParts {
   readonly pageBytes: () => number;
   /** The least that a record counts for, towards the pace and the size of a page. */
   readonly leastRecordBytes?: (() => number) | undefined;
+  /** The limits of a plan on each source. They replace `pace` and `pageBytes`. */
+  readonly sources?: SourcePace | undefined;
   readonly checkpoint: () => void;
   readonly add: (done: Partial<RangeRepairResult>) => void;
 }
 
 /**
- * Copies whole slots from one replica to partners that are gaining them or have lost their data.
+ * Copies whole slots to partners that are gaining them or have lost their data.
  *
  * It copies page by page in key order, without comparing first. This is only an optimisation: the
- * repair that follows finds any records that were missing or stale on the source.
+ * repair that follows finds any records that were missing or stale on a source.
+ *
+ * After a crash or an interruption, a gainer has slots that are complete but for a few writes, or
+ * copied up to some key. Their hashes differ like those of a slot that has only live writes. So when
+ * the gainers already have the keys of a page, the rest of its slot is left to the repair.
  */
 export class BulkCopy {
   readonly #parts: BulkCopyParts;
-  /** Undefined if every partner is a gainer or runs a release that does not support scans. */
-  readonly #source: RepairPartner | undefined;
+  /** Indexes of the sources. Empty if every partner is a gainer or does not support scans. */
+  #sources: readonly number[];
   /** The average size of a record in the last page. */
   #recordBytes = Infinity;
 
   constructor(parts: BulkCopyParts) {
+    const { partners, gainers, random } = parts;
     this.#parts = parts;
-    const sources = parts.partners.filter(
-      ({ scans }, place) => scans !== undefined && !parts.gainers.includes(place),
-    );
-    // Prefer the nearest source. Data that the driver reads locally crosses the network only once.
-    const some = (['here', 'near', 'far'] as const)
-      .map((distance) => sources.filter(({ scans }) => scans === distance))
+    const complete = [...partners.keys()].filter((place) => !gainers.includes(place));
+    // Prefer the nearest sources. Data that the driver reads locally crosses the network only once.
+    const nearest = (['here', 'near', 'far'] as const)
+      .map((distance) => complete.filter((place) => partners[place]!.scans === distance))
       .find(({ length }) => length > 0);
-    if (some !== undefined) this.#source = some[parts.random.nextU32() % some.length];
+    const first = nearest === undefined ? 0 : random.nextU32() % nearest.length;
+    this.#sources =
+      nearest === undefined ? [] : [...nearest.slice(first), ...nearest.slice(0, first)];
   }
 
   /** Copies the pieces. Returns false if there are none, or there is no source. @throws KvError */
   async fill(pieces: readonly LackedPiece[]): Promise<boolean> {
-    if (this.#source === undefined) return false;
+    if (this.#sources.length === 0) return false;
     const alike = new Map<string, LackedPiece & { readonly runs: LeafRun[] }>();
     for (const { runs, at } of pieces) {
       const same = alike.get(at.join());
       if (same === undefined) alike.set(at.join(), { runs: [...runs], at });
       else same.runs.push(...runs);
     }
-    for (const piece of alike.values()) await this.#copy(this.#source, piece);
+    for (const piece of alike.values()) await this.#copy(piece);
     return alike.size > 0;
   }
 
-  async #copy(source: RepairPartner, { runs, at }: LackedPiece): Promise<void> {
-    const joined = neighboursJoined(runs);
-    let page: Page | undefined = { copies: [], until: NO_KEY };
-    while (page !== undefined) {
-      this.#parts.checkpoint();
-      // Fetch the next page while writing the current one.
-      const next: Promise<Page> | undefined =
-        page.until === undefined ? undefined : this.#pageAfter(source, joined, page.until);
+  async #copy({ runs, at }: LackedPiece): Promise<void> {
+    let cursor: Cursor | undefined = { runs: neighboursJoined(runs), after: NO_KEY, isProbe: true };
+    let page = await this.#pageAt(cursor);
+    while (page !== undefined && cursor !== undefined) {
+      cursor = await this.#cursorAfter(page, cursor.runs, at);
+      // Write each page at once, so that a crash loses little, and fetch the next one meanwhile.
+      const next: Promise<Page | undefined> = this.#paced(page, at, cursor);
       [page] = await Promise.all([next, this.#write(page, at)]);
     }
   }
 
-  async #pageAfter(
-    source: RepairPartner,
-    runs: readonly LeafRun[],
-    after: Uint8Array,
-  ): Promise<Page> {
-    const pageBytes = Math.ceil(this.#parts.pageBytes() / this.#weight());
-    const page = await askFor(source, { kind: 'scan', runs, after, pageBytes }, 'scanned');
+  /** Waits until the limits allow a page, then fetches the next one. */
+  async #paced(page: Page, at: readonly number[], next?: Cursor): Promise<Page | undefined> {
+    const { pace, sources, leastRecordBytes } = this.#parts;
+    const bytes = Math.max(bytesOf(page), page.copies.length * (leastRecordBytes?.() ?? 0));
+    if (bytes > 0) await (sources?.pass(bytes, page.from, at) ?? pace(bytes));
+    return await this.#pageAt(next);
+  }
+
+  async #pageAt(cursor: Cursor | undefined): Promise<Page | undefined> {
+    if (cursor === undefined) return undefined;
+    const { partners, sources, checkpoint } = this.#parts;
+    checkpoint();
+    // A cursor is a key, so any source can continue. They take turns, unless one is throttled.
+    const delayOf = (place: number): number => Math.max(0, sources?.delayMs(place) ?? 0);
+    const from = this.#sources.reduce((best, place) =>
+      delayOf(place) < delayOf(best) ? place : best,
+    );
+    this.#sources = [...this.#sources.filter((place) => place !== from), from];
+    const allowed = Math.ceil(
+      (sources?.pageBytes(from) ?? this.#parts.pageBytes()) / this.#weight(),
+    );
+    const { runs, after, isProbe } = cursor;
+    const pageBytes = isProbe ? Math.min(allowed, PROBE.bytes) : allowed;
+    const page = await askFor(partners[from]!, { kind: 'scan', runs, after, pageBytes }, 'scanned');
     if (page.copies.length > 0) this.#recordBytes = bytesOf(page) / page.copies.length;
-    return page;
+    return { from, ...page };
+  }
+
+  async #cursorAfter(
+    { copies, until }: Page,
+    runs: readonly LeafRun[],
+    at: readonly number[],
+  ): Promise<Cursor | undefined> {
+    if (until === undefined) return undefined;
+    if (!(await this.#areHeld(copies.slice(-PROBE.keys), at)))
+      return { runs, after: until, isProbe: false };
+    const nextSlot = slotOf(tokenOfData(until)) + 1;
+    const left = runs
+      .filter(({ to }) => to > nextSlot)
+      .map(({ from, to }) => ({ from: Math.max(from, nextSlot), to }));
+    return left.length === 0 ? undefined : { runs: left, after: NO_KEY, isProbe: true };
+  }
+
+  /** Whether the partners all have some version of each record. */
+  async #areHeld(copies: Page['copies'], at: readonly number[]): Promise<boolean> {
+    const dataKeys = copies.map(({ dataKey }) => dataKey);
+    // One key is usually enough to show that they do not.
+    for (const some of [dataKeys.slice(0, 1), dataKeys.slice(1)])
+      for (const place of some.length === 0 ? [] : at) {
+        const question = { kind: 'fetch', dataKeys: some } as const;
+        const { records } = await askFor(this.#parts.partners[place]!, question, 'fetched');
+        if (records.includes(undefined)) return false;
+      }
+    return dataKeys.length > 0;
   }
 
   /** How many times its size a record counts for. */
@@ -99,15 +168,14 @@ export class BulkCopy {
 
   async #write({ copies }: Page, at: readonly number[]): Promise<void> {
     if (copies.length === 0) return;
-    const { partners, pace, add, leastRecordBytes } = this.#parts;
+    const { partners, add } = this.#parts;
     const sentBytes = bytesOf({ copies });
-    const pacedBytes = Math.max(sentBytes, copies.length * (leastRecordBytes?.() ?? 0));
     const slots = new Set(copies.map(({ dataKey }) => slotOf(tokenOfData(dataKey))));
     const write = async (place: number): Promise<void> => {
       await askFor(partners[place]!, { kind: 'apply', copies, drops: [] }, 'applied');
       add({ sent: copies.length, sentBytes });
     };
-    await Promise.all([pace(pacedBytes), ...at.map(write)]);
+    await Promise.all(at.map(write));
     add({ differing: slots.size });
   }
 }

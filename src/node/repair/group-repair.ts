@@ -1,5 +1,7 @@
 import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Clock } from '../../env/clock.js';
@@ -23,6 +25,7 @@ import { RepairPace } from './repair-pace.js';
 import { notingRefusals, type RepairPartner } from './repair-partner.js';
 import type { RepairReplica } from './repair-replica.js';
 import type { HandoverOrder, StateHandover } from './state-handover.js';
+import { StreamPace } from './stream-pace.js';
 
 export interface GroupRepairParts {
   readonly ownId: NodeId;
@@ -42,8 +45,10 @@ export interface GroupRepairParts {
 export interface GroupRepairOrder {
   /** Aborts the repair between slots. */
   readonly signal: AbortSignal;
-  /** The maximum rate. Read repeatedly, so it may change during the repair. */
+  /** The maximum rate. A plan's transfers share the stream limit instead. */
   readonly bytesPerSecond: number;
+  /** Owners that are left out, as if they were down. */
+  readonly without?: readonly NodeId[] | undefined;
   /** Called at the start of each step. */
   readonly onStep?: ((step: string) => void) | undefined;
   /** Called with the running totals whenever the repair makes progress. */
@@ -95,10 +100,20 @@ export class GroupRepairs {
   readonly #parts: GroupRepairParts;
   /** Per-node rate limits. */
   readonly pace: RepairPace;
+  readonly #streams: StreamPace;
 
   constructor(parts: GroupRepairParts) {
     this.#parts = parts;
     this.pace = new RepairPace(parts.clock);
+    const { ownId, clock, metadata } = parts;
+    this.#streams = new StreamPace({
+      ownId,
+      clock,
+      pace: this.pace,
+      limit: () => streamRateOf(metadata.current()?.metadata ?? {}),
+      isJoining: () =>
+        memberOf(metadata.current()?.metadata ?? { members: [] }, ownId)?.state === 'joining',
+    });
   }
 
   /**
@@ -135,7 +150,8 @@ export class GroupRepairs {
       await pause(clock, delayMs, signal);
       checkpoint();
     };
-    const found = this.#partners(group, tries.refusals, wait);
+    const owners = group.owners.filter((nodeId) => order.without?.includes(nodeId) !== true);
+    const found = this.#partners({ ...group, owners }, tries.refusals, wait);
     const [asked, partners] = [[...found.keys()], [...found.values()]];
     const isEnough = order.isEnough?.(asked) !== false;
     // A sole owner is trivially in sync, and still needs repairs to purge old tombstones.
@@ -154,7 +170,8 @@ export class GroupRepairs {
     const bulkRate = (): number =>
       rateOf(isMoving ? order.bytesPerSecond : this.#refillRate(group.owners.length));
     const place = tries.done.push(NOTHING_DONE) - 1;
-    const bulkPace = (bytes: number): Promise<void> => wait((bytes * 1000) / bulkRate());
+    const stream = group.gainers && this.#streams.of(asked, wait);
+    const bulkPace = stream?.bulkPace ?? ((bytes: number) => wait((bytes * 1000) / bulkRate()));
     const steps = { partners: asked, isPurge: floorMs > 0, isEnough: order.isEnough };
     const repair = new RangeRepair(
       { runs, partners, isWhole, floorMs, isMoving, gainers, merges: holdsSets(view, group) },
@@ -177,6 +194,7 @@ export class GroupRepairs {
         handover: this.#handoverOf(group, { ...steps, checkpoint, pause: wait, pace: bulkPace }),
         pageBytes: () =>
           Math.max(REPAIR_LIMITS.leastPageBytes, Math.ceil(bulkRate() / PAGES_PER_SECOND)),
+        ...stream,
       },
     );
     await repair.run();
@@ -209,17 +227,17 @@ export class GroupRepairs {
   }
 
   /**
-   * Refills a node after data loss at the rebalance rate, divided among the owners because each may
-   * drive some ranges.
+   * Refills a node after data loss at the stream limit, if an operator set one. The rate is divided
+   * among the owners, because each may drive some ranges.
    */
   #refillRate(owners: number): number {
     const state = this.#parts.metadata.current()?.metadata;
-    return streamRateOf(state ?? {}) / owners;
+    return (state?.streamBytesPerSecond ?? LIMITS.refillBytesPerSecond) / owners;
   }
 
   /** Returns the reachable owners that have not refused. Later refusals are added to `refusals`. */
   #partners(
-    { owners, namespace }: RepairGroup,
+    { owners, namespace, gainers }: RepairGroup,
     refusals: Map<NodeId, KvError>,
     wait: (delayMs: number) => Promise<void>,
   ): ReadonlyMap<NodeId, RepairPartner> {
@@ -228,7 +246,11 @@ export class GroupRepairs {
       const partner = refusals.has(nodeId) ? undefined : this.partnerOf(nodeId, namespace);
       if (partner === undefined) continue;
       const noting = notingRefusals(partner, (refusal) => refusals.set(nodeId, refusal));
-      partners.set(nodeId, this.pace.watch(nodeId, noting, wait));
+      const watched = this.pace.watch(nodeId, noting, wait);
+      partners.set(
+        nodeId,
+        gainers === undefined ? watched : this.#streams.limited(nodeId, watched, gainers),
+      );
     }
     return partners;
   }
@@ -248,6 +270,8 @@ export class GroupRepairs {
    */
   #floorMs({ namespace, runs }: RepairGroup, settings: ClusterSettings): number {
     const { hlc, floors } = this.#parts;
+    // The gainers of an interrupted plan keep their records but miss deletes, like a down owner.
+    if (this.#parts.metadata.current()?.metadata.plan?.origin !== undefined) return 0;
     // Watermarks are durable and reject older writes, so a clock that is days ahead would block
     // writes for days.
     if (!hlc.isCompared()) return 0;

@@ -27,6 +27,7 @@ import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
 import { SlotComparison, type SlotDifference } from './slot-comparison.js';
 import type { StateHandover } from './state-handover.js';
+import type { SourcePace } from './stream-pace.js';
 
 /** The slots to repair, which share one set of owners. */
 export interface RangeRepairPlan {
@@ -73,6 +74,8 @@ export interface RangeRepairParts {
   readonly pageBytes: () => number;
   /** The least that a record counts for in a bulk copy. */
   readonly leastRecordBytes?: (() => number) | undefined;
+  /** Set for a plan's transfer. */
+  readonly sources?: SourcePace | undefined;
   /** Set for a serial namespace. */
   readonly handover?: StateHandover | undefined;
   /** Throws if the repair is aborted. Called between slots. */

@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
-import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
+import { SLOT_SIZE } from '../../core/ring/token.js';
 import type { RepairReport } from '../../core/views/repair-views.js';
 import type { Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
@@ -69,7 +70,8 @@ export class RepairCycle {
     const nowMs = hlc.ownMs();
     let oldestAgeMs: number | undefined;
     for (const { group } of this.#known) {
-      if (group.owners.length < 2) continue;
+      // Moving slots get no regular repair among all owners.
+      if (group.owners.length < 2 || group.isMoving === true) continue;
       const atMs = times.oldest(group.namespace, group.runs);
       if (atMs > 0) oldestAgeMs = Math.max(oldestAgeMs ?? 0, nowMs - atMs);
     }
@@ -143,7 +145,7 @@ export class RepairCycle {
     next.triedMs = startMs;
     const boots = this.#turns.bootsOf(next);
     const order = { signal: stopping, bytesPerSecond: REPAIR_LIMITS.bytesPerSecond };
-    const end = await repairs.run(next.group, order);
+    const end = await repairs.run(next.group, { without: this.#leftToPlan(next), ...order });
     next.doneMs = startMs;
     if (end === 'alone') return false;
     this.#count(end);
@@ -157,6 +159,20 @@ export class RepairCycle {
     next.wholeMs = startMs;
     next.boots = boots;
     return end.sent > 0;
+  }
+
+  /**
+   * Returns the nodes that gain a group's slots, unless a repair among all owners was requested.
+   * The plan fills them, and a regular repair would copy the same records outside the stream limit.
+   */
+  #leftToPlan({ group, wantedMs, wholeMs }: RepairProgress): readonly NodeId[] {
+    const view = this.#parts.metadata.current();
+    const namespace = view?.metadata.namespaces.find(({ id }) => id === group.namespace);
+    const isWanted = wantedMs >= 0 && wantedMs >= wholeMs;
+    if (view === undefined || namespace === undefined || group.isMoving !== true || isWanted)
+      return [];
+    const olds = group.runs.map(({ from }) => view.ownersOf(namespace, from * SLOT_SIZE).old);
+    return group.owners.filter((nodeId) => olds.some((old) => !old.includes(nodeId)));
   }
 
   #count(end: Exclude<GroupRepairEnd, 'alone'>): void {
@@ -226,6 +242,13 @@ export class RepairCycle {
     const { metadata, recovery } = this.#parts;
     if (metadata.current()?.metadata.opened === true)
       await recovery.settle(this.#known.map(({ group }) => group));
+    if (recovery.isOver()) return;
+    // Recovery needs all owners, also those that a regular repair leaves to a plan.
+    for (const progress of this.#known) {
+      const { isMoving = false, namespace, runs } = progress.group;
+      if (isMoving && recovery.hasLost(namespace, runs))
+        progress.wantedMs = Math.max(progress.wantedMs, 0);
+    }
   }
 
   /** Once the cluster has data, dates never-repaired slots from when this node first saw them. */

@@ -27,6 +27,7 @@ import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
 import { SlotReader } from './slot-reader.js';
+import { SourceLimit } from './stream-pace.js';
 
 /** The share of a request's time that it may wait, which leaves the rest for reading and replying. */
 const WAITING_SHARE = 0.8;
@@ -76,10 +77,12 @@ export interface RepairReplicaParts {
 export class RepairReplica {
   readonly #parts: RepairReplicaParts;
   readonly #reader: SlotReader;
+  readonly #source: SourceLimit;
 
   constructor(parts: RepairReplicaParts) {
     this.#parts = parts;
     this.#reader = new SlotReader(parts);
+    this.#source = new SourceLimit(parts.clock, () => parts.clients().pressure);
   }
 
   /**
@@ -114,7 +117,7 @@ export class RepairReplica {
       case 'scan':
         return {
           kind: 'scanned',
-          ...(await this.#reader.scan(namespace, question)),
+          ...(await this.#source.serve(() => this.#reader.scan(namespace, question))),
           clients: this.#parts.clients(),
         };
       case 'apply':

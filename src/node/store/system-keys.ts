@@ -78,6 +78,11 @@ export function repairTimesKey(namespace: number): Uint8Array {
   return keyOfNumber(REPAIR_TIMES.gte, namespace);
 }
 
+/** The key of the slots that were cleared for a plan: `m | p | namespace u32be`. */
+export function clearedSlotsKey(namespace: number): Uint8Array {
+  return keyOfNumber(Uint8Array.of(PREFIX, 0x70), namespace);
+}
+
 function keyOfNumber(prefix: Uint8Array, number: number): Uint8Array {
   const key = new Uint8Array(6);
   key.set(prefix);

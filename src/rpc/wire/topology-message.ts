@@ -2,12 +2,14 @@ import { KvError } from '../../core/errors.js';
 import type {
   PlannedChangeView,
   PlanPreview,
+  PlanView,
   TopologyChange,
   TopologyOrder,
   TopologyView,
 } from '../../core/views/topology-views.js';
 import type {
   ChangeTopologyRequest,
+  TopologyPlan,
   TopologyResponse,
   PlannedChange,
   PlanPreview as PlanPreviewMessage,
@@ -30,8 +32,16 @@ export function topologyToMessage(view: TopologyView): TopologyResponse {
     ...view,
     staged: [...view.staged],
     ended: view.ended.map((one) => ({ ...one, changes: [...one.changes] })),
-    plan: plan && { ...plan, changes: [...plan.changes] },
+    plan: plan && planToMessage(plan),
     preview: preview && { ...preview, nodes: [...preview.nodes], checks: [...preview.checks] },
+  };
+}
+
+function planToMessage({ interrupted, ...plan }: PlanView): TopologyPlan {
+  return {
+    ...plan,
+    changes: [...plan.changes],
+    interrupted: interrupted && { ...interrupted, changes: [...interrupted.changes] },
   };
 }
 
@@ -60,6 +70,10 @@ export function plannedFromMessage({
       ...plan,
       step: stepOf(plan.step),
       changes: plan.changes.map(changeFromMessage),
+      interrupted: plan.interrupted && {
+        id: plan.interrupted.id,
+        changes: plan.interrupted.changes.map(changeFromMessage),
+      },
     },
   };
 }
@@ -124,7 +138,9 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
     case 'forget':
     case 'maintain':
     case 'serve':
-      return { action, node };
+      if (message.host === undefined) return { action, node };
+      if (node !== '') throw new KvError('KV_USAGE', 'give either a node or a host, not both');
+      return { action, host: message.host };
     case 'replace':
       return { action, node, by };
     case 'replicate':

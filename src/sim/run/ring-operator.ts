@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
-import type { PlannedChange } from '../../core/topology/topology-plan.js';
+import { isUrgent, type PlannedChange } from '../../core/topology/topology-plan.js';
 import type { TopologyChange, TopologyOrder } from '../../core/views/topology-views.js';
 import type { Random } from '../../env/random.js';
 import type { ClusterView } from '../../node/services.js';
@@ -33,7 +33,7 @@ export type RingChanges = Readonly<Record<string, number>>;
 /**
  * Changes the ring during the workload and its faults. Each plan has one or more joins, departures
  * or replication changes. The operator also pauses and cancels plans and kills joining nodes.
- * Occasionally it kills a node permanently, then removes or replaces it. Acknowledged data must
+ * Occasionally it kills a node permanently, also during a plan, then removes or replaces it. Acknowledged data must
  * survive all of this.
  */
 export class RingOperator {
@@ -125,9 +125,8 @@ export class RingOperator {
       const metadata = newestViewOf(cluster)?.metadata;
       if (metadata !== undefined) this.#raise(metadata);
       if (metadata?.plan === undefined && metadata?.staged === undefined) return;
-      if (metadata.staged !== undefined) this.#order({ action: 'commit' });
-      else if (metadata.plan?.paused === true)
-        this.#order({ action: 'resume', plan: metadata.plan.id });
+      if (metadata.plan === undefined) this.#order({ action: 'commit' });
+      else if (metadata.plan.paused) this.#order({ action: 'resume', plan: metadata.plan.id });
       await cluster.scheduler.advance(LOOK_MS);
     }
     const { plan, staged = [] } = newestViewOf(cluster)?.metadata ?? {};
@@ -176,10 +175,18 @@ export class RingOperator {
   }
 
   /** Randomly interferes with the running plan. */
-  #meddle({ metadata: { plan } }: ClusterView): void {
+  #meddle({ metadata: { plan, members } }: ClusterView): void {
     if (plan === undefined) return;
     const chance = this.#random.nextFloat();
-    if (plan.paused) this.#order({ action: 'resume', plan: plan.id });
+    const owners = members.filter(({ state }) => state === 'normal');
+    const mayBury = this.#dead === undefined && owners.length > LEAST && !this.#hasRot;
+    if (this.#dead !== undefined && !plan.changes.some(isUrgent) && chance < 0.8)
+      this.#order({ action: 'remove', node: this.#dead }, { commit: true });
+    else if (mayBury && chance > 0.6) {
+      // The pause keeps the plan running until the node is known to be down.
+      this.#order({ action: 'pause', plan: plan.id });
+      this.#bury(owners);
+    } else if (plan.paused) this.#order({ action: 'resume', plan: plan.id });
     else if (chance < 0.1) this.#order({ action: 'cancel', plan: plan.id });
     else if (chance < 0.2) this.#order({ action: 'pause', plan: plan.id });
     else if (chance < 0.5) this.#killNewcomer();

@@ -443,10 +443,12 @@ export interface PlanReport {
   readonly movedBytes: number;
   /** Why the node is blocked, or empty. */
   readonly waitsFor: string;
-  /** Active streams. */
+  /** The oldest active streams. */
   readonly streams: readonly PlanStream[];
   /** The node that is throttling the transfer and why, or empty. */
   readonly slowedBy: string;
+  /** Active streams that are not listed. */
+  readonly moreStreams?: number | undefined;
 }
 
 /** Ranges that are being moved together. */
@@ -1225,7 +1227,16 @@ export interface TopologyPlan {
   /** How long the plan has made no progress, according to the driver. */
   readonly stalledMs: number;
   /** Present if the plan has forgotten nodes, and therefore cannot be cancelled. */
-  readonly isFinal?: boolean | undefined;
+  readonly isFinal?:
+    | boolean
+    | undefined;
+  /** The plan that this one interrupted, and that resumes when this one ends. */
+  readonly interrupted?: InterruptedPlan | undefined;
+}
+
+export interface InterruptedPlan {
+  readonly id: number;
+  readonly changes: readonly PlannedChange[];
 }
 
 /** The data movement of a staged or running plan. Shares are fractions of the ring. */
@@ -1309,7 +1320,11 @@ export interface ChangeTopologyRequest {
   /** For recover: proceed even without a majority of the nodes. */
   readonly isMinorityMeant: boolean;
   /** For replicate: the new home data centre of a serial namespace. Absent keeps it. */
-  readonly home?: string | undefined;
+  readonly home?:
+    | string
+    | undefined;
+  /** For leave, remove, forget, maintain and serve: all nodes of this machine, in place of `node`. */
+  readonly host?: string | undefined;
 }
 
 export interface ChangeTopologyRequest_ReplicationEntry {
@@ -4428,6 +4443,7 @@ function createBasePlanReport(): PlanReport {
     waitsFor: "",
     streams: [],
     slowedBy: "",
+    moreStreams: undefined,
   };
 }
 
@@ -4459,6 +4475,9 @@ export const PlanReport: MessageFns<PlanReport> = {
     }
     if (message.slowedBy !== "") {
       writer.uint32(74).string(message.slowedBy);
+    }
+    if (message.moreStreams !== undefined) {
+      writer.uint32(80).uint32(message.moreStreams);
     }
     return writer;
   },
@@ -4546,6 +4565,14 @@ export const PlanReport: MessageFns<PlanReport> = {
             }
 
             message.slowedBy = reader.string();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.moreStreams = reader.uint32();
             continue;
           }
         }
@@ -11028,6 +11055,7 @@ function createBaseTopologyPlan(): TopologyPlan {
     pausedFor: "",
     stalledMs: 0,
     isFinal: undefined,
+    interrupted: undefined,
   };
 }
 
@@ -11059,6 +11087,9 @@ export const TopologyPlan: MessageFns<TopologyPlan> = {
     }
     if (message.isFinal !== undefined) {
       writer.uint32(72).bool(message.isFinal);
+    }
+    if (message.interrupted !== undefined) {
+      InterruptedPlan.encode(message.interrupted, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -11146,6 +11177,71 @@ export const TopologyPlan: MessageFns<TopologyPlan> = {
             }
 
             message.isFinal = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.interrupted = InterruptedPlan.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseInterruptedPlan(): InterruptedPlan {
+  return { id: 0, changes: [] };
+}
+
+export const InterruptedPlan: MessageFns<InterruptedPlan> = {
+  encode(message: InterruptedPlan, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    for (const v of message.changes) {
+      PlannedChange.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): InterruptedPlan {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseInterruptedPlan() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.changes.push(PlannedChange.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -11627,6 +11723,7 @@ function createBaseChangeTopologyRequest(): ChangeTopologyRequest {
     moves: [],
     isMinorityMeant: false,
     home: undefined,
+    host: undefined,
   };
 }
 
@@ -11673,6 +11770,9 @@ export const ChangeTopologyRequest: MessageFns<ChangeTopologyRequest> = {
     }
     if (message.home !== undefined) {
       writer.uint32(114).string(message.home);
+    }
+    if (message.host !== undefined) {
+      writer.uint32(122).string(message.host);
     }
     return writer;
   },
@@ -11803,6 +11903,14 @@ export const ChangeTopologyRequest: MessageFns<ChangeTopologyRequest> = {
             }
 
             message.home = reader.string();
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.host = reader.string();
             continue;
           }
         }

@@ -48,6 +48,7 @@ function topologyDeed(order: ChangeTopologyRequest): Deed | undefined {
   return deed(
     order.action,
     order.node,
+    option('host', order.host),
     order.namespace,
     option('with', order.by),
     replicas(order.replication),

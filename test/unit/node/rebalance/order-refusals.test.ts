@@ -16,7 +16,7 @@ function sixNodes(defaultLevel: NamespaceSpec['defaultLevel']): ViewsUnderTest {
 it('an outage is refused if a data centre would lose a quorum that the default level needs', () => {
   const stateOf = (nodeId: string): LivenessState => (nodeId === idOf(5) ? 'down' : 'up');
   const order = (level: string, name: string) => () => {
-    refuseOutage(sixNodes(level).now, name, { reports: new Map(), stateOf });
+    refuseOutage(sixNodes(level).now, [name], { reports: new Map(), stateOf });
   };
   expect(order('quorum', 'n4')).not.toThrow();
   for (const level of ['local-quorum', 'each-quorum']) {

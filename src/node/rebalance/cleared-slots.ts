@@ -1,0 +1,53 @@
+import { SlotMap, type SlotRun } from '../../core/repair/slot-map.js';
+import type { Clock } from '../../env/clock.js';
+import { takeEntries, writePatiently, type BackgroundStore } from '../store/background-store.js';
+import { sealRuns, unsealRuns } from '../store/sealed-runs.js';
+import { clearedSlotsKey } from '../store/system-keys.js';
+
+export interface ClearedSlotsParts {
+  readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;
+  readonly clock: Pick<Clock, 'after'>;
+  /** Durably deletes this node's data in the given slots. */
+  readonly clear: (
+    namespace: number,
+    runs: readonly SlotRun[],
+    signal: AbortSignal,
+  ) => Promise<unknown>;
+}
+
+/** The slots that a node gains in one namespace. */
+export interface GainedSlots {
+  readonly namespace: number;
+  readonly runs: readonly SlotRun[];
+  /** The id that a plan shares with the plans that interrupt it. Undefined to keep nothing. */
+  readonly origin: number | undefined;
+}
+
+/**
+ * Clears gained slots once for a plan and its interruptions, so that they keep what was streamed to
+ * them. A lost or damaged note only costs another copy.
+ * @throws KvError KV_STORE_FAILED, KV_OVERLOADED, or any error from `clear`
+ */
+export async function clearOnce(
+  { store, clock, clear }: ClearedSlotsParts,
+  { namespace, runs, origin }: GainedSlots,
+  signal: AbortSignal,
+): Promise<void> {
+  if (origin === undefined) {
+    await clear(namespace, runs, signal);
+    return;
+  }
+  const key = clearedSlotsKey(namespace);
+  const [entry] = await takeEntries(store, { gte: key, lt: Uint8Array.of(...key, 0), limit: 1 });
+  const noted = (entry && unsealRuns(key, entry.value)) ?? [];
+  const cleared = new SlotMap(noted.filter(({ value }) => value === origin));
+  const stale = runs
+    .flatMap((run) => cleared.within(run))
+    .flatMap(({ from, to, value }) => (value === 0 ? [{ from, to }] : []));
+  if (stale.length === 0) return;
+  await clear(namespace, stale, signal);
+  if (signal.aborted) return;
+  for (const run of stale) cleared.set(run, origin);
+  const value = sealRuns(key, cleared.runs());
+  await writePatiently(store, () => [{ type: 'put', key, value }], clock);
+}

@@ -1,0 +1,54 @@
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { TopologyPlan } from '../../core/topology/topology-plan.js';
+import type { NodeReport } from '../../core/views/node-views.js';
+import type { PlanReport } from '../../core/views/plan-views.js';
+
+type AskReports = (
+  nodeIds: readonly NodeId[],
+) => Promise<ReadonlyMap<NodeId, Pick<NodeReport, 'planReport'>>>;
+
+/**
+ * Follows the progress of the nodes that work in a plan step. A removal gives work to every member,
+ * so each turn asks only a few of those that are not done, and the next turn continues with others.
+ */
+export class ProgressPoll {
+  #stepEpoch = 0;
+  readonly #reports = new Map<NodeId, PlanReport>();
+  /** The nodes that are not done and have not been asked in this pass. */
+  #due: NodeId[] = [];
+
+  /**
+   * Returns each node's last report on the step. If all are done, all have said so in this call,
+   * because a node may have restarted since an earlier one.
+   */
+  async reports(
+    { stepEpoch }: Pick<TopologyPlan, 'stepEpoch'>,
+    nodeIds: readonly NodeId[],
+    ask: AskReports,
+  ): Promise<ReadonlyMap<NodeId, PlanReport>> {
+    if (stepEpoch !== this.#stepEpoch) {
+      this.#stepEpoch = stepEpoch;
+      this.#reports.clear();
+      this.#due = [];
+    }
+    const isDone = (nodeId: NodeId): boolean => this.#reports.get(nodeId)?.isDone === true;
+    const asked = new Set<NodeId>();
+    const askNext = async (from: NodeId[]): Promise<boolean> => {
+      const some = from.splice(0, LIMITS.planReportsAtOnce);
+      const replies = await ask(some);
+      for (const nodeId of some) {
+        asked.add(nodeId);
+        const report = replies.get(nodeId)?.planReport;
+        if (report?.stepEpoch === stepEpoch) this.#reports.set(nodeId, report);
+        else this.#reports.delete(nodeId);
+      }
+      return some.every(isDone);
+    };
+    if (this.#due.length === 0) this.#due = nodeIds.filter((nodeId) => !isDone(nodeId));
+    while (this.#due.length > 0) if (!(await askNext(this.#due))) return this.#reports;
+    const unconfirmed = nodeIds.every(isDone) ? nodeIds.filter((one) => !asked.has(one)) : [];
+    while (unconfirmed.length > 0) if (!(await askNext(unconfirmed))) break;
+    return this.#reports;
+  }
+}

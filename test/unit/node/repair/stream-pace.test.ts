@@ -1,0 +1,82 @@
+import { describe, expect, it } from 'vitest';
+import { LIMITS } from '../../../../src/core/limits.js';
+import { eachTurn } from '../../../../src/node/io/turn.js';
+import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
+import { SourceLimit, StreamPace } from '../../../../src/node/repair/stream-pace.js';
+import { Scheduler } from '../../../../src/sim/scheduler.js';
+import { SimProcess } from '../../../../src/sim/sim-process.js';
+
+const MIB = 1024 * 1024;
+const FOR_MS = 2_000;
+
+/** Runs `streams` loops for a while, and returns the MiB per second that they passed together. */
+async function rateOf(
+  streams: number,
+  make: (clock: SimProcess) => (stream: number) => Promise<number>,
+): Promise<number> {
+  const scheduler = new Scheduler(eachTurn);
+  const clock = new SimProcess('n0', scheduler);
+  const pass = make(clock);
+  const endMs = clock.monotonicMs() + FOR_MS;
+  let bytes = 0;
+  const loops = Array.from({ length: streams }, async (_, stream) => {
+    while (clock.monotonicMs() < endMs) {
+      const passed = await pass(stream);
+      if (clock.monotonicMs() <= endMs) bytes += passed;
+    }
+  });
+  await scheduler.settle(Promise.all(loops), 10 * FOR_MS);
+  return (bytes * 1000) / FOR_MS / MIB;
+}
+
+describe('sixteen streams', () => {
+  it.each([
+    { sources: 16, busy: 'none', isJoining: true, rate: 1024 },
+    { sources: 1, busy: 'none', isJoining: true, rate: 256 },
+    { sources: 16, busy: 'one', isJoining: true, rate: 1024 },
+    { sources: 16, busy: 'all', isJoining: true, rate: 32 },
+    { sources: 16, busy: 'all', isJoining: false, rate: 8 },
+    { sources: 3, busy: 'all', isJoining: true, rate: 6 },
+  ])('from $sources sources reach $rate MiB/s with $busy busy', async (given) => {
+    const { sources, busy, isJoining, rate } = given;
+    const slowest = (nodeIds: Iterable<string>) => {
+      const [nodeId = ''] = nodeIds;
+      const isBusy = busy === 'all' || (busy === 'one' && nodeId === 's0');
+      const { leastBytesPerSecond: min, bytesPerSecond: max } = REPAIR_LIMITS;
+      return { nodeId, bytesPerSecond: isBusy ? min : max, why: '' };
+    };
+    const measured = await rateOf(16, (clock) => {
+      const limit = (): number => LIMITS.planBytesPerSecond;
+      const pace = new StreamPace({
+        ownId: 'own',
+        clock,
+        pace: { slowest },
+        limit,
+        isJoining: () => isJoining,
+      });
+      const wait = (ms: number): Promise<void> => new Promise((done) => clock.after(ms, done));
+      return async (stream) => {
+        const group = pace.of([`s${stream % sources}`, 'own'], wait).sources;
+        const bytes = Math.min(MIB, group.pageBytes(0));
+        await group.pass(bytes, 0, [1]);
+        return bytes;
+      };
+    });
+    expect(measured / rate).toBeCloseTo(1, 1);
+  });
+});
+
+it.each([
+  [0, 256],
+  [1, 16],
+])(
+  'a source under pressure %i serves %i MiB/s to all receivers together',
+  async (pressure, rate) => {
+    const page = { copies: [{ record: new Uint8Array(MIB / 4) }] };
+    const measured = await rateOf(40, (clock) => {
+      const limit = new SourceLimit(clock, () => pressure);
+      return async () => (await limit.serve(async () => page)).copies[0]!.record.length;
+    });
+    expect(measured / rate).toBeCloseTo(1, 1);
+  },
+);
