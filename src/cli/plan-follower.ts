@@ -1,17 +1,26 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../core/errors.js';
 import { jobOf } from '../core/topology/topology-plan.js';
-import type { PlannedChangeView, PlanView, TopologyView } from '../core/views/topology-views.js';
+import type {
+  PlanSummary,
+  PlannedChangeView,
+  PlanView,
+  TopologyView,
+} from '../core/views/topology-views.js';
 import type { MemberAsker } from './member-asker.js';
 import { planEnd, type PlanEnd } from './plan-end.js';
 
 const POLL_MS = 500;
+/** Each poll costs a report from every member. */
+const POLL_MS_PER_NODE = 5;
 /** Stop watching if no node responds for this long. */
 const LOST_MS = 60_000;
 
 /** Receives a plan's progress. */
 export interface PlanSpectator {
   readonly seen: (view: TopologyView & { readonly plan: PlanView }) => Promise<void>;
+  /** Called once for each plan that interrupts it. Polling continues. */
+  readonly interrupted?: (by: PlanView) => Promise<void>;
   /** Called when no node responds. Polling continues. */
   readonly lost: (error: KvError) => Promise<void>;
 }
@@ -33,8 +42,8 @@ export interface EndedPlan {
  */
 export async function followPlan(
   members: Pick<MemberAsker, 'ask'>,
-  plan: PlanView,
-  { seen, lost, signal }: PlanSpectator & { readonly signal: AbortSignal },
+  plan: PlanSummary,
+  { seen, interrupted, lost, signal }: PlanSpectator & { readonly signal: AbortSignal },
 ): Promise<EndedPlan> {
   const asker: typeof members = {
     ask: async (question) => {
@@ -46,12 +55,19 @@ export async function followPlan(
   };
   let heardMs = performance.now();
   let told = false;
+  let interrupter: number | undefined;
+  let pollMs = POLL_MS;
   for (;;) {
     try {
       const view = await asker.ask((node, ms) => node.topology(ms));
       heardMs = performance.now();
       told = false;
+      pollMs = Math.max(POLL_MS, POLL_MS_PER_NODE * (view.preview?.nodes.length ?? 0));
       if (isRunning(view, plan)) await seen(view);
+      else if (view.plan?.interrupted?.id === plan.id) {
+        if (interrupter !== view.plan.id) await interrupted?.(view.plan);
+        interrupter = view.plan.id;
+      }
       // A lagging node has not seen the plan yet.
       else if (view.epoch >= plan.id) {
         const end = await ended(asker, plan, view);
@@ -64,12 +80,12 @@ export async function followPlan(
       if (!told) await lost(error);
       told = true;
     }
-    await sleep(POLL_MS, undefined, { signal });
+    await sleep(pollMs, undefined, { signal });
   }
 }
 
 /** Builds the error for a failed watch. The plan continues without a watcher. */
-function unwatched(error: KvError, plan: PlanView): KvError {
+function unwatched(error: KvError, plan: PlanSummary): KvError {
   const job = jobOf(plan);
   return new KvError(error.code, `${error.message}; plan ${job} continues`, {
     outcome: 'unknown',
@@ -80,14 +96,14 @@ function unwatched(error: KvError, plan: PlanView): KvError {
 
 function isRunning(
   view: TopologyView,
-  { id }: PlanView,
+  { id }: PlanSummary,
 ): view is TopologyView & { readonly plan: PlanView } {
   return view.plan?.id === id;
 }
 
 async function ended(
   asker: Pick<MemberAsker, 'ask'>,
-  plan: PlanView,
+  plan: PlanSummary,
   { cluster, viewedFrom, epoch, ended: remembered }: TopologyView,
 ): Promise<EndedPlan | undefined> {
   const { changes } = plan;

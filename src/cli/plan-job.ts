@@ -1,15 +1,23 @@
 import { KvError } from '../core/errors.js';
 import type { EndedPlan } from '../core/metadata/cluster-metadata.js';
 import { jobOf } from '../core/topology/topology-plan.js';
-import type { PlanView, TopologyView } from '../core/views/topology-views.js';
+import type { PlanSummary, PlanView, TopologyView } from '../core/views/topology-views.js';
 import { cleanText } from './show-key.js';
 
 const JOB = /^p-(\d{1,15})$/;
 
-/** Returns the running plan, which must have this id. @throws KvError KV_USAGE */
+/** Returns the running plan, which must have this id. @throws KvError KV_USAGE, KV_PLAN_REFUSED */
 export function planOfJob(view: Pick<TopologyView, 'plan' | 'ended'>, job: string): PlanView {
   const { plan } = view;
   if (plan !== undefined && jobOf(plan) === job) return plan;
+  if (plan !== undefined && interruptedOfJob(view, job) !== undefined)
+    throw new KvError(
+      'KV_PLAN_REFUSED',
+      `${job} is interrupted, and resumes when ${jobOf(plan)} ends`,
+      {
+        hints: [`kv job watch ${jobOf(plan)}`],
+      },
+    );
   const ended = endedOfJob(view, job);
   if (ended === undefined) throw unknownJob(job);
   const how = ended.end === 'done' ? 'it is done' : 'it was cancelled';
@@ -17,6 +25,15 @@ export function planOfJob(view: Pick<TopologyView, 'plan' | 'ended'>, job: strin
   throw new KvError('KV_USAGE', `${job} is not running: ${how} (${changes})`, {
     hints: ['kv job list'],
   });
+}
+
+/** Returns the plan with this id if it is interrupted. */
+export function interruptedOfJob(
+  { plan }: Pick<TopologyView, 'plan'>,
+  job: string,
+): PlanSummary | undefined {
+  const { interrupted } = plan ?? {};
+  return interrupted !== undefined && jobOf(interrupted) === job ? interrupted : undefined;
 }
 
 /** Returns the finished plan with this id, or undefined if it is running or not in the history. */

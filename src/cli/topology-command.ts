@@ -1,10 +1,12 @@
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
+import { waitsForUpgrade } from '../core/features.js';
 import { blockersOf } from '../core/topology/plan-blockers.js';
 import { jobOf } from '../core/topology/topology-plan.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import { commitCommand, laxerChecks } from '../core/views/plan-words.js';
 import type {
+  PlanSummary,
   PlanCheck,
   PlanChecks,
   PlanView,
@@ -91,9 +93,16 @@ export abstract class TopologyCommand extends ClientCommand {
     } = {},
   ): Promise<TopologyView> {
     const order = { change, checks: 'strict', commit: false, dryRun: false, ...how } as const;
-    return await client.askNode(describedEndpoint(described), (node, ms) =>
-      node.changeTopology(order, ms),
-    );
+    try {
+      return await client.askNode(describedEndpoint(described), (node, ms) =>
+        node.changeTopology(order, ms),
+      );
+    } catch (error) {
+      // An older node ignores the host, and looks for a node without a name.
+      const isOlder = error instanceof KvError && /has no node named\s*$/.test(error.message);
+      const asked = described.nodes.filter(({ nodeId }) => nodeId === described.nodeId);
+      throw 'host' in change && isOlder ? waitsForUpgrade(asked.map(({ name }) => name)) : error;
+    }
   }
 
   /**
@@ -127,7 +136,7 @@ export abstract class TopologyCommand extends ClientCommand {
    * Watches a plan until it finishes, printing progress to standard error. Ctrl-C detaches.
    * @throws KvError, Interrupted
    */
-  protected async follow(asked: Described, plan: PlanView, signal: AbortSignal): Promise<void> {
+  protected async follow(asked: Described, plan: PlanSummary, signal: AbortSignal): Promise<void> {
     const asker = new MemberAsker(asked.client, asked.described);
     const teller = new PlanProgressPrinter({
       ...{ format: this.format, quiet: this.quiet, look: () => this.noteLook },
@@ -137,6 +146,12 @@ export abstract class TopologyCommand extends ClientCommand {
     try {
       const end = await followPlan(asker, plan, {
         seen: (view) => teller.tell(view),
+        interrupted: async (by) => {
+          await teller.end();
+          await this.note(
+            `Plan ${jobOf(plan)} is interrupted by ${jobOf(by)} (${changesText(by.changes)}), and resumes afterwards.`,
+          );
+        },
         lost: async (error) => {
           // Clear the progress first, or the next redraw would erase this note.
           await teller.end();

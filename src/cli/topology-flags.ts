@@ -4,7 +4,7 @@ import type { PlanChecks } from '../core/views/topology-views.js';
 const STRICTNESS = ['strict', 'enabled', 'skip'] as const satisfies readonly PlanChecks[];
 
 const CHECKS_SUMMARY =
-  'safety checks to enforce; strict: all; enabled: those that protect data (quorums, disk space); skip: only that no plan is running and that dead nodes are down';
+  'safety checks to enforce; strict: all; enabled: those that protect data (quorums, disk space); skip: only that no other plan is in the way and that dead nodes are down';
 
 /** Strictness of the safety checks before a plan starts. */
 export const CHECKS_FLAG = {
@@ -52,6 +52,6 @@ export const NODE_CHANGE_FLAGS = {
   confirm: Flags.string({
     helpGroup: 'SAFETY',
     helpValue: 'NAME',
-    summary: 'confirm without a prompt by giving the node or cluster name it asks for',
+    summary: 'confirm without a prompt by giving the node, host or cluster name it asks for',
   }),
 };

@@ -8,7 +8,11 @@ export type Planned = 'joins' | 'leaves';
 /** Returns the nodes that join or leave in the running plan or the staged changes. */
 export function plannedNodes({ plan, staged }: StatusView): ReadonlyMap<string, Planned> {
   const planned = new Map<string, Planned>();
-  for (const { kind, node, replaces } of [...(plan?.changes ?? []), ...staged]) {
+  for (const { kind, node, replaces } of [
+    ...(plan?.changes ?? []),
+    ...(plan?.interrupted?.changes ?? []),
+    ...staged,
+  ]) {
     if (kind === 'replication' || kind === 'rebalance') continue;
     planned.set(node, kind === 'join' || kind === 'replace' ? 'joins' : 'leaves');
     if (kind === 'replace') planned.set(replaces, 'leaves');

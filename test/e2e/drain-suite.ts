@@ -55,4 +55,33 @@ export function drainSuite({ kv, json }: Pick<TopologySuiteParts, 'kv' | 'json'>
       expect((await kv('node', 'drain', 'n9')).stderr).toContain('node n9 does not exist');
     });
   });
+
+  // Each node of this cluster has its own name as its host.
+  describe('a machine', () => {
+    it('is drained, put in maintenance and previewed for a decommission with --host', async () => {
+      expect((await kv('node', 'drain', '--host', 'n2')).stdout).toMatch(
+        /^host n2 \(n2\) is drained: .*\n.*\ntry: kv node resume --host n2\n$/,
+      );
+      const resumed = await json('node', 'resume', '--host', 'n2');
+      expect(resumed.result).toMatchObject({ host: 'n2', nodes: [{ node: 'n2', drained: false }] });
+      const on = await json('node', 'maintenance', '--host', 'n2', 'on');
+      expect(on.result).toMatchObject({ host: 'n2', nodes: ['n2'], maintenance: true });
+      expect((await kv('node', 'maintenance', 'off', '--host', 'n2')).code).toBe(0);
+      const tried = await kv('node', 'decommission', '--host', 'n2', '--dry-run');
+      expect(tried.stdout).toContain('n2 leaves');
+    });
+
+    it('must exist, and cannot be named together with a node', async () => {
+      const ends = await Promise.all([
+        kv('node', 'remove', '--host', 'm9'),
+        kv('node', 'maintenance', 'n2', 'on', '--host', 'n2'),
+        kv('node', 'drain'),
+      ]);
+      expect(ends.map(({ code, stderr }) => `${code} ${stderr.split('\n')[0]}`)).toEqual([
+        '2 Error: no node runs on a host named "m9"',
+        '2 Error: give either a node name or --host, not both',
+        '2 Error: missing NODE: give a node name, or --host NAME',
+      ]);
+    });
+  });
 }

@@ -15,7 +15,7 @@ import { progressOf } from './plan.js';
 export interface JobRow {
   readonly job: string;
   readonly kind: 'plan' | 'repair';
-  readonly state: 'running' | 'paused' | 'resumed';
+  readonly state: 'running' | 'paused' | 'resumed' | 'interrupted';
   readonly step: string;
   readonly ranges: number;
   readonly rangesDone: number;
@@ -31,7 +31,10 @@ export function jobRows(
   repairs: readonly RepairJobView[],
 ): readonly JobRow[] {
   const running = repairs.filter(({ state }) => state === 'running');
-  return [...(plan === undefined ? [] : [planRow(plan, preview)]), ...running.map(repairRow)];
+  return [
+    ...(plan === undefined ? [] : [planRow(plan, preview), ...interruptedRows(plan)]),
+    ...running.map(repairRow),
+  ];
 }
 
 function planRow(plan: PlanView, preview: TopologyView['preview']): JobRow {
@@ -45,6 +48,23 @@ function planRow(plan: PlanView, preview: TopologyView['preview']): JobRow {
     about: changesText(plan.changes),
     node: plan.driver,
   };
+}
+
+function interruptedRows({ interrupted }: PlanView): readonly JobRow[] {
+  if (interrupted === undefined) return [];
+  const [job, about] = [jobOf(interrupted), changesText(interrupted.changes)];
+  return [
+    {
+      job,
+      kind: 'plan',
+      state: 'interrupted',
+      step: '',
+      ranges: 0,
+      rangesDone: 0,
+      about,
+      node: '',
+    },
+  ];
 }
 
 function repairRow({ id, step, ranges, done, scope, node, restarts }: RepairJobView): JobRow {
@@ -69,7 +89,7 @@ const COLUMNS: readonly Column<JobRow>[] = [
   {
     title: 'STATE',
     cell: ({ state }) => state,
-    role: ({ state }) => (state === 'paused' ? 'warn' : 'dim'),
+    role: ({ state }) => (state === 'paused' || state === 'interrupted' ? 'warn' : 'dim'),
   },
   { title: 'STEP', cell: ({ step }) => step || UNKNOWN },
   {

@@ -44,9 +44,25 @@ export function renderPlan(view: TopologyView, frame: PlanFrame, look: Look): st
   return document([
     ...(plan === undefined ? [] : planLines(plan, preview, look)),
     ...labelled(isStaged ? 'staged' : 'changes', changes.map(textOf), look),
+    ...(plan === undefined ? [] : laterLines(plan, staged, look)),
     ...(preview === undefined ? [] : previewLines(view, preview, { frame, look })),
     ...nextLines(frame.next, look),
   ]);
+}
+
+/** Lists what waits for the running plan. */
+function laterLines(
+  { interrupted }: PlanView,
+  staged: TopologyView['staged'],
+  look: Look,
+): readonly string[] {
+  const resumes =
+    interrupted === undefined
+      ? []
+      : [
+          `${jobOf(interrupted)} is interrupted and resumes: ${interrupted.changes.map(textOf).join(', ')}`,
+        ];
+  return [...labelled('then', resumes, look), ...labelled('staged', staged.map(textOf), look)];
 }
 
 function textOf({ text }: { readonly text: string }): string {

@@ -5,6 +5,7 @@ import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
+import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
@@ -41,9 +42,16 @@ export function renderStreams(status: StatusView, look: Look): string {
   const lines = rows.length === 0 ? idleLines(status) : renderTable(COLUMNS, rows, look);
   return document([
     ...lines.flatMap((line) => (rows.length === 0 ? wrapText(line, look.width) : [line])),
+    ...moreLines(status),
     ...slowLines(rows).flatMap((line) => wrapText(cleanText(line), look.width)),
     limitText(status),
   ]);
+}
+
+/** Counts the streams that the nodes do not list. */
+function moreLines({ nodes }: StatusView): readonly string[] {
+  const more = nodes.reduce((sum, { report }) => sum + (report?.planReport?.moreStreams ?? 0), 0);
+  return more === 0 ? [] : [`and ${countOf(more, 'more stream')}`];
 }
 
 /** Explains each throttled stream: `n6 is throttled: ...`. */
@@ -52,7 +60,7 @@ function slowLines(rows: readonly StreamRow[]): readonly string[] {
   return [...new Set(slow.map(({ node, slowedBy }) => `${node} is throttled: ${slowedBy}`))];
 }
 
-/** `at most 64 MiB/s per receiving node` */
+/** `at most 1 GiB/s per receiving node` */
 export function limitText({ streamBytesPerSecond }: StatusView): string {
   return `at most ${formatSize(streamBytesPerSecond)}/s per receiving node`;
 }

@@ -7,7 +7,7 @@ export default class ClusterCommit extends TopologyCommand {
   static override readonly summary = 'start all staged changes as one plan';
 
   static override readonly description =
-    'The cluster keeps serving requests while data moves. The plan runs on the cluster, so Ctrl-C only detaches. Use `kv job` to watch, pause or cancel it.';
+    'The cluster keeps serving requests while data moves. The plan runs on the cluster, so Ctrl-C only detaches. Use `kv job` to watch, pause or cancel it. While a plan runs, only staged removals and replacements of dead nodes can start, and they interrupt it.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -1,16 +1,18 @@
 import { confirmYes } from '../../cli/confirm.js';
 import { JOB_ARG, JobCommand } from '../../cli/job-command.js';
-import { endedOfJob, planOfJob } from '../../cli/plan-job.js';
+import { endedOfJob, interruptedOfJob, planOfJob } from '../../cli/plan-job.js';
 import { changesText } from '../../cli/render/plan-words.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/topology-flags.js';
 import type { KvClient } from '../../client/client.js';
-import type { PlanView } from '../../core/views/topology-views.js';
+import type { PlanSummary, PlanView } from '../../core/views/topology-views.js';
 
 /** Cancels a plan. */
 export default class JobCancel extends JobCommand {
   static override readonly summary = 'cancel a plan and leave the ring unchanged';
 
   static override readonly description = `Leaving nodes stay in the cluster. Joining nodes must start again with an empty directory, because the records they have received may be stale by then.
+
+You can cancel an interrupted plan too. If you cancel the plan that interrupted it, it resumes.
 
 You cannot cancel a plan after all its data has moved (step read-new). It then finishes within seconds.
 
@@ -58,9 +60,13 @@ A plan that forgets nodes can be cancelled only in step prepare, because later w
    * cancelling is idempotent.
    * @throws KvError KV_USAGE
    */
-  async #toCancel(client: KvClient, job: string): Promise<PlanView | undefined> {
+  async #toCancel(
+    client: KvClient,
+    job: string,
+  ): Promise<(PlanSummary & Pick<PlanView, 'isFinal'>) | undefined> {
     const view = await client.askAny((node, ms) => node.topology(ms));
-    if (endedOfJob(view, job)?.end !== 'cancelled') return planOfJob(view, job);
+    if (endedOfJob(view, job)?.end !== 'cancelled')
+      return interruptedOfJob(view, job) ?? planOfJob(view, job);
     await this.printedEnded(view, job, false);
     return undefined;
   }

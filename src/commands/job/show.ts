@@ -1,5 +1,5 @@
 import { JOB_ARG, JobCommand } from '../../cli/job-command.js';
-import { planOfJob } from '../../cli/plan-job.js';
+import { interruptedOfJob, planOfJob } from '../../cli/plan-job.js';
 import { renderPlan } from '../../cli/render/plan.js';
 import { topologyResult } from '../../cli/topology-command.js';
 
@@ -19,7 +19,8 @@ export default class JobShow extends JobCommand {
       client.askAny((node, ms) => node.topology(ms)),
     );
     if (await this.printedEnded(view, args.job, false)) return;
-    planOfJob(view, args.job);
+    // The view of the running plan names the one that it interrupted.
+    if (interruptedOfJob(view, args.job) === undefined) planOfJob(view, args.job);
     await this.print({
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,

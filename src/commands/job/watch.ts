@@ -1,5 +1,6 @@
 import { EXIT } from '../../cli/exit-codes.js';
 import { JOB_ARG, JobCommand } from '../../cli/job-command.js';
+import { interruptedOfJob, planOfJob } from '../../cli/plan-job.js';
 
 /** Watches a plan until it finishes. */
 export default class JobWatch extends JobCommand {
@@ -24,7 +25,7 @@ export default class JobWatch extends JobCommand {
     await this.withClient(flags, async (client, signal) => {
       const view = await client.askAny((node, ms) => node.topology(ms));
       if (await this.printedEnded(view, args.job, true)) return;
-      const { plan } = await this.running(client, args.job);
+      const plan = interruptedOfJob(view, args.job) ?? planOfJob(view, args.job);
       await this.follow(await this.describe(client), plan, signal);
     });
   }

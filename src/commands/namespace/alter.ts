@@ -138,7 +138,7 @@ Changing replication or the home moves data. Like \`kv cluster commit\`, the com
       client.askNode(endpoint, (node, ms) => node.namespaces(ms)),
       client.askNode(endpoint, (node, ms) => node.topology(ms)),
     ]);
-    const changes = [...staged, ...(plan?.changes ?? [])];
+    const changes = [...staged, ...(plan?.changes ?? []), ...(plan?.interrupted?.changes ?? [])];
     const found = namespaceNamed(namespaces, name);
     // An older node, which has only lww namespaces, would ignore the home.
     if (home !== undefined && found.mode !== 'serial')

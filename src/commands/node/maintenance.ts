@@ -1,33 +1,38 @@
 import { Args, Flags } from '@oclif/core';
 import type { Look } from '../../cli/look.js';
+import { HOST_FLAG, hostText, namesOnHost, nodeArg, targetOf } from '../../cli/node-target.js';
 import { adviceLines, document } from '../../cli/render/lines.js';
 import { cleanText } from '../../cli/show-key.js';
 import { TopologyCommand } from '../../cli/topology-command.js';
+import { KvError } from '../../core/errors.js';
+
+const STATES = ['on', 'off'];
 
 /** Turns a node's maintenance mode on or off. */
 export default class NodeMaintenance extends TopologyCommand {
-  static override readonly summary = 'turn maintenance mode on or off for a node';
+  static override readonly summary = 'turn maintenance mode on or off for a node or a machine';
 
   static override readonly description = `A node in maintenance accepts no clients, even after a restart. Its downtime raises no alarm: the status shows KV_NODE_MAINTENANCE instead of KV_NODE_DOWN. It serves as a replica while it is up, and catches up on missed writes as usual. The mode persists until you set it to \`off\`.
 
-The command is refused (exit 6) if any range would lose quorum without the node. --checks skip overrides this.`;
+The command is refused (exit 6) if any range would lose quorum without the node, or with --host without all nodes of the machine. --checks skip overrides this.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n2 on',
     '<%= config.bin %> <%= command.id %> n2 off',
+    '<%= config.bin %> <%= command.id %> --host m3 on',
   ];
 
   static override readonly args = {
-    node: Args.string({ description: 'node name', ignoreStdin: true, required: true }),
+    ...nodeArg('node name'),
     state: Args.string({
       description: 'maintenance mode',
       ignoreStdin: true,
-      required: true,
-      options: ['on', 'off'],
+      options: STATES,
     }),
   };
 
   static override readonly flags = {
+    ...HOST_FLAG,
     checks: Flags.option({
       helpGroup: 'SAFETY',
       summary: 'strict requires every range to keep a quorum without the node',
@@ -38,30 +43,45 @@ The command is refused (exit 6) if any range would lose quorum without the node.
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeMaintenance);
-    const { node } = args;
-    const on = args.state === 'on';
-    const view = await this.withClient(flags, async (client) =>
-      this.change(
-        await this.describe(client),
-        { action: on ? 'maintain' : 'serve', node },
-        { checks: flags.checks },
-      ),
-    );
+    // Without a node name, the parser takes the state for one.
+    const isShifted = args.state === undefined && STATES.includes(args.node ?? '');
+    const [node, state] = isShifted ? [undefined, args.node] : [args.node, args.state];
+    if (state === undefined)
+      throw new KvError('KV_USAGE', 'missing STATE: give on or off', {
+        hints: ['kv help node maintenance'],
+      });
+    const target = targetOf(node, flags.host);
+    const on = state === 'on';
+    const { view, nodes } = await this.withClient(flags, async (client) => {
+      const asked = await this.describe(client);
+      const names = 'host' in target ? namesOnHost(asked.described, target.host) : [];
+      const change = { action: on ? 'maintain' : 'serve', ...target } as const;
+      return { nodes: names, view: await this.change(asked, change, { checks: flags.checks }) };
+    });
+    const [subject, words] =
+      'host' in target
+        ? [hostText(target.host, nodes), `--host ${cleanText(target.host)}`]
+        : [cleanText(target.node), cleanText(target.node)];
     await this.print({
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
-      result: { node, maintenance: on, epoch: view.epoch },
-      text: (look) => (this.quiet ? '' : textOf(cleanText(node), on, look)),
+      result: { ...target, ...('host' in target && { nodes }), maintenance: on, epoch: view.epoch },
+      text: (look) => (this.quiet ? '' : textOf({ subject, words }, on, look)),
     });
   }
 }
 
-function textOf(node: string, on: boolean, look: Look): string {
+/** `words` are the arguments that select the subject. */
+function textOf(
+  { subject, words }: { readonly subject: string; readonly words: string },
+  on: boolean,
+  look: Look,
+): string {
   return on
     ? document([
-        `${node} is in maintenance: it accepts no clients, and downtime raises no alarm.`,
+        `${subject} is in maintenance: it accepts no clients, and downtime raises no alarm.`,
         'Turn maintenance off when the node is up and healthy again.',
-        ...adviceLines([`kv node maintenance ${node} off`], look),
+        ...adviceLines([`kv node maintenance ${words} off`], look),
       ])
-    : `${node} is out of maintenance: it accepts clients, and downtime raises an alarm.\n`;
+    : `${subject} is out of maintenance: it accepts clients, and downtime raises an alarm.\n`;
 }

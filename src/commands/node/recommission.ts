@@ -39,11 +39,12 @@ function checkStaged({ staged, plan }: TopologyView, node: string): void {
   const leaves = (change: PlannedChangeView): boolean =>
     change.node === node && (change.kind === 'leave' || change.kind === 'remove');
   if (staged.some(leaves)) return;
-  if (plan?.changes.some(leaves) !== true)
+  const leaving = [plan, plan?.interrupted].find((one) => one?.changes.some(leaves));
+  if (leaving === undefined)
     throw new KvError('KV_PLAN_REFUSED', `${node} is not staged to leave`, {
       hints: ['kv cluster plan'],
     });
-  const job = jobOf(plan);
+  const job = jobOf(leaving);
   throw new KvError(
     'KV_PLAN_REFUSED',
     `${node} is leaving as part of running plan ${job}: you can only cancel the whole plan`,

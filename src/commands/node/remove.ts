@@ -1,12 +1,15 @@
-import { Args, Flags } from '@oclif/core';
+import { Flags } from '@oclif/core';
 import { NodeChangeCommand } from '../../cli/node-change-command.js';
+import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node-target.js';
 import { NODE_CHANGE_FLAGS } from '../../cli/topology-flags.js';
 
 /** Takes a dead node out of the ring. */
 export default class NodeRemove extends NodeChangeCommand {
   static override readonly summary = 'remove a dead node and rebuild its replicas elsewhere';
 
-  static override readonly description = `Streams the node's ranges from their remaining owners. The command is refused if the node is alive; use \`kv node decommission\` instead.
+  static override readonly description = `Streams the node's ranges from their remaining owners. The command is refused if the node is alive; use \`kv node decommission\` instead. With --host, all nodes of a dead machine are removed in one plan.
+
+The removal interrupts a running plan, which resumes afterwards and keeps the data that it has moved.
 
 If too many owners of a range are dead, the range cannot be streamed and the plan would wait forever. As a last resort, \`--forget\` proceeds without them. Data stored only on those nodes is lost, and you must confirm with the cluster name. Forget all permanently dead nodes in one plan (\`--stage\`, then \`kv cluster commit\`).
 
@@ -17,18 +20,14 @@ A removed node can never rejoin: its peers reject it. To give its ranges to a ne
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n4 --dry-run',
     '<%= config.bin %> <%= command.id %> n4',
+    '<%= config.bin %> <%= command.id %> --host m3 --confirm m3',
     '<%= config.bin %> <%= command.id %> n4 --forget --confirm CLUSTER',
   ];
 
-  static override readonly args = {
-    node: Args.string({
-      description: 'name of the dead node',
-      ignoreStdin: true,
-      required: true,
-    }),
-  };
+  static override readonly args = nodeArg('name of the dead node');
 
   static override readonly flags = {
+    ...HOST_FLAG,
     ...NODE_CHANGE_FLAGS,
     forget: Flags.boolean({
       helpGroup: 'SAFETY',
@@ -38,19 +37,19 @@ A removed node can never rejoin: its peers reject it. To give its ranges to a ne
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeRemove);
-    const { node } = args;
+    const target = targetOf(args.node, flags.host);
     if (flags.forget) {
       await this.changeNode(flags, {
-        change: { action: 'forget', node },
-        node: undefined,
-        what: `This forgets ${node}: data stored only on it or on other dead nodes will be permanently lost. Once data moves, the plan cannot be cancelled.`,
+        change: { action: 'forget', ...target },
+        what: (subject) =>
+          `This forgets ${subject}: data stored only on it or on other dead nodes will be permanently lost. Once data moves, the plan cannot be cancelled.`,
       });
       return;
     }
     await this.changeNode(flags, {
-      change: { action: 'remove', node },
-      node,
-      what: `This permanently removes ${node}: data stored only on it will be lost.`,
+      change: { action: 'remove', ...target },
+      what: (subject) =>
+        `This permanently removes ${subject}: data stored only on it will be lost.`,
     });
   }
 }

@@ -8,6 +8,8 @@ export default class NodeReplace extends NodeChangeCommand {
 
   static override readonly description = `First start the new node with --join, so that it is waiting to join. It takes over exactly the dead node's ranges and streams them from their other owners.
 
+One node then receives all the data. Where many nodes remain, \`kv node remove\` restores the replicas much sooner, and the checks say so. Either command interrupts a running plan, which resumes afterwards.
+
 The dead node can never rejoin: its peers reject it.`;
 
   static override readonly examples = [
@@ -38,8 +40,8 @@ The dead node can never rejoin: its peers reject it.`;
     const by = flags.with;
     await this.changeNode(flags, {
       change: { action: 'replace', node, by },
-      node,
-      what: `${by} will permanently replace ${node}: data stored only on ${node} will be lost.`,
+      what: () =>
+        `${by} will permanently replace ${node}: data stored only on ${node} will be lost.`,
     });
   }
 }

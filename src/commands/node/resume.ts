@@ -1,15 +1,21 @@
-import { DRAIN_ARGS, DrainCommand } from '../../cli/drain-command.js';
+import { DrainCommand } from '../../cli/drain-command.js';
+import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node-target.js';
 
 /** Lets a drained node accept clients again. */
 export default class NodeResume extends DrainCommand {
   static override readonly summary = 'let a drained node accept clients again';
 
-  static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> n2',
+    '<%= config.bin %> <%= command.id %> --host m3',
+  ];
 
-  static override readonly args = DRAIN_ARGS;
+  static override readonly args = nodeArg('node name or id');
+
+  static override readonly flags = HOST_FLAG;
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeResume);
-    await this.turn(false, flags, args.node);
+    await this.turn(false, flags, targetOf(args.node, flags.host));
   }
 }
