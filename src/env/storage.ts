@@ -45,7 +45,8 @@ export interface ValueHead {
 /**
  * A crash-safe ordered map of bytes (LevelDB in production). Batches are atomic and apply in call
  * order. A batch with `sync` is durable before its promise resolves, but a crash may still lose any
- * earlier unsynced batch. After a write fails, every later write fails too.
+ * earlier unsynced batch. After a write fails, every later write fails too. A read that meets
+ * damage throws StoreDamage, so a key that it does not return is really absent.
  */
 export interface Storage {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
@@ -185,6 +186,11 @@ export interface StorageOptions {
   readonly reserveBytes?: number | undefined;
   /** Treats a missing map as damage instead of creating it. */
   readonly mustExist?: boolean | undefined;
+  /**
+   * Whether reads may use a block that has a bad checksum but whose keys are in order. Allow it only
+   * while the map holds the only copy of values that have their own checksums.
+   */
+  readonly usesDamagedBlocks?: (() => boolean) | undefined;
 }
 
 /** The result of checking one file of an ordered map. */

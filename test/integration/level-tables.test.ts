@@ -156,11 +156,11 @@ it.each([
   { entries: 8_000, valueBytes: 100, holeBytes: 20, least: 5 },
   { entries: 8_000, valueBytes: 100, isEven: true, holeBytes: 2, least: 0 },
   { entries: 4, valueBytes: 300_000, holeBytes: ZEROS, least: 14 },
-])('LevelDB can fully iterate a damaged table that is reported as readable: %j', async (row) => {
+])('a map can fully iterate a damaged table that is reported as readable: %j', async (row) => {
   const { holeBytes, least, ...content } = row;
   const folder = `readable-${JSON.stringify(row).replace(/\W+/g, '-')}`;
   const entriesIn = async (): Promise<number> => {
-    const storage = await disk.openStorage(folder, OPTIONS);
+    const storage = await disk.openStorage(folder, { ...OPTIONS, usesDamagedBlocks: () => true });
     let entries = 0;
     const all = { gte: new Uint8Array(0), lt: Uint8Array.of(0xff) };
     for await (const { key } of storage.iterate(all)) entries += Math.sign(key.length);

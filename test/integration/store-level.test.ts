@@ -153,7 +153,7 @@ describe('damage to the log', () => {
   it('is detected at the next open, anywhere before the tail', async () => {
     const disk = new LevelDisk(path);
     const store = await openSmall(disk);
-    for (let ms = 1; ms <= 400; ms++) await apply(store, `key-${ms}-${'x'.repeat(100)}`, ms);
+    for (let ms = 1; ms <= 330; ms++) await apply(store, `key-${ms}-${'x'.repeat(100)}`, ms);
     const sequence = store.sequence();
     const { file, bytes } = await logOf();
     const folder = join(path, SHARD_FOLDER);

@@ -1,29 +1,22 @@
 import { KvError } from '../../core/errors.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
-import { SLOT_SIZE } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
 import type { PagedCopy, PageQuestion } from '../../core/scan/scan-messages.js';
 import { recordOfSet, setOf } from '../../core/siblings/set-codec.js';
 import { DATA_KEY_HEADER, decodeDataKey, type DataKey } from '../../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
-import { hex32, writeU32be } from '../../stdx/bytes.js';
+import { writeU32be } from '../../stdx/bytes.js';
 import { readCopy } from '../store/background-store.js';
-import { dataBound, dataOfSlots } from '../store/data-range.js';
-import type { HashTree } from '../store/hash-tree/hash-tree.js';
+import { dataOfSlots } from '../store/data-range.js';
 import { HEAD_BYTES, headOf } from '../store/log/index-entry.js';
 import { decodeHead } from '../store/read-many.js';
 import { newerFormat } from '../store/store-refusals.js';
 import type { Store } from '../store/store.js';
-import { higher, intersect, isBelow, lower, slotsOf, type DataRange } from './scan-range.js';
-import { SeenRecords } from './seen-records.js';
-import type { SlotChecks } from './slot-checks.js';
+import { higher, intersect, isBelow, lower, type DataRange } from './scan-range.js';
 
 export interface PageReadParts {
   readonly store: Pick<Store, 'scanHeads' | 'readSystem' | 'read'>;
-  /** Without these, the read does not notice records that a damaged index hides. */
-  readonly hashTree?: Pick<HashTree, 'roots' | 'leaves'>;
-  readonly checks?: SlotChecks;
   /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
 }
@@ -49,7 +42,7 @@ interface Match {
 
 /**
  * Reads one page from the local store, past the record cache. It walks the index, and reads a
- * large value only if its key matches. The page ends before anything that cannot be verified.
+ * large value only if its key matches. The page ends before an unreadable record.
  */
 export class PageRead {
   readonly #parts: PageReadParts;
@@ -68,27 +61,20 @@ export class PageRead {
   /** @throws KvError if the store has failed or is closing */
   async run(): Promise<LocalPage> {
     const { namespace, question } = this.#task;
-    const { hashTree } = this.#parts;
-    const differing: number[] = [];
     for (const run of question.runs) {
       const range = intersect(dataOfSlots(namespace, run), { gte: question.gte, lt: this.#until });
       if (!isBelow(range.gte, range.lt)) continue;
-      const seen = await this.#walk(range);
+      await this.#walk(range);
       if (!isBelow(range.gte, this.#until)) break;
-      if (hashTree === undefined) continue;
-      const walked = slotsOf({ gte: range.gte, lt: lower(range.lt, this.#until) });
-      for (const slot of await seen.differing(hashTree, namespace, walked)) differing.push(slot);
     }
-    await this.#verify(differing);
     await this.#loadValues();
     const copies = this.#covered().map((match) => copyOf(match, question));
     return { copies, until: this.#until, obstacle: this.#obstacle };
   }
 
-  async #walk(range: DataRange): Promise<SeenRecords> {
+  async #walk(range: DataRange): Promise<void> {
     const { question, budget } = this.#task;
     const spent = this.#spent;
-    const seen = new SeenRecords();
     // The entry after the budget shows where the next page starts.
     const limit = budget.records - spent.records + 1;
     for await (const { key: dataKey, head } of this.#parts.store.scanHeads({ limit, ...range })) {
@@ -97,7 +83,6 @@ export class PageRead {
         await this.#endAtUnreadable(dataKey, record);
         break;
       }
-      seen.add(dataKey, record);
       if (
         spent.records >= budget.records ||
         spent.bytes >= budget.bytes ||
@@ -112,20 +97,6 @@ export class PageRead {
       spent.bytes += dataKey.length + (this.#needsValue(record) ? record.encodedBytes : HEAD_BYTES);
       if (!record.tombstone) spent.live += 1;
     }
-    return seen;
-  }
-
-  async #verify(slots: readonly number[]): Promise<void> {
-    const { namespace } = this.#task;
-    const doubt = await this.#parts.checks?.firstInDoubt(namespace, slots);
-    if (doubt === undefined) return;
-    const token = doubt.slot * SLOT_SIZE;
-    // An unreadable record could mask hidden ones, so its whole slot is in doubt.
-    const obstacle = doubt.isCorrupt
-      ? (this.#obstacle ??
-        new KvError('KV_CORRUPT', `a record near token ${hex32(token)} is corrupt`))
-      : undefined;
-    this.#endAt(dataBound(namespace, token), obstacle);
   }
 
   /** A value may be newer, and larger, than the head that the walk saw. */

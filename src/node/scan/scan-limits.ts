@@ -24,9 +24,6 @@ export const SCAN_LIMITS = {
   served: 128,
   /** Open `Scan` calls. A reader that has stalled holds one page in memory. */
   streams: 256,
-  /** Slots that one page compares with the hash tree at a time, and how long it waits for them. */
-  checksAtOnce: 8,
-  checkMs: 400,
   /** The longest pause before a page. */
   restMs: 500,
 } as const;

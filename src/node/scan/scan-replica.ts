@@ -14,9 +14,8 @@ import { listOpenKeys } from './open-keys.js';
 import { PageRead, type LocalPage, type PageReadParts } from './page-read.js';
 import { pageBudget, SCAN_LIMITS, type PageBudget } from './scan-limits.js';
 import { isBelow, lower } from './scan-range.js';
-import { SlotChecks } from './slot-checks.js';
 
-export interface ScanReplicaParts extends Required<Pick<PageReadParts, 'hashTree' | 'heal'>> {
+export interface ScanReplicaParts extends Pick<PageReadParts, 'heal'> {
   readonly clock: Clock;
   readonly expiry: ExpiryClock;
   readonly store: Store;
@@ -35,11 +34,11 @@ export interface PageRequest {
 
 /** The replica side of a scan. It keeps no snapshot or iterator between pages. */
 export class ScanReplica {
-  readonly #parts: ScanReplicaParts & PageReadParts;
+  readonly #parts: ScanReplicaParts;
   #running = 0;
 
   constructor(parts: ScanReplicaParts) {
-    this.#parts = { checks: new SlotChecks(parts.clock, parts.store), ...parts };
+    this.#parts = parts;
   }
 
   /**

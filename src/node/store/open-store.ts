@@ -1,5 +1,4 @@
 import { assert } from '../../stdx/assert.js';
-import { AbsenceCheck } from './absence-check.js';
 import { HashTree } from './hash-tree/hash-tree.js';
 import { Store, type StoreParts } from './store.js';
 
@@ -30,9 +29,5 @@ export async function openStore(
   const [hashTree] = opened;
   assert(hashTree !== undefined, 'the hash tree was opened with the store');
   hashTree.start(store);
-  const onDamage = (detail: string): void => {
-    store.reportIndexDamage(detail);
-  };
-  store.checkAbsences(new AbsenceCheck({ clock: env.clock, hashTree, onDamage }));
   return { store, hashTree };
 }

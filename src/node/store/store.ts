@@ -16,11 +16,9 @@ import { transientBytes } from '../../stdx/transient-bytes.js';
 import type { Readiness } from '../services.js';
 import { SetMerge } from '../siblings/set-changes.js';
 import { ShardSiblings } from '../siblings/shard-siblings.js';
-import type { AbsenceCheck } from './absence-check.js';
 import { writePatiently } from './background-store.js';
 import { CorruptRecords } from './corrupt-records.js';
 import type { SpaceUse } from './disk-reserve.js';
-import type { SlotState } from './hash-tree/slot-check.js';
 import { RECORD_INDEXES } from './indexes/record-indexes.js';
 import { KeyCounts } from './key-counts.js';
 import { advised, openShard, type ShardParts } from './loss/open-shard.js';
@@ -104,7 +102,6 @@ export class Store {
   readonly #reader: StoreReader;
   readonly #options: StorageOptions;
   readonly #size: RecordBytes;
-  #absences: AbsenceCheck | undefined;
   #closing = false;
   #indexDamage: KvError | undefined;
   #damageNoted: Promise<void> | undefined;
@@ -319,7 +316,7 @@ export class Store {
         {
           dataKey: encodeDataKey(query),
           deadlineMs: query.deadlineMs,
-          done: this.#checkingAbsence(query, done),
+          done,
         },
         query.skipsCache,
       );
@@ -339,7 +336,7 @@ export class Store {
           dataKey: encodeDataKey(query),
           deadlineMs,
           headOnly: true,
-          done: this.#checkingAbsence(query, done),
+          done,
         },
         query.skipsCache,
       );
@@ -458,22 +455,6 @@ export class Store {
     await this.#damageNoted;
   }
 
-  /** Installs the check that must pass before a key is reported as missing. */
-  checkAbsences(check: AbsenceCheck): void {
-    this.#absences = check;
-  }
-
-  /**
-   * Checks that the index shows every record of a slot. Call it before acting on a record's absence
-   * from a scan.
-   * @throws KvError
-   */
-  async checkSlot(namespace: number, slot: number): Promise<SlotState> {
-    const state = (await this.#absences?.check(namespace, slot)) ?? 'intact';
-    if (this.#indexDamage !== undefined) throw this.#indexDamage;
-    return state;
-  }
-
   get isIndexDamaged(): boolean {
     return this.#indexDamage !== undefined;
   }
@@ -496,25 +477,6 @@ export class Store {
 
   #refusal(): KvError | undefined {
     return this.#closing ? closing() : this.#indexDamage;
-  }
-
-  #checkingAbsence<R extends RecordHead>(
-    { namespace, token }: RecordQuery,
-    done: (outcome: ReadOutcome<R>) => void,
-  ): (outcome: ReadOutcome<R>) => void {
-    return (outcome) => {
-      if (outcome.kind !== 'missing' || this.#absences === undefined) done(outcome);
-      else
-        void this.checkSlot(namespace, slotOf(token)).then(
-          (state) => {
-            done(state === 'corrupt' ? { kind: 'corrupt' } : outcome);
-          },
-          (error: unknown) => {
-            if (!(error instanceof KvError)) throw error;
-            done({ kind: 'failed', error });
-          },
-        );
-    };
   }
 
   /**

@@ -43,20 +43,21 @@ describe('a node whose index is lost', () => {
   });
 });
 
-describe('a node whose index hides an acknowledged key that another replica missed', () => {
+describe('a node whose index cannot read an acknowledged key that another replica missed', () => {
   it('stops serving with one event and one alert, and has the key after a restart', async () => {
     const cluster = await withLogs(14);
     cluster.kill('n3');
     await cluster.execute('n2', { kind: 'put', key: 'k', value: 'kept' });
     cluster.kill('n2');
     const { disk } = cluster.machine('n1');
-    disk.damage(SHARD_FOLDER, disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!, () => undefined);
+    disk.failReads(SHARD_FOLDER, disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!);
     await cluster.start('n3');
     const get = { kind: 'get', key: 'k', level: 'quorum' } as const;
     await cluster.failure(cluster.execute('n3', get));
     await cluster.scheduler.advance(30_000);
 
-    const advice = /^stopped serving: the index is damaged; .+ restart the node .+ hides records/;
+    const advice =
+      /^stopped serving: the index is damaged; .+ restart the node .+ cannot read a block/;
     const events = cluster.at('n1').node.events.after(0);
     expect(events.filter(({ message }) => message.includes('index'))).toMatchObject([
       { severity: 'bad', message: expect.stringMatching(advice) as string },

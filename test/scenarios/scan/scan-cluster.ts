@@ -81,6 +81,10 @@ export class ScanCluster extends ChangingCluster {
     this.machine(name).disk.damage(SHARD_FOLDER, dataKeyOf(key), how);
   }
 
+  failReads(name: string, key: string): void {
+    this.machine(name).disk.failReads(SHARD_FOLDER, dataKeyOf(key));
+  }
+
   #tapped(link: PeerLink): PeerLink {
     const [data, repair] = [link.data.bind(link), link.repair.bind(link)];
     const { host } = link.address;

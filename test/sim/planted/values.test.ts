@@ -4,10 +4,9 @@ import type * as ReplicaOutcomeModule from '../../../src/node/coordinator/replic
 import type * as ExpiryModule from '../../../src/core/version/expiry.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import type { BatchOperation } from '../../../src/env/storage.js';
-import { AbsenceCheck } from '../../../src/node/store/absence-check.js';
 import { WriteBatch } from '../../../src/node/store/write-batch.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
-import { both, CUT_OFF, expectCaught, inMethod, named } from './find-violation.js';
+import { CUT_OFF, expectCaught, inMethod, named } from './find-violation.js';
 
 type Mistake =
   'a tombstone is no copy' | 'nothing expires' | 'an unconfirmed write is reported as not applied';
@@ -75,17 +74,13 @@ const TORN: readonly ScheduledFault[] = [
 describe('the simulator detects an incorrect value when', { timeout: 120_000 }, () => {
   it('replicas drop tombstones immediately', async () => {
     await expectCaught({
-      plant: both(
-        inMethod(
-          WriteBatch.prototype,
-          'operations',
-          (operations) =>
-            function (this: WriteBatch) {
-              return withoutTombstones(operations.call(this));
-            },
-        ),
-        // This check would notice that the hash tree includes missing records.
-        inMethod(AbsenceCheck.prototype, 'check', () => () => Promise.resolve('intact')),
+      plant: inMethod(
+        WriteBatch.prototype,
+        'operations',
+        (operations) =>
+          function (this: WriteBatch) {
+            return withoutTombstones(operations.call(this));
+          },
       ),
       rule: 'acknowledged-write-lost',
       seeds: 5,

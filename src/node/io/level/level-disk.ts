@@ -9,6 +9,7 @@ import { makeDirectory, syncDirectory, SyncUnsupported } from '../files/director
 import { FileLogFolder } from '../files/file-log-folder.js';
 import { fullDiskAdvice } from '../files/full-disk.js';
 import { volumeOf } from '../files/volume.js';
+import { clearDamageNote } from './damage-note.js';
 import { isHeadless } from './headless.js';
 import { LevelStorage } from './level-storage.js';
 import { checkTables, mendTables } from './tables/check-tables.js';
@@ -107,6 +108,7 @@ export class LevelDisk implements Disk {
       // LevelDB's repair reads damaged blocks unchecked, which can abort the process.
       await mendTables(path);
       await ClassicLevel.repair(path);
+      await clearDamageNote(path);
     } catch (cause) {
       const message = `The store in ${path} cannot be repaired: ${textOf(cause)}`;
       throw new KvError('KV_STORE_FAILED', message, { cause });

@@ -1,10 +1,10 @@
-import { ClassicLevel, type Iterator } from 'classic-level';
+import { performance } from 'node:perf_hooks';
+import { ClassicLevel } from 'classic-level';
 import { KvError } from '../../../core/errors.js';
 import type {
   BatchOperation,
   HeadEntry,
   KeyRange,
-  LevelFigures,
   Storage,
   StorageEntry,
   StorageFigures,
@@ -13,23 +13,25 @@ import type {
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
-import { compareBytes } from '../../../stdx/bytes.js';
-import { eachOfPages } from '../../../stdx/each-of-pages.js';
-import { withLimitAdvice } from '../files/full-disk.js';
-import { InlineReads } from '../files/inline-reads.js';
+import { noteDamage, refuseNotedDamage } from './damage-note.js';
 import { flushLog } from './flush-log.js';
-import { offHeap, WriteBuffer, type Level } from './write-buffer.js';
+import { failed, openError } from './level-errors.js';
+import { readLevels } from './level-figures.js';
+import { LevelReader } from './level-reader.js';
+import { Memtable } from './memtable.js';
+import { LiveTables } from './tables/live-tables.js';
+import { TableCache } from './tables/table-cache.js';
+import { WriteBuffer, type Level } from './write-buffer.js';
 
-type LevelIterator = Iterator<Level, Uint8Array, Uint8Array>;
+/** LevelDB reads tables only to compact them, so it gets the smallest caches that it accepts. */
+const LEVEL_CACHES = { cacheSize: 64 * 1024, maxOpenFiles: 74 };
 
-/** An iterator page ends at whichever of these limits it reaches first. */
-const PAGE_ENTRIES = 1000;
-const PAGE_BYTES = 256 * 1024;
-/** Maximum open table files. This exceeds the table count at every tested data size. */
-const OPEN_FILES = 4096;
-
-/** Up to this many lookups cost less than a round trip through the thread pool. */
-const INLINE_KEYS = 4;
+/** How often to look for finished compactions. The files that they replace stay open until then. */
+const REFRESH_MS = 500;
+/** The shortest time between two compactions that iterations cause. */
+const PURGE_EVERY_MS = 60_000;
+/** A flush starts at this share of the write buffer, before LevelDB would start its own. */
+const FLUSH_SHARE = 0.75;
 
 const PROPERTIES = ['leveldb.stats', 'leveldb.approximate-memory-usage'];
 const LEVELS = 7;
@@ -40,98 +42,114 @@ const LEVELS = 7;
  */
 const NOTHING = new Uint8Array(0);
 
-/** Implements Storage on LevelDB. */
+interface Opened {
+  readonly level: Level;
+  readonly tables: LiveTables;
+  readonly cache: TableCache;
+}
+
+/**
+ * Implements Storage on LevelDB, which writes, merges and compacts the tables. Reads never reach
+ * it: `LevelReader` serves them (see docs/adr/0023-we-read-the-tables-ourselves.md).
+ */
 export class LevelStorage implements Storage {
   readonly #path: string;
   readonly #level: Level;
-  readonly #sparse = new SparseLookup(async (gte, lte, limit) => {
-    const iterator = this.#level.iterator({ gte, lte, limit, highWaterMarkBytes: PAGE_BYTES });
-    const found: [Uint8Array, Uint8Array][] = [];
-    try {
-      // The byte limit can cut a page short, so only an empty page marks the end.
-      while (found.length < limit) {
-        const page = await iterator.nextv(limit - found.length);
-        if (page.length === 0) break;
-        found.push(...page);
-      }
-      return found;
-    } finally {
-      await iterator.close();
-    }
-  });
-  readonly #inline = new InlineReads();
+  readonly #tables: LiveTables;
+  readonly #cache: TableCache;
+  readonly #flushBytes: number;
   readonly #writes: WriteBuffer;
+  readonly #reader: LevelReader;
+  readonly #timer: NodeJS.Timeout;
+  /** The first takes the writes. The others are being flushed. */
+  #memtables: readonly Memtable[] = [new Memtable()];
+  /** Resolves when the last flush has finished or failed. */
+  #flushed: Promise<void> = Promise.resolve();
+  #isFollowing = false;
+  #purging: Promise<void> | undefined;
+  #nextPurgeMs = 0;
+  /** Fails all writes. */
+  #failure: KvError | undefined;
+  /** Fails all reads too: the storage is closed, or its tables can no longer be trusted. */
+  #stopped: KvError | undefined;
+  #closed: Promise<void> | undefined;
 
-  private constructor(path: string, level: Level) {
+  private constructor(path: string, options: StorageOptions, { level, tables, cache }: Opened) {
     this.#path = path;
     this.#level = level;
+    this.#tables = tables;
+    this.#cache = cache;
+    this.#flushBytes = options.writeBufferBytes * FLUSH_SHARE;
     this.#writes = new WriteBuffer(level, (cause) => failed('write a batch', cause));
+    this.#reader = new LevelReader({
+      memtables: () => this.#memtables,
+      tables,
+      cache,
+      onDeletions: (first, last) => {
+        this.#purge(first, last);
+      },
+      closed: closedError,
+    });
+    this.#timer = setInterval(() => void this.#follow(), REFRESH_MS).unref();
   }
 
   /** @throws KvError KV_STORE_FAILED, KV_DATA_DIR_LOCKED */
   static async open(path: string, options: StorageOptions): Promise<LevelStorage> {
+    await refuseNotedDamage(path);
     const level: Level = new ClassicLevel(path, { keyEncoding: 'view', valueEncoding: 'view' });
-    const { cacheBytes: cacheSize, writeBufferBytes: writeBufferSize } = options;
-    const maxFileSize = options.maxFileBytes;
+    const { writeBufferBytes: writeBufferSize, maxFileBytes: maxFileSize } = options;
     try {
-      await level.open({ cacheSize, writeBufferSize, maxFileSize, maxOpenFiles: OPEN_FILES });
+      await level.open({ writeBufferSize, maxFileSize, ...LEVEL_CACHES });
     } catch (error) {
       throw openError(path, error);
     }
-    return new LevelStorage(path, level);
+    const cache = new TableCache(options.cacheBytes);
+    const usesDamagedBlocks = options.usesDamagedBlocks ?? ((): boolean => false);
+    try {
+      const tables = await LiveTables.open({ path, cache, usesDamagedBlocks });
+      return new LevelStorage(path, options, { level, tables, cache });
+    } catch (error) {
+      await level.close();
+      throw error;
+    }
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    if (this.#writes.isBehind([key])) await this.#writes.submit();
-    try {
-      return plain(await this.#level.get(key));
-    } catch (error) {
-      throw failed('read a key', error);
-    }
+    return (await this.getMany([key]))[0];
   }
 
-  async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
-    if (this.#writes.isBehind(keys)) await this.#writes.submit();
-    try {
-      if (keys.length <= INLINE_KEYS && this.#inline.begin()) return this.#getInline(keys);
-      const few = await this.#sparse.find(keys);
-      if (few !== undefined) return few.map(plain);
-      const values = await this.#level.getMany(keys.map(offHeap));
-      for (let i = 0; i < values.length; i++) values[i] = plain(values[i]);
-      return values;
-    } catch (error) {
-      throw failed('read keys', error);
-    }
-  }
-
-  #getInline(keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
-    try {
-      return keys.map((key) => plain(this.#level.getSync(offHeap(key))));
-    } finally {
-      this.#inline.end();
-    }
+  getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return this.#stopped === undefined ? this.#reader.getMany(keys) : Promise.reject(this.#stopped);
   }
 
   async getHeads(keys: readonly Uint8Array[]): Promise<readonly (ValueHead | undefined)[]> {
     return (await this.getMany(keys)).map(wholeHead);
   }
 
-  write(operations: readonly BatchOperation[], options: { readonly sync: boolean }): Promise<void> {
-    return this.#writes.write(operations, options);
+  async write(
+    operations: readonly BatchOperation[],
+    options: { readonly sync: boolean },
+  ): Promise<void> {
+    const failure = this.#stopped ?? this.#failure ?? this.#writes.failure;
+    if (failure !== undefined) throw failure;
+    const memtable = this.#memtables[0]!;
+    // No read may see a synced write before it is durable.
+    const batch = memtable.add(operations, { isHidden: options.sync });
+    const written = this.#writes.write(operations, options);
+    const earlierFlush = memtable.sizeBytes < this.#flushBytes ? undefined : this.#flushed;
+    if (earlierFlush !== undefined)
+      this.flush().catch((error: unknown) => {
+        this.#failure ??= error instanceof KvError ? error : failed('flush its memtable', error);
+      });
+    await written;
+    if (options.sync) memtable.reveal(batch);
+    // This bounds the number of memtables.
+    if (earlierFlush !== undefined) await earlierFlush;
   }
 
-  iterate({ gte, lt, reverse = false, limit = -1 }: KeyRange): AsyncIterable<StorageEntry> {
-    const snapshot = (): LevelIterator => {
-      try {
-        return this.#level.iterator({ gte, lt, reverse, limit, highWaterMarkBytes: PAGE_BYTES });
-      } catch (error) {
-        throw failed('iterate', error);
-      }
-    };
-    if (!this.#writes.isBehind()) return eachOfPages(pages(snapshot()));
-    // Later writes queue behind the snapshot, so it shows the state at this call.
-    const submitted = this.#writes.submit();
-    return eachOfPages(pages(this.#writes.inTurn(() => submitted.then(snapshot))));
+  iterate(range: KeyRange): AsyncIterable<StorageEntry> {
+    if (this.#stopped !== undefined) throw this.#stopped;
+    return this.#reader.iterate(range);
   }
 
   iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
@@ -160,7 +178,8 @@ export class LevelStorage implements Storage {
     try {
       const stats = this.#level.getProperty('leveldb.stats');
       const tables = this.#level.getProperty('leveldb.sstables');
-      const memoryBytes = Number(this.#level.getProperty('leveldb.approximate-memory-usage'));
+      let memoryBytes = Number(this.#level.getProperty('leveldb.approximate-memory-usage'));
+      for (const { sizeBytes } of [this.#cache, ...this.#memtables]) memoryBytes += sizeBytes;
       return { levels: readLevels(stats, tables), memoryBytes };
     } catch (error) {
       throw failed('read its statistics', error);
@@ -175,9 +194,20 @@ export class LevelStorage implements Storage {
     return undefined;
   }
 
+  /** Data blocks decoded and bytes read from tables so far, by lookups and iterations. */
+  readCounts(): { readonly blocks: number; readonly bytes: number } {
+    return { ...this.#cache.counts };
+  }
+
+  /** Resolves when the cache holds the indexes and filters that it has room for. */
+  async warmed(): Promise<void> {
+    await this.#tables.loaded();
+  }
+
   async compact({ gte, lt }: Pick<KeyRange, 'gte' | 'lt'>): Promise<void> {
-    if (this.#writes.isBehind()) await this.#writes.submit();
+    await this.flush();
     await this.#compact(gte, lt);
+    await this.#refresh();
   }
 
   async #compact(gte: Uint8Array, lt: Uint8Array): Promise<void> {
@@ -188,181 +218,72 @@ export class LevelStorage implements Storage {
     }
   }
 
-  async flush(): Promise<void> {
-    await this.#writes.submit();
-    await flushLog(this.#path, {
-      switchLog: () => this.#compact(NOTHING, NOTHING),
-      betweenWrites: (step) => this.#writes.inTurn(step),
-    });
+  /** Compacts a range of deleted keys, so that later iterations need not step over them. */
+  #purge(first: Uint8Array, last: Uint8Array): void {
+    const nowMs = performance.now();
+    if (this.#stopped !== undefined || nowMs < this.#nextPurgeMs) return;
+    this.#nextPurgeMs = nowMs + PURGE_EVERY_MS;
+    this.#purging ??= this.compact({ gte: first, lt: last })
+      // LevelDB fails the next write after a failed compaction, and `#refresh` keeps any damage.
+      .catch(() => undefined)
+      .finally(() => (this.#purging = undefined));
   }
 
-  async close(): Promise<void> {
+  async flush(): Promise<void> {
+    if (this.#stopped !== undefined) throw this.#stopped;
+    const frozen = this.#memtables;
+    this.#memtables = [new Memtable(), ...frozen];
+    const submitted = this.#writes.submit();
+    const flushed = this.#flushed.then(async () => {
+      await submitted;
+      await flushLog(this.#path, {
+        switchLog: () => this.#compact(NOTHING, NOTHING),
+        betweenWrites: (step) => this.#writes.inTurn(step),
+      });
+      await this.#refresh();
+      this.#memtables = this.#memtables.filter((memtable) => !frozen.includes(memtable));
+    });
+    // The caller gets the error below. The next flush covers these memtables too.
+    this.#flushed = flushed.catch(() => undefined);
+    await flushed;
+  }
+
+  async #follow(): Promise<void> {
+    if (this.#isFollowing) return;
+    this.#isFollowing = true;
+    // Reads go on with the tables that they have, and the next flush reports a lasting failure.
+    await this.#refresh().catch(() => undefined);
+    this.#isFollowing = false;
+  }
+
+  async #refresh(): Promise<void> {
+    try {
+      await this.#tables.refresh();
+    } catch (error) {
+      if (error instanceof StoreDamage && !(this.#stopped instanceof StoreDamage)) {
+        this.#stopped = error;
+        await noteDamage(this.#path, error.message);
+      }
+      throw error;
+    }
+  }
+
+  close(): Promise<void> {
+    return (this.#closed ??= this.#close());
+  }
+
+  async #close(): Promise<void> {
+    this.#stopped ??= closedError();
+    clearInterval(this.#timer);
+    await Promise.all([this.#reader.stop(), this.#flushed, this.#purging]);
     await this.#writes.drained();
     await this.#level.close();
+    // A last compaction may have copied damage. If so, the note fails the next open.
+    await this.#refresh().catch(() => undefined);
+    await this.#tables.close();
   }
 }
 
-async function* pages(
-  snapshot: LevelIterator | Promise<LevelIterator>,
-): AsyncGenerator<StorageEntry[], void, undefined> {
-  const iterator = await snapshot;
-  try {
-    for (;;) {
-      const page = await iterator.nextv(PAGE_ENTRIES);
-      if (page.length === 0) return;
-      yield page.map((entry) => ({ key: plain(entry[0]), value: plain(entry[1]) }));
-    }
-  } catch (error) {
-    throw failed('iterate', error);
-  } finally {
-    await iterator.close();
-  }
-}
-
-/**
- * Views a Buffer as a plain Uint8Array, because Buffer's `slice` shares memory instead of copying.
- */
-function plain<T extends Uint8Array | undefined>(bytes: T): T | Uint8Array {
-  return bytes === undefined
-    ? bytes
-    : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-
-function openError(path: string, error: unknown): KvError {
-  const cause = error instanceof Error && error.cause !== undefined ? error.cause : error;
-  if (codeOf(cause) === 'LEVEL_LOCKED') {
-    const message = `${path} is in use by another process: stop it, or give this node its own directory`;
-    return new KvError('KV_DATA_DIR_LOCKED', message, { cause });
-  }
-  const reason = textOf(cause)
-    .replaceAll(`${path}/`, '')
-    .replace(/^IO error: /, '');
-  const message = `The store in ${path} cannot be opened: ${reason}`;
-  if (isDamage(cause)) return new StoreDamage(message, cause);
-  return new KvError('KV_STORE_FAILED', withLimitAdvice(message, cause), { cause });
-}
-
-function failed(what: string, cause: unknown): KvError {
-  const message = `The store cannot ${what}: ${textOf(cause)}`;
-  if (isDamage(cause)) return new StoreDamage(message, cause);
-  return new KvError('KV_STORE_FAILED', withLimitAdvice(message, cause), { cause });
-}
-
-/** True for a missing, truncated or corrupt file, but not for permission errors or a full disk. */
-function isDamage(cause: unknown): boolean {
-  const code = codeOf(cause);
-  if (code === 'LEVEL_CORRUPTION' || code === 'LEVEL_NOT_FOUND') return true;
-  // `getSync` gives its I/O errors no code.
-  const isIoError = code === 'LEVEL_IO_ERROR' || textOf(cause).startsWith('IO error: ');
-  // LevelDB reports a truncated table as an invalid argument.
-  return (
-    isIoError &&
-    /: (?:No such file or directory|Invalid argument|Input\/output error)$/.test(textOf(cause))
-  );
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined;
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
-const MIB = 1024 * 1024;
-/** `  1        5        5         0        5         6`: level, files, MiB, seconds, MiB read, MiB written. */
-const STATS_LINE = /^ *(\d+) +\d+ +\d+ +\d+ +(\d+) +(\d+)$/;
-const LEVEL_LINE = /^--- level (\d+) ---$/;
-/** ` 17:123['a' .. 'd']`: file number, size in bytes and escaped key range. */
-const TABLE_LINE = /^ \d+:(\d+)\[/;
-
-/**
- * Parses per-level statistics from `leveldb.stats` and `leveldb.sstables`. Omits levels with no
- * files and no I/O.
- */
-function readLevels(stats: string, tables: string): readonly LevelFigures[] {
-  const levels = new Map<number, { -readonly [K in keyof LevelFigures]: LevelFigures[K] }>();
-  const at = (level: number): { -readonly [K in keyof LevelFigures]: LevelFigures[K] } => {
-    const known = levels.get(level);
-    if (known !== undefined) return known;
-    const fresh = { level, files: 0, bytes: 0, readBytes: 0, writtenBytes: 0 };
-    levels.set(level, fresh);
-    return fresh;
-  };
-  for (const line of stats.split('\n')) {
-    const [, level, read, written] = STATS_LINE.exec(line) ?? [];
-    if (level === undefined) continue;
-    at(Number(level)).readBytes = Number(read) * MIB;
-    at(Number(level)).writtenBytes = Number(written) * MIB;
-  }
-  let current = 0;
-  for (const line of tables.split('\n')) {
-    const [, level] = LEVEL_LINE.exec(line) ?? [];
-    if (level !== undefined) current = Number(level);
-    const [, bytes] = TABLE_LINE.exec(line) ?? [];
-    if (bytes === undefined) continue;
-    at(current).files += 1;
-    at(current).bytes += Number(bytes);
-  }
-  return [...levels.values()].sort((a, b) => a.level - b.level);
-}
-
-/** Returns up to `limit` entries from `first` to `last` inclusive, in order. */
-type EntriesBetween = (
-  first: Uint8Array,
-  last: Uint8Array,
-  limit: number,
-) => Promise<readonly (readonly [Uint8Array, Uint8Array])[]>;
-
-/** Below this many keys, point lookups are just as fast. */
-const LEAST_KEYS = 64;
-/** Minimum ratio of requested keys to entries in their range for a scan to be used. */
-const KEYS_PER_ENTRY = 8;
-/** The most lookups that skip the scan. The number doubles with each dense range in a row. */
-const PASSED_OVER = 64;
-
-/**
- * Looks up many ascending keys with one range scan. While a store is being loaded the range is
- * nearly empty, and a scan costs a tenth as much as point lookups.
- */
-export class SparseLookup {
-  readonly #between: EntriesBetween;
-  #passOver = 0;
-  #nextPassOver = 0;
-
-  constructor(between: EntriesBetween) {
-    this.#between = between;
-  }
-
-  /** Returns undefined if the range is dense, or the keys are too few or not ascending. */
-  async find(
-    keys: readonly Uint8Array[],
-  ): Promise<readonly (Uint8Array | undefined)[] | undefined> {
-    const [first, last] = [keys[0], keys.at(-1)];
-    if (keys.length < LEAST_KEYS || first === undefined || last === undefined) return undefined;
-    if (!areAscending(keys)) return undefined;
-    if (this.#passOver > 0) {
-      this.#passOver -= 1;
-      return undefined;
-    }
-    const most = Math.floor(keys.length / KEYS_PER_ENTRY);
-    const entries = await this.#between(first, last, most + 1);
-    if (entries.length > most) {
-      this.#passOver = this.#nextPassOver;
-      this.#nextPassOver = Math.min(PASSED_OVER, 2 * this.#nextPassOver + 1);
-      return undefined;
-    }
-    this.#nextPassOver = 0;
-    let next = 0;
-    return keys.map((key) => {
-      while (next < entries.length && compareBytes(entries[next]![0], key) < 0) next += 1;
-      const entry = entries[next];
-      return entry !== undefined && compareBytes(entry[0], key) === 0 ? entry[1] : undefined;
-    });
-  }
-}
-
-function areAscending(keys: readonly Uint8Array[]): boolean {
-  for (let i = 1; i < keys.length; i++) if (compareBytes(keys[i - 1]!, keys[i]!) >= 0) return false;
-  return true;
+function closedError(): KvError {
+  return new KvError('KV_STORE_FAILED', 'The store is closed');
 }

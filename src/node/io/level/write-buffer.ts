@@ -1,7 +1,6 @@
 import type { ChainedBatch, ClassicLevel } from 'classic-level';
 import type { KvError } from '../../../core/errors.js';
 import type { BatchOperation } from '../../../env/storage.js';
-import { cacheHash, ChangeMarks } from '../../../stdx/byte-cache.js';
 import { transientBytes } from '../../../stdx/transient-bytes.js';
 
 export type Level = ClassicLevel<Uint8Array, Uint8Array>;
@@ -17,20 +16,18 @@ const BUFFER = { bytes: 128 * 1024, ms: 50 };
 
 /**
  * Orders the writes to one LevelDB. Unsynced writes resolve when they are buffered and reach LevelDB
- * together, which saves a thread hop for each. A reader must `submit` first if `isBehind` says so.
+ * together, which saves a thread hop for each.
  */
 export class WriteBuffer {
   readonly #level: Level;
   readonly #describe: (cause: unknown) => KvError;
-  readonly #marks = new ChangeMarks();
   #buffered: Buffered | undefined;
   /** Resolves when the last queued step has finished or failed. */
   #turn: Promise<unknown> = Promise.resolve();
   #lastBatch: Promise<void> = Promise.resolve();
-  /** Batch numbers: the last one submitted, applied by LevelDB, and holding an unsynced write. */
+  /** Batch numbers: the last one submitted, and the last one applied by LevelDB. */
   #submitted = 0;
   #applied = 0;
-  #promised = 0;
   /**
    * The first write failure. LevelDB remembers a failed sync but not every failure, so a later
    * write could land after a gap.
@@ -40,6 +37,10 @@ export class WriteBuffer {
   constructor(level: Level, describe: (cause: unknown) => KvError) {
     this.#level = level;
     this.#describe = describe;
+  }
+
+  get failure(): KvError | undefined {
+    return this.#failed;
   }
 
   async write(
@@ -52,7 +53,6 @@ export class WriteBuffer {
       await this.submit(options);
       return;
     }
-    this.#promised = this.#submitted + 1;
     if (sizeBytes < BUFFER.bytes && this.#submitted <= this.#applied + 1) return;
     // Waiting only for earlier batches bounds memory, and lets this one overlap the next write.
     const earlier = this.#lastBatch;
@@ -60,15 +60,9 @@ export class WriteBuffer {
     await earlier;
   }
 
-  /** Whether LevelDB may lack an unsynced write to one of these keys, or to any key. */
-  isBehind(keys?: readonly Uint8Array[]): boolean {
-    if (this.#applied >= this.#promised) return false;
-    return keys?.some((key) => this.#marks.isChangedAfter(cacheHash(key), this.#applied)) ?? true;
-  }
-
   /**
    * Resolves when LevelDB has all writes so far. Callers may ignore the result, because a failure
-   * also fails every later write, and every read that needs the lost batch.
+   * also fails every later write.
    */
   submit(options = { sync: false }): Promise<void> {
     const buffered = this.#buffered;
@@ -113,7 +107,6 @@ export class WriteBuffer {
       });
       for (const operation of operations) {
         const key = offHeap(operation.key);
-        this.#marks.mark(cacheHash(key), this.#submitted + 1);
         if (operation.type === 'put') buffered.batch.put(key, offHeap(operation.value));
         else buffered.batch.del(key);
         buffered.sizeBytes += key.length + (operation.type === 'put' ? operation.value.length : 0);
@@ -132,7 +125,7 @@ export class WriteBuffer {
 const ON_HEAP_BYTES = 64;
 
 /** V8 keeps short arrays on its heap, and would allocate a buffer for each one passed to LevelDB. */
-export function offHeap(bytes: Uint8Array): Uint8Array {
+function offHeap(bytes: Uint8Array): Uint8Array {
   if (bytes.length > ON_HEAP_BYTES || bytes.byteOffset > 0) return bytes;
   const copy = transientBytes(bytes.length);
   for (let i = 0; i < bytes.length; i++) copy[i] = bytes[i]!;

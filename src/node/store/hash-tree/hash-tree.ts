@@ -9,7 +9,6 @@ import type { Hash64 } from '../../../stdx/hash64.js';
 import { ReadLimit } from '../read-limit.js';
 import type { Derivation, RecordChange } from '../record-change.js';
 import { PageScanner, type TreeStore } from './page-scanner.js';
-import { checkSlot, type SlotCheck } from './slot-check.js';
 import { SpanKeeper, SpanSearch } from './span-keeper.js';
 import { SpanReader } from './span-reader.js';
 import { SpanSplitter } from './span-splitter.js';
@@ -165,19 +164,6 @@ export class HashTree implements Derivation {
     const { signal } = this.#stopping;
     const parts = { pages: this.#pages, scanner, storage, clock: env.clock, signal };
     return await new TreeVerifier(parts).verify(range);
-  }
-
-  /**
-   * Compares one leaf with the heads of its records.
-   * @throws KvError when the storage fails or the tree stops
-   */
-  async checkSlot(namespace: number, slot: number): Promise<SlotCheck> {
-    const { scanner } = this.#require();
-    return await checkSlot(
-      { pages: this.#pages, scanner, storage: this.#parts.storage },
-      namespace,
-      slot,
-    );
   }
 
   /** Marks pages as unknown until they are recomputed from their records. */

@@ -1,18 +1,9 @@
-import {
-  emptyLeaves,
-  hashAt,
-  NO_RECORDS,
-  sameHash,
-  xorAt,
-} from '../../../core/hash-tree/leaf-hashes.js';
+import { hashAt, NO_RECORDS, sameHash } from '../../../core/hash-tree/leaf-hashes.js';
 import { PAGE_LEAVES } from '../../../core/hash-tree/leaf.js';
 import { SLOT_SIZE } from '../../../core/ring/token.js';
-import type { Storage } from '../../../env/storage.js';
 import { hex32 } from '../../../stdx/bytes.js';
 import type { Hash64 } from '../../../stdx/hash64.js';
 import { dataOfSlots } from '../data-range.js';
-import { decodeHead } from '../read-many.js';
-import { itemHash } from './item-hash.js';
 import type { PageScanner } from './page-scanner.js';
 import { pageIdOf, slotIdOf, slotOfId, type SlotId } from './tree-keys.js';
 import type { TreePages } from './tree-pages.js';
@@ -20,41 +11,9 @@ import type { TreePages } from './tree-pages.js';
 /** How a slot's records compare with its leaf. `corrupt`: a record is unreadable. `unknown`: the leaf is still being computed. */
 export type SlotState = 'intact' | 'differs' | 'corrupt' | 'unknown';
 
-export interface SlotCheck {
-  readonly state: SlotState;
-  /** Index entries that the check read. */
-  readonly records: number;
-}
-
 export interface SlotCheckParts {
   readonly pages: TreePages;
   readonly scanner: PageScanner;
-  readonly storage: Storage;
-}
-
-/**
- * Checks that the index shows all records of a slot. The common case does not wait for the writer.
- * @throws KvError
- */
-export async function checkSlot(
-  parts: SlotCheckParts,
-  namespace: number,
-  slot: number,
-): Promise<SlotCheck> {
-  const expected = await withLeaf(parts.pages, slotIdOf(namespace, slot), (leaf) => leaf);
-  if (expected === undefined) return { state: 'unknown', records: 0 };
-  if (sameHash(expected, NO_RECORDS)) return { state: 'intact', records: 0 };
-  const range = dataOfSlots(namespace, { from: slot, to: slot + 1 });
-  const shown = emptyLeaves(1);
-  let records = 0;
-  for await (const { key, head } of parts.storage.iterateHeads(range)) {
-    const record = decodeHead(key, head);
-    if (typeof record === 'object') xorAt(shown, 0, itemHash(key, record));
-    records += 1;
-  }
-  if (sameHash(expected, hashAt(shown, 0))) return { state: 'intact', records };
-  // A write may have landed between reading the leaf and scanning.
-  return { state: await compareSlot(parts, namespace, slot), records };
 }
 
 /** Compares one leaf with the heads of its records. Concurrent writes neither hide nor cause a difference. @throws KvError */

@@ -59,8 +59,12 @@ export class LogDisk implements Disk {
       acceptsLoss: this.#acceptsLoss,
     };
     try {
-      await this.#checkTables(hasLog);
-      return await openLogStorage(parts);
+      const isWhole = await this.#checkTables(hasLog);
+      let storage: LogStorage | undefined = undefined;
+      const usesDamagedBlocks = (): boolean =>
+        storage === undefined ? !hasLog || !isWhole : !storage.isRebuildable();
+      storage = await openLogStorage({ ...parts, options: { usesDamagedBlocks, ...options } });
+      return storage;
     } catch (error) {
       if (!(error instanceof IndexDamage) || !hasLog) throw error;
       if (await isRebuildable(this.#disk, LOG_FOLDER)) {
@@ -75,14 +79,15 @@ export class LogDisk implements Disk {
     }
   }
 
-  /** @throws IndexDamage */
-  async #checkTables(hasLog: boolean): Promise<void> {
+  /** Returns false if there is damage that the store can live with. @throws IndexDamage */
+  async #checkTables(hasLog: boolean): Promise<boolean> {
     const { buggify } = this.#env;
     const isDiscarded = hasLog && buggify !== undefined && buggify('store.rebuilt-index');
     if (isDiscarded && (await isRebuildable(this.#disk, LOG_FOLDER)))
       throw new IndexDamage('The simulator discarded the index');
     try {
       await checkBeforeOpen({ env: this.#env, folder: SHARD_FOLDER });
+      return true;
     } catch (error) {
       if (!(error instanceof TableDamage)) throw error;
       const isRestorable = hasLog && (await isRebuildable(this.#disk, LOG_FOLDER));
@@ -90,6 +95,7 @@ export class LogDisk implements Disk {
       // Some values are not in the log yet. Damage to them shows up as corrupt records, which are
       // healed.
       await noteRun(this.#disk, NOT_CHECKED);
+      return false;
     }
   }
 

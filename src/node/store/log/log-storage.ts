@@ -225,7 +225,9 @@ export class LogStorage implements Storage, LogUpkeep {
   }
 
   iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
-    return headsIn(this.#proposals.iterate(range));
+    return headsIn(this.#proposals.iterate(range), (error) => {
+      this.#failIfDamaged(error);
+    });
   }
 
   /**
@@ -454,6 +456,10 @@ export class LogStorage implements Storage, LogUpkeep {
     for (const { done } of [...writes, ...this.#queue.splice(0)]) done.reject(error);
   }
 
+  #failIfDamaged(error: unknown): void {
+    if (error instanceof StoreDamage && this.isRebuildable()) this.#fail(error, []);
+  }
+
   async #commit(writes: readonly Write[]): Promise<void> {
     const { index, log, table, carried } = this.#parts;
     const locator = new Locator(this.#locating);
@@ -536,7 +542,7 @@ export class LogStorage implements Storage, LogUpkeep {
         bytes = 0;
       }
     } catch (error) {
-      if (error instanceof StoreDamage && this.isRebuildable()) this.#fail(error, []);
+      this.#failIfDamaged(error);
       throw error;
     }
     yield await this.#values.entries(page);

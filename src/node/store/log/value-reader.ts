@@ -143,10 +143,31 @@ export function headOf(key: Uint8Array, held: Uint8Array): ValueHead {
     : { length: entry.place.length, bytes: entry.value ?? entry.place.head ?? UNREADABLE };
 }
 
-export async function* headsIn(
+/** Maps index entries to heads. `onError` sees the error that ends the iteration. */
+export function headsIn(
   entries: AsyncIterable<StorageEntry>,
-): AsyncGenerator<HeadEntry, void, undefined> {
-  for await (const { key, value } of entries) yield { key, head: headOf(key, value) };
+  onError: (error: unknown) => void,
+): AsyncIterableIterator<HeadEntry> {
+  const source = entries[Symbol.asyncIterator]();
+  const toHead = (next: IteratorResult<StorageEntry>): IteratorResult<HeadEntry> => {
+    if (next.done === true) return { done: true, value: undefined };
+    const { key, value } = next.value;
+    return { done: false, value: { key, head: headOf(key, value) } };
+  };
+  const rethrow = (error: unknown): never => {
+    onError(error);
+    throw error;
+  };
+  // An async generator would need three times as many promises.
+  const heads: AsyncIterableIterator<HeadEntry> = {
+    [Symbol.asyncIterator]: () => heads,
+    next: () => source.next().then(toHead, rethrow),
+    return: async () => {
+      await source.return?.();
+      return { done: true, value: undefined };
+    },
+  };
+  return heads;
 }
 
 /** Estimates the length of the value that an index entry describes. */

@@ -1,11 +1,13 @@
-import { compareBytes, concatBytes } from '../../../../stdx/bytes.js';
+import { concatBytes } from '../../../../stdx/bytes.js';
 import { crc32c } from '../../../../stdx/crc32c.js';
 import {
   FieldReader,
   FileDamage,
+  KEY_SUFFIX_BYTES,
   PART_BYTES,
   PAUSE,
   readU32le,
+  TRAILER_BYTES,
   unmasked,
   type FileCheck,
   type FilePart,
@@ -16,8 +18,6 @@ import { uncompressed } from './snappy.js';
 const FOOTER_BYTES = 48;
 const HANDLES_BYTES = 40;
 const MAGIC = [0x8b80fb57, 0xdb477524] as const;
-/** Each block is followed by its type and a checksum of the block and type. */
-export const TRAILER_BYTES = 5;
 /** Larger than any LevelDB table. Stops a corrupt length from exhausting memory. */
 const INDEX_BYTES_MAX = 128 * 1024 * 1024;
 /** Index entries to read before yielding to the event loop. */
@@ -59,12 +59,7 @@ type OnDamage = (block: TableBlock, isReadable: boolean) => void;
  * @throws FileDamage if the damage makes the whole table unreadable
  */
 export function* findDamage(bytes: number, onDamage: OnDamage): FileCheck<void> {
-  if (bytes < FOOTER_BYTES) throw new FileDamage('is too short to be a table');
-  const footerAt = bytes - FOOTER_BYTES;
-  const footer = yield { offset: footerAt, length: FOOTER_BYTES };
-  const [metaindex, index] = handlesOfFooter(footer);
-  refuseGap(endOf(index), footerAt);
-  refuseGap(endOf(metaindex), index.offset);
+  const [metaindex, index] = yield* readFooter(bytes);
   const entries = yield* readWhole(index);
   const blocks = yield* blocksIn(entries, NO_ENTRIES);
   const filters = yield* filtersIn(metaindex, onDamage);
@@ -83,6 +78,29 @@ export function* findDamage(bytes: number, onDamage: OnDamage): FileCheck<void> 
     const isData = block.blank === NO_ENTRIES;
     onDamage(block, isData && (yield* isInOrder(block, before, keyOf(block, entries))));
   }
+}
+
+/** Reads and verifies the index block of a table of this size. @throws FileDamage */
+export function* readIndex(bytes: number): FileCheck<Uint8Array> {
+  const [, index] = yield* readFooter(bytes);
+  return yield* readWhole(index);
+}
+
+/** Reads and verifies the filter block, which is empty if there is none. @throws FileDamage */
+export function* readFilters(bytes: number): FileCheck<Uint8Array> {
+  const [metaindex] = yield* readFooter(bytes);
+  const [filters] = yield* blocksIn(yield* readWhole(metaindex), NO_FILTER);
+  return filters === undefined ? new Uint8Array(0) : yield* readWhole(filters);
+}
+
+/** Returns the metaindex block and the index block. */
+function* readFooter(bytes: number): FileCheck<readonly [FilePart, FilePart]> {
+  if (bytes < FOOTER_BYTES) throw new FileDamage('is too short to be a table');
+  const footerAt = bytes - FOOTER_BYTES;
+  const [metaindex, index] = handlesOfFooter(yield { offset: footerAt, length: FOOTER_BYTES });
+  refuseGap(endOf(index), footerAt);
+  refuseGap(endOf(metaindex), index.offset);
+  return [metaindex, index];
 }
 
 /**
@@ -246,11 +264,6 @@ function* isLargeWhole(block: FilePart, content?: Uint8Array): FileCheck<boolean
   return sum === unmasked(stored, 0);
 }
 
-/**
- * LevelDB appends a sequence number and type to each key, and aborts the process if a key is
- * shorter than this.
- */
-const KEY_SUFFIX_BYTES = 8;
 const [DELETION, VALUE] = [0, 1];
 
 /**
@@ -258,10 +271,10 @@ const [DELETION, VALUE] = [0, 1];
  * `before` up to `last`. A bad checksum on such a block means that only values or individual keys
  * are corrupt.
  */
-function hasKeysInOrder(
+export function hasKeysInOrder(
   content: Uint8Array,
-  before: Uint8Array | undefined,
-  last: Uint8Array,
+  before?: Uint8Array,
+  last?: Uint8Array,
 ): boolean {
   try {
     return readKeys(content, before, last);
@@ -271,7 +284,7 @@ function hasKeysInOrder(
   }
 }
 
-function readKeys(content: Uint8Array, before: Uint8Array | undefined, last: Uint8Array): boolean {
+function readKeys(content: Uint8Array, before?: Uint8Array, last?: Uint8Array): boolean {
   const restarts = content.length < 4 ? 0 : readU32le(content, content.length - 4);
   const end = content.length - 4 - 4 * restarts;
   if (restarts === 0 || end <= 0) return false;
@@ -293,14 +306,14 @@ function readKeys(content: Uint8Array, before: Uint8Array | undefined, last: Uin
     previous = key;
     if (isRestart) restart += 1;
   }
-  return restart === restarts && compareKeys(previous, last) <= 0;
+  return restart === restarts && (last === undefined || compareKeys(previous, last) <= 0);
 }
 
 /** Orders by user key, then newest first. */
-function compareKeys(a: Uint8Array, b: Uint8Array): number {
+export function compareKeys(a: Uint8Array, b: Uint8Array): number {
   const [endA, endB] = [a.length - KEY_SUFFIX_BYTES, b.length - KEY_SUFFIX_BYTES];
-  const byKey = compareBytes(a.subarray(0, endA), b.subarray(0, endB));
-  if (byKey !== 0) return byKey;
+  for (let i = 0; i < endA && i < endB; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
+  if (endA !== endB) return endA - endB;
   for (let i = KEY_SUFFIX_BYTES - 1; i >= 0; i--) {
     const newer = b[endB + i]! - a[endA + i]!;
     if (newer !== 0) return newer;

@@ -4,11 +4,11 @@ import { KvError } from '../../../../core/errors.js';
 import type { TableCheck } from '../../../../env/storage.js';
 import { crc32c } from '../../../../stdx/crc32c.js';
 import { makeDirectory, syncDirectory } from '../../files/directories.js';
-import { nextTurn } from '../../turn.js';
 import { isHeadless } from '../headless.js';
-import { checkTable, findDamage, TRAILER_BYTES, type TableBlock } from './check-table.js';
-import { FileDamage, masked, PART_BYTES, type FileCheck } from './file-check.js';
-import { Manifest } from './manifest.js';
+import { checkTable, findDamage, type TableBlock } from './check-table.js';
+import { FileDamage, masked, PART_BYTES, TRAILER_BYTES, type FileCheck } from './file-check.js';
+import { Manifest, tableName } from './manifest.js';
+import { runCheck } from './run-check.js';
 
 /** CURRENT holds a single file name. */
 const CURRENT_BYTES_MAX = 64;
@@ -42,10 +42,10 @@ export async function* checkTables(
   yield first;
   if (first.damage !== undefined) return;
   for (const number of inTurn([...manifest.tables.keys()], after)) {
-    const listedBytes = manifest.tables.get(number);
+    const listedBytes = manifest.tables.get(number)?.bytes;
     // The table was deleted during the check.
     if (listedBytes === undefined) continue;
-    const name = `${String(number).padStart(6, '0')}.ldb`;
+    const name = tableName(number);
     const found = await check(name, (bytes) => checkListed(bytes, listedBytes));
     if (found !== undefined) {
       yield found;
@@ -140,7 +140,7 @@ async function checkFile(
   try {
     file = await open(path, 'r');
     bytes = (await file.stat()).size;
-    await run(how(bytes), file, buffer);
+    await runCheck(how(bytes), file.fd, buffer);
     return { name, bytes, damage: undefined, isReadable: true };
   } catch (cause) {
     const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
@@ -163,22 +163,4 @@ async function checkFile(
 function refuseFile(path: string, cause: unknown): never {
   const why = cause instanceof Error ? cause.message : String(cause);
   throw new KvError('KV_STORE_FAILED', `${path} cannot be checked: ${why}`, { cause });
-}
-
-async function run(check: FileCheck<void>, file: FileHandle, buffer: Uint8Array): Promise<void> {
-  let step = check.next(buffer);
-  while (step.done !== true) {
-    const { offset, length } = step.value;
-    if (length === 0) await nextTurn();
-    else await readWhole(file, buffer.subarray(0, length), offset);
-    step = check.next(buffer.subarray(0, length));
-  }
-}
-
-async function readWhole(file: FileHandle, part: Uint8Array, offset: number): Promise<void> {
-  for (let at = 0; at < part.length;) {
-    const { bytesRead } = await file.read(part, at, part.length - at, offset + at);
-    if (bytesRead === 0) throw new FileDamage('is truncated');
-    at += bytesRead;
-  }
 }

@@ -1,6 +1,15 @@
 /** Maximum bytes read and checksummed in one step. */
 export const PART_BYTES = 256 * 1024;
 
+/** Each block of a table is followed by its type and a checksum of the block and type. */
+export const TRAILER_BYTES = 5;
+
+/**
+ * LevelDB appends a type and a sequence number to each key, and aborts the process if a key is
+ * shorter than this.
+ */
+export const KEY_SUFFIX_BYTES = 8;
+
 /** A byte range of a file. */
 export interface FilePart {
   readonly offset: number;

@@ -3,6 +3,7 @@ import { crc32c } from '../../../../stdx/crc32c.js';
 import {
   FieldReader,
   FileDamage,
+  KEY_SUFFIX_BYTES,
   PAUSE,
   readU32le,
   unmasked,
@@ -31,13 +32,31 @@ const TAG = {
   previousLog: 9,
 } as const;
 
+/** A table as the MANIFEST lists it. */
+export interface ListedTable {
+  readonly number: number;
+  readonly level: number;
+  readonly bytes: number;
+  /** Its first key with LevelDB's suffix, which orders the tables of a level. */
+  readonly start: Uint8Array;
+  /** Both are inclusive. */
+  readonly firstKey: Uint8Array;
+  readonly lastKey: Uint8Array;
+}
+
+export function tableName(number: number): string {
+  return `${String(number).padStart(6, '0')}.ldb`;
+}
+
 /**
  * The live tables of a LevelDB according to its MANIFEST, which LevelDB appends to for each new
  * table.
  */
 export class Manifest {
-  /** Size in bytes by table number. */
-  readonly tables = new Map<number, number>();
+  /** By table number. */
+  readonly tables = new Map<number, ListedTable>();
+  /** The number of records read so far. */
+  records = 0;
   /** Offset of the first unread record. */
   #position = 0;
 
@@ -65,6 +84,7 @@ export class Manifest {
           throw new FileDamage(`has a record fragment out of sequence before byte ${at + inBlock}`);
         if (part.type === FIRST || part.type === MIDDLE) continue;
         this.#apply(concatBytes(...parts));
+        this.records += 1;
         parts = [];
         this.#position = at + inBlock;
       }
@@ -94,17 +114,24 @@ export class Manifest {
           fields.varint();
           this.tables.delete(fields.varint());
           break;
-        case TAG.newTable:
-          fields.varint();
-          this.tables.set(fields.varint(), fields.varint());
-          fields.skip(fields.varint());
-          fields.skip(fields.varint());
+        case TAG.newTable: {
+          const table = readTable(fields);
+          this.tables.set(table.number, table);
           break;
+        }
         default:
           throw new FileDamage(`has a record with unknown tag ${tag}`);
       }
     }
   }
+}
+
+function readTable(fields: FieldReader): ListedTable {
+  const [level, number, bytes] = [fields.varint(), fields.varint(), fields.varint()];
+  // Copy, so that a table does not keep the whole record alive.
+  const start = fields.take(fields.varint()).slice();
+  const lastKey = fields.take(fields.varint()).slice(0, -KEY_SUFFIX_BYTES);
+  return { number, level, bytes, start, firstKey: start.slice(0, -KEY_SUFFIX_BYTES), lastKey };
 }
 
 interface RecordPart {

@@ -1,0 +1,56 @@
+import { transientBytes } from '../../../stdx/transient-bytes.js';
+
+/** The newest entry that one table or memtable has for a key. */
+export interface Found {
+  /** LevelDB's sequence number. The entry with the highest one is current. */
+  readonly sequence: number;
+  /** Undefined for a deletion. */
+  readonly value: Uint8Array | undefined;
+}
+
+/**
+ * A position in sorted entries that moves in one direction. A move returns a promise only if it
+ * must wait for the disk.
+ */
+export interface Cursor {
+  /** The current key is `key` from `keyAt` to `keyEnd`, until the next move. */
+  readonly key: Uint8Array;
+  readonly keyAt: number;
+  readonly keyEnd: number;
+  readonly isDone: boolean;
+  sequence(): number;
+  isDeletion(): boolean;
+  /** Returns a copy of the value, or undefined for a deletion. */
+  value(): Uint8Array | undefined;
+  /** Moves to the first key at or after the bound, or in reverse to the last key before it. */
+  start(bound: Uint8Array): Promise<void> | undefined;
+  advance(): Promise<void> | undefined;
+}
+
+/** Compares a part of `bytes` with a key. The compiler inlines it, so the span costs nothing. */
+export function compareAt(
+  bytes: Uint8Array,
+  { at, end }: { readonly at: number; readonly end: number },
+  key: Uint8Array,
+): number {
+  const shared = Math.min(end - at, key.length);
+  for (let i = 0; i < shared; i++) {
+    const order = bytes[at + i]! - key[i]!;
+    if (order !== 0) return order;
+  }
+  return end - at - key.length;
+}
+
+/** Longer values get their own memory, because a caller may keep them. */
+const TRANSIENT_BYTES = 512;
+/** Up to this length, a loop is faster than creating a view. */
+const LOOP_BYTES = 64;
+
+export function copyOf(bytes: Uint8Array, at: number, end: number): Uint8Array {
+  const length = end - at;
+  if (length > TRANSIENT_BYTES) return bytes.slice(at, end);
+  const copy = transientBytes(length);
+  if (length > LOOP_BYTES) copy.set(bytes.subarray(at, end));
+  else for (let i = 0; i < length; i++) copy[i] = bytes[at + i]!;
+  return copy;
+}

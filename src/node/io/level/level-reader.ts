@@ -1,0 +1,140 @@
+import type { KeyRange, StorageEntry } from '../../../env/storage.js';
+import { eachOfPages } from '../../../stdx/each-of-pages.js';
+import { nextTurn } from '../turn.js';
+import type { Found } from './cursor.js';
+import type { Memtable, Visible } from './memtable.js';
+import { mergeCursors, type OnDeletions } from './merge-cursors.js';
+import type { HeldTables, LiveTables } from './tables/live-tables.js';
+import { RunCursor } from './tables/run-cursor.js';
+import type { TableCache } from './tables/table-cache.js';
+
+/** Disk reads that one call has in flight. They share the thread pool with syncs. */
+const READS_AT_ONCE = 8;
+/** A call yields to the event loop after this much work, which takes about a millisecond. */
+const WORK_AT_ONCE = { keys: 256, blocks: 48 };
+
+export interface LevelReaderParts {
+  /** Newest first. Together with the tables they hold every write. */
+  readonly memtables: () => readonly Memtable[];
+  readonly tables: LiveTables;
+  readonly cache: TableCache;
+  readonly onDeletions: OnDeletions;
+  /** The error that an iteration meets after `stop`. */
+  readonly closed: () => Error;
+}
+
+interface MemtableView {
+  readonly memtable: Memtable;
+  readonly visible: Visible;
+}
+
+interface Iteration {
+  readonly held: HeldTables;
+  /** Settles when the page that is being read is complete. */
+  reading: Promise<unknown>;
+}
+
+/**
+ * Reads a LevelDB without calling it, from our own memtables and its table files. Every call sees
+ * one snapshot, taken when it is made. Reads throw StoreDamage or KvError KV_STORE_FAILED.
+ */
+export class LevelReader {
+  readonly #parts: LevelReaderParts;
+  readonly #iterations = new Set<Iteration>();
+
+  constructor(parts: LevelReaderParts) {
+    this.#parts = parts;
+  }
+
+  async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    const { counts } = this.#parts.cache;
+    const views = this.#views();
+    const held = this.#parts.tables.hold();
+    const values: (Uint8Array | undefined)[] = [];
+    let waiting: Promise<void>[] = [];
+    try {
+      let since = { keys: 0, blocks: counts.blocks };
+      for (let at = 0; at < keys.length; at++) {
+        const isBusy =
+          at - since.keys >= WORK_AT_ONCE.keys ||
+          counts.blocks - since.blocks >= WORK_AT_ONCE.blocks;
+        if (isBusy || waiting.length >= READS_AT_ONCE) {
+          await (waiting.length > 0 ? Promise.all(waiting) : nextTurn());
+          waiting = [];
+          since = { keys: at, blocks: counts.blocks };
+        }
+        const found = findIn(views, keys[at]!) ?? held.set.find(keys[at]!);
+        values.push(found instanceof Promise ? undefined : found?.value);
+        if (found instanceof Promise)
+          waiting.push(found.then((later) => void (values[at] = later?.value)));
+      }
+      if (waiting.length > 0) await Promise.all(waiting);
+      return values;
+    } catch (error) {
+      // The other reads still use their files.
+      await Promise.allSettled(waiting);
+      throw error;
+    } finally {
+      held.release();
+    }
+  }
+
+  iterate(range: KeyRange): AsyncIterable<StorageEntry> {
+    const reverse = range.reverse === true;
+    const held = this.#parts.tables.hold();
+    const cursors = [
+      ...this.#views().map(({ memtable, visible }, age) =>
+        memtable.cursor({ reverse, rank: Number.MAX_SAFE_INTEGER - age, ...visible }),
+      ),
+      ...held.set.runs.map(({ tables }) => new RunCursor(tables, range)),
+    ];
+    const iteration = { held, reading: Promise.resolve() };
+    this.#iterations.add(iteration);
+    const pages = mergeCursors(cursors, range, this.#parts.onDeletions);
+    const entries = eachOfPages(this.#pages(iteration, pages));
+    // A generator that has not started runs no `finally`.
+    const end = entries.return!.bind(entries);
+    entries.return = () => end().finally(() => this.#end(iteration));
+    return entries;
+  }
+
+  /** Ends the iterations that their callers have left open. */
+  async stop(): Promise<void> {
+    const open = [...this.#iterations];
+    this.#iterations.clear();
+    await Promise.allSettled(open.map(({ reading }) => reading));
+    for (const { held } of open) held.release();
+  }
+
+  async *#pages(
+    iteration: Iteration,
+    pages: ReturnType<typeof mergeCursors>,
+  ): AsyncGenerator<StorageEntry[], void, undefined> {
+    try {
+      for (;;) {
+        if (!this.#iterations.has(iteration)) throw this.#parts.closed();
+        const next = await (iteration.reading = pages.next());
+        if (next.done === true) return;
+        yield next.value;
+      }
+    } finally {
+      this.#end(iteration);
+    }
+  }
+
+  #end(iteration: Iteration): void {
+    if (this.#iterations.delete(iteration)) iteration.held.release();
+  }
+
+  #views(): readonly MemtableView[] {
+    return this.#parts.memtables().map((memtable) => ({ memtable, visible: memtable.visible }));
+  }
+}
+
+function findIn(views: readonly MemtableView[], key: Uint8Array): Found | undefined {
+  for (const { memtable, visible } of views) {
+    const found = memtable.find(key, visible);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}

@@ -1,0 +1,217 @@
+import type { BatchOperation } from '../../../env/storage.js';
+import { compareAt, copyOf, type Cursor, type Found } from './cursor.js';
+
+/** An address is a chunk number and an offset in 4-byte words. */
+const OFFSET_BITS = 16;
+const OFFSET_MASK = (1 << OFFSET_BITS) - 1;
+const CHUNK_WORDS = 1 << OFFSET_BITS;
+const MAX_HEIGHT = 12;
+
+/** A node is `key length << 4 | height`, its newest version, one link per level, and the key. */
+const [SHAPE, NEWEST, LINKS] = [0, 1, 2];
+/** A version is its batch, the version before it, the value's length, and the value. */
+const [BATCH, OLDER, LENGTH, VALUE] = [0, 1, 2, 3];
+const DELETED = -1;
+/** The first node has no key. No link points to it, so its address also ends a list. */
+const HEAD = 0;
+
+/** About what LevelDB's own memtable needs for an operation, beside its key and value. */
+const OPERATION_BYTES = 32;
+
+/** The batches that a reader sees: those up to `last`, except the hidden ones. */
+export interface Visible {
+  readonly last: number;
+  readonly hidden: readonly number[];
+}
+
+/**
+ * The writes that are not yet in LevelDB's tables, as a skip list that keeps every version.
+ *
+ * It lives in typed arrays, so its size does not lengthen garbage collections.
+ */
+export class Memtable {
+  readonly #words: Int32Array[] = [];
+  readonly #bytes: Uint8Array[] = [];
+  /** The last node before the sought key, on each level. */
+  readonly #before = new Int32Array(MAX_HEIGHT);
+  #usedWords = CHUNK_WORDS;
+  #height = 1;
+  #heightSeed = 1;
+  #sizeBytes = 0;
+  #visible: Visible = { last: 0, hidden: [] };
+
+  constructor() {
+    this.#allocate(LINKS + MAX_HEIGHT);
+  }
+
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  /** What a reader sees now. Later changes do not alter the result. */
+  get visible(): Visible {
+    return this.#visible;
+  }
+
+  /** Copies a batch and returns its number. A hidden batch keeps its place in the order. */
+  add(operations: readonly BatchOperation[], options: { readonly isHidden: boolean }): number {
+    const { last, hidden } = this.#visible;
+    const batch = last + 1;
+    for (const operation of operations)
+      this.#set(operation.key, operation.type === 'put' ? operation.value : undefined, batch);
+    this.#visible = { last: batch, hidden: options.isHidden ? [...hidden, batch] : hidden };
+    return batch;
+  }
+
+  /** Shows a hidden batch to later readers. */
+  reveal(batch: number): void {
+    const { last, hidden } = this.#visible;
+    this.#visible = { last, hidden: hidden.filter((other) => other !== batch) };
+  }
+
+  find(key: Uint8Array, visible: Visible): Found | undefined {
+    const node = this.#seek(key);
+    if (node === HEAD || this.#compare(node, key) !== 0) return undefined;
+    const version = this.#versionOf(node, visible);
+    return version === HEAD ? undefined : { sequence: Infinity, value: this.#valueOf(version) };
+  }
+
+  /** Returns a cursor over the newest visible version of each key. `rank` becomes its `sequence`. */
+  cursor(options: Visible & { readonly reverse: boolean; readonly rank: number }): Cursor {
+    let node = HEAD;
+    let version = HEAD;
+    const before = (key: Uint8Array): number => (this.#seek(key), this.#before[0]!);
+    const step = (): number =>
+      options.reverse
+        ? before(cursor.key.subarray(cursor.keyAt, cursor.keyEnd))
+        : this.#word(node, LINKS);
+    const land = (first: number): undefined => {
+      for (node = first; node !== HEAD; node = step()) {
+        cursor.key = this.#bytes[node >>> OFFSET_BITS]!;
+        cursor.keyAt = this.#keyAt(node);
+        cursor.keyEnd = cursor.keyAt + (this.#word(node, SHAPE) >>> 4);
+        version = this.#versionOf(node, options);
+        if (version !== HEAD) return;
+      }
+      cursor.isDone = true;
+    };
+    const cursor = {
+      key: this.#bytes[0]!,
+      keyAt: 0,
+      keyEnd: 0,
+      isDone: false,
+      sequence: () => options.rank,
+      value: () => this.#valueOf(version),
+      isDeletion: () => this.#word(version, LENGTH) === DELETED,
+      start: (bound: Uint8Array) => land(options.reverse ? before(bound) : this.#seek(bound)),
+      advance: () => land(step()),
+    };
+    return cursor;
+  }
+
+  #set(key: Uint8Array, value: Uint8Array | undefined, batch: number): void {
+    const length = value?.length ?? 0;
+    let node = this.#seek(key);
+    if (node === HEAD || this.#compare(node, key) !== 0) node = this.#insert(key);
+    const version = this.#allocate(VALUE + wordsFor(length));
+    const words = this.#words[version >>> OFFSET_BITS]!;
+    const at = version & OFFSET_MASK;
+    words[at + BATCH] = batch;
+    words[at + OLDER] = this.#word(node, NEWEST);
+    words[at + LENGTH] = value === undefined ? DELETED : length;
+    if (value !== undefined) this.#bytes[version >>> OFFSET_BITS]!.set(value, 4 * (at + VALUE));
+    this.#setWord(node, NEWEST, version);
+    this.#sizeBytes += key.length + length + OPERATION_BYTES;
+  }
+
+  /** Links a new node behind the nodes that the last seek passed. */
+  #insert(key: Uint8Array): number {
+    const height = this.#nextHeight();
+    for (; this.#height < height; this.#height++) this.#before[this.#height] = HEAD;
+    const node = this.#allocate(LINKS + height + wordsFor(key.length));
+    this.#setWord(node, SHAPE, (key.length << 4) | height);
+    this.#bytes[node >>> OFFSET_BITS]!.set(key, this.#keyAt(node));
+    for (let level = 0; level < height; level++) {
+      const before = this.#before[level]!;
+      this.#setWord(node, LINKS + level, this.#word(before, LINKS + level));
+      this.#setWord(before, LINKS + level, node);
+    }
+    return node;
+  }
+
+  /** Each level has a quarter of the nodes of the one below, chosen by a xorshift sequence. */
+  #nextHeight(): number {
+    let seed = this.#heightSeed;
+    seed ^= seed << 13;
+    seed ^= seed >>> 17;
+    this.#heightSeed = seed ^= seed << 5;
+    return Math.min(MAX_HEIGHT, 1 + (Math.clz32(seed) >>> 1));
+  }
+
+  /** Returns the first node at or after the key. */
+  #seek(key: Uint8Array): number {
+    let node = HEAD;
+    let next = HEAD;
+    for (let level = this.#height - 1; level >= 0; level--) {
+      const passed = next;
+      for (;;) {
+        next = this.#word(node, LINKS + level);
+        if (next === HEAD || next === passed || this.#compare(next, key) >= 0) break;
+        node = next;
+      }
+      this.#before[level] = node;
+    }
+    return next;
+  }
+
+  #compare(node: number, key: Uint8Array): number {
+    const at = this.#keyAt(node);
+    const end = at + (this.#word(node, SHAPE) >>> 4);
+    return compareAt(this.#bytes[node >>> OFFSET_BITS]!, { at, end }, key);
+  }
+
+  #keyAt(node: number): number {
+    return 4 * ((node & OFFSET_MASK) + LINKS + (this.#word(node, SHAPE) & 15));
+  }
+
+  #versionOf(node: number, { last, hidden }: Visible): number {
+    let version = this.#word(node, NEWEST);
+    while (version !== HEAD) {
+      const batch = this.#word(version, BATCH);
+      if (batch <= last && !hidden.includes(batch)) break;
+      version = this.#word(version, OLDER);
+    }
+    return version;
+  }
+
+  #valueOf(version: number): Uint8Array | undefined {
+    const length = this.#word(version, LENGTH);
+    if (length === DELETED) return undefined;
+    const at = 4 * ((version & OFFSET_MASK) + VALUE);
+    return copyOf(this.#bytes[version >>> OFFSET_BITS]!, at, at + length);
+  }
+
+  #word(address: number, field: number): number {
+    return this.#words[address >>> OFFSET_BITS]![(address & OFFSET_MASK) + field]!;
+  }
+
+  #setWord(address: number, field: number, word: number): void {
+    this.#words[address >>> OFFSET_BITS]![(address & OFFSET_MASK) + field] = word;
+  }
+
+  /** A value that is larger than a chunk gets a longer chunk of its own. */
+  #allocate(words: number): number {
+    if (this.#usedWords + words > CHUNK_WORDS) {
+      const chunk = new Int32Array(Math.max(CHUNK_WORDS, words));
+      this.#words.push(chunk);
+      this.#bytes.push(new Uint8Array(chunk.buffer));
+      this.#usedWords = 0;
+    }
+    this.#usedWords += words;
+    return ((this.#words.length - 1) << OFFSET_BITS) | (this.#usedWords - words);
+  }
+}
+
+function wordsFor(bytes: number): number {
+  return (bytes + 3) >>> 2;
+}

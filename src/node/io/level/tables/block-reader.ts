@@ -1,0 +1,133 @@
+import { compareAt, copyOf } from '../cursor.js';
+import { KEY_SUFFIX_BYTES, readU32le, type FilePart } from './file-check.js';
+
+const NO_BYTES = new Uint8Array(0);
+
+/**
+ * A position in one uncompressed block of a table (see LevelDB's table/block_builder.cc). It does
+ * not validate the block, so verify the checksum first.
+ */
+export class BlockReader {
+  /** The current key up to `keyEnd`, followed by LevelDB's suffix. Every move overwrites it. */
+  key = new Uint8Array(64);
+  keyEnd = 0;
+  /** False before the first entry and after the last. */
+  isValid = false;
+  #bytes: Uint8Array = NO_BYTES;
+  #start = 0;
+  /** The entries end here, and the offsets of those that hold a whole key follow. */
+  #restartsAt = 0;
+  #restarts = 0;
+  #entryAt = 0;
+  #valueAt = 0;
+  #valueEnd = 0;
+  #at = 0;
+
+  /** Switches to the block between two offsets, and moves past its last entry. */
+  reset(bytes: Uint8Array, start: number, end: number): void {
+    this.#bytes = bytes;
+    this.#start = start;
+    // A block that a salvage has blanked is all zeros.
+    this.#restarts = end - start < 4 ? 0 : readU32le(bytes, end - 4);
+    this.#restartsAt = this.#restarts === 0 ? start : end - 4 - 4 * this.#restarts;
+    this.#read(this.#restartsAt);
+  }
+
+  first(): void {
+    this.#read(this.#start);
+  }
+
+  /** Moves to the newest entry of the first key at or after `key`. */
+  seek(key: Uint8Array): void {
+    if (this.#restartsAt === this.#start) return;
+    let [low, high] = [0, this.#restarts - 1];
+    while (low < high) {
+      const middle = (low + high + 1) >>> 1;
+      this.#read(this.#restart(middle));
+      if (this.compare(key) < 0) low = middle;
+      else high = middle - 1;
+    }
+    this.#read(this.#restart(low));
+    while (this.isValid && this.compare(key) < 0) this.next();
+  }
+
+  next(): void {
+    this.#read(this.#valueEnd);
+  }
+
+  previous(): void {
+    const end = this.#entryAt;
+    if (end === this.#start) {
+      this.isValid = false;
+      return;
+    }
+    let [low, high] = [0, this.#restarts - 1];
+    while (low < high) {
+      const middle = (low + high + 1) >>> 1;
+      if (this.#restart(middle) < end) low = middle;
+      else high = middle - 1;
+    }
+    this.#read(this.#restart(low));
+    while (this.#valueEnd < end) this.next();
+  }
+
+  compare(key: Uint8Array): number {
+    return compareAt(this.key, { at: 0, end: this.keyEnd }, key);
+  }
+
+  isDeletion(): boolean {
+    return this.key[this.keyEnd] === 0;
+  }
+
+  sequence(): number {
+    const at = this.keyEnd;
+    return (readU32le(this.key, at) >>> 8) + readU32le(this.key, at + 4) * 2 ** 24;
+  }
+
+  /** Returns a copy of the value, or undefined for a deletion. */
+  value(): Uint8Array | undefined {
+    return this.isDeletion() ? undefined : copyOf(this.#bytes, this.#valueAt, this.#valueEnd);
+  }
+
+  /** Returns the block that an entry of an index points to. */
+  handle(): FilePart {
+    this.#at = this.#valueAt;
+    return { offset: this.#varint(), length: this.#varint() };
+  }
+
+  #restart(number: number): number {
+    return this.#start + readU32le(this.#bytes, this.#restartsAt + 4 * number);
+  }
+
+  #read(entryAt: number): void {
+    this.#entryAt = this.#at = entryAt;
+    this.isValid = entryAt < this.#restartsAt;
+    if (!this.isValid) return;
+    const shared = this.#varint();
+    const length = shared + this.#varint();
+    const valueBytes = this.#varint();
+    if (length > this.key.length) {
+      const longer = new Uint8Array(2 * length);
+      longer.set(this.key);
+      this.key = longer;
+    }
+    const { key } = this;
+    const bytes = this.#bytes;
+    let at = this.#at;
+    for (let i = shared; i < length; i++) key[i] = bytes[at++]!;
+    this.keyEnd = length - KEY_SUFFIX_BYTES;
+    this.#valueAt = at;
+    this.#valueEnd = at + valueBytes;
+  }
+
+  #varint(): number {
+    let byte = this.#bytes[this.#at++]!;
+    if (byte < 128) return byte;
+    let value = byte & 127;
+    for (let factor = 128; byte >= 128; factor *= 128) {
+      byte = this.#bytes[this.#at++]!;
+      value += (byte & 127) * factor;
+    }
+    return value;
+  }
+}

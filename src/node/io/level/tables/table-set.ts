@@ -1,0 +1,70 @@
+import { compareBytes } from '../../../../stdx/bytes.js';
+import type { Found } from '../cursor.js';
+import { bloomHash } from './bloom-filter.js';
+import { compareKeys } from './check-table.js';
+import type { SoughtKey, Table } from './table.js';
+
+/** Tables that do not overlap, in key order: a whole level, or one table of level 0. */
+export interface Run {
+  readonly level: number;
+  readonly tables: readonly Table[];
+}
+
+/** The tables of a LevelDB at one moment, which LevelDB calls a version. */
+export class TableSet {
+  /** From the shallowest level to the deepest. */
+  readonly runs: readonly Run[];
+
+  /** `levels` lists the tables of each level. Sorting is cheap if they are nearly in order. */
+  constructor(levels: readonly Table[][]) {
+    const [overlapping = [], ...deeper] = levels;
+    const runs: Run[] = overlapping.map((table) => ({ level: 0, tables: [table] }));
+    for (const [above, tables] of deeper.entries()) {
+      tables.sort((a, b) => compareKeys(a.listed.start, b.listed.start));
+      if (tables.length > 0) runs.push({ level: above + 1, tables });
+    }
+    this.runs = runs;
+  }
+
+  /**
+   * Returns the newest entry of a key. It returns a promise only if it must wait for the disk.
+   * @throws StoreDamage, KvError KV_STORE_FAILED
+   */
+  find(key: Uint8Array): ReturnType<Table['find']> {
+    return this.#findFrom(0, { key, hash: bloomHash(key) }, undefined);
+  }
+
+  #findFrom(
+    first: number,
+    sought: SoughtKey,
+    newest: Found | undefined,
+  ): ReturnType<Table['find']> {
+    for (let next = first; next < this.runs.length; next++) {
+      const { level, tables } = this.runs[next]!;
+      // A deeper level has only older entries. After a salvage, level 0 has no such order.
+      if (newest !== undefined && level > 0) break;
+      const table = tables[firstReaching(tables, sought.key)];
+      if (table === undefined || compareBytes(sought.key, table.listed.firstKey) < 0) continue;
+      const found = table.find(sought);
+      if (found instanceof Promise)
+        return found.then((later) => this.#findFrom(next + 1, sought, newer(newest, later)));
+      newest = newer(newest, found);
+    }
+    return newest;
+  }
+}
+
+/** Returns the position of the first table whose last key is at or after `key`. */
+export function firstReaching(tables: readonly Table[], key: Uint8Array): number {
+  let [low, high] = [0, tables.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (compareBytes(tables[middle]!.listed.lastKey, key) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function newer(a: Found | undefined, b: Found | undefined): Found | undefined {
+  return a === undefined || (b !== undefined && b.sequence > a.sequence) ? b : a;
+}
