@@ -58,7 +58,7 @@ async function withCluster<T>(use: (cluster: RealCluster) => Promise<T>): Promis
 async function measureBackups(cluster: RealCluster): Promise<number> {
   const client = cluster.client();
   const putSeconds = await secondsOf(() => data.load(client));
-  const load = new SteadyLoad(client, data, numberOf('--rate', flags.rate));
+  const load = new SteadyLoad(client, data, { perSecond: numberOf('--rate', flags.rate) });
   const copy = (): Promise<unknown> => kv(cluster, ['backup', 'create', links, '--to', copies]);
   const steps = {
     quiet: () => sleep(QUIET_MS),

@@ -99,7 +99,7 @@ async function run(): Promise<void> {
     await order(client, { action: 'limit', bytesPerSecond: limit });
     // Let LevelDB finish compacting.
     await sleep(20_000);
-    const load = new SteadyLoad(client, other, rate);
+    const load = new SteadyLoad(client, other, { perSecond: rate });
     const phases = new Map<string, Phase>();
     const measure = async <T>(name: string, action: () => Promise<T>): Promise<T> => {
       process.stderr.write(`${name}\n`);

@@ -33,13 +33,16 @@ export interface RealCluster {
   stop(): Promise<void>;
 }
 
-/** Starts `count` nodes from a build and waits until they agree on the ring. */
+/**
+ * Starts `count` nodes from a build and waits until they agree on the ring. `keptIn` is a directory
+ * that may hold their data already, and keeps it afterwards.
+ */
 export async function startRealCluster(
   count: number,
   launcher = LAUNCHER,
-  { secure = false } = {},
+  { secure = false, keptIn }: { readonly secure?: boolean; readonly keptIn?: string } = {},
 ): Promise<RealCluster> {
-  const dir = mkdtempSync(join(tmpdir(), 'kv-bench-'));
+  const dir = keptIn ?? mkdtempSync(join(tmpdir(), 'kv-bench-'));
   const nodes = new Map<string, StartedNode>();
   const start = async (name: string, flags: readonly string[]): Promise<void> => {
     const listen = ['--listen', `127.0.0.1:${nodes.get(name)?.endpoint.port ?? 0}`];
@@ -75,7 +78,7 @@ export async function startRealCluster(
     restart: (name, flags = []) => start(name, flags),
     stop: async () => {
       await Promise.all([...nodes.values()].map(({ child }) => ended(child, 'SIGTERM')));
-      rmSync(dir, { recursive: true, force: true });
+      if (keptIn === undefined) rmSync(dir, { recursive: true, force: true });
     },
   };
 }

@@ -106,7 +106,7 @@ try {
   await data.load(client);
   await order(client, { action: 'limit', bytesPerSecond: sizeOf('--limit', flags.limit) });
   const recordBytes = ((await reportOf('n1'))?.loadBytes ?? NaN) / data.keys;
-  const load = new SteadyLoad(client, data, rate);
+  const load = new SteadyLoad(client, data, { perSecond: rate });
   await sleep(rate > 0 ? 10_000 : 0);
   const before = load.nextPhase();
   await sleep(rate > 0 ? 15_000 : 0);

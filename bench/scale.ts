@@ -1,27 +1,41 @@
-import { rmSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { LevelDisk } from '../src/node/io/level/level-disk.js';
 import { formatSize } from '../src/stdx/size.js';
-import { numberOf } from './flags.js';
-import { startRealCluster } from './real-cluster.js';
+import { numberOf, sizeOf } from './flags.js';
+import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet, SteadyLoad } from './steady-load.js';
-import { bytesIn, memoryBytes } from './usage.js';
+import { fill, openStoreIn } from './size/filled-store.js';
+import { DataSet, SteadyLoad, type Mix } from './steady-load.js';
+import { bytesIn, cpuSeconds, memoryBytes } from './usage.js';
 
 /**
- * Measures start-up time, memory, latency and index rebuild time on one node. Runs with a tenth of
- * `--keys` 100-byte values, then with all of them.
+ * Measures start-up time, latency and memory of one node with `--keys` values, beside a node with a
+ * tenth of them. Every round starts both with none of their files in the page cache. `--dir` keeps
+ * the data for the next run, and `--rebuild` also times an index rebuild. It needs Linux.
  */
 const { values: flags } = parseArgs({
   options: {
-    keys: { type: 'string', default: '10000000' },
+    keys: { type: 'string', default: '30000000' },
+    size: { type: 'string', default: '1KiB' },
+    rounds: { type: 'string', default: '2' },
+    dir: { type: 'string' },
+    rebuild: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
   },
 });
 const keys = numberOf('--keys', flags.keys);
+const valueBytes = sizeOf('--size', flags.size);
 const PER_SECOND = 2_000;
-const cluster = await startRealCluster(1);
+const WARM_UP_MS = 10_000;
+const MEASURE_MS = 20_000;
+const root = flags.dir ?? mkdtempSync(join(tmpdir(), 'kv-scale-'));
+
+const folderOf = (data: DataSet): string => join(root, `${data.keys}x${valueBytes}`);
 
 async function seconds(work: () => Promise<void>): Promise<string> {
   const startMs = performance.now();
@@ -29,45 +43,85 @@ async function seconds(work: () => Promise<void>): Promise<string> {
   return ((performance.now() - startMs) / 1000).toFixed(1);
 }
 
-async function measure(first: number, count: number): Promise<object> {
-  process.stderr.write(`loading up to ${count} keys\n`);
-  const data = new DataSet('key', count, 100);
+/** Creates a node and fills its store, unless an earlier run has done so. */
+async function prepare(data: DataSet): Promise<void> {
+  const keptIn = folderOf(data);
+  if (existsSync(join(keptIn, 'filled'))) return;
+  process.stderr.write(`loading ${data.keys} keys\n`);
+  rmSync(keptIn, { recursive: true, force: true });
+  mkdirSync(keptIn, { recursive: true });
+  const cluster = await startRealCluster(1, undefined, { keptIn });
+  await cluster.stop();
+  const opened = await openStoreIn(new LevelDisk(cluster.directoryOf('n1')));
+  await fill(opened.store, { count: data.keys }, (n) => ({
+    key: data.key(n),
+    value: data.value(n),
+  }));
+  await opened.close();
+  writeFileSync(join(keptIn, 'filled'), '');
+}
+
+function dropFromPageCache(directory: string): void {
+  const drop = ['dd', 'if={}', 'iflag=nocache', 'count=0', 'status=none'];
+  execFileSync('sync', ['--file-system', directory]);
+  execFileSync('find', [directory, '-type', 'f', '-exec', ...drop, ';']);
+}
+
+async function latencies(cluster: RealCluster, data: DataSet, mix: Mix): Promise<object> {
   const client = cluster.client();
-  const loadS = await seconds(() => data.load(client, first));
-  process.stderr.write('measuring\n');
-  const load = new SteadyLoad(client, data, PER_SECOND);
-  await sleep(10_000);
-  const phase = load.nextPhase();
-  await sleep(20_000);
+  const load = new SteadyLoad(client, data, { perSecond: PER_SECOND, mix });
+  await sleep(WARM_UP_MS);
+  const [phase, cpuBefore] = [load.nextPhase(), cpuSeconds(cluster.pids)];
+  await sleep(MEASURE_MS);
   await load.stop();
   await client.close();
-  const memory = formatSize(memoryBytes(cluster.pids[0]!));
-  const disk = formatSize(bytesIn(cluster.directoryOf('n1')));
-  await cluster.kill('n1', 'SIGKILL');
-  const startAfterKillS = await seconds(() => cluster.restart('n1'));
-  await cluster.kill('n1', 'SIGTERM');
-  const startS = await seconds(() => cluster.restart('n1'));
-  await cluster.kill('n1', 'SIGTERM');
-  rmSync(join(cluster.directoryOf('n1'), 'shard-0'), { recursive: true });
-  const rebuildS = await seconds(() => cluster.restart('n1'));
-  const p99Ms = phase.latency.percentile(99).toFixed(1);
-  return {
-    keys: count,
-    loadS,
-    disk,
-    memory,
-    p99Ms,
-    failed: phase.failed,
-    startS,
-    startAfterKillS,
-    rebuildS,
+  const cores = ((cpuSeconds(cluster.pids) - cpuBefore) / (MEASURE_MS / 1000)).toFixed(2);
+  const times = Object.entries(phase.byKind)
+    .filter(([kind]) => mix.some((used) => used === kind))
+    .map(([kind, latency]) => {
+      const [p50, p99] = [50, 99].map((share) => latency.percentile(share).toFixed(1));
+      return [`${kind} p50/p99 ms`, `${p50}/${p99}`] as const;
+    });
+  return { ...Object.fromEntries(times), cores, failed: phase.failed };
+}
+
+async function measure(data: DataSet): Promise<readonly object[]> {
+  const cluster = await startRealCluster(1, undefined, { keptIn: folderOf(data) });
+  const directory = cluster.directoryOf('n1');
+  const restart = async (signal: NodeJS.Signals, meanwhile = dropFromPageCache) => {
+    await cluster.kill('n1', signal);
+    meanwhile(directory);
+    return await seconds(() => cluster.restart('n1'));
   };
+  try {
+    const rows = [];
+    for (const [signal, mix] of [
+      ['SIGTERM', ['hit', 'miss', 'put']],
+      ['SIGKILL', ['hit', 'miss']],
+    ] as const) {
+      const start = `${await restart(signal)} s after ${signal}`;
+      const figures = await latencies(cluster, data, mix);
+      const [disk, memory] = [bytesIn(directory), memoryBytes(cluster.pids[0]!)].map(formatSize);
+      rows.push({ keys: data.keys, disk, start, memory, ...figures });
+    }
+    if (!flags.rebuild) return rows;
+    const rebuildS = await restart('SIGTERM', () => {
+      rmSync(join(directory, 'shard-0'), { recursive: true });
+    });
+    return [...rows, { keys: data.keys, start: `${rebuildS} s with a rebuild` }];
+  } finally {
+    await cluster.stop();
+  }
 }
 
 try {
-  const tenth = Math.ceil(keys / 10);
-  const rows = [await measure(0, tenth), await measure(tenth, keys)];
-  printReport(`one node, values of 100 bytes, ${PER_SECOND} operations a second`, rows, flags);
+  const sets = [Math.ceil(keys / 10), keys].map((count) => new DataSet('key', count, valueBytes));
+  for (const data of sets) await prepare(data);
+  const rows = [];
+  for (let round = 0; round < numberOf('--rounds', flags.rounds); round++)
+    for (const data of sets) rows.push(...(await measure(data)));
+  const title = `one node, values of ${formatSize(valueBytes)}, ${PER_SECOND} operations a second`;
+  printReport(title, rows, flags);
 } finally {
-  await cluster.stop();
+  if (flags.dir === undefined) rmSync(root, { recursive: true });
 }

@@ -79,7 +79,7 @@ async function besideLoad(client: KvClient, data: DataSet, endpoint: string): Pr
     '--seconds',
     flags.seconds,
   ]);
-  const load = new SteadyLoad(client, data, numberOf('--rate', flags.rate));
+  const load = new SteadyLoad(client, data, { perSecond: numberOf('--rate', flags.rate) });
   const pairs: { readonly alone: Phase; readonly beside: Phase; readonly keys: number }[] = [];
   try {
     // The first pair warms up.

@@ -1,8 +1,8 @@
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import type { KvClient } from '../src/client/client.js';
 import { KvError } from '../src/core/errors.js';
 import { eachAtOnce } from '../src/stdx/at-once.js';
-import { utf8Encode } from '../src/stdx/bytes.js';
+import { concatBytes, utf8Encode } from '../src/stdx/bytes.js';
 import { Histogram } from '../src/stdx/histogram.js';
 
 /** Numbered keys with incompressible values of a fixed size. */
@@ -43,13 +43,20 @@ function* numbers(from: number, to: number): Generator<number> {
   for (let n = from; n < to; n++) yield n;
 }
 
+/** A get of a stored key, a get of a key that was never written, or a put. */
+type Kind = 'hit' | 'miss' | 'put';
+
+/** The kinds of operation, which take turns. */
+export type Mix = readonly Kind[];
+
 export interface Phase {
   readonly latency: Histogram;
+  readonly byKind: Readonly<Record<Kind, Histogram>>;
   failed: number;
 }
 
 /**
- * Alternates quorum puts and gets at a fixed rate. Latency is measured from each operation's
+ * Runs quorum puts and gets at a fixed rate. Latency is measured from each operation's
  * scheduled start.
  */
 export class SteadyLoad {
@@ -60,9 +67,18 @@ export class SteadyLoad {
   readonly #timer: NodeJS.Timeout;
   readonly #startMs = performance.now();
   #next = 0;
-  #phase: Phase = { latency: new Histogram(), failed: 0 };
+  readonly #mix: Mix;
+  /** Differs between runs, so that a run does not find the keys of the last one cached. */
+  readonly #first: number;
+  #phase = newPhase();
 
-  constructor(client: KvClient, data: DataSet, perSecond: number) {
+  constructor(
+    client: KvClient,
+    data: DataSet,
+    { perSecond, mix = ['put', 'hit'] }: { readonly perSecond: number; readonly mix?: Mix },
+  ) {
+    this.#mix = mix;
+    this.#first = randomInt(data.keys);
     this.#client = client;
     this.#data = data;
     this.#perSecond = perSecond;
@@ -73,7 +89,7 @@ export class SteadyLoad {
 
   /** Collects the operations that are due from now until the next call. */
   nextPhase(): Phase {
-    this.#phase = { latency: new Histogram(), failed: 0 };
+    this.#phase = newPhase();
     return this.#phase;
   }
 
@@ -94,14 +110,28 @@ export class SteadyLoad {
 
   async #one(i: number, dueMs: number): Promise<void> {
     const phase = this.#phase;
-    const key = this.#data.key(i * 7_919);
+    const kind = this.#mix[i % this.#mix.length]!;
+    const stored = this.#data.key(this.#first + i * 7_919);
+    const key = kind === 'miss' ? concatBytes(stored, utf8Encode('?')) : stored;
     try {
-      if (i % 2 === 0) await this.#client.put(key, this.#data.value(i), { level: 'quorum' });
-      else if (!(await this.#client.get(key, { level: 'quorum' })).found) phase.failed += 1;
-      phase.latency.record(performance.now() - dueMs);
+      if (kind === 'put') await this.#client.put(key, this.#data.value(i), { level: 'quorum' });
+      else if ((await this.#client.get(key, { level: 'quorum' })).found !== (kind === 'hit'))
+        phase.failed += 1;
+      for (const latency of [phase.latency, phase.byKind[kind]])
+        latency.record(performance.now() - dueMs);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       phase.failed += 1;
     }
   }
+}
+
+function newPhase(): Phase {
+  const [latency, hit, miss, put] = [
+    new Histogram(),
+    new Histogram(),
+    new Histogram(),
+    new Histogram(),
+  ];
+  return { latency, byKind: { hit, miss, put }, failed: 0 };
 }

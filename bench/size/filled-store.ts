@@ -1,0 +1,64 @@
+import { DEFAULT_NAMESPACE } from '../../src/core/metadata/namespaces.js';
+import { tokenOf } from '../../src/core/ring/token.js';
+import { encodeDataKey, type DataKey } from '../../src/core/version/data-key.js';
+import { encodeRecord } from '../../src/core/version/record-codec.js';
+import type { StorageOptions } from '../../src/env/storage.js';
+import { LevelDisk } from '../../src/node/io/level/level-disk.js';
+import { loadNativeChecksum } from '../../src/node/io/process/native-checksum.js';
+import { openStore, type OpenedStore } from '../../src/node/store/open-store.js';
+import type { Store } from '../../src/node/store/store.js';
+import { benchEnv } from '../store.js';
+
+const IN_FLIGHT = 4096;
+/** Earlier than any write of a client. */
+const FILLED_MS = Date.UTC(2020, 0);
+
+export interface Entry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+/** Opens the store of a data directory in this process, as a node does. */
+export async function openStoreIn(
+  disk: LevelDisk,
+  options?: StorageOptions,
+): Promise<OpenedStore & { close(): Promise<void> }> {
+  const env = benchEnv(disk);
+  await loadNativeChecksum(env.log);
+  const fail = (error: Error): never => {
+    throw error;
+  };
+  const { store, hashTree } = await openStore({ env, readiness: { fail }, options });
+  const close = async (): Promise<void> => {
+    await hashTree.stop();
+    await store.close();
+  };
+  return { store, hashTree, close };
+}
+
+export function inDefault(key: Uint8Array): DataKey {
+  return { namespace: DEFAULT_NAMESPACE.id, token: tokenOf(key), key };
+}
+
+/** Writes `count` entries to the default namespace, several times as fast as a client can. */
+export function fill(
+  store: Store,
+  { count, ms = FILLED_MS }: { readonly count: number; readonly ms?: number },
+  entryOf: (n: number) => Entry,
+): Promise<void> {
+  const version = { ms, logical: 0, writerHi: 1, writerLo: 1 };
+  return new Promise((resolve, reject) => {
+    let [next, left] = [0, count];
+    const put = (): void => {
+      const { key, value } = entryOf(next++);
+      const place = inDefault(key);
+      const record = encodeRecord(encodeDataKey(place), { version, tombstone: false, value });
+      store.apply({ record, repair: false, priority: 'live', ...place }, (outcome) => {
+        if (outcome.kind !== 'written') reject(new Error(`a put was ${outcome.kind}`));
+        else if (--left === 0) resolve();
+        else if (next < count) put();
+      });
+    };
+    while (next < Math.min(count, IN_FLIGHT)) put();
+  });
+}
