@@ -88,11 +88,21 @@ export interface Storage {
   close(): Promise<void>;
 }
 
-/** A whole record log at one moment. Its files never change, and stay until it is released. */
-export interface SealedLog {
-  readonly segments: readonly BackupSegment[];
+/** Keeps the files of segments, even after the collector has dropped them. */
+export interface SegmentHold {
+  has(number: number): boolean;
+  /** The held segments that were collected, and so only take space. */
+  collected(): Iterable<number>;
+  /** Makes the hold outlast a restart. It then comes back with every older segment that still has a file. */
+  persist(): Promise<void>;
+  releaseOne(number: number): Promise<void>;
   /** Deletes the segments that were collected meanwhile. Idempotent. */
   release(): Promise<void>;
+}
+
+/** A whole record log at one moment. Its files never change, and stay until they are released. */
+export interface SealedLog extends SegmentHold {
+  readonly segments: readonly BackupSegment[];
 }
 
 /** Maintenance operations on a record log. */
@@ -111,6 +121,8 @@ export interface LogUpkeep {
   batchBytes(): number;
   /** Bytes that garbage collection has copied out of a segment that it is about to delete. */
   borrowedBytes(): number;
+  /** The hold that an earlier process persisted. The caller must release it. */
+  persistedHold(): SegmentHold | undefined;
   /** Bytes of collected segments that stay until a running backup has stored them. */
   heldBytes(): number;
   /** Whether the index can be rebuilt from the log without loss. */

@@ -43,7 +43,7 @@ async function visitsOfIdleCollector(segments: number): Promise<number> {
     env: { disk, clock: new SimProcess('n1', scheduler), log: new LogRecorder().logger('log') },
     ...{ files, table, limits, reserveBytes: 0 },
     keyFiles: new KeyFiles({ files, limits, lengths: new Map() }),
-    holds: new SegmentHolds(files),
+    holds: new SegmentHolds(files, table),
     index: await disk.openStorage('index', STORE_OPTIONS),
     log: { firstBytes: 0, fitInto: nothing },
     ...{ knownPlace: nothing, onCorrupt: nothing, onIndexDamage: nothing },

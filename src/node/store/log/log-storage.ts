@@ -10,6 +10,7 @@ import type {
   LogFolder,
   LogUpkeep,
   SealedLog,
+  SegmentHold,
   Storage,
   StorageEntry,
   StorageFigures,
@@ -45,7 +46,7 @@ import { PlaceCache } from './place-cache.js';
 import { ProposalEntries } from './proposal-entries.js';
 import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 import type { RecordLog } from './record-log.js';
-import { SegmentHolds } from './segment-holds.js';
+import { SegmentHolds, type PersistedHold } from './segment-holds.js';
 import type { SegmentTable } from './segment-table.js';
 import { headOf, headsIn, isWholeInLog, lengthOf, ValueReader } from './value-reader.js';
 
@@ -65,6 +66,7 @@ export interface LogStorageParts {
   readonly limits: LogLimits;
   /** The free space below which the node rejects writes. */
   readonly reserveBytes: number;
+  readonly hold?: PersistedHold | undefined;
   /** Why the index was rebuilt. */
   readonly rebuilt?: string | undefined;
 }
@@ -129,7 +131,7 @@ export class LogStorage implements Storage, LogUpkeep {
     this.#since.ms = parts.env.clock.monotonicMs();
     const write = (background: BackgroundWrite): Promise<void> => this.#enqueue(background);
     const onIndexDamage = this.reportIndexDamage.bind(this);
-    this.#holds = new SegmentHolds(files);
+    this.#holds = new SegmentHolds(files, parts.table, parts.hold);
     this.#collector = new Collector({
       ...parts,
       knownPlace: (key) => knownPlace(this.#locating, key),
@@ -301,6 +303,10 @@ export class LogStorage implements Storage, LogUpkeep {
 
   borrowedBytes(): number {
     return this.#collector.borrowedBytes;
+  }
+
+  persistedHold(): SegmentHold | undefined {
+    return this.#holds.persisted;
   }
 
   heldBytes(): number {

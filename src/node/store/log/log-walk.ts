@@ -3,6 +3,7 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { frameEntries, type Frame } from './frame.js';
 import { isWholeValue } from './record-keys.js';
 import type { LogEnd } from './record-log.js';
+import { holdName, holdsIn, type PersistedHold } from './segment-holds.js';
 import { SegmentReader } from './segment-reader.js';
 import {
   decodeSegmentHeader,
@@ -21,10 +22,13 @@ export class SegmentFiles {
   readonly keyFileLengths = new Map<number, number>();
   /** The numbers of an index rebuild's temporary files. */
   readonly runs = new Set<number>();
+  /** The numbers of the hold files, highest first. */
+  readonly holds: number[];
   readonly #acceptsLoss: boolean;
 
   constructor(files: LogFolder, list: readonly LogFile[], acceptsLoss = false) {
     this.files = files;
+    this.holds = [...holdsIn(list)];
     this.#acceptsLoss = acceptsLoss;
     for (const { name, bytes } of list) {
       const number = Number.parseInt(name, 10);
@@ -69,6 +73,17 @@ export class SegmentFiles {
       await this.files.remove(runFileName(number));
       this.runs.delete(number);
     }
+  }
+
+  /** Deletes all hold files but the newest `count`. */
+  async keepHolds(count: number): Promise<void> {
+    for (const newest of this.holds.splice(count)) await this.files.remove(holdName(newest));
+  }
+
+  persistedHold(): PersistedHold | undefined {
+    const [newest] = this.holds;
+    if (newest === undefined) return undefined;
+    return { newest, lengths: new Map([...this.lengths].filter(([number]) => number <= newest)) };
   }
 
   /** Deletes the key files of all segments not in `sealed`. */

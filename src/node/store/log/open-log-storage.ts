@@ -150,6 +150,7 @@ async function isEmpty(index: Storage): Promise<boolean> {
 /** Creates the first segment for a store that has no log. */
 async function beginLog(parts: OpenLogParts, folders: OpenFolders): Promise<LogStorage> {
   const { index, segments } = folders;
+  await segments.keepHolds(0);
   for (const number of [...segments.lengths.keys()]) await segments.remove(number);
   const isWhole = await isEmpty(index);
   const id = await createSegment({ files: segments.files, random: parts.env.random }, 1);
@@ -280,12 +281,13 @@ async function storageOf(
     log,
     limits,
     reserveBytes: options.reserveBytes ?? 0,
+    hold: segments.persistedHold(),
     rebuilt,
   });
 }
 
 /**
- * Checks that every needed segment exists at its full length, and deletes the others.
+ * Checks that every needed segment exists at its full length, and deletes the others unless a backup holds them.
  * @throws StoreDamage
  */
 async function settleFiles(
@@ -303,8 +305,11 @@ async function settleFiles(
     if (length === undefined) throw new StoreDamage(`Segment ${number} of the log is missing`);
     if (length < bytes) throw new StoreDamage(`Segment ${number} of the log is too short`);
   }
+  // After a loss, the held segments may be damaged too, and their numbers may be used again.
+  await segments.keepHolds(acceptsLoss ? 0 : 1);
+  const newestHeld = segments.holds[0] ?? 0;
   for (const number of [...segments.lengths.keys()])
-    if (table.get(number) === undefined) await segments.remove(number);
+    if (table.get(number) === undefined && number > newestHeld) await segments.remove(number);
 }
 
 /**

@@ -107,11 +107,14 @@ export async function findNewest(segments: SegmentFiles, acceptsLoss = false): P
     const reader = await segments.open(number);
     const first = await reader?.frameAt(SEGMENT_HEADER);
     if (reader === undefined || first === undefined) continue;
-    const older = acceptsLoss ? await allBefore(segments, number) : segmentsIn(first);
+    const older = acceptsLoss ? await allBefore(segments, first) : segmentsIn(first);
+    if (older === undefined) throw new StoreDamage('The log has no valid segment table');
     older.drop(number);
-    const { dropped, isWhole, gapBefore } = await notesIn(reader);
-    // The drop of a file that still exists may be in a torn frame; the replay decides.
-    for (const one of dropped) if (!segments.lengths.has(one)) older.drop(one);
+    const { dropped, inLastFrame, isWhole, gapBefore } = await notesIn(reader);
+    // A backup may hold the file of a dropped segment, whose records' removals are gone. Only the
+    // last frame can be torn, so the replay decides about its drops.
+    for (const one of dropped)
+      if (!segments.lengths.has(one) || !inLastFrame.includes(one)) older.drop(one);
     if (!acceptsLoss && !isWhole) throw new StoreDamage('Some records were not in the log yet');
     if (!acceptsLoss && older.all().some((one) => one.number < gapBefore))
       throw new StoreDamage(`The log has lost frames before segment ${gapBefore}`);
@@ -120,41 +123,48 @@ export async function findNewest(segments: SegmentFiles, acceptsLoss = false): P
   throw new StoreDamage('The log is empty');
 }
 
-/** Lists the older segments that exist on disk, ignoring the stored segment table. */
-async function allBefore(segments: SegmentFiles, newest: number): Promise<SegmentTable> {
+/** Lists the older segments that exist on disk, except the dropped ones that a backup holds. */
+async function allBefore(segments: SegmentFiles, first: Frame): Promise<SegmentTable> {
+  const stored = segmentsIn(first);
   const table = new SegmentTable();
   for (const [number, bytes] of segments.lengths) {
-    const reader = number < newest ? await segments.open(number) : undefined;
+    if (number <= (segments.holds[0] ?? 0) && stored !== undefined && !stored.get(number)) continue;
+    const reader = number < first.segment ? await segments.open(number) : undefined;
     if (reader !== undefined) table.add(reader.id, bytes);
   }
   return table;
 }
 
-function segmentsIn(first: Frame): SegmentTable {
+function segmentsIn(first: Frame): SegmentTable | undefined {
   for (const { operation } of frameEntries(first)) {
     if (operation.kind !== 'put-raw' || !equalBytes(operation.key, SEGMENTS_KEY)) continue;
     const segments = decodeSegments(operation.value);
     if (segments !== undefined) return segments;
   }
-  throw new StoreDamage('The log has no valid segment table');
+  return undefined;
 }
 
 /** Log-wide state read from the newest segment. */
 interface LogNotes {
   readonly dropped: readonly number[];
+  /** Those of `dropped` that no later frame confirms. */
+  readonly inLastFrame: readonly number[];
   readonly isWhole: boolean;
   readonly gapBefore: number;
 }
 
 async function notesIn(reader: SegmentReader): Promise<LogNotes> {
   const dropped: number[] = [];
+  let confirmed = 0;
   const carried = new CarriedKeys();
   for await (const frame of reader.frames(0)) {
     if (typeof frame === 'number') break;
+    confirmed = dropped.length;
     for (const { operation } of frameEntries(frame))
       if (operation.kind === 'drop') dropped.push(operation.segment);
       else carried.apply(operation);
   }
   const isWhole = carried.get(WHOLE_KEY) !== undefined;
-  return { dropped, isWhole, gapBefore: decodeGap(carried.get(GAP_KEY)) };
+  const inLastFrame = dropped.slice(confirmed);
+  return { dropped, inLastFrame, isWhole, gapBefore: decodeGap(carried.get(GAP_KEY)) };
 }

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { SealedLog } from '../../../../../src/env/storage.js';
 import { segmentName } from '../../../../../src/node/store/log/segment.js';
 import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
-import { contentOf, fillWithGarbage, INDEX_OPTIONS, openLog, put } from './log-harness.js';
+import { contentOf, fillWithGarbage, INDEX_OPTIONS, keyOf, openLog, put } from './log-harness.js';
 
 async function filesOn(disk: MemoryDisk): Promise<ReadonlyMap<string, Uint8Array>> {
   const folder = await disk.openLog('log');
@@ -64,6 +64,52 @@ it.each(['a release', 'a crash'])('%s frees the segments that a seal held', asyn
   await storage.close();
   expect((await filesOn(disk)).has(segmentName(1))).toBe(false);
 });
+
+it('a persisted hold outlasts crashes, and frees each segment as it is released', async () => {
+  const disk = new MemoryDisk();
+  let storage = await openLog(disk);
+  await put(storage, 'dother0', 0);
+  const sealed = await storage.seal();
+  await sealed.persist();
+  await fillWithGarbage(storage);
+  for (let crash = 0; crash < 2; crash++) {
+    disk.crash('lost');
+    storage = await openLog(disk);
+  }
+  const hold = storage.persistedHold();
+  expect([...(hold?.collected() ?? [])]).toEqual([1]);
+  expect(storage.heldBytes()).toBeGreaterThanOrEqual(sealed.segments[0]!.bytes);
+  await hold?.releaseOne(1);
+  expect(storage.heldBytes()).toBe(0);
+  await hold?.release();
+  await storage.close();
+  expect((await filesOn(disk)).has(segmentName(1))).toBe(false);
+  expect((await openLog(disk, { isStarted: false })).persistedHold()).toBeUndefined();
+});
+
+it.each([false, true])(
+  'a rebuild does not bring back a deleted key from a held segment (accepting loss: %s)',
+  async (acceptsLoss) => {
+    const disk = new MemoryDisk();
+    let storage = await openLog(disk);
+    await put(storage, 'ddeleted', 1);
+    await (await storage.seal()).persist();
+    await storage.write([{ type: 'del', key: keyOf('ddeleted') }]);
+    await storage.seal().then((later) => later.release());
+    await storage.reclaim(new AbortController().signal);
+    if (acceptsLoss) await fillWithGarbage(storage);
+    const names = disk
+      .logFiles('log')
+      .list()
+      .map(({ name }) => name);
+    expect([1, 2].map((number) => names.includes(segmentName(number)))).toEqual([true, false]);
+    disk.crash('lost');
+    disk.loseFolder('index');
+    storage = await openLog(disk, { acceptsLoss });
+    expect((await contentOf(storage)).has('ddeleted')).toBe(false);
+    await storage.close();
+  },
+);
 
 it('a restart right after a seal does not append to a sealed segment', async () => {
   const disk = new MemoryDisk();
