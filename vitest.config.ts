@@ -22,7 +22,7 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
     'full-seeds',
     SHARED,
     'sim/**/*',
-    'scenarios/backup/schedule',
+    'scenarios/backup/{schedule,long-copy}',
     'scenarios/cluster/{crash-moments,crashed-plans}',
     'unit/node/store/log/log-crash',
     'unit/cli/run-seeds',

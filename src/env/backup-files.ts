@@ -1,4 +1,4 @@
-import type { Manifest } from '../core/backup/manifest.js';
+import type { BackupSegment, Manifest } from '../core/backup/manifest.js';
 import type { PartProgress } from '../core/views/backup-views.js';
 
 /** One node's place in a backup directory. */
@@ -15,6 +15,7 @@ export interface Transfer {
   readonly signal: AbortSignal;
   /** Runs one read or write and then rests. */
   readonly paced: (sizeBytes: number, step: () => Promise<void>) => Promise<void>;
+  /** Also shows that the transfer is alive, so `bytes` may be 0. */
   readonly count: (how: keyof PartProgress, bytes: number) => void;
 }
 
@@ -46,12 +47,22 @@ export interface BackupFiles {
   newId(wallMs: number): string;
   /** Creates the node's folder and checks that it is writable. */
   prepare(place: BackupPlace): Promise<void>;
-  /** Durably stores the manifest and its segments, as an unfinished backup. */
+  /** Durably stores the manifest as an unfinished backup, which replaces earlier unfinished ones. */
   store(place: BackupPlace, manifest: Manifest, transfer: Transfer): Promise<void>;
-  /** Marks a stored backup as finished. */
+  /** Reads a stored manifest back. */
+  load(place: BackupPlace, id: string): Promise<Manifest>;
+  /** Durably links segments where that is allowed. Returns those that the folder still lacks. */
+  link(
+    place: BackupPlace,
+    segments: readonly BackupSegment[],
+    transfer: Transfer,
+  ): Promise<readonly BackupSegment[]>;
+  /** Durably copies a segment. It continues an interrupted copy. */
+  copy(place: BackupPlace, segment: BackupSegment, transfer: Transfer): Promise<void>;
+  /** Marks a stored backup as finished, with this summary. Idempotent. */
   commit(place: BackupPlace, manifest: Manifest): Promise<void>;
-  /** Removes whatever exists of a backup. */
-  discard(place: BackupPlace, id: string): Promise<void>;
+  /** Gives up a backup. If it has copied segments, it stays as unfinished for the next one to reuse. */
+  discard(place: BackupPlace, id: string, transfer: Pick<Transfer, 'mayLink'>): Promise<void>;
   /** Removes the scheduled backups that the retention does not keep. */
   prune(place: BackupPlace, retention: Retention, scope: RetentionScope): Promise<Pruned>;
 }

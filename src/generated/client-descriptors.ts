@@ -330,10 +330,19 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           field: [
             {"name":"job","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.BackupJob","oneofIndex":0,"jsonName":"job","proto3Optional":true},
             {"name":"scheduled","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ScheduledBackups","oneofIndex":1,"jsonName":"scheduled","proto3Optional":true},
+            {"name":"running","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RunningBackup","oneofIndex":2,"jsonName":"running","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_job"},
             {"name":"_scheduled"},
+            {"name":"_running"},
+          ],
+        },
+        {
+          name: "RunningBackup",
+          field: [
+            {"name":"id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"id"},
+            {"name":"driver","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"driver"},
           ],
         },
         {
@@ -369,6 +378,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"parts","number":7,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.BackupPart","jsonName":"parts"},
             {"name":"absent","number":8,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.BackupAbsence","jsonName":"absent"},
             {"name":"error","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.BackupError","oneofIndex":0,"jsonName":"error","proto3Optional":true},
+            {"name":"waiting_for","number":10,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"waitingFor"},
           ],
           oneofDecl: [
             {"name":"_error"},

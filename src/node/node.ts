@@ -360,7 +360,7 @@ export class KvNode {
     services.clients.stop();
     this.#opened.disk.stop();
     this.#stopping.abort();
-    // Before the transport closes, so that the peers hear of an abandoned backup.
+    // Before the transport closes, so that the peers hear of a backup that cannot go on.
     if (services.backups !== undefined) await services.backups.stop();
     hints.stop();
     membership.stop();

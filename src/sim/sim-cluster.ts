@@ -88,6 +88,7 @@ export class SimCluster {
       | 'measurePinned'
       | 'cacheBytes'
       | 'countsKeys'
+      | 'gossipIntervalMs'
       | 'initialNodes'
       | 'repairCycleMs'
       | 'scrubCycleMs'

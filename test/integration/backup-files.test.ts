@@ -17,6 +17,7 @@ import { backupRows } from '../../src/cli/backup/backup-list.js';
 import { verifyBackups } from '../../src/cli/backup/verify-backups.js';
 import {
   encodeManifest,
+  withoutNodes,
   type BackupSegment,
   type Manifest,
 } from '../../src/core/backup/manifest.js';
@@ -123,13 +124,16 @@ function manifestOf(
 async function store(manifest: Manifest, transfer: Partial<Transfer> = {}): Promise<string> {
   const hows: string[] = [];
   await files.prepare(place);
-  await files.store(place, manifest, {
+  const whole: Transfer = {
     mayLink: false,
     signal: new AbortController().signal,
     paced: (_bytes, step) => step(),
-    count: (how) => hows.push(how.replace('Bytes', '')),
+    count: (how, bytes) => bytes > 0 && hows.push(how.replace('Bytes', '')),
     ...transfer,
-  });
+  };
+  await files.store(place, manifest, whole);
+  for (const segment of await files.link(place, manifest.segments, whole))
+    await files.copy(place, segment, whole);
   return hows.join(' ');
 }
 
@@ -183,7 +187,7 @@ it('copies only the segments that are new or truncated', async () => {
   await backUp(manifestOf(1, [1, 2]));
   truncateSync(pathOf(2), 100);
   expect((await verdicts())[0]).toContain('has 100 of its');
-  expect(await backUp(manifestOf(2, [1, 2, 3]), { mayLink: true })).toBe('reused copied linked');
+  expect(await backUp(manifestOf(2, [1, 2, 3]), { mayLink: true })).toBe('reused linked copied');
   expect(await verdicts()).toEqual([idOf(1), idOf(2)]);
 });
 
@@ -201,7 +205,7 @@ it('rejects a copy that reads back differently', async () => {
   };
   await expect(store(manifestOf(1, [1]), { paced })).rejects.toThrow('differs from its original');
   expect(existsSync(pathOf(1))).toBe(false);
-  await files.discard(place, idOf(1));
+  await files.discard(place, idOf(1), { mayLink: false });
   expect(readdirSync(folder, { recursive: true })).toEqual(['segments']);
 });
 
@@ -219,6 +223,37 @@ it('shows a crashed backup as unfinished, and the next one reuses and removes it
   expect(await backUp(manifestOf(2, [2, 3]))).toBe('reused copied');
   expect(await verdicts()).toEqual([idOf(2)]);
   expect(existsSync(pathOf(1))).toBe(false);
+});
+
+it('keeps the copies of a backup that is given up, but not its links', async () => {
+  await store(manifestOf(1, [1, 2]));
+  await files.discard(place, idOf(1), { mayLink: false });
+  expect(await store(manifestOf(2, [1, 2]))).toBe('reused reused');
+  await files.discard(place, idOf(2), { mayLink: false });
+  expect(await readBackups(place.dir)).toMatchObject([{ id: idOf(2), state: 'unfinished' }]);
+  expect(await store(manifestOf(3, [1, 2, 3]), { mayLink: true })).toBe('reused reused linked');
+  await files.discard(place, idOf(3), { mayLink: true });
+  expect(readdirSync(folder, { recursive: true })).toEqual(['segments']);
+});
+
+it.each([
+  ['continues an interrupted copy', 0, 1],
+  ['starts again if the interrupted copy is damaged', 1, 1 + 2 ** 20 + 1],
+])('%s', async (_name, flip, written) => {
+  const content = new SeededRandom(1).bytes(2 ** 20 + 1);
+  const segment = { number: 9, seed: 1, bytes: content.length };
+  writeFileSync(join(root, 'log-0', segmentName(9)), content);
+  await files.prepare(place);
+  const kept = content.slice(0, -1).with(5, content[5]! ^ flip);
+  writeFileSync(`${segmentPath(folder, segment)}.copying`, kept);
+  let pacedBytes = 0;
+  const paced: Transfer['paced'] = (bytes, step) => {
+    pacedBytes += bytes;
+    return step();
+  };
+  await backUp({ ...manifestOf(1, []), segments: [segment] }, { paced });
+  expect(pacedBytes).toBe(written);
+  expect(Buffer.compare(readFileSync(segmentPath(folder, segment)), content)).toBe(0);
 });
 
 it('deletes neither foreign files nor segments of finished or running backups', async () => {
@@ -339,6 +374,18 @@ describe('a backup of two nodes, followed by a newer one', () => {
     await backUpOn(2, [NODE]);
     await files.prune(place, { keep: 2, kept: [] }, { ...SCOPE, departed: [other] });
     expect(await states()).toEqual(['complete', 'complete']);
+  });
+
+  it('is complete once a node is left out, whatever that node has written', async () => {
+    await backUpOn(1, [NODE, other]);
+    const manifest = await files.load(place, idOf(1));
+    const summary = withoutNodes(manifest.summary, [{ ...other, reason: 'n2 stopped responding' }]);
+    await files.commit(place, { ...manifest, summary });
+    expect(await readBackups(place.dir)).toMatchObject([
+      { state: 'complete', parts: [{ folder }] },
+    ]);
+    await files.discard({ ...place, ...other }, idOf(1), { mayLink: false });
+    expect(await states()).toEqual(['complete']);
   });
 
   it('is expired, not partial, while the nodes prune it one after another', async () => {

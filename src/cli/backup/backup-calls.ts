@@ -4,10 +4,16 @@ import { isErrorCode, KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import type { BackupAnswer, BackupCall, BackupJobView } from '../../core/views/backup-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { askEach, askNodes, type AskedNode, type NodeAnswers } from '../each-node.js';
+import { askEach, type AskedNode } from '../each-node.js';
+import type { MissingPart } from '../envelope.js';
 
 const POLL_MS = { first: 25, most: 400 };
-const LOST_POLLS = 10;
+/** A large cluster's progress is large, and changes only as often as its driver polls. */
+const POLL_MS_PER_NODE = 5;
+const SEARCH_EVERY_MS = 1000;
+/** How long a backup may have no driver, and no node may respond, before a command gives up. */
+const TAKEOVER_MS = 90_000;
+const OUTAGE_MS = 120_000;
 
 /** Sends backup calls to one node. */
 type AskBackup = (call: BackupCall) => Promise<BackupAnswer>;
@@ -33,47 +39,128 @@ export async function askViewer(client: KvClient, status: StatusView): Promise<A
   return ask;
 }
 
-/** Finds the latest backup that each node drove. @throws KvError */
-export function latestJobs(
+/** A backup, and the way to the node that drives or drove it. */
+interface DrivenBackup {
+  readonly ask: AskBackup;
+  readonly job: BackupJobView;
+}
+
+interface Search {
+  readonly status: StatusView;
+  readonly missing: readonly MissingPart[];
+  readonly found: DrivenBackup | undefined;
+  /** A backup that nodes are working on, but that no node which responds drives. */
+  readonly undriven: BackupAnswer['running'];
+}
+
+/** Asks two nodes if a backup is running, because each knows the driver. Otherwise it asks all. */
+async function search(client: KvClient, id: string | undefined): Promise<Search> {
+  const status = await client.status();
+  const askAmong = (among: StatusView['nodes']) =>
+    askEach({ among, name: undefined }, async (node) => {
+      const ask = askerOf(client, node);
+      return { ask, ...(await ask({ action: 'status', id })) };
+    });
+  const askOne = async (name: string | undefined) =>
+    (await askAmong(status.nodes.filter((node) => node.name === name))).answers[0];
+  const driver = await askOne((await askOne(status.viewedFrom))?.running?.driver);
+  if (driver?.job?.state === 'running')
+    return {
+      status,
+      missing: [],
+      found: { ask: driver.ask, job: driver.job },
+      undriven: undefined,
+    };
+  const { answers, missing } = await askAmong(status.nodes);
+  const driven = answers
+    .flatMap(({ ask, job }) => (job === undefined ? [] : { ask, job }))
+    .sort((a, b) => a.job.upToMs - b.job.upToMs);
+  const running = driven.find(({ job }) => job.state === 'running');
+  const undriven = answers
+    .flatMap((answer) => answer.running ?? [])
+    .find((one) => (id ?? one.id) === one.id && !driven.some(({ job }) => job.id === one.id));
+  return {
+    status,
+    missing,
+    found: running ?? driven.at(-1),
+    undriven: running ? undefined : undriven,
+  };
+}
+
+/**
+ * Finds the running or latest backup, or the one with this id. It waits while a node takes over.
+ * @throws KvError
+ */
+export async function findBackup(
   client: KvClient,
-): Promise<NodeAnswers<{ readonly ask: AskBackup; readonly job: BackupJobView | undefined }>> {
-  return askNodes(client, undefined, async (node) => {
-    const ask = askerOf(client, node);
-    return { ask, job: (await ask({ action: 'status' })).job };
-  });
+  signal: AbortSignal,
+  id?: string,
+): Promise<Omit<Search, 'undriven'>> {
+  const endMs = performance.now() + TAKEOVER_MS;
+  for (;;) {
+    const { undriven, ...result } = await search(client, id);
+    if (undriven === undefined) return result;
+    if (performance.now() > endMs)
+      throw new KvError(
+        'KV_UNAVAILABLE',
+        `backup ${undriven.id} is running, but no node has taken it over from ${undriven.driver} yet; try again`,
+        { hints: ['kv status'] },
+      );
+    await sleep(SEARCH_EVERY_MS, undefined, { signal });
+  }
 }
 
 interface Following {
   readonly signal: AbortSignal;
   readonly seen?: (job: BackupJobView) => Promise<void>;
+  /** Is sent to each driver, in case the one before it did not get it. */
+  readonly action?: 'status' | 'cancel';
 }
 
-/** Polls a backup until it ends. @throws KvError KV_ANSWER_LOST if its driver is gone */
+/** Polls a backup until it ends, through restarts of its driver. @throws KvError KV_ANSWER_LOST */
 export async function followBackup(
-  ask: AskBackup,
-  started: BackupJobView,
-  { signal, seen }: Following,
+  client: KvClient,
+  started: DrivenBackup,
+  { signal, seen, action = 'status' }: Following,
 ): Promise<BackupJobView> {
-  let job: BackupJobView | undefined = started;
-  let waitMs = POLL_MS.first;
-  for (let lost = 0; job !== undefined && lost < LOST_POLLS;) {
-    if (job.state !== 'running') return job;
+  let { ask, job } = started;
+  let call: BackupCall = { action, id: job.id };
+  const mostMs = Math.max(POLL_MS.most, job.parts.length * POLL_MS_PER_NODE);
+  for (let waitMs = POLL_MS.first; job.state === 'running'; waitMs = Math.min(2 * waitMs, mostMs)) {
     await seen?.(job);
-    await sleep(waitMs, undefined, { signal });
-    waitMs = Math.min(2 * waitMs, POLL_MS.most);
-    try {
-      ({ job } = await ask({ action: 'status', id: started.id }));
-      lost = 0;
-    } catch (error) {
-      if (!(error instanceof KvError && error.row.retryable)) throw error;
-      lost += 1;
-    }
+    if (call.action === 'status') await sleep(waitMs, undefined, { signal });
+    const polled: BackupJobView | undefined = (await ask(call).catch(unlessPassing))?.job;
+    call = { action: polled === undefined ? action : 'status', id: job.id };
+    ({ ask, job } =
+      polled === undefined ? await findAgain(client, job, signal) : { ask, job: polled });
+  }
+  return job;
+}
+
+async function findAgain(
+  client: KvClient,
+  { id, driver }: BackupJobView,
+  signal: AbortSignal,
+): Promise<DrivenBackup> {
+  const endMs = performance.now() + OUTAGE_MS;
+  while (performance.now() < endMs) {
+    await sleep(SEARCH_EVERY_MS, undefined, { signal });
+    const result = await findBackup(client, signal, id).catch(unlessPassing);
+    if (result?.found !== undefined) return result.found;
+    if (result?.missing.length === 0) break;
   }
   throw new KvError(
     'KV_ANSWER_LOST',
-    `lost contact with ${started.driver}, which drives backup ${started.id}; if that node stopped, the backup was not made`,
+    `lost contact with ${driver}, which drove backup ${id}, and found no node that continues it`,
     { outcome: 'unknown', hints: ['kv backup status', 'kv status'] },
   );
+}
+
+/** Ignores an error that a restarting node causes. */
+function unlessPassing(error: unknown): undefined {
+  if (error instanceof KvError && (error.row.retryable || error.code === 'KV_ANSWER_LOST'))
+    return undefined;
+  throw error;
 }
 
 /** @throws KvError why the backup failed, if it did */

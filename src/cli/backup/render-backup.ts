@@ -8,11 +8,14 @@ import type { BackupOrder } from '../../core/backup/backup-order.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatLasting } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import { countOf } from '../../stdx/wording.js';
+import { countOf, firstFew } from '../../stdx/wording.js';
 import type { Warning } from '../envelope.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
+
+/** A terminal shows this many nodes, unless the output is wide. */
+const ROWS_SHOWN = 20;
 
 const PART_COLUMNS: readonly Column<BackupPartView>[] = [
   { title: 'NODE', cell: ({ node }) => node },
@@ -34,8 +37,9 @@ export function jobLines(job: BackupJobView, look: Look): readonly string[] {
   if (state === 'cancelled' || state === 'failed')
     return [
       `backup ${id} ${look.paint('bad', 'was not made')}: ${cleanText(error?.message ?? state)}`,
+      ...keptLines(job),
     ];
-  const table = ['', ...renderTable(PART_COLUMNS, job.parts, look)];
+  const table = ['', ...partLines(job, look)];
   if (state === 'running') return [progressText(job), ...placeLines(order), ...table];
   const writes = job.absent.length === 0 ? 'every write' : 'every quorum write';
   return [
@@ -44,6 +48,28 @@ export function jobLines(job: BackupJobView, look: Look): readonly string[] {
     ...placeLines(order),
     ...table,
   ];
+}
+
+/** Says that a backup which was not made has left copies. */
+export function keptLines({ parts }: BackupJobView): readonly string[] {
+  if (parts.every(({ copiedBytes }) => copiedBytes === 0)) return [];
+  return ['the next backup reuses the copies that the nodes have kept'];
+}
+
+/** In a large cluster, a terminal shows the nodes with the most left to do, or the largest. */
+function partLines({ parts, order }: BackupJobView, look: Look): readonly string[] {
+  if (parts.length <= ROWS_SHOWN || look.wide || !look.bounded)
+    return renderTable(PART_COLUMNS, parts, look);
+  const shown = parts
+    .toSorted((a, b) => bytesLeft(b, order) - bytesLeft(a, order) || b.bytes - a.bytes)
+    .slice(0, ROWS_SHOWN);
+  const more = `and ${countOf(parts.length - ROWS_SHOWN, 'more node')}; -o wide shows all`;
+  return [...renderTable(PART_COLUMNS, shown, look), more];
+}
+
+function bytesLeft(part: BackupPartView, { to }: BackupOrder): number {
+  const { bytes, linkedBytes, copiedBytes, reusedBytes } = part;
+  return Math.max(0, bytes * (to === undefined ? 1 : 2) - linkedBytes - copiedBytes - reusedBytes);
 }
 
 function placeLines({ dir, to, namespaces }: BackupOrder): readonly string[] {
@@ -55,16 +81,17 @@ function placeLines({ dir, to, namespaces }: BackupOrder): readonly string[] {
 }
 
 /** Describes a running backup in one line. */
-export function progressText({ id, parts, order, tookMs }: BackupJobView): string {
-  const sum = (field: Exclude<keyof BackupPartView, 'node'>): number =>
-    parts.reduce((total, part) => total + part[field], 0);
-  const copied = sum('copiedBytes');
-  if (copied === 0) return `backup ${id}: ${sum('bytes') === 0 ? 'sealing the logs' : 'linking'}`;
-  const total =
-    sum('bytes') * (order.to === undefined ? 1 : 2) - sum('linkedBytes') - sum('reusedBytes');
-  const left = formatLasting(((total - copied) / copied) * tookMs);
-  const rate = formatSize(Math.round((copied / tookMs) * 1000));
-  return `backup ${id}: copied ${formatSize(copied)} of ${formatSize(total)}, ${rate}/s, ${left} left`;
+export function progressText({ id, parts, order, tookMs, waitingFor }: BackupJobView): string {
+  const sum = (of: (part: BackupPartView) => number): number =>
+    parts.reduce((total, part) => total + of(part), 0);
+  const copied = sum(({ copiedBytes }) => copiedBytes);
+  const waits = waitingFor.length === 0 ? '' : `waiting for ${firstFew(waitingFor, ' ')}; `;
+  if (copied === 0)
+    return `backup ${id}: ${waits}${sum(({ bytes }) => bytes) === 0 ? 'sealing the logs' : 'linking'}`;
+  const leftBytes = sum((part) => bytesLeft(part, order));
+  const left = formatLasting((leftBytes / copied) * tookMs);
+  const rate = formatSize(Math.round((copied / Math.max(1, tookMs)) * 1000));
+  return `backup ${id}: ${waits}copied ${formatSize(copied)} of ${formatSize(copied + leftBytes)}, ${rate}/s, ${left} left`;
 }
 
 /** Says which writes a backup without some nodes may lack. */
@@ -72,7 +99,7 @@ export function absenceWarnings(
   absent: readonly { readonly reason: string }[],
 ): readonly Warning[] {
   if (absent.length === 0) return [];
-  const reasons = absent.map(({ reason }) => reason).join(', ');
+  const reasons = firstFew(absent.map(({ reason }) => reason));
   const them = absent.length === 1 ? 'that node' : 'those nodes';
   const message = `the backup leaves out ${countOf(absent.length, 'node')} (${reasons}): it has every quorum write, but may lack writes at lower levels that only ${them} acknowledged`;
   return [{ code: 'KV_BACKUP_NODES_ABSENT', message }];

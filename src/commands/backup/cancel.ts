@@ -1,5 +1,5 @@
-import { followBackup, latestJobs } from '../../cli/backup/backup-calls.js';
-import { jobLines } from '../../cli/backup/render-backup.js';
+import { findBackup, followBackup } from '../../cli/backup/backup-calls.js';
+import { jobLines, keptLines } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { missingWarnings } from '../../cli/envelope.js';
 import { document } from '../../cli/render/lines.js';
@@ -9,18 +9,16 @@ export default class BackupCancel extends ClientCommand {
   static override readonly summary = 'cancel the running backup';
 
   static override readonly description =
-    'The nodes remove what it wrote. Earlier backups are not affected. A cancelled scheduled backup counts as failed and is retried.';
+    'The nodes remove its links, and keep its copies for the next backup; `kv backup delete` removes them. Earlier backups are not affected. A cancelled scheduled backup counts as failed and is retried.';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %>'];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(BackupCancel);
     const { status, missing, job } = await this.withClient(flags, async (client, signal) => {
-      const found = await latestJobs(client);
-      const driver = found.answers.find((one) => one.job?.state === 'running');
-      if (driver?.job === undefined) return { ...found, job: undefined };
-      await driver.ask({ action: 'cancel', id: driver.job.id });
-      return { ...found, job: await followBackup(driver.ask, driver.job, { signal }) };
+      const { found, ...nodes } = await findBackup(client, signal);
+      if (found?.job.state !== 'running') return { ...nodes, job: undefined };
+      return { ...nodes, job: await followBackup(client, found, { signal, action: 'cancel' }) };
     });
     await this.print({
       cluster: status.cluster,
@@ -31,7 +29,7 @@ export default class BackupCancel extends ClientCommand {
       text: (look) => {
         if (job === undefined) return 'no backup is running\n';
         return job.state === 'cancelled'
-          ? `cancelled backup ${job.id}\n`
+          ? document([`cancelled backup ${job.id}`, ...keptLines(job)])
           : document(jobLines(job, look));
       },
     });

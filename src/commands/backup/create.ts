@@ -17,7 +17,7 @@ export default class BackupCreate extends ClientCommand {
 
 Links share a disk with the data, so use --to for a copy that survives the disk. Segments that an earlier backup put there are not copied again.
 
-Ctrl-C detaches; the backup continues.`;
+Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /var/backups/kv',
@@ -54,7 +54,9 @@ Ctrl-C detaches; the backup continues.`;
       );
       const { job: started } = await ask({ action: 'create', order });
       assert(started !== undefined, 'a node returns the backup that it starts');
-      const ended = flags.detach ? started : await followBackup(ask, started, { signal, seen });
+      const ended = flags.detach
+        ? started
+        : await followBackup(client, { ask, job: started }, { signal, seen });
       return { cluster: status.cluster, job: ended };
     })
       .catch((error: unknown) => {

@@ -1,4 +1,4 @@
-import { latestJobs } from '../../cli/backup/backup-calls.js';
+import { findBackup } from '../../cli/backup/backup-calls.js';
 import { absenceWarnings, jobLines, scheduleLines } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { missingWarnings } from '../../cli/envelope.js';
@@ -9,7 +9,7 @@ export default class BackupStatus extends ClientCommand {
   static override readonly summary = 'show the running or latest backup, and the schedule';
 
   static override readonly description =
-    'A node remembers the backups that it drove until it restarts. `kv backup list` shows what a directory holds.';
+    'A running backup survives restarts. A node remembers the outcomes of those that it drove until it restarts. `kv backup list` shows what a directory holds.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -18,9 +18,10 @@ export default class BackupStatus extends ClientCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(BackupStatus);
-    const { status, answers, missing } = await this.withClient(flags, latestJobs);
-    const jobs = answers.flatMap((one) => one.job ?? []).sort((a, b) => a.upToMs - b.upToMs);
-    const job = jobs.find(({ state }) => state === 'running') ?? jobs.at(-1);
+    const { status, found, missing } = await this.withClient(flags, (client, signal) =>
+      findBackup(client, signal),
+    );
+    const job = found?.job;
     await this.print({
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,

@@ -69,6 +69,23 @@ export function isBackupId(text: string): boolean {
   return BACKUP_ID.test(text);
 }
 
+/** Returns the summary of a backup that has gone on without these nodes. */
+export function withoutNodes(summary: BackupSummary, absent: readonly AbsentNode[]): BackupSummary {
+  const owners = new Set(summary.parts.map(({ nodeId }) => nodeId));
+  const added = absent.filter(({ nodeId }) => owners.delete(nodeId));
+  if (added.length === 0) return summary;
+  const parts = summary.parts.filter(({ nodeId }) => owners.has(nodeId));
+  return { ...summary, parts, absent: [...summary.absent, ...added] };
+}
+
+/** @throws KvError KV_FORMAT_UNKNOWN */
+export function readAbsentNodes(reader: JsonReader): readonly AbsentNode[] {
+  return reader.list((item) => {
+    const { nodeId, name, reason } = item.object(['nodeId', 'name', 'reason']);
+    return { nodeId: nodeId.text(), name: name.text(), reason: reason.text() };
+  });
+}
+
 /** What a backup can restore. */
 export interface BackupScope {
   readonly namespaces: readonly string[];
@@ -288,10 +305,7 @@ function readSummary(reader: JsonReader, metadata: ClusterMetadata): BackupSumma
     isScheduled: fields.isScheduled.flag(),
     namespaces: fields.namespaces.list((item) => item.text()),
     parts: fields.parts.list(readPart),
-    absent: fields.absent.list((item) => {
-      const { nodeId, name, reason } = item.object(['nodeId', 'name', 'reason']);
-      return { nodeId: nodeId.text(), name: name.text(), reason: reason.text() };
-    }),
+    absent: readAbsentNodes(fields.absent),
     metadata,
   };
 }

@@ -11,6 +11,8 @@ export type BackupCall =
 
 export interface BackupAnswer {
   readonly job?: BackupJobView | undefined;
+  /** The backup in which the node has an unfinished part, and the node that last drove it. */
+  readonly running?: { readonly id: string; readonly driver: string } | undefined;
   readonly scheduled?: ScheduleView | undefined;
 }
 
@@ -40,6 +42,8 @@ export interface BackupJobView {
   readonly tookMs: number;
   readonly parts: readonly BackupPartView[];
   readonly absent: readonly { readonly node: string; readonly reason: string }[];
+  /** The nodes of a running backup that do not respond. They continue when they are back. */
+  readonly waitingFor: readonly string[];
   readonly error?: { readonly code: string; readonly message: string } | undefined;
 }
 

@@ -1,7 +1,7 @@
 import type { BackupOrder } from '../../core/backup/backup-order.js';
-import { encodeManifest, type AbsentNode } from '../../core/backup/manifest.js';
+import { encodeManifest, type AbsentNode, type BackupSummary } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
-import type { Member, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { BackupJobView } from '../../core/views/backup-views.js';
 import type { Retention } from '../../env/backup-files.js';
@@ -9,30 +9,40 @@ import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import { asError } from '../../stdx/as-error.js';
+import { assert } from '../../stdx/assert.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import { compareNames } from '../../stdx/compare-names.js';
 import { formatDuration } from '../../stdx/duration.js';
-import type { ClusterView, EventSink, LivenessService } from '../services.js';
-import { checkCoverage } from './coverage.js';
-import { NOTHING_YET, type PartReply, type PartRequest } from './part-messages.js';
+import { firstFew } from '../../stdx/wording.js';
+import { clusterViewOf } from '../metadata/cluster-view.js';
+import type { ClusterView, EventSink, MetadataService } from '../services.js';
+import { coverageProblem } from './coverage.js';
+import type { FateEnv } from './part-fate.js';
+import { isLaterLead, isLoss, type Lead, type PartRequest } from './part-messages.js';
+import { Participant } from './participant.js';
 
 const NODES_AT_ONCE = 32;
-const POLL_MS = { first: 20, most: 500 };
-/** A running copy survives a node's silence for this long. */
-const SILENCE_MS = 20_000;
-/** A node that responds but stores nothing for this long has a hung disk or mount. */
-const STALL_MS = 600_000;
+/** The longest wait grows with the nodes, so the driver sends about 100 polls a second at most. */
+const POLL_MS = { first: 20, most: 500, perNode: 10, ceiling: 20_000 };
+/**
+ * Once the others have finished, a silent node is left out after a share of the time that the backup
+ * had run. If the backup needs the node, it waits for all that time again.
+ */
+const PATIENCE = { share: 0.1, leastMs: 60_000, mostMs: 3_600_000, neededLeastMs: 600_000 };
+/** Keeps a reason within the limit on strings in a manifest. */
+const CAUSE_LENGTH = 300;
+/** A node that has just restarted needs a moment to connect. */
+const SECOND_TRY_MS = 2000;
+/** The nodes go on deleting after this long; the driver only stops waiting. */
+const PRUNE_MS = 600_000;
 
-export interface JobEnv {
-  readonly ownId: NodeId;
+export interface JobEnv extends FateEnv {
   readonly name: string;
   readonly clock: Clock;
   readonly log: Logger;
   readonly events: EventSink;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
-  /** Sends a step to a member, which may be this node. */
-  readonly ask: (member: Member, request: PartRequest) => Promise<PartReply>;
+  readonly metadata: Pick<MetadataService, 'current'>;
   /** Decides the open proposals that these nodes hold in a serial namespace. */
   readonly settle: (namespace: Namespace, nodeIds: readonly NodeId[]) => Promise<void>;
 }
@@ -40,20 +50,17 @@ export interface JobEnv {
 export interface JobSpec {
   readonly id: string;
   readonly order: BackupOrder;
-  readonly isScheduled: boolean;
-  readonly view: ClusterView;
-}
-
-interface Participant {
-  readonly member: Member;
-  reply: PartReply;
-  heardMs: number;
-  advancedMs: number;
+  readonly lead: Lead;
+  /** How a new backup begins, or the summary of the one that this node takes over. */
+  readonly from: { readonly isScheduled: boolean; readonly view: ClusterView } | BackupSummary;
 }
 
 /**
  * Drives one backup: all nodes prepare, then seal, then store, then commit. No manifest counts as
- * finished until every node has stored its part, and after a failure every node removes its part.
+ * finished until every node that is not left out has stored its part.
+ *
+ * After the seal, the driver has no state that the parts lack, so any of their nodes can take over.
+ * Two drivers are harmless: a part follows the later one, and the set of absent nodes only grows.
  */
 export class BackupJob {
   readonly id: string;
@@ -64,49 +71,86 @@ export class BackupJob {
   readonly #namespaces: readonly Namespace[];
   readonly #upToMs: number;
   readonly #startMs: number;
-  readonly #participants = new Set<Participant>();
+  readonly #participants = new Map<NodeId, Participant>();
   readonly #absent: AbsentNode[] = [];
-  readonly #cancelled = new AbortController();
+  readonly #stopped = new AbortController();
+  /** By whether they have the members. */
+  readonly #outlines = new Map<boolean, string>();
+  #view: ClusterView | undefined;
+  /** As it was first sent to the nodes. */
+  #summary: BackupSummary | undefined;
+  /** The nodes without which the backup was last found to lack writes, and why. */
+  #needed: { readonly names: string; readonly problem: KvError | undefined } | undefined;
+  #isCommitting = false;
+  #isHandedOver = false;
   #end: Pick<BackupJobView, 'state' | 'tookMs' | 'error'> | undefined;
 
-  /** Starts the backup. @throws KvError KV_NAMESPACE_UNKNOWN */
+  /** Starts the backup, or continues it. @throws KvError KV_NAMESPACE_UNKNOWN */
   constructor(env: JobEnv, spec: JobSpec) {
-    const { namespaces, members } = spec.view.metadata;
+    const { from } = spec;
+    const { namespaces, members } = 'view' in from ? from.view.metadata : from.metadata;
     const named = spec.order.namespaces.map((name) => namespaceNamed(namespaces, name));
+    const nowMs = env.clock.wallMs();
     this.id = spec.id;
     this.#env = env;
     this.#spec = spec;
     this.#namespaces = named.length === 0 ? namespaces : named;
-    this.#upToMs = env.clock.wallMs();
-    const nowMs = (this.#startMs = env.clock.monotonicMs());
-    for (const member of members.toSorted((a, b) => compareNames(a.name, b.name)))
-      if (member.state !== 'removed')
-        this.#participants.add({ member, reply: NOTHING_YET, heardMs: nowMs, advancedMs: nowMs });
+    this.#upToMs = 'view' in from ? nowMs : from.upToMs;
+    this.#startMs = env.clock.monotonicMs() - Math.max(0, nowMs - this.#upToMs);
+    if ('view' in from) {
+      for (const member of members.toSorted((a, b) => compareNames(a.name, b.name)))
+        if (member.state !== 'removed')
+          this.#participants.set(member.nodeId, new Participant(env, member));
+    } else {
+      this.#summary = from;
+      this.#absent.push(...from.absent);
+      for (const { nodeId, name, ...sizes } of from.parts) {
+        const one = new Participant(env, { nodeId, name });
+        one.reply = { ...one.reply, ...sizes };
+        this.#participants.set(nodeId, one);
+      }
+    }
     this.ended = this.#run();
   }
 
   get isRunning(): boolean {
-    return this.#end === undefined;
+    return this.#end === undefined && !this.#isHandedOver;
+  }
+
+  /** Whether the job stopped without an outcome, because the backup goes on under another driver. */
+  get isHandedOver(): boolean {
+    return this.#isHandedOver;
   }
 
   view(): BackupJobView {
+    const all = [...this.#participants.values()];
+    const silent = this.isRunning ? all.filter((one) => one.silentSinceMs !== undefined) : [];
     return {
       id: this.id,
       driver: this.#env.name,
       order: this.#spec.order,
       upToMs: this.#upToMs,
-      parts: [...this.#participants].map(({ member, reply }) => {
+      parts: all.map(({ node, reply }) => {
         const { segments, bytes, linkedBytes, copiedBytes, reusedBytes } = reply;
-        return { node: member.name, segments, bytes, linkedBytes, copiedBytes, reusedBytes };
+        return { node: node.name, segments, bytes, linkedBytes, copiedBytes, reusedBytes };
       }),
       absent: this.#absent.map(({ name, reason }) => ({ node: name, reason })),
+      waitingFor: silent.map(({ node }) => node.name),
       ...(this.#end ?? { state: 'running', tookMs: this.#tookMs() }),
     };
   }
 
   /** Has no effect once the nodes are committing. */
   cancel(why: string): void {
-    this.#cancelled.abort(new KvError('KV_CANCELLED', why));
+    if (!this.#isCommitting) this.#stopped.abort(new KvError('KV_CANCELLED', why));
+  }
+
+  /** Stops driving because the node stops. A backup that no node could take over yet is cancelled. */
+  suspend(): void {
+    const all = [...this.#participants.values()];
+    const canContinue = all.some(({ reply }) => (reply.state?.stage ?? 'prepared') !== 'prepared');
+    if (canContinue || this.#spec.lead.term > 1) this.#handOver();
+    else this.#stopped.abort(new KvError('KV_CANCELLED', `${this.#env.name} was stopped`));
   }
 
   /**
@@ -114,37 +158,63 @@ export class BackupJob {
    * fewer backups, so it is then told what the others have expired.
    */
   async prune(retention: Retention): Promise<void> {
-    const prune = (one: Participant, keptFromMs?: readonly number[]): Promise<void> =>
-      this.#ask(one, { id: this.id, step: 'prune', retention, keptFromMs }).catch(
-        (error: unknown) => {
-          this.#tell('warn', `old backups were not deleted: ${asError(error).message}`);
-        },
-      );
-    await this.#each((one) => prune(one));
-    const highest: number[] = [];
-    for (const { reply } of this.#participants)
+    const all = [...this.#participants.values()];
+    const problems = new Map<Participant, string>();
+    await this.#pruneOn(all, { id: this.id, step: 'prune', retention }, problems);
+    const keptFromMs: number[] = [];
+    for (const { reply } of all)
       for (const [at, ms] of reply.keptFromMs?.entries() ?? [])
-        highest[at] = Math.max(ms, highest[at] ?? 0);
-    await this.#each(async (one) => {
-      if (one.reply.keptFromMs?.some((ms, at) => ms < highest[at]!) === true)
-        await prune(one, highest);
-    });
+        keptFromMs[at] = Math.max(ms, keptFromMs[at] ?? 0);
+    const behind = all.filter(({ reply }) =>
+      reply.keptFromMs?.some((ms, at) => ms < keptFromMs[at]!),
+    );
+    await this.#pruneOn(behind, { id: this.id, step: 'prune', retention, keptFromMs }, problems);
+    if (problems.size > 0)
+      this.#tell('warn', `old backups were not deleted: ${firstFew([...problems.values()], '; ')}`);
+  }
+
+  async #pruneOn(
+    nodes: readonly Participant[],
+    first: PartRequest,
+    problems: Map<Participant, string>,
+  ): Promise<void> {
+    const { clock } = this.#env;
+    const { signal } = this.#stopped;
+    const endMs = clock.monotonicMs() + PRUNE_MS;
+    let [left, request] = [nodes, first];
+    while (left.length > 0 && clock.monotonicMs() < endMs && !signal.aborted) {
+      await eachAtOnce(left, NODES_AT_ONCE, async (one) => {
+        try {
+          if (!(await this.#send(one, request)))
+            problems.set(one, `${one.node.name} does not respond`);
+        } catch (error) {
+          problems.set(one, asError(error).message);
+        }
+      });
+      left = left.filter((one) => one.reply.state?.isWorking === true && !problems.has(one));
+      request = { id: this.id, step: 'poll' };
+      if (left.length > 0) await pause(clock, this.#pollMs(), signal);
+    }
   }
 
   async #run(): Promise<void> {
     const { id } = this;
+    const { from } = this.#spec;
     try {
-      await this.#seal();
-      await this.#store();
-      await this.#each((one) => this.#ask(one, { id, step: 'commit' }));
+      if ('view' in from) this.#summary = await this.#seal(from.view, from.isScheduled);
+      else this.#tell('info', `${this.#env.name} continues backup ${id}`);
+      await this.#storeAndCommit();
       this.#end = { state: 'done', tookMs: this.#tookMs() };
-      const without = this.#absent.map(({ reason }) => `; ${reason}`).join('');
-      this.#tell(
-        without === '' ? 'info' : 'warn',
-        `backup ${id} took ${formatDuration(this.#end.tookMs)}${without}`,
+      const reasons = firstFew(
+        this.#absent.map(({ reason }) => reason),
+        '; ',
       );
+      const took = `backup ${id} took ${formatDuration(this.#end.tookMs)}`;
+      if (reasons === '') this.#tell('info', took);
+      else this.#tell('warn', `${took}; ${reasons}`);
     } catch (error) {
-      await this.#abort();
+      if (!this.isHandedOver) await this.#abort();
+      if (this.isHandedOver) return;
       const code = error instanceof KvError ? error.code : 'KV_INTERNAL';
       const { message } = asError(error);
       const state = code === 'KV_CANCELLED' ? 'cancelled' : 'failed';
@@ -153,120 +223,242 @@ export class BackupJob {
     }
   }
 
-  async #seal(): Promise<void> {
-    const { id, view } = this.#spec;
-    await this.#each((one) => this.#prepare(one));
-    this.#absent.sort((a, b) => compareNames(a.name, b.name));
-    checkCoverage(view, this.#namespaces, this.#absent);
-    // An acknowledged serial write may exist only as votes, which a replica can drop before it seals.
-    const nodeIds = [...this.#participants].map(({ member }) => member.nodeId);
-    for (const namespace of this.#namespaces)
-      if (namespace.mode === 'serial') await this.#env.settle(namespace, nodeIds);
-    this.#cancelled.signal.throwIfAborted();
-    const { placementEpoch } = view.metadata;
-    await this.#each((one) => this.#ask(one, { id, step: 'seal', placementEpoch }));
-  }
-
-  async #prepare(one: Participant): Promise<void> {
+  async #seal(view: ClusterView, isScheduled: boolean): Promise<BackupSummary> {
     const { id, order } = this.#spec;
-    const { nodeId, name } = one.member;
-    let unfit: string | undefined = 'is down';
-    try {
-      if (!this.#isDown(one)) {
-        await this.#ask(one, { id, step: 'prepare', driver: this.#env.ownId, order });
-        unfit = one.reply.unfit;
-      }
-    } catch (error) {
-      if (!isSilence(error)) throw error;
-      unfit = 'does not respond';
-    }
-    if (unfit === undefined) return;
-    this.#participants.delete(one);
-    this.#absent.push({ nodeId, name, reason: `${name} ${unfit}` });
-  }
-
-  async #store(): Promise<void> {
-    const { signal } = this.#cancelled;
-    const outline = this.#outline();
-    await this.#each((one) => this.#ask(one, { id: this.id, step: 'store', outline }));
-    let waitMs = POLL_MS.first;
-    while ([...this.#participants].some(({ reply }) => !reply.isStored)) {
-      await pause(this.#env.clock, waitMs, signal);
-      signal.throwIfAborted();
-      // Nodes that have finished are polled too, which renews their lease.
-      await this.#each((one) => this.#poll(one));
-      waitMs = Math.min(2 * waitMs, POLL_MS.most);
-    }
-  }
-
-  async #poll(one: Participant): Promise<void> {
-    const { clock } = this.#env;
-    const { name } = one.member;
-    try {
-      await this.#ask(one, { id: this.id, step: 'poll' });
-    } catch (cause) {
-      if (!isSilence(cause)) throw cause;
-      if (this.#isDown(one) || clock.monotonicMs() - one.heardMs > SILENCE_MS)
-        throw new KvError('KV_UNAVAILABLE', `${name} stopped responding`, { cause });
-    }
-    if (!one.reply.isStored && clock.monotonicMs() - one.advancedMs > STALL_MS)
-      throw new KvError(
-        'KV_IO_FAILED',
-        `${name} has written nothing for ${formatDuration(STALL_MS)}: check its backup directory`,
-      );
-  }
-
-  #outline(): string {
-    const { id, isScheduled, view } = this.#spec;
     const { security, backup, ...metadata } = view.metadata;
-    const parts = [...this.#participants].map(({ member: { nodeId, name }, reply }) => {
-      const { sealedAtMs, segments, bytes } = reply;
-      return { nodeId, name, sealedAtMs, segments, bytes };
-    });
-    const namespaces = this.#namespaces.map(({ name }) => name);
-    const summary = {
+    this.#view = view;
+    await this.#requireEach({ id, step: 'prepare', driver: this.#env.ownId, order });
+    await this.#settle();
+    this.#stopped.signal.throwIfAborted();
+    await this.#requireEach({ id, step: 'seal', placementEpoch: metadata.placementEpoch });
+    return {
       id,
       upToMs: this.#upToMs,
       isScheduled,
-      namespaces,
-      parts,
-      absent: this.#absent,
+      namespaces: this.#namespaces.map(({ name }) => name),
+      parts: [...this.#participants.values()].map(({ node, reply }) => {
+        const { sealedAtMs, segments, bytes } = reply;
+        return { sealedAtMs, segments, bytes, ...node };
+      }),
+      absent: [...this.#absent],
       metadata,
     };
-    return utf8Decode(encodeManifest({ summary, nodeId: this.#env.ownId, segments: [] }));
   }
 
-  /** A node that misses this cleans up when its lease ends, or in its next backup. */
-  async #abort(): Promise<void> {
-    const { ask, log } = this.#env;
-    await this.#each(async (one) => {
-      if (this.#isDown(one)) return;
-      await ask(one.member, { id: this.id, step: 'abort' }).catch((error: unknown) => {
-        log.debug('could not abort a part of a backup', { peer: one.member.name, error });
+  /** An acknowledged serial write may exist only as votes, which a replica can drop before it seals. */
+  async #settle(): Promise<void> {
+    const { clock, settle, log } = this.#env;
+    const settled = new AbortController();
+    const renewLeases = async (): Promise<void> => {
+      for (;;) {
+        await pause(clock, POLL_MS.ceiling, settled.signal);
+        if (settled.signal.aborted) return;
+        await this.#each((one) => this.#send(one, { id: this.id, step: 'poll' }));
+      }
+    };
+    const renewing = renewLeases().catch((error: unknown) => {
+      log.debug('could not poll a part of a backup; its seal will fail too', { error });
+    });
+    try {
+      for (const namespace of this.#namespaces)
+        if (namespace.mode === 'serial') await settle(namespace, [...this.#participants.keys()]);
+    } finally {
+      settled.abort();
+      await renewing;
+    }
+  }
+
+  /** Sends a step that cannot wait long, and leaves out the nodes that do not take it. */
+  async #requireEach(request: PartRequest): Promise<void> {
+    const before = this.#absent.length;
+    let silent = [...this.#participants.values()];
+    for (const isLast of [false, true]) {
+      if (isLast && silent.length > 0)
+        await pause(this.#env.clock, SECOND_TRY_MS, this.#stopped.signal);
+      await eachAtOnce(silent, NODES_AT_ONCE, async (one) => {
+        if (one.isDown && !isLast) return this.#leaveOut(one, 'is down');
+        const hasReplied = await this.#sendOrLose(one, request);
+        const unfit = hasReplied ? one.reply.unfit : isLast ? 'does not respond' : undefined;
+        if (unfit !== undefined) this.#leaveOut(one, unfit);
       });
+      silent = [...this.#participants.values()].filter((one) => one.silentSinceMs !== undefined);
+    }
+    this.#absent.sort((a, b) => compareNames(a.name, b.name));
+    if (this.#absent.length > before) this.#checkCoverage();
+  }
+
+  async #storeAndCommit(): Promise<void> {
+    const { signal } = this.#stopped;
+    for (let waitMs = POLL_MS.first; ; waitMs = Math.min(2 * waitMs, this.#pollMs())) {
+      const before = this.#absent.length;
+      this.#leaveOutRemoved();
+      const own = this.#participants.get(this.#env.ownId);
+      // Nodes that have finished are polled too, which tells them that the backup has a driver.
+      await this.#each((one) =>
+        one === own && this.#isCommitting ? undefined : this.#advance(one),
+      );
+      // The driver commits last, so that after a crash it finds its part and reports the outcome.
+      if (own !== undefined && this.#isCommitting) await this.#advance(own);
+      signal.throwIfAborted();
+      this.#leaveOutSilent();
+      if (this.#absent.length > before) this.#checkCoverage();
+      const all = [...this.#participants.values()];
+      if (all.every((one) => one.isCommitted(this.#absent))) return;
+      if (!this.#isCommitting && all.every(({ reply }) => reply.isStored))
+        this.#isCommitting = true;
+      else await pause(this.#env.clock, waitMs, signal);
+      signal.throwIfAborted();
+    }
+  }
+
+  #leaveOutRemoved(): void {
+    for (const { nodeId, state } of this.#env.metadata.current()?.metadata.members ?? []) {
+      const one = state === 'removed' ? this.#participants.get(nodeId) : undefined;
+      if (one?.isCommitted(this.#absent) === false) this.#leaveOut(one, 'has left the cluster');
+    }
+  }
+
+  async #advance(one: Participant): Promise<void> {
+    if (!this.#participants.has(one.node.nodeId)) return;
+    if (!(await this.#sendOrLose(one, this.#nextStep(one)))) return;
+    one.checkProgress();
+    // An earlier driver may have begun to commit without some nodes.
+    for (const absent of one.reply.state?.absent ?? [])
+      if (this.#participants.delete(absent.nodeId)) this.#absent.push(absent);
+  }
+
+  #nextStep(one: Participant): PartRequest {
+    const { id } = this;
+    if (one.needsOutline) return { id, step: 'store', outline: this.#outlineFor(one) };
+    const isTurn =
+      one.node.nodeId !== this.#env.ownId ||
+      [...this.#participants.values()].every(
+        (other) => other === one || other.isCommitted(this.#absent),
+      );
+    const isDue = this.#isCommitting && isTurn && !one.isCommitted(this.#absent);
+    const isIdle = one.reply.state?.isWorking !== true;
+    return isDue && isIdle
+      ? { id, step: 'commit', absent: [...this.#absent] }
+      : { id, step: 'poll' };
+  }
+
+  /** The members' tokens are most of an outline, and a node that sealed in the same epoch has them. */
+  #outlineFor({ reply }: Participant): string {
+    const summary = this.#summary;
+    assert(summary !== undefined, 'the nodes have sealed');
+    const needsMembers = reply.state?.epoch !== summary.metadata.epoch;
+    let outline = this.#outlines.get(needsMembers);
+    if (outline === undefined) {
+      const metadata = needsMembers ? summary.metadata : { ...summary.metadata, members: [] };
+      const manifest = { summary: { ...summary, metadata }, nodeId: this.#env.ownId, segments: [] };
+      this.#outlines.set(needsMembers, (outline = utf8Decode(encodeManifest(manifest))));
+    }
+    return outline;
+  }
+
+  /** A silent node costs nothing while others still copy, so it is given up only at the end. */
+  #leaveOutSilent(): void {
+    const nowMs = this.#env.clock.monotonicMs();
+    const isDone = (one: Participant): boolean =>
+      this.#isCommitting ? one.isCommitted(this.#absent) : one.reply.isStored;
+    const awaited = [...this.#participants.values()].filter(
+      (one) => !isDone(one) && (one.node.nodeId !== this.#env.ownId || !this.#isCommitting),
+    );
+    if (awaited.some(({ silentSinceMs }) => silentSinceMs === undefined)) return;
+    const isOverdue = ({ silentSinceMs = nowMs }: Participant, isNeeded: boolean): boolean =>
+      nowMs - silentSinceMs > patienceMs(silentSinceMs - this.#startMs, isNeeded);
+    const overdue = awaited.filter((one) => isOverdue(one, false));
+    if (overdue.length === 0) return;
+    const why = 'stopped responding';
+    const names = [this.#absent.length, ...overdue.map(({ node }) => node.name)].join();
+    if (this.#needed?.names !== names) {
+      const absent = overdue.map(({ node }) => ({ reason: `${node.name} ${why}`, ...node }));
+      this.#needed = { names, problem: this.#problemWithout([...this.#absent, ...absent]) };
+    }
+    const { problem } = this.#needed;
+    if (problem === undefined) for (const one of overdue) this.#leaveOut(one, why);
+    else if (overdue.every((one) => isOverdue(one, true))) throw problem;
+  }
+
+  #leaveOut({ node }: Participant, why: string): void {
+    if (this.#participants.delete(node.nodeId))
+      this.#absent.push({ reason: `${node.name} ${why}`, ...node });
+  }
+
+  /** @throws KvError KV_UNAVAILABLE */
+  #checkCoverage(): void {
+    const problem = this.#problemWithout(this.#absent);
+    if (problem !== undefined) throw problem;
+  }
+
+  #problemWithout(absent: readonly AbsentNode[]): KvError | undefined {
+    const ids = new Set(absent.map(({ nodeId }) => nodeId));
+    const others = [...this.#participants.values()].filter(({ node }) => !ids.has(node.nodeId));
+    const older = this.#summary && others.find(({ isOlder }) => isOlder);
+    if (older !== undefined)
+      return new KvError(
+        'KV_UNAVAILABLE',
+        `${absent.at(-1)?.reason ?? ''}, and ${older.node.name} runs an older version of kv that cannot go on without it`,
+      );
+    const metadata = this.#summary?.metadata;
+    if (metadata !== undefined) this.#view ??= clusterViewOf(metadata);
+    assert(this.#view !== undefined, 'a backup has a view or a summary');
+    return coverageProblem(this.#view, this.#namespaces, absent);
+  }
+
+  /** A node that misses this gives up by itself when it finds that the others have. */
+  async #abort(): Promise<void> {
+    const { id } = this;
+    await this.#each(async (one) => {
+      const { reply } = one;
+      await this.#send(one, { id, step: 'abort' }).catch((error: unknown) => {
+        this.#env.log.debug('could not abort a part of a backup', { peer: one.node.name, error });
+      });
+      one.reply = reply;
     });
   }
 
-  async #ask(one: Participant, request: PartRequest): Promise<void> {
-    const before = storedBytes(one.reply);
+  /** Like `#send`, but leaves out a node that no longer has its part. */
+  async #sendOrLose(one: Participant, request: PartRequest): Promise<boolean> {
     try {
-      one.reply = await this.#env.ask(one.member, request);
-    } catch (cause) {
-      const { name } = one.member;
-      const isAboutNode = cause instanceof KvError && cause.code !== 'KV_PLAN_REFUSED';
-      if (!isAboutNode || cause.message.startsWith(`${name} `)) throw cause;
-      throw new KvError(cause.code, `${name}: ${cause.message}`, { cause });
+      return await this.#send(one, request);
+    } catch (error) {
+      if (!isLoss(error)) throw error;
+      // A committed part is durable, even if its node has begun another backup.
+      if (one.isCommitted(this.#absent)) return false;
+      this.#leaveOut(
+        one,
+        `lost its part (${asError(error)
+          .message.replace(/^\S+: /, '')
+          .slice(0, CAUSE_LENGTH)})`,
+      );
+      return false;
     }
-    one.heardMs = this.#env.clock.monotonicMs();
-    if (storedBytes(one.reply) > before) one.advancedMs = one.heardMs;
   }
 
-  #each(work: (one: Participant) => Promise<void>): Promise<void> {
-    return eachAtOnce([...this.#participants], NODES_AT_ONCE, work);
+  async #send(one: Participant, request: PartRequest): Promise<boolean> {
+    const { lead } = this.#spec;
+    if (this.#isHandedOver) this.#stopped.signal.throwIfAborted();
+    const hasReplied = await one.send({ lead, ...request });
+    const followed = one.reply.state?.lead;
+    if (followed !== undefined && isLaterLead(followed, lead)) this.#handOver();
+    return hasReplied;
   }
 
-  #isDown({ member: { nodeId } }: Participant): boolean {
-    return nodeId !== this.#env.ownId && this.#env.liveness.stateOf(nodeId) === 'down';
+  #handOver(): void {
+    if (this.#end === undefined) this.#isHandedOver = true;
+    this.#stopped.abort(new KvError('KV_CANCELLED', 'another node drives the backup'));
+  }
+
+  #each(work: (one: Participant) => Promise<unknown> | undefined): Promise<void> {
+    return eachAtOnce([...this.#participants.values()], NODES_AT_ONCE, async (one) => {
+      await work(one);
+    });
+  }
+
+  #pollMs(): number {
+    const { most, perNode, ceiling } = POLL_MS;
+    return Math.min(ceiling, Math.max(most, this.#participants.size * perNode));
   }
 
   #tookMs(): number {
@@ -278,12 +470,8 @@ export class BackupJob {
   }
 }
 
-function storedBytes({ linkedBytes, copiedBytes, reusedBytes }: PartReply): number {
-  return linkedBytes + copiedBytes + reusedBytes;
-}
-
-/** Whether the step did not reach the node's backup code, or its reply was lost. */
-function isSilence(error: unknown): boolean {
-  const codes = ['KV_UNREACHABLE', 'KV_ANSWER_LOST', 'KV_NOT_READY', 'KV_READ_TIMEOUT'];
-  return error instanceof KvError && codes.includes(error.code);
+function patienceMs(ranMs: number, isNeeded: boolean): number {
+  const { share, leastMs, mostMs, neededLeastMs } = PATIENCE;
+  if (isNeeded) return Math.max(neededLeastMs, ranMs);
+  return Math.min(mostMs, Math.max(leastMs, ranMs * share));
 }

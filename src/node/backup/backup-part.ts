@@ -1,18 +1,33 @@
 import type { BackupOrder } from '../../core/backup/backup-order.js';
-import { decodeManifest, type BackupSummary, type Manifest } from '../../core/backup/manifest.js';
+import {
+  decodeManifest,
+  withoutNodes,
+  type AbsentNode,
+  type BackupSummary,
+  type Manifest,
+} from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
-import type { BackupFiles, BackupPlace, Retention, Transfer } from '../../env/backup-files.js';
+import type { BackupFiles, Retention, Transfer } from '../../env/backup-files.js';
 import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Logger } from '../../env/log.js';
-import type { SealedLog } from '../../env/storage.js';
+import { pause } from '../../env/pause.js';
+import type { SealedLog, SegmentHold } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import type { MetadataService } from '../services.js';
-import { Pace } from '../store/pace.js';
-import { NOTHING_YET, type PartReply } from './part-messages.js';
+import { CopyPace } from './copy-pace.js';
+import { isLoss, NOTHING_YET, type Lead, type PartReply, type PartState } from './part-messages.js';
+import type { PartRecord, PartRecordFile } from './part-record.js';
+import { copySegments, linkSegments, type Destination } from './store-segments.js';
+
+/**
+ * After an error, a part tries again for a share of the time that the backup has run, so a long copy
+ * outlasts a mount's outage and a new one fails at once. A mount may also come up after its node.
+ */
+const RETRY = { share: 0.1, mostMs: 300_000, afterRestartMs: 120_000, everyMs: 5000 };
 
 export interface PartEnv {
   readonly ownId: NodeId;
@@ -21,49 +36,94 @@ export interface PartEnv {
   readonly log: Logger;
   readonly audit: NodeEnv['audit'];
   readonly files: BackupFiles;
+  readonly records: PartRecordFile;
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly seal: () => Promise<SealedLog>;
   readonly clients: () => ClientLoad;
 }
 
-/** This node's part of one backup. Its steps run one at a time, and none runs after a failure. */
+interface PartSpec {
+  readonly id: string;
+  readonly order: BackupOrder;
+  /** Undefined if the driver runs release 0.2.0, which could not use a part after a restart. */
+  readonly lead: Lead | undefined;
+}
+
+/**
+ * This node's part of one backup. Its steps run one at a time, and none runs after a failure.
+ *
+ * A part never seals again. Its record, its manifest and its hold outlast a restart, so it goes on
+ * with the same segments, and the backup keeps its point in time.
+ */
 export class BackupPart {
   readonly id: string;
+  readonly order: BackupOrder;
   readonly #env: PartEnv;
-  readonly #places: readonly BackupPlace[];
-  /** Empty for all. */
-  readonly #namespaces: readonly string[];
-  readonly #pace: Pace;
-  readonly #aborted = new AbortController();
-  readonly #reply = { ...NOTHING_YET };
+  readonly #destinations: readonly Destination[];
+  readonly #stopped = new AbortController();
+  #lead: Lead | undefined;
+  #progress = { ...NOTHING_YET };
+  /** The progress before the first copy, which tells this backup's copies from older ones. */
+  #beforeCopies: PartReply | undefined;
+  #stage: PartState['stage'] = 'prepared';
+  #ticks = 0;
   #steps: Promise<void> = Promise.resolve();
+  #queued = 0;
   #failure: Error | undefined;
-  #sealed: SealedLog | undefined;
+  #hold: SegmentHold | undefined;
+  #sealed:
+    (Pick<SealedLog, 'segments'> & { readonly metadata?: ClusterMetadata | undefined }) | undefined;
   #manifest: Manifest | undefined;
-  #isCommitted = false;
+  /** Set by the commit. */
+  #absent: readonly AbsentNode[] | undefined;
+  /** The earlier part, which may still be cleaning up the same folders. */
+  #previous: Promise<void> | undefined;
+  #retriesAtLeastMs = 0;
 
-  constructor(env: PartEnv, id: string, { dir, to, bytesPerSecond, namespaces }: BackupOrder) {
+  constructor(env: PartEnv, { id, order, lead }: PartSpec) {
     const { ownId: nodeId, name, clock, clients } = env;
+    const { dir, to, bytesPerSecond } = order;
     this.id = id;
+    this.order = order;
     this.#env = env;
-    this.#namespaces = namespaces;
-    this.#places = (to === undefined ? [dir] : [dir, to]).map((path) => ({
-      dir: path,
-      nodeId,
-      name,
+    this.#lead = lead;
+    const pace = new CopyPace({ clock, bytesPerSecond, clients, signal: this.#stopped.signal });
+    this.#destinations = (to === undefined ? [dir] : [dir, to]).map((path, at) => ({
+      place: { dir: path, nodeId, name },
+      transfer: this.#transfer(at === 0, pace),
     }));
-    this.#pace = new Pace(clock, { restsPerWork: 1, bytesPerSecond, clients });
   }
 
-  /** Whether the part was committed or aborted. */
+  /** Whether the part was committed, aborted or suspended. */
   get isOver(): boolean {
-    return this.#isCommitted || this.#aborted.signal.aborted;
+    return this.#stage === 'committed' || this.#stopped.signal.aborted;
+  }
+
+  get stage(): PartState['stage'] {
+    return this.#stage;
+  }
+
+  get lead(): Lead | undefined {
+    return this.#lead;
+  }
+
+  get summary(): BackupSummary | undefined {
+    return this.#manifest?.summary;
   }
 
   /** @throws the error of an earlier step */
-  reply(): PartReply {
+  reply(isLed: boolean): PartReply {
     if (this.#failure !== undefined) throw this.#failure;
-    return { ...this.#reply };
+    const state = this.#lead && {
+      stage: this.#stage,
+      lead: this.#lead,
+      isLed,
+      isWorking: this.#queued > 0,
+      ticks: this.#ticks,
+      epoch: this.#sealed?.metadata?.epoch ?? 0,
+      absent: this.#absent ?? [],
+    };
+    return { ...this.#progress, state };
   }
 
   /** Resolves when the steps so far have ended. */
@@ -71,59 +131,101 @@ export class BackupPart {
     return this.#steps;
   }
 
-  /** Waits for `previous`, which may still be cleaning up the same folders. */
+  /** Follows another driver. */
+  async follow(lead: Lead): Promise<void> {
+    this.#lead = lead;
+    if (this.#stage !== 'prepared') await this.#save();
+  }
+
   prepare(previous: BackupPart | undefined): Promise<void> {
+    this.#previous = previous?.idle();
     return this.#step(async () => {
-      await previous?.idle();
-      for (const place of this.#places) await this.#env.files.prepare(place);
+      for (const { place } of this.#destinations) await this.#env.files.prepare(place);
     });
   }
 
   seal(placementEpoch: number): Promise<void> {
-    const { seal, clock, metadata } = this.#env;
+    const { seal, clock } = this.#env;
     return this.#step(async () => {
-      const { segments } = (this.#sealed ??= await seal());
+      if (this.#sealed !== undefined || this.#stage !== 'prepared') return;
+      const { segments } = (this.#hold = await seal());
+      const metadata = this.#env.metadata.current()?.metadata;
+      this.#sealed = { segments, metadata };
       // Under a later placement, the node may have cleared ranges that the manifest assigns to it.
-      if ((metadata.current()?.metadata.placementEpoch ?? 0) > placementEpoch)
+      if ((metadata?.placementEpoch ?? 0) > placementEpoch)
         throw new KvError('KV_EPOCH_CHANGED', 'the ring changed as the backup began; try again');
-      this.#reply.sealedAtMs = clock.wallMs();
-      this.#reply.segments = segments.length;
-      this.#reply.bytes = segments.reduce((sum, { bytes }) => sum + bytes, 0);
+      this.#progress.sealedAtMs = clock.wallMs();
+      this.#progress.segments = segments.length;
+      this.#progress.bytes = segments.reduce((sum, { bytes }) => sum + bytes, 0);
     });
   }
 
-  store(outline: string): Promise<void> {
-    const { files, ownId: nodeId } = this.#env;
-    return this.#step(async () => {
-      const { summary } = decodeManifest(utf8Encode(outline), 'the outline of the backup');
-      if (this.#sealed === undefined || summary.id !== this.id)
-        throw new KvError('KV_USAGE', 'the log was not sealed for this backup');
-      this.#checkNamespaces(summary);
-      this.#manifest = { summary, nodeId, segments: this.#sealed.segments };
-      for (const [at, place] of this.#places.entries())
-        await files.store(place, this.#manifest, this.#transfer(at === 0));
-      await this.#sealed.release();
-      this.#reply.isStored = true;
+  /** Begins to store the part, unless it already has. */
+  store(outline: string): void {
+    if (this.#stage !== 'prepared') return;
+    this.#stage = 'loading';
+    void this.#step(async () => {
+      const manifest = this.#manifestOf(outline);
+      await this.#previous;
+      for (const { place, transfer } of this.#destinations)
+        await this.#env.files.store(place, manifest, transfer);
+      if (this.#lead !== undefined) await this.#hold?.persist();
+      this.#manifest = manifest;
+      await this.#save();
+      this.#stage = 'storing';
+      await this.#storeSegments(manifest);
     });
   }
 
-  commit(): Promise<void> {
+  /** Continues after a restart. */
+  resume({ progress, isCounted, absent }: PartRecord, hold: SegmentHold | undefined): void {
+    this.#progress = { ...progress };
+    if (isCounted) this.#beforeCopies = progress;
+    this.#absent = absent;
+    this.#hold = hold;
+    this.#retriesAtLeastMs = RETRY.afterRestartMs;
+    this.#stage = absent === undefined ? 'loading' : 'committed';
+    void this.#step(async () => {
+      if (progress.isStored) await hold?.release();
+      if (absent !== undefined) return;
+      const manifest = await this.#load().catch((cause: unknown) => {
+        throw new KvError('KV_UNAVAILABLE', asError(cause).message, { cause });
+      });
+      this.#stage = 'storing';
+      if (!progress.isStored) await this.#storeSegments(manifest);
+    });
+  }
+
+  commit(absent: readonly AbsentNode[] = []): Promise<void> {
     return this.#step(async () => {
-      if (this.#manifest === undefined) throw new KvError('KV_USAGE', 'the backup is not stored');
-      for (const place of this.#places) await this.#env.files.commit(place, this.#manifest);
-      this.#isCommitted = true;
+      if (!this.#progress.isStored) throw new KvError('KV_USAGE', 'the backup is not stored');
+      const known = new Set(this.#absent?.map(({ nodeId }) => nodeId));
+      if (this.#absent !== undefined && absent.every(({ nodeId }) => known.has(nodeId))) return;
+      const stored = await this.#load();
+      const manifest = { ...stored, summary: withoutNodes(stored.summary, absent) };
+      for (const { place } of this.#destinations)
+        await this.#retrying(() => this.#env.files.commit(place, manifest));
+      this.#absent = manifest.summary.absent;
+      await this.#save();
+      this.#stage = 'committed';
+      // A finished part stays in memory until the next backup.
+      this.#manifest = undefined;
     });
   }
 
   prune(retention: Retention, keptFromMs: readonly number[] = []): Promise<void> {
     const { files, audit, metadata } = this.#env;
     return this.#step(async () => {
-      if (!this.#isCommitted) throw new KvError('KV_USAGE', 'the backup is not finished');
+      if (this.#absent === undefined) throw new KvError('KV_USAGE', 'the backup is not finished');
       const members = metadata.current()?.metadata.members ?? [];
       const departed = members.filter(({ state }) => state === 'removed');
       const found: number[] = [];
-      for (const [at, place] of this.#places.entries()) {
-        const scope = { namespaces: this.#namespaces, departed, keptFromMs: keptFromMs[at] ?? 0 };
+      for (const [at, { place }] of this.#destinations.entries()) {
+        const scope = {
+          namespaces: this.order.namespaces,
+          departed,
+          keptFromMs: keptFromMs[at] ?? 0,
+        };
         const pruned = await files.prune(place, retention, scope);
         found.push(pruned.keptFromMs);
         for (const id of pruned.ids)
@@ -133,27 +235,117 @@ export class BackupPart {
             outcome: 'ok',
           });
       }
-      this.#reply.keptFromMs = found;
+      this.#progress.keptFromMs = found;
     });
   }
 
-  /** Stops the running step and removes what the part wrote. */
+  /** Stops the running step because the node stops. What the part has stored and holds stays. */
+  suspend(): Promise<void> {
+    const stopping = new KvError('KV_NOT_READY', 'the node is stopping');
+    this.#failure = stopping;
+    this.#stopped.abort(stopping);
+    return this.#steps;
+  }
+
+  /** Stops the running step and gives up the part. Its copies stay for the next backup. */
   abort(why: string): Promise<void> {
-    if (this.#aborted.signal.aborted) return this.#steps;
-    const { files, log } = this.#env;
-    const warn = (error: unknown): void => {
-      log.warn('could not clean up after an unfinished backup', { id: this.id, error });
-    };
-    this.#failure ??= new KvError('KV_UNAVAILABLE', why);
-    this.#aborted.abort(this.#failure);
-    // Release first: a step that hangs on a dead mount must not fill the data disk.
-    const released = this.#sealed?.release().catch(warn);
+    if (this.#stopped.signal.aborted) return this.#steps;
+    const { files, records } = this.#env;
+    const hasFiles = this.#stage !== 'prepared';
+    this.#failure = new KvError('KV_UNAVAILABLE', why);
+    this.#stopped.abort(this.#failure);
+    // These come first: a step that hangs on a dead mount must not fill the data disk.
+    const cleared = hasFiles && this.#lead !== undefined ? records.write(undefined) : undefined;
+    const begun = Promise.all([this.#warnIfFailed(cleared), this.#release()]);
     this.#steps = this.#steps.then(async () => {
-      await (released ?? this.#sealed?.release().catch(warn));
-      if (this.#manifest === undefined) return;
-      for (const place of this.#places) await files.discard(place, this.id).catch(warn);
+      await begun;
+      await this.#release();
+      if (!hasFiles) return;
+      for (const { place, transfer } of this.#destinations)
+        await this.#warnIfFailed(files.discard(place, this.id, transfer));
     });
     return this.#steps;
+  }
+
+  #manifestOf(outline: string): Manifest {
+    const { summary } = decodeManifest(utf8Encode(outline), 'the outline of the backup');
+    if (this.#sealed === undefined || summary.id !== this.id)
+      throw new KvError('KV_USAGE', 'the log was not sealed for this backup');
+    this.#checkNamespaces(summary);
+    const { segments, metadata: own } = this.#sealed;
+    const { members } = own?.epoch === summary.metadata.epoch ? own : summary.metadata;
+    const metadata = { ...summary.metadata, members };
+    return { summary: { ...summary, metadata }, nodeId: this.#env.ownId, segments };
+  }
+
+  async #load(): Promise<Manifest> {
+    const { place } = this.#destinations[0]!;
+    return (this.#manifest ??= await this.#retrying(() => this.#env.files.load(place, this.id)));
+  }
+
+  async #storeSegments({ segments }: Manifest): Promise<void> {
+    const { files, clock } = this.#env;
+    const rest = (): Promise<void> => pause(clock, 0, this.#stopped.signal);
+    const storing = { files, destinations: this.#destinations, hold: this.#hold, rest };
+    await this.#retrying(async () => {
+      this.#progress = { ...this.#progress, linkedBytes: 0, copiedBytes: 0, reusedBytes: 0 };
+      const missing = await linkSegments(segments, storing);
+      const foundBytes = this.#progress.linkedBytes + this.#progress.reusedBytes;
+      const { linkedBytes, reusedBytes } = (this.#beforeCopies ??= { ...this.#progress });
+      const copiedBytes = foundBytes - linkedBytes - reusedBytes;
+      if (copiedBytes >= 0)
+        this.#progress = { ...this.#progress, linkedBytes, reusedBytes, copiedBytes };
+      if (missing.size > 0) await this.#save();
+      await copySegments(missing, storing, this.order.bytesPerSecond);
+    });
+    this.#progress.isStored = true;
+    await this.#save();
+    await this.#hold?.release();
+  }
+
+  async #retrying<T>(work: () => Promise<T>): Promise<T> {
+    const { clock, log } = this.#env;
+    const { signal } = this.#stopped;
+    let outage: { readonly copiedBytes: number; readonly endMs: number } | undefined;
+    for (;;) {
+      try {
+        return await work();
+      } catch (error) {
+        if (signal.aborted || isLoss(error)) throw error;
+        const { copiedBytes, sealedAtMs } = this.#progress;
+        const nowMs = clock.monotonicMs();
+        const isNew = outage === undefined || copiedBytes > outage.copiedBytes;
+        const shareMs = Math.min((clock.wallMs() - sealedAtMs) * RETRY.share, RETRY.mostMs);
+        if (outage === undefined || isNew)
+          outage = { copiedBytes, endMs: nowMs + Math.max(shareMs, this.#retriesAtLeastMs) };
+        if (nowMs + RETRY.everyMs > outage.endMs) throw error;
+        if (isNew) log.warn('could not store a backup; will retry', { id: this.id, error });
+        await pause(clock, RETRY.everyMs, signal);
+        signal.throwIfAborted();
+      }
+    }
+  }
+
+  async #save(): Promise<void> {
+    const { id, order } = this;
+    const lead = this.#lead;
+    this.#stopped.signal.throwIfAborted();
+    if (lead === undefined) return;
+    const progress = this.#progress.isStored
+      ? this.#progress
+      : (this.#beforeCopies ?? this.#progress);
+    const isCounted = this.#beforeCopies !== undefined;
+    await this.#env.records.write({ id, order, lead, progress, isCounted, absent: this.#absent });
+  }
+
+  #release(): Promise<void> {
+    return this.#warnIfFailed(this.#hold?.release());
+  }
+
+  async #warnIfFailed(work: Promise<void> | undefined): Promise<void> {
+    await work?.catch((error: unknown) => {
+      this.#env.log.warn('could not clean up after an unfinished backup', { id: this.id, error });
+    });
   }
 
   /**
@@ -164,7 +356,7 @@ export class BackupPart {
     const now = this.#env.metadata.current()?.metadata;
     if (now === undefined || now.epoch <= metadata.epoch) return;
     const added = now.namespaces.find(({ id }) => id > metadata.epoch);
-    if (this.#namespaces.length === 0 && added !== undefined)
+    if (this.order.namespaces.length === 0 && added !== undefined)
       throw new KvError(
         'KV_EPOCH_CHANGED',
         `namespace ${added.name} was created as the backup began; try again`,
@@ -180,25 +372,30 @@ export class BackupPart {
 
   /** Queues a step. It never rejects; `reply` reports its failure. */
   #step(run: () => Promise<void>): Promise<void> {
+    this.#queued += 1;
     this.#steps = this.#steps
       .then(() => (this.#failure === undefined ? run() : undefined))
-      .catch((error: unknown) => {
+      .catch(async (error: unknown) => {
         this.#failure ??= asError(error);
+        if (!this.#stopped.signal.aborted) await this.#release();
+      })
+      .finally(() => {
+        this.#queued -= 1;
       });
     return this.#steps;
   }
 
-  #transfer(mayLink: boolean): Transfer {
-    const { signal } = this.#aborted;
+  #transfer(mayLink: boolean, pace: CopyPace): Transfer {
     return {
       mayLink,
-      signal,
+      signal: this.#stopped.signal,
       paced: async (sizeBytes, step) => {
-        await this.#pace.work(signal, () => step().then(() => ({ sizeBytes })));
-        signal.throwIfAborted();
+        await pace.run(sizeBytes, step);
+        this.#ticks += 1;
       },
       count: (how, bytes) => {
-        this.#reply[how] += bytes;
+        this.#progress[how] += bytes;
+        this.#ticks += 1;
       },
     };
   }

@@ -40,6 +40,10 @@ export interface SchedulerEnv {
   /** Whether this node drives or takes part in a backup. */
   readonly isBusy: () => boolean;
   readonly begin: (id: string, order: BackupOrder) => BackupJob;
+  /** Returns this node's job for a backup, which it may have taken over. */
+  readonly jobOf: (id: string) => BackupJob | undefined;
+  /** Whether a backup goes on without the node that began it. */
+  readonly isContinued: (id: string) => Promise<boolean>;
 }
 
 /**
@@ -92,7 +96,7 @@ export class BackupScheduler {
   }
 
   async #look(): Promise<void> {
-    const { ownId, refusal, isBusy } = this.#env;
+    const { ownId, refusal, isBusy, jobOf, isContinued } = this.#env;
     const metadata = this.#env.metadata.current()?.metadata;
     if (metadata?.backup === undefined || refusal() !== undefined) return;
     const { running } = metadata.backup;
@@ -100,10 +104,13 @@ export class BackupScheduler {
       if (this.#isOwnTurn(metadata) && !isBusy()) await this.#claim();
       return;
     }
+    const job = jobOf(running.id);
+    if (job !== undefined) return await this.#record(job, metadata.backup);
     const driver = metadata.members.find(({ nodeId }) => nodeId === running.nodeId);
     const isGone = driver?.state === 'removed' || !this.#isAlive(running.nodeId);
     // This loop waits for its own runs, so a claim of this node is left from a crash or an error.
-    if (running.nodeId === ownId || (isGone && metadata.voters.includes(ownId)))
+    const isSuspect = running.nodeId === ownId || (isGone && metadata.voters.includes(ownId));
+    if (isSuspect && !(await isContinued(running.id)))
       await this.#fail(running.id, `${driver?.name ?? running.nodeId} did not finish it`);
   }
 
@@ -131,16 +138,23 @@ export class BackupScheduler {
     if (backup?.running?.id === id) await this.#run(id, backup);
   }
 
-  async #run(id: string, { schedule }: ScheduleState): Promise<void> {
-    const { begin, clock } = this.#env;
+  async #run(id: string, state: ScheduleState): Promise<void> {
     let job: BackupJob;
     try {
-      job = begin(id, schedule.order);
+      job = this.#env.begin(id, state.schedule.order);
     } catch (error) {
       await this.#fail(id, asError(error).message);
       return;
     }
+    await this.#record(job, state);
+  }
+
+  /** Waits for a job, and records its outcome. */
+  async #record(job: BackupJob, { schedule }: ScheduleState): Promise<void> {
+    const { id } = job;
+    const { clock } = this.#env;
     await job.ended;
+    if (job.isHandedOver) return;
     const { error, upToMs, parts } = job.view();
     const outcome = error === undefined ? 'ok' : 'failed';
     this.#env.audit?.record({ action: 'backup.create', target: id, outcome, code: error?.code });

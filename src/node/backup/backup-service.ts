@@ -1,67 +1,88 @@
 import type { Requester } from '../../core/access/requester.js';
-import { checkOrder } from '../../core/backup/backup-order.js';
+import { checkOrder, type BackupOrder } from '../../core/backup/backup-order.js';
 import { checkSchedule, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
-import type { Member } from '../../core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { BackupAnswer, BackupCall } from '../../core/views/backup-views.js';
+import type { Disk } from '../../env/storage.js';
+import { assert } from '../../stdx/assert.js';
 import type { AdminForwarder } from '../admin/admin-forwarder.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, PeerDirectory } from '../services.js';
 import { BackupJob, type JobEnv, type JobSpec } from './backup-job.js';
+import type { BackupPart } from './backup-part.js';
 import { BackupScheduler, type SchedulerEnv } from './backup-scheduler.js';
 import {
   decodePartReply,
   decodePartRequest,
   encodePartMessage,
   PART_METHOD,
+  type Lead,
   type PartReply,
   type PartRequest,
 } from './part-messages.js';
+import { askAbout, type NamedNode } from './part-fate.js';
+import { PartRecordFile } from './part-record.js';
 import { PartServer, stillRunning, type PartServerEnv } from './part-server.js';
 import { scheduleView } from './schedule-status.js';
 
 /** The deadline of one step, which is shorter than a part's lease. */
 const STEP_MS = 20_000;
+/** A poll does no work, and a few silent nodes must not delay the others' turn. */
+const POLL_MS = 5000;
 const STOP_MS = 5000;
 const JOBS_KEPT = 8;
 
-export type BackupEnv = PartServerEnv &
+export type BackupEnv = Omit<PartServerEnv, 'ask' | 'records' | 'isDriving' | 'takeOver'> &
   Omit<JobEnv, 'ask'> &
-  Omit<SchedulerEnv, 'begin' | 'isBusy'> & {
+  Omit<SchedulerEnv, 'begin' | 'isBusy' | 'jobOf' | 'isContinued'> & {
+    readonly dataDisk: Pick<Disk, 'readFile' | 'replaceFile'>;
     readonly peers: PeerDirectory;
     readonly forwarder: Pick<AdminForwarder, 'forward'>;
   };
 
 /** Serves backup calls from clients and backup steps from peers. */
 export class BackupService {
-  readonly #env: BackupEnv;
+  readonly #env: BackupEnv & JobEnv;
   readonly #parts: PartServer;
   readonly #scheduler: BackupScheduler;
   /** The backups that this node drove since it started, oldest first. */
   #jobs: readonly BackupJob[] = [];
+  #started: Promise<void> | undefined;
 
   constructor(env: BackupEnv) {
-    this.#env = env;
-    this.#parts = new PartServer(env);
+    this.#env = { ...env, ask: (node, request) => this.#ask(node, request) };
+    this.#parts = new PartServer({
+      ...this.#env,
+      records: new PartRecordFile(env.dataDisk),
+      isDriving: () => this.#jobOf(undefined)?.isRunning === true,
+      takeOver: (part, lead) => this.#takeOver(part, lead),
+    });
     this.#scheduler = new BackupScheduler({
       ...env,
-      isBusy: () => this.#jobs.at(-1)?.isRunning === true || this.#parts.isBusy,
-      begin: (id, order) => this.#begin({ id, order, isScheduled: true }),
+      isBusy: () => this.#jobOf(undefined)?.isRunning === true || this.#parts.running !== undefined,
+      begin: (id, order) => this.#begin(id, order, true),
+      jobOf: (id) => this.#jobOf(id),
+      isContinued: (id) => this.#isContinued(id),
     });
   }
 
   start(): void {
-    this.#scheduler.start();
+    this.#started = this.#parts.start().then(() => this.#scheduler.start());
   }
 
-  /** Abandons any running backup. Abort `stopping` first. */
+  /** Suspends this node's work on a running backup. Abort `stopping` first. */
   async stop(): Promise<void> {
     const job = this.#jobs.at(-1);
-    job?.cancel(`${this.#env.name} was stopped`);
-    const idle = Promise.all([job?.ended, this.#parts.stop(), this.#scheduler.idle()]);
+    job?.suspend();
+    const idle = Promise.all([
+      this.#started,
+      job?.ended,
+      this.#parts.stop(),
+      this.#scheduler.idle(),
+    ]);
     await this.#within(STOP_MS, idle).catch((error: unknown) => {
       this.#env.log.warn('stopping without waiting for the backup to clean up', { error });
     });
@@ -71,19 +92,16 @@ export class BackupService {
   async call(call: BackupCall, remainingMs: number, by?: Requester): Promise<BackupAnswer> {
     const { files, clock } = this.#env;
     let job: BackupJob | undefined;
+    await this.#started;
     switch (call.action) {
       case 'create':
         checkOrder(call.order);
         await refuseUnreadable(this.#env, this.#view().metadata, 'backup');
-        job = this.#begin({
-          id: files.newId(clock.wallMs()),
-          order: call.order,
-          isScheduled: false,
-        });
+        job = this.#begin(files.newId(clock.wallMs()), call.order, false);
         break;
       case 'status':
       case 'cancel':
-        job = this.#jobs.findLast(({ id }) => call.id === undefined || id === call.id);
+        job = this.#jobOf(call.id);
         if (call.action === 'cancel') job?.cancel('it was cancelled');
         break;
       case 'schedule':
@@ -94,7 +112,11 @@ export class BackupService {
       case 'unschedule':
         await this.#schedule(undefined, remainingMs, by);
     }
-    return { job: job?.view(), scheduled: scheduleView(this.#view().metadata, clock.wallMs()) };
+    const { metadata } = this.#view();
+    const part = this.#parts.running;
+    const driver = metadata.members.find(({ nodeId }) => nodeId === part?.driver)?.name ?? '';
+    const running = part && { id: part.id, driver };
+    return { job: job?.view(), running, scheduled: scheduleView(metadata, clock.wallMs()) };
   }
 
   /** Answers a peer's encoded step. @throws KvError */
@@ -121,21 +143,50 @@ export class BackupService {
     );
   }
 
-  #begin(spec: Omit<JobSpec, 'view'>): BackupJob {
+  /** Returns the job with this id, or the latest. */
+  #jobOf(id: string | undefined): BackupJob | undefined {
+    const jobs = this.#jobs.filter((job) => !job.isHandedOver);
+    return jobs.findLast((job) => id === undefined || job.id === id);
+  }
+
+  #begin(id: string, order: BackupOrder, isScheduled: boolean): BackupJob {
     const refusal = this.#env.refusal();
     if (refusal !== undefined) throw refusal;
-    const last = this.#jobs.at(-1);
+    const last = this.#jobOf(undefined);
     if (last?.isRunning === true) throw stillRunning(last.id);
-    const env: JobEnv = { ...this.#env, ask: (member, request) => this.#ask(member, request) };
-    const job = new BackupJob(env, { ...spec, view: this.#view() });
+    const lead = { driver: this.#env.ownId, term: 1 };
+    return this.#drive({ id, order, lead, from: { isScheduled, view: this.#view() } });
+  }
+
+  #takeOver({ id, order, summary }: BackupPart, lead: Lead): void {
+    assert(summary !== undefined, 'only a part with a summary takes over');
+    this.#drive({ id, order, lead, from: summary });
+  }
+
+  #drive(spec: JobSpec): BackupJob {
+    const job = new BackupJob(this.#env, spec);
     this.#jobs = [...this.#jobs, job].slice(-JOBS_KEPT);
     return job;
   }
 
-  async #ask({ nodeId, name }: Member, request: PartRequest): Promise<PartReply> {
+  /** Whether some node still works on a backup, or its driver is about to report the outcome. */
+  async #isContinued(id: string): Promise<boolean> {
+    if (this.#parts.running?.id === id) return true;
+    const members = this.#view().metadata.members.filter(({ state }) => state !== 'removed');
+    return (await askAbout(id, members, this.#env)).some(({ reply }) => {
+      const state = reply?.state;
+      return state !== undefined && (state.isLed || ['loading', 'storing'].includes(state.stage));
+    });
+  }
+
+  async #ask({ nodeId, name }: NamedNode, request: PartRequest): Promise<PartReply> {
     if (nodeId === this.#env.ownId) return await this.#answer(request);
     const call = { method: PART_METHOD, request: encodePartMessage(request), order: false };
-    const reply = await this.#env.forwarder.forward(nodeId, call, STEP_MS);
+    const reply = await this.#env.forwarder.forward(
+      nodeId,
+      call,
+      request.step === 'poll' ? POLL_MS : STEP_MS,
+    );
     if (reply.kind === 'too-old') throw waitsForUpgrade([name], 'backup');
     if (reply.kind === 'failed') throw explainMissingMethod(reply.error, name, 'backup');
     return decodePartReply(reply.response);

@@ -3,19 +3,18 @@ import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { ownerQuorums } from '../../core/topology/owner-quorums.js';
 import { rangesOfOwner } from '../../core/topology/owner-ranges.js';
+import { firstFew } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
 
 /**
- * Checks that no write quorum consists of absent nodes alone. While a range moves, only the owners
+ * Returns an error if a write quorum consists of absent nodes alone. While a range moves, only the owners
  * that serve its reads are sure to have its older writes.
- * @throws KvError KV_UNAVAILABLE
  */
-export function checkCoverage(
+export function coverageProblem(
   view: ClusterView,
   namespaces: readonly Namespace[],
   absent: readonly AbsentNode[],
-): void {
-  if (absent.length === 0) return;
+): KvError | undefined {
   const ids = new Set(absent.map(({ nodeId }) => nodeId));
   const quorumsOf = ownerQuorums(view.metadata);
   const uncovered = namespaces.filter((namespace) =>
@@ -29,11 +28,11 @@ export function checkCoverage(
       ),
     ),
   );
-  if (uncovered.length === 0) return;
-  const names = uncovered.map(({ name }) => name).join(', ');
+  if (uncovered.length === 0) return undefined;
+  const names = firstFew(uncovered.map(({ name }) => name));
   const others = uncovered.length < namespaces.length ? '; --namespace can back up the others' : '';
-  throw new KvError(
+  return new KvError(
     'KV_UNAVAILABLE',
-    `${absent.map(({ reason }) => reason).join(', ')}, so quorum writes to ${names} could be missing${others}`,
+    `${firstFew(absent.map(({ reason }) => reason))}, so quorum writes to ${names} could be missing${others}`,
   );
 }

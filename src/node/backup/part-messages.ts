@@ -1,5 +1,5 @@
 import { checkOrder, readOrder, type BackupOrder } from '../../core/backup/backup-order.js';
-import { isBackupId } from '../../core/backup/manifest.js';
+import { isBackupId, readAbsentNodes, type AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
@@ -15,13 +15,29 @@ import { utf8Encode } from '../../stdx/bytes.js';
  */
 export const PART_METHOD = 'BackupPart';
 
-/** One step of a node's part in a backup. */
-export type PartRequest = { readonly id: string } & (
+/** The node that drives a backup. Each takeover raises the term, and a part follows the highest. */
+export interface Lead {
+  readonly driver: NodeId;
+  readonly term: number;
+}
+
+/** Whether `a` has replaced `b`. */
+export function isLaterLead(a: Lead, b: Lead): boolean {
+  return a.term === b.term ? a.driver < b.driver : a.term > b.term;
+}
+
+/**
+ * One step of a node's part in a backup. Release 0.2.0 sends no `lead`, and ignores it. A `poll`
+ * without it only asks for the state.
+ */
+export type PartRequest = { readonly id: string; readonly lead?: Lead | undefined } & (
   | { readonly step: 'prepare'; readonly driver: NodeId; readonly order: BackupOrder }
   | { readonly step: 'seal'; readonly placementEpoch: number }
-  /** `outline` is an encoded manifest without segments. */
+  /** `outline` is an encoded manifest without segments. It has no members if the node has that epoch. */
   | { readonly step: 'store'; readonly outline: string }
-  | { readonly step: 'poll' | 'commit' | 'abort' }
+  | { readonly step: 'poll' | 'abort' }
+  /** `absent` includes the nodes that were left out after the outline was sent. */
+  | { readonly step: 'commit'; readonly absent?: readonly AbsentNode[] | undefined }
   /** `keptFromMs` is the highest that any node replied, for each directory of the order. */
   | {
       readonly step: 'prune';
@@ -40,6 +56,26 @@ export interface PartReply extends PartProgress {
   readonly isStored: boolean;
   /** After pruning, for each directory: older backups have expired. Absent from older nodes. */
   readonly keptFromMs?: readonly number[] | undefined;
+  /** Absent from release 0.2.0, whose parts survive no restart and cannot leave a node out later. */
+  readonly state?: PartState | undefined;
+}
+
+const STAGES = ['prepared', 'loading', 'storing', 'committed'] as const;
+
+export interface PartState {
+  /** A part is `prepared` until it has the outline, and `loading` its manifest after a restart. */
+  readonly stage: (typeof STAGES)[number];
+  readonly lead: Lead;
+  /** Whether the driver is up and has recently sent a step. */
+  readonly isLed: boolean;
+  /** Whether a step is still running. */
+  readonly isWorking: boolean;
+  /** Changes with every read and write. */
+  readonly ticks: number;
+  /** The epoch of the metadata that the node had when it sealed. */
+  readonly epoch: number;
+  /** Those of the committed manifest. */
+  readonly absent: readonly AbsentNode[];
 }
 
 export const NOTHING_YET: PartReply = {
@@ -63,6 +99,10 @@ export function decodePartRequest(bytes: Uint8Array): PartRequest {
   const reader = JsonReader.parse(bytes, 'backup step');
   const id = reader.field('id').text();
   if (!isBackupId(id)) throw new KvError('KV_USAGE', `${JSON.stringify(id)} is not a backup id`);
+  return { lead: reader.field('lead').optional(readLead), ...readStep(reader, id) };
+}
+
+function readStep(reader: JsonReader, id: string): PartRequest {
   const step = reader.field('step').oneOf(STEPS);
   switch (step) {
     case 'prepare': {
@@ -73,7 +113,7 @@ export function decodePartRequest(bytes: Uint8Array): PartRequest {
     case 'seal':
       return { id, step, placementEpoch: reader.field('placementEpoch').count() };
     case 'store':
-      return { id, step, outline: reader.field('outline').text(LIMITS.grpcReceiveBytes) };
+      return { id, step, outline: reader.field('outline').text(LIMITS.peerReceiveBytes) };
     case 'prune': {
       const { keep, kept } = reader.field('retention').object(['keep', 'kept']);
       return {
@@ -83,8 +123,9 @@ export function decodePartRequest(bytes: Uint8Array): PartRequest {
         keptFromMs: readKeptFrom(reader),
       };
     }
-    case 'poll':
     case 'commit':
+      return { id, step, absent: reader.field('absent').optional(readAbsentNodes) };
+    case 'poll':
     case 'abort':
       return { id, step };
   }
@@ -92,7 +133,11 @@ export function decodePartRequest(bytes: Uint8Array): PartRequest {
 
 /** @throws KvError KV_FORMAT_UNKNOWN */
 export function decodePartReply(bytes: Uint8Array): PartReply {
-  const reader = JsonReader.parse(bytes, 'backup reply');
+  return readPartReply(JsonReader.parse(bytes, 'backup reply'));
+}
+
+/** @throws KvError KV_FORMAT_UNKNOWN */
+export function readPartReply(reader: JsonReader): PartReply {
   const count = (name: keyof PartReply): number => reader.field(name).count();
   return {
     unfit: reader.field('unfit').optional((item) => item.text()),
@@ -104,7 +149,42 @@ export function decodePartReply(bytes: Uint8Array): PartReply {
     reusedBytes: count('reusedBytes'),
     isStored: reader.field('isStored').flag(),
     keptFromMs: readKeptFrom(reader),
+    state: reader.field('state').optional(readState),
   };
+}
+
+function readState(reader: JsonReader): PartState {
+  return {
+    stage: reader.field('stage').oneOf(STAGES),
+    lead: readLead(reader.field('lead')),
+    isLed: reader.field('isLed').flag(),
+    isWorking: reader.field('isWorking').flag(),
+    ticks: reader.field('ticks').count(),
+    epoch: reader.field('epoch').count(),
+    absent: readAbsentNodes(reader.field('absent')),
+  };
+}
+
+/** @throws KvError KV_FORMAT_UNKNOWN */
+export function readLead(reader: JsonReader): Lead {
+  return { driver: reader.field('driver').text(), term: reader.field('term').count() };
+}
+
+/** Whether the step did not reach the node's backup code, or its reply was lost. */
+export function isSilence(error: unknown): boolean {
+  const codes = [
+    'KV_UNREACHABLE',
+    'KV_ANSWER_LOST',
+    'KV_NOT_READY',
+    'KV_READ_TIMEOUT',
+    'KV_OVERLOADED',
+  ];
+  return error instanceof KvError && codes.includes(error.code);
+}
+
+/** Whether the node replied that it no longer has its part. */
+export function isLoss(error: unknown): boolean {
+  return error instanceof KvError && error.code === 'KV_UNAVAILABLE';
 }
 
 function readKeptFrom(reader: JsonReader): readonly number[] | undefined {

@@ -1,17 +1,34 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { Timer } from '../../env/clock.js';
-import type { LivenessService } from '../services.js';
+import { pause } from '../../env/pause.js';
+import type { SegmentHold } from '../../env/storage.js';
 import { BackupPart, type PartEnv } from './backup-part.js';
-import { NOTHING_YET, type PartReply, type PartRequest } from './part-messages.js';
+import { fateOf, type FateEnv } from './part-fate.js';
+import {
+  isLaterLead,
+  NOTHING_YET,
+  type Lead,
+  type PartReply,
+  type PartRequest,
+} from './part-messages.js';
 
-/** A part is abandoned when its driver has been silent for this long. */
+/** A part has no driver once that has been silent for this long. */
 const LEASE_MS = 60_000;
+/** A part that cannot read its manifest, and so knows no other node to ask, waits this long. */
+const LOADING_MS = 600_000;
+const LOOK_MS = 2000;
+/** A step that takes longer is reported as still running. */
+const REPLY_MS = 3000;
 
-export interface PartServerEnv extends PartEnv {
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
+export interface PartServerEnv extends PartEnv, FateEnv {
+  readonly stopping: AbortSignal;
   /** Why this node's log is not a full copy of its ranges, worded to follow its name. */
   readonly unfit: () => string | undefined;
+  readonly persistedHold: () => SegmentHold | undefined;
+  /** Whether this node drives a backup. */
+  readonly isDriving: () => boolean;
+  /** Begins to drive the backup of a part that has its summary. */
+  readonly takeOver: (part: BackupPart, lead: Lead) => void;
 }
 
 /** Answers the steps that a backup's driver sends. A node takes part in one backup at a time. */
@@ -19,72 +36,172 @@ export class PartServer {
   readonly #env: PartServerEnv;
   #part: BackupPart | undefined;
   #driver: NodeId = '';
-  #lease: Timer | undefined;
+  /** When the driver last sent a step, or the node started. */
+  #heardMs = 0;
+  #hasHeard = false;
+  /** The term of the driver that committed the part since the node started. */
+  #commitTerm: number | undefined;
+  #isStarted = false;
 
   constructor(env: PartServerEnv) {
     this.#env = env;
   }
 
-  get isBusy(): boolean {
-    return this.#part?.isOver === false;
+  /** The backup that this node is working on. */
+  get running(): { readonly id: string; readonly driver: NodeId } | undefined {
+    return this.#part?.isOver === false ? { id: this.#part.id, driver: this.#driver } : undefined;
+  }
+
+  /** Continues the part that the node had when it stopped. */
+  async start(): Promise<void> {
+    const { records, log, clock, persistedHold, stopping } = this.#env;
+    const warn = (error: unknown): undefined => {
+      log.warn('could not continue the latest backup', { error });
+    };
+    const record = await records.read().catch(warn);
+    if (record === undefined || stopping.aborted) {
+      if (!stopping.aborted) await persistedHold()?.release().catch(warn);
+    } else {
+      const part = (this.#part = new BackupPart(this.#env, record));
+      this.#driver = record.lead.driver;
+      this.#heardMs = clock.monotonicMs();
+      part.resume(record, persistedHold());
+      if (!part.isOver) log.info('continuing a backup', { id: part.id });
+      void this.#watch(part);
+    }
+    this.#isStarted = true;
   }
 
   /** @throws KvError */
   async answer(request: PartRequest): Promise<PartReply> {
+    if (!this.#isStarted || this.#env.stopping.aborted)
+      throw new KvError('KV_NOT_READY', 'the node is starting or stopping');
     if (request.step === 'prepare') return await this.#prepare(request);
     const part = this.#part?.id === request.id ? this.#part : undefined;
+    if (part === undefined) {
+      if (request.step === 'abort') return NOTHING_YET;
+      throw new KvError('KV_UNAVAILABLE', 'the node restarted during the backup');
+    }
+    if (!(await this.#follows(part, request.lead))) return part.reply(this.#isLed());
     if (request.step === 'abort') {
-      await part?.abort('the backup was aborted');
+      // An earlier driver may have reported the backup as complete.
+      if (part.stage !== 'committed' || this.#commitTerm === part.lead?.term)
+        await this.#wait(part, part.abort('the backup was aborted'));
       return NOTHING_YET;
     }
-    if (part === undefined)
-      throw new KvError('KV_UNAVAILABLE', 'the node restarted during the backup');
-    this.#renewLease();
     if (request.step === 'seal') await part.seal(request.placementEpoch);
-    if (request.step === 'store') void part.store(request.outline);
-    if (request.step === 'commit') await part.commit();
-    if (request.step === 'prune') await part.prune(request.retention, request.keptFromMs);
-    return part.reply();
+    if (request.step === 'store') part.store(request.outline);
+    if (request.step === 'commit' && part.stage !== 'committed') this.#commitTerm = part.lead?.term;
+    if (request.step === 'commit') await this.#wait(part, part.commit(request.absent));
+    if (request.step === 'prune')
+      await this.#wait(part, part.prune(request.retention, request.keptFromMs));
+    return part.reply(this.#isLed());
   }
 
   async stop(): Promise<void> {
-    this.#lease?.cancel();
-    this.#abandon('the node is stopping');
-    await this.#part?.idle();
+    const part = this.#part;
+    if (part === undefined) return;
+    const canResume = part.lead !== undefined && part.stage !== 'prepared';
+    await (canResume || part.isOver ? part.suspend() : part.abort('the node is stopping'));
   }
 
   async #prepare({
     id,
     driver,
     order,
+    lead,
   }: Extract<PartRequest, { step: 'prepare' }>): Promise<PartReply> {
-    const { unfit, liveness, ownId } = this.#env;
-    const reason = unfit();
+    const reason = this.#env.unfit();
     if (reason !== undefined) return { ...NOTHING_YET, unfit: reason };
     const previous = this.#part;
     if (previous?.isOver === false) {
-      // A node drives one backup at a time, so a new one means that it has given up the last.
-      const isDown = this.#driver !== ownId && liveness.stateOf(this.#driver) === 'down';
-      if (this.#driver !== driver && !isDown) throw stillRunning(previous.id);
-      this.#abandon('another backup began');
+      if (!(await this.#isGivenUp(previous, driver))) throw stillRunning(previous.id);
+      if (this.#part !== previous) throw stillRunning(this.#part?.id ?? id);
+      void previous.abort('another backup began');
     }
-    const part = new BackupPart(this.#env, id, order);
+    const part = new BackupPart(this.#env, { id, order, lead });
     this.#part = part;
-    this.#driver = driver;
-    this.#renewLease();
+    this.#commitTerm = undefined;
+    this.#hear(driver);
+    void this.#watch(part);
     await part.prepare(previous);
-    return part.reply();
+    return part.reply(true);
   }
 
-  #renewLease(): void {
-    this.#lease?.cancel();
-    this.#lease = this.#env.clock.after(LEASE_MS, () => {
-      this.#abandon('the node that drives the backup fell silent');
-    });
+  async #isGivenUp(part: BackupPart, nextDriver: NodeId): Promise<boolean> {
+    // A node drives one backup at a time, so a new one means that it has given up the last.
+    if (part.lead === undefined || part.stage === 'prepared')
+      return this.#driver === nextDriver || this.#isDriverDown();
+    return (await fateOf(part, this.#env)).kind === 'over';
   }
 
-  #abandon(why: string): void {
-    if (this.#part?.isOver === false) void this.#part.abort(why);
+  /** Returns whether the sender of a step is the part's driver, which it may have just become. */
+  async #follows(part: BackupPart, lead: Lead | undefined): Promise<boolean> {
+    const known = part.lead;
+    if (known === undefined) {
+      this.#hear(this.#driver);
+      return true;
+    }
+    if (lead === undefined || isLaterLead(known, lead)) return false;
+    this.#hear(lead.driver);
+    if (isLaterLead(lead, known)) await part.follow(lead);
+    return true;
+  }
+
+  #hear(driver: NodeId): void {
+    this.#driver = driver;
+    this.#heardMs = this.#env.clock.monotonicMs();
+    this.#hasHeard = true;
+  }
+
+  #silenceMs(): number {
+    return this.#env.clock.monotonicMs() - this.#heardMs;
+  }
+
+  #isDriverDown(): boolean {
+    const { ownId, liveness } = this.#env;
+    return this.#driver !== ownId && liveness.stateOf(this.#driver) === 'down';
+  }
+
+  #isLed(): boolean {
+    return this.#hasHeard && this.#silenceMs() < LEASE_MS && !this.#isDriverDown();
+  }
+
+  /** A driver of release 0.2.0 takes any reply as the end of the step. */
+  async #wait(part: BackupPart, step: Promise<void>): Promise<void> {
+    if (part.lead === undefined) return await step;
+    const ended = new AbortController();
+    await Promise.race([step, pause(this.#env.clock, REPLY_MS, ended.signal)]);
+    ended.abort();
+  }
+
+  /** Gives up a part that has no driver, or takes its backup over. */
+  async #watch(part: BackupPart): Promise<void> {
+    const { clock, stopping, log } = this.#env;
+    for (;;) {
+      await pause(clock, LOOK_MS, stopping);
+      if (part.isOver || stopping.aborted) return;
+      if (this.#isLed()) continue;
+      await this.#findDriver(part).catch((error: unknown) => {
+        log.warn('could not take over a backup; will retry', { id: part.id, error });
+      });
+    }
+  }
+
+  async #findDriver(part: BackupPart): Promise<void> {
+    const { ownId, isDriving, takeOver, stopping } = this.#env;
+    if (part.lead === undefined || part.summary === undefined) {
+      const isLoading = part.lead !== undefined && part.stage === 'loading';
+      if (this.#silenceMs() > (isLoading ? LOADING_MS : LEASE_MS))
+        void part.abort('the node that drives the backup fell silent');
+      return;
+    }
+    const fate = await fateOf(part, this.#env);
+    if (part.isOver || stopping.aborted || this.#isLed() || isDriving()) return;
+    if (fate.kind === 'over') void part.abort('the backup has ended without this node');
+    // A node that has just started may not have reached the others yet.
+    else if (fate.kind === 'orphaned' || (fate.kind === 'unknown' && this.#silenceMs() > LEASE_MS))
+      takeOver(part, { driver: ownId, term: fate.term + 1 });
   }
 }
 

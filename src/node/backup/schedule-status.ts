@@ -27,7 +27,9 @@ export function backupAlerts({ backup }: ClusterMetadata, nowMs: number): readon
   const alert = { severity: 'warn', node: undefined, hints: ['kv backup status'] } as const;
   const why = backup.failure === undefined ? '' : `: ${backup.failure.problem}`;
   if (isOverdue(backup, nowMs)) {
-    const message = `the scheduled backup is ${formatLasting(nowMs - backup.dueMs)} overdue${why}`;
+    const now =
+      backup.running === undefined ? '' : ` and is running${why && ' again after a failure'}`;
+    const message = `the scheduled backup is ${formatLasting(nowMs - backup.dueMs)} overdue${now}${why}`;
     return [{ code: 'KV_BACKUP_OVERDUE', message, ...alert }];
   }
   if (backup.failure === undefined) return [];

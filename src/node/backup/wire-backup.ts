@@ -36,7 +36,9 @@ export function wireBackup(
     log: env.log.child('backup'),
     audit: env.audit,
     refusal: () => foundation.readiness.notReady() ?? skewOf(directory.name, parts),
+    dataDisk: env.disk,
     seal: () => upkeep.seal(),
+    persistedHold: () => upkeep.persistedHold(),
     unfit: () => {
       if (foundation.readiness.notReady() !== undefined) return 'is not ready';
       if (!parts.recovery().isOver()) return 'is recovering from data loss';

@@ -33,9 +33,10 @@ function withRate(order: BackupOrder): BackupOrder {
 }
 
 /** @throws BadFrame */
-export function backupAnswerFromMessage({ job, scheduled }: BackupResponse): BackupAnswer {
+export function backupAnswerFromMessage({ job, running, scheduled }: BackupResponse): BackupAnswer {
   return {
     job: job && jobFromMessage(job),
+    running,
     scheduled: scheduled && scheduleFromMessage(scheduled),
   };
 }

@@ -1,5 +1,5 @@
 import type { BackupOrder } from '../../../src/core/backup/backup-order.js';
-import type { Manifest } from '../../../src/core/backup/manifest.js';
+import type { BackupSegment, Manifest } from '../../../src/core/backup/manifest.js';
 import { KvError } from '../../../src/core/errors.js';
 import type {
   BackupAnswer,
@@ -17,6 +17,7 @@ import type {
 import { eachTurn } from '../../../src/node/io/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { assert } from '../../../src/stdx/assert.js';
+import { onAbort } from '../../../src/stdx/on-abort.js';
 import type { BootedCluster } from '../cluster/booted-cluster.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';
 
@@ -35,6 +36,11 @@ export class MemoryMount implements BackupFiles {
   full: string | undefined;
   /** The node whose copy goes on until this is unset. */
   slow: string | undefined;
+  /** The node whose mount does not respond. */
+  hung: string | undefined;
+  /** Each finished copy, as `node number`. */
+  readonly copies: string[] = [];
+  onCopy: ((node: string, segment: BackupSegment, transfer: Transfer) => Promise<void>) | undefined;
   #ids = 0;
 
   newId(): string {
@@ -45,10 +51,36 @@ export class MemoryMount implements BackupFiles {
     return Promise.resolve();
   }
 
-  async store({ name }: BackupPlace, manifest: Manifest, { paced }: Transfer): Promise<void> {
+  async store({ name }: BackupPlace, manifest: Manifest): Promise<void> {
     this.pending.set(`${manifest.summary.id} ${name}`, manifest);
+  }
+
+  async load({ name }: BackupPlace, id: string): Promise<Manifest> {
+    const manifest = this.pending.get(`${id} ${name}`) ?? this.finished.get(`${id} ${name}`);
+    if (manifest === undefined) throw new KvError('KV_IO_FAILED', 'the manifest is gone');
+    return manifest;
+  }
+
+  async link(
+    { name }: BackupPlace,
+    segments: readonly BackupSegment[],
+    { count }: Transfer,
+  ): Promise<readonly BackupSegment[]> {
+    const has = ({ number }: BackupSegment): boolean => this.copies.includes(`${name} ${number}`);
+    for (const { bytes } of segments.filter(has)) count('reusedBytes', bytes);
+    return segments.filter((segment) => !has(segment));
+  }
+
+  async copy({ name }: BackupPlace, segment: BackupSegment, transfer: Transfer): Promise<void> {
+    const { paced, count, signal } = transfer;
     while (this.slow === name) await paced(ORDER.bytesPerSecond, () => Promise.resolve());
+    if (this.hung === name)
+      await new Promise((resolve) => onAbort(signal, () => resolve(undefined)));
+    await this.onCopy?.(name, segment, transfer);
+    signal.throwIfAborted();
     if (this.full === name) throw new KvError('KV_IO_FAILED', 'the disk is full');
+    this.copies.push(`${name} ${segment.number}`);
+    count('copiedBytes', segment.bytes);
   }
 
   async commit({ name }: BackupPlace, manifest: Manifest): Promise<void> {
@@ -82,6 +114,28 @@ export class BackupCluster extends ChangingCluster {
     await cluster.boot(size);
     await cluster.put('n1', 'k', 'v');
     return cluster;
+  }
+
+  /** Returns the running or latest backup, whichever node drives it. */
+  async job(): Promise<BackupJobView | undefined> {
+    const jobs: BackupJobView[] = [];
+    for (const { machine } of this.running()) {
+      const { job } = await this.call(machine.name, { action: 'status' });
+      if (job !== undefined) jobs.push(job);
+    }
+    return (
+      jobs.find(({ state }) => state === 'running') ?? jobs.sort((a, b) => b.upToMs - a.upToMs)[0]
+    );
+  }
+
+  /** Waits until some node reports the end of a backup. */
+  async outcome(): Promise<BackupJobView> {
+    for (let waitMs = 100; waitMs < 300_000; waitMs *= 1.2) {
+      const job = await this.job();
+      if (job !== undefined && job.state !== 'running') return job;
+      await this.scheduler.advance(waitMs);
+    }
+    throw new Error('the backup did not end');
   }
 
   call(name: string, call: BackupCall): Promise<BackupAnswer> {

@@ -103,23 +103,9 @@ describe('a backup of three nodes', () => {
     expect([...mount.pending, ...mount.finished]).toEqual([]);
   });
 
-  it('fails when a node dies while it copies', async () => {
-    await startSlowly();
-    cluster.kill('n3');
-    expect((await endOfBackup(cluster, 'n1')).error?.message).toBe('n3 stopped responding');
-    expect([mount.pending.size, mount.finished.size]).toEqual([1, 0]);
-  });
-
-  it('fails when a copy makes no progress', async () => {
-    await startSlowly();
-    expect((await endOfBackup(cluster, 'n1')).error?.message).toContain('n3 has written nothing');
-  });
-
-  it('is abandoned by the others when its driver dies', async () => {
-    await startSlowly();
-    cluster.kill('n1');
-    await cluster.until(() => mount.pending.size === 1, 70_000);
-    expect(mount.finished.size).toBe(0);
+  it('fails when a mount hangs', async () => {
+    mount.hung = 'n3';
+    expect((await backUp(cluster, 'n1')).error?.message).toContain('n3 has written nothing');
   });
 
   it('fails if ownership changes before the seal, and works on the new ring', async () => {

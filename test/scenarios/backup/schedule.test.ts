@@ -68,16 +68,19 @@ it('failures raise an alert, then degrade health, and delete no backup', async (
 });
 
 it.each(['stays down', 'restarts'])(
-  'the schedule goes on when the driver crashes and %s',
+  'a run goes on, and is recorded, when its driver crashes and %s',
   async (how) => {
     mount.slow = 'n3';
     await cluster.until(() => mount.pending.size === 3);
+    await cluster.scheduler.advance(1_000);
     const driver = (await status()).backup?.runningOn ?? '';
+    const id = [...mount.pending.values()][0]?.summary.id;
     cluster.kill(driver);
     mount.slow = undefined;
     if (how === 'restarts') await cluster.start(driver);
     await cluster.until(() => mount.retentions.length > 3, 2 * MINUTE_MS);
     expect(mount.retentions.at(-1)?.kept).toEqual(mount.ids());
+    expect(mount.ids().at(-1)).toBe(id);
   },
 );
 

@@ -32,7 +32,17 @@ export interface BackupResponse {
     | BackupJob
     | undefined;
   /** Absent if no backups are scheduled. */
-  readonly scheduled?: ScheduledBackups | undefined;
+  readonly scheduled?:
+    | ScheduledBackups
+    | undefined;
+  /** Absent unless the node has an unfinished part in a backup. */
+  readonly running?: RunningBackup | undefined;
+}
+
+export interface RunningBackup {
+  readonly id: string;
+  /** The name of the node that last drove the backup. If it is down, another one takes over. */
+  readonly driver: string;
 }
 
 /** What to back up, and where. Paths are absolute, and each node resolves them on its own host. */
@@ -74,7 +84,11 @@ export interface BackupJob {
   readonly tookMs: number;
   readonly parts: readonly BackupPart[];
   readonly absent: readonly BackupAbsence[];
-  readonly error?: BackupError | undefined;
+  readonly error?:
+    | BackupError
+    | undefined;
+  /** The nodes of a running backup that do not respond. */
+  readonly waitingFor: readonly string[];
 }
 
 export interface BackupPart {
@@ -197,7 +211,7 @@ export const BackupRequest: MessageFns<BackupRequest> = {
 };
 
 function createBaseBackupResponse(): BackupResponse {
-  return { job: undefined, scheduled: undefined };
+  return { job: undefined, scheduled: undefined, running: undefined };
 }
 
 export const BackupResponse: MessageFns<BackupResponse> = {
@@ -207,6 +221,9 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     }
     if (message.scheduled !== undefined) {
       ScheduledBackups.encode(message.scheduled, writer.uint32(18).fork()).join();
+    }
+    if (message.running !== undefined) {
+      RunningBackup.encode(message.running, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -238,6 +255,71 @@ export const BackupResponse: MessageFns<BackupResponse> = {
             }
 
             message.scheduled = ScheduledBackups.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.running = RunningBackup.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRunningBackup(): RunningBackup {
+  return { id: "", driver: "" };
+}
+
+export const RunningBackup: MessageFns<RunningBackup> = {
+  encode(message: RunningBackup, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.driver !== "") {
+      writer.uint32(18).string(message.driver);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RunningBackup {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRunningBackup() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.driver = reader.string();
             continue;
           }
         }
@@ -422,6 +504,7 @@ function createBaseBackupJob(): BackupJob {
     parts: [],
     absent: [],
     error: undefined,
+    waitingFor: [],
   };
 }
 
@@ -453,6 +536,9 @@ export const BackupJob: MessageFns<BackupJob> = {
     }
     if (message.error !== undefined) {
       BackupError.encode(message.error, writer.uint32(74).fork()).join();
+    }
+    for (const v of message.waitingFor) {
+      writer.uint32(82).string(v!);
     }
     return writer;
   },
@@ -540,6 +626,14 @@ export const BackupJob: MessageFns<BackupJob> = {
             }
 
             message.error = BackupError.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.waitingFor.push(reader.string());
             continue;
           }
         }

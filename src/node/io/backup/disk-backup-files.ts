@@ -15,11 +15,13 @@ import { pause } from '../../../env/pause.js';
 import { toHex } from '../../../stdx/bytes.js';
 import { formatSize } from '../../../stdx/size.js';
 import { LOG_FOLDER } from '../../store/log/log-disk.js';
+import { LOG_LIMITS } from '../../store/log/log-limits.js';
 import { segmentName } from '../../store/log/segment.js';
 import { makeDirectory, syncDirectory } from '../files/directories.js';
 import { volumeOf } from '../files/volume.js';
+import { nextTurn } from '../turn.js';
 import { copySegment } from './copy-segment.js';
-import { deleteParts } from './delete-parts.js';
+import { deleteParts, unlistedFiles } from './delete-parts.js';
 import { fileFailure, systemCode, unlessMissing } from './file-errors.js';
 import { noteBackupDir } from './known-dirs.js';
 import {
@@ -27,10 +29,11 @@ import {
   nodeFolder,
   parseManifestName,
   PRIVATE_FOLDER,
+  segmentFileName,
   segmentPath,
   segmentsFolder,
 } from './layout.js';
-import { writeManifest } from './manifest-files.js';
+import { readManifests, readSegmentList, readSummary, writeManifest } from './manifest-files.js';
 import { pruneBackups } from './prune-backups.js';
 import { eachFileName, poolNames } from './segment-pool.js';
 
@@ -38,9 +41,10 @@ import { eachFileName, poolNames } from './segment-pool.js';
 const NOT_LINKABLE = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS', 'EEXIST'];
 /** The node may empty these folders of its data directory. */
 const STORE_FOLDER = /^(LOCK|meta|(log|shard)-\d+)$/;
-/** A deletion that has not ended after this long is taken to have crashed. */
+/** A deletion that has removed nothing for this long is taken to have crashed. */
 const DELETION_MS = 60_000;
 const DELETION_LOOK_MS = 100;
+const SEGMENTS_PER_TURN = 1024;
 
 interface DiskParts extends Pick<NodeEnv, 'clock' | 'random'> {
   readonly dataDir: string;
@@ -79,33 +83,92 @@ export class DiskBackupFiles implements BackupFiles {
   }
 
   async store(place: BackupPlace, manifest: Manifest, transfer: Transfer): Promise<void> {
-    const { id } = manifest.summary;
     await writing(place, async (folder) => {
       await writeManifest(folder, manifest, 'pending');
-      await this.#removeLeftovers(folder, id, transfer.signal);
-      for (const segment of manifest.segments) {
+      await this.#removeLeftovers(folder, manifest.summary.id, transfer);
+    });
+  }
+
+  async load(place: BackupPlace, id: string): Promise<Manifest> {
+    const folder = nodeFolder(place.dir, place);
+    for (const stage of ['pending', 'manifest'] as const) {
+      const summary = await readSummary({ folder, id, stage });
+      const segments = await readSegmentList({ folder, id, stage });
+      if (summary instanceof KvError) throw summary;
+      if (segments instanceof KvError) throw segments;
+      if (summary !== undefined && segments !== undefined)
+        return { summary, nodeId: place.nodeId, segments };
+    }
+    throw deletedMeanwhile(manifestPath(folder, id, 'pending'));
+  }
+
+  link(
+    place: BackupPlace,
+    segments: readonly BackupSegment[],
+    transfer: Transfer,
+  ): Promise<readonly BackupSegment[]> {
+    return writing(place, async (folder) => {
+      const present = await poolNames(folder);
+      const missing: BackupSegment[] = [];
+      const mayLink = transfer.mayLink && (await this.#isOnDataDisk(folder));
+      for (const [at, segment] of segments.entries()) {
         transfer.signal.throwIfAborted();
-        await this.#storeSegment(folder, segment, transfer);
+        const paths = { source: this.#sourceOf(segment), target: segmentPath(folder, segment) };
+        const isPresent = present.has(segmentFileName(segment));
+        if (isPresent && (await isUsable(paths, segment.bytes, transfer.mayLink)))
+          transfer.count('reusedBytes', segment.bytes);
+        else if (mayLink && (await tryLink(paths, segment.bytes)))
+          transfer.count('linkedBytes', segment.bytes);
+        else missing.push(segment);
+        if (at % SEGMENTS_PER_TURN === 0) await nextTurn();
       }
+      await syncDirectory(segmentsFolder(folder));
+      return missing;
+    });
+  }
+
+  async copy(place: BackupPlace, segment: BackupSegment, transfer: Transfer): Promise<void> {
+    const { bytes } = segment;
+    const source = this.#sourceOf(segment);
+    await stat(source).catch((error: unknown) => {
+      throw fileFailure(`read ${source}`, error);
+    });
+    await writing(place, async (folder) => {
+      if (await this.#isOnDataDisk(folder)) await this.#checkReserve(folder, bytes);
+      await copySegment({ source, target: segmentPath(folder, segment), bytes }, transfer);
       await syncDirectory(segmentsFolder(folder));
     });
   }
 
-  async commit(place: BackupPlace, { summary: { id }, segments }: Manifest): Promise<void> {
+  async commit(place: BackupPlace, manifest: Manifest): Promise<void> {
+    const { id, parts } = manifest.summary;
     await writing(place, async (folder) => {
       const present = await poolNames(folder);
-      await eachFileName(segments, (name) => {
-        if (present.has(name)) return;
-        const path = join(segmentsFolder(folder), name);
-        throw new KvError('KV_IO_FAILED', `${path} was deleted during the backup`);
+      await eachFileName(manifest.segments, (name) => {
+        if (!present.has(name)) throw deletedMeanwhile(join(segmentsFolder(folder), name));
       });
-      await rename(manifestPath(folder, id, 'pending'), manifestPath(folder, id, 'manifest'));
+      const [pending, finished] = stagesOf(folder, id);
+      const own = (await readManifests(folder)).filter((file) => file.id === id);
+      const file = own.find(({ stage }) => stage === 'pending') ?? own[0];
+      if (file === undefined || file.stage === 'deleting') throw deletedMeanwhile(pending);
+      if (file.head instanceof KvError || file.head.parts !== parts.length)
+        await writeManifest(folder, manifest, file.stage);
+      if (file.stage === 'pending') await rename(pending, finished);
       await syncDirectory(folder);
     });
   }
 
-  async discard(place: BackupPlace, id: string): Promise<void> {
-    await deleteParts(nodeFolder(place.dir, place), [id]);
+  async discard(
+    place: BackupPlace,
+    id: string,
+    { mayLink }: Pick<Transfer, 'mayLink'>,
+  ): Promise<void> {
+    await writing(place, async (folder) => {
+      const [pending, finished] = stagesOf(folder, id);
+      await unlessMissing(rename(finished, pending));
+      if (await this.#isWorthKeeping(folder, id, mayLink)) await syncDirectory(folder);
+      else await deleteParts(folder, [id]);
+    });
   }
 
   prune(place: BackupPlace, retention: Retention, scope: RetentionScope): Promise<Pruned> {
@@ -116,22 +179,26 @@ export class DiskBackupFiles implements BackupFiles {
    * Waits for running deletions, then removes what crashes left. The new manifest is already there,
    * so the segments that an interrupted backup copied are kept.
    */
-  async #removeLeftovers(folder: string, ownId: string, signal: AbortSignal): Promise<void> {
+  async #removeLeftovers(folder: string, ownId: string, transfer: Transfer): Promise<void> {
     const { clock } = this.#parts;
-    const deadlineMs = clock.monotonicMs() + DELETION_MS;
+    let change = { mtimeMs: NaN, seenMs: 0 };
     for (;;) {
       const left = (await readdir(folder))
         .flatMap((name) => parseManifestName(name) ?? [])
         .filter(({ id, stage }) => stage !== 'manifest' && id !== ownId);
-      if (left.every(({ stage }) => stage === 'pending') || clock.monotonicMs() > deadlineMs) {
+      const { mtimeMs } = await stat(segmentsFolder(folder));
+      if (mtimeMs !== change.mtimeMs) change = { mtimeMs, seenMs: clock.monotonicMs() };
+      const hasCrashed = clock.monotonicMs() - change.seenMs > DELETION_MS;
+      if (hasCrashed || left.every(({ stage }) => stage === 'pending')) {
         await this.#removeUnfinished(
           folder,
           left.map(({ id }) => id),
         );
         return;
       }
-      await pause(clock, DELETION_LOOK_MS, signal);
-      signal.throwIfAborted();
+      transfer.count('reusedBytes', 0);
+      await pause(clock, DELETION_LOOK_MS, transfer.signal);
+      transfer.signal.throwIfAborted();
     }
   }
 
@@ -144,22 +211,22 @@ export class DiskBackupFiles implements BackupFiles {
     if (unfinished.length > 0) await deleteParts(folder, unfinished);
   }
 
-  async #storeSegment(folder: string, segment: BackupSegment, transfer: Transfer): Promise<void> {
-    const { bytes, number } = segment;
-    const source = join(this.#parts.dataDir, LOG_FOLDER, segmentName(number));
-    const target = segmentPath(folder, segment);
-    const original = await stat(source).catch((error: unknown) => {
-      throw fileFailure(`read ${source}`, error);
-    });
-    const held = await unlessMissing(stat(target));
-    const isLink = held?.dev === original.dev && held.ino === original.ino;
-    if (held?.size === bytes && (transfer.mayLink || !isLink)) transfer.count('reusedBytes', bytes);
-    else if (transfer.mayLink && original.size === bytes && (await tryLink(source, target)))
-      transfer.count('linkedBytes', bytes);
-    else {
-      if ((await stat(folder)).dev === original.dev) await this.#checkReserve(folder, bytes);
-      await copySegment({ source, target, bytes }, transfer);
+  #sourceOf({ number }: BackupSegment): string {
+    return join(this.#parts.dataDir, LOG_FOLDER, segmentName(number));
+  }
+
+  async #isOnDataDisk(folder: string): Promise<boolean> {
+    return (await stat(folder)).dev === (await stat(join(this.#parts.dataDir, LOG_FOLDER))).dev;
+  }
+
+  /** Links are quick to make again, and neither they nor copies may keep the data disk full. */
+  async #isWorthKeeping(folder: string, id: string, mayLink: boolean): Promise<boolean> {
+    if (await this.#isOnDataDisk(folder)) {
+      const spareBytes = (await volumeOf(folder)).freeBytes - this.#parts.diskReserveBytes;
+      if (mayLink || spareBytes < LOG_LIMITS.segmentBytes.most) return false;
     }
+    const own = await unlistedFiles(folder, id);
+    return !(own instanceof KvError) && own.length > 0;
   }
 
   /** A copy on the data disk must not make the node reject writes. */
@@ -173,18 +240,42 @@ export class DiskBackupFiles implements BackupFiles {
   }
 }
 
-async function writing(
-  place: BackupPlace,
-  write: (folder: string) => Promise<void>,
-): Promise<void> {
+async function writing<T>(place: BackupPlace, write: (folder: string) => Promise<T>): Promise<T> {
   try {
-    await write(nodeFolder(place.dir, place));
+    return await write(nodeFolder(place.dir, place));
   } catch (error) {
     throw fileFailure(`write to ${place.dir}`, error);
   }
 }
 
-async function tryLink(source: string, target: string): Promise<boolean> {
+function stagesOf(folder: string, id: string): readonly [pending: string, finished: string] {
+  return [manifestPath(folder, id, 'pending'), manifestPath(folder, id, 'manifest')];
+}
+
+function deletedMeanwhile(path: string): KvError {
+  return new KvError('KV_IO_FAILED', `${path} was deleted during the backup`);
+}
+
+interface Paths {
+  readonly source: string;
+  readonly target: string;
+}
+
+/** Whether the target is whole, and is not a link to the original where a copy is wanted. */
+async function isUsable(
+  { source, target }: Paths,
+  bytes: number,
+  mayLink: boolean,
+): Promise<boolean> {
+  const held = await unlessMissing(stat(target));
+  if (held?.size !== bytes) return false;
+  if (mayLink || held.nlink === 1) return true;
+  const original = await unlessMissing(stat(source));
+  return original?.dev !== held.dev || original.ino !== held.ino;
+}
+
+async function tryLink({ source, target }: Paths, bytes: number): Promise<boolean> {
+  if ((await unlessMissing(stat(source)))?.size !== bytes) return false;
   try {
     await link(source, target);
     return true;

@@ -1,0 +1,61 @@
+import { checkOrder, readOrder, type BackupOrder } from '../../core/backup/backup-order.js';
+import { isBackupId, readAbsentNodes, type AbsentNode } from '../../core/backup/manifest.js';
+import { KvError } from '../../core/errors.js';
+import { canonicalJson } from '../../core/metadata/canonical-json.js';
+import { JsonReader } from '../../core/metadata/json-reader.js';
+import type { Disk } from '../../env/storage.js';
+import { utf8Encode } from '../../stdx/bytes.js';
+import { readLead, readPartReply, type Lead, type PartReply } from './part-messages.js';
+
+/** In the data directory. It is empty if the latest backup was given up. */
+const FILE = 'backup-part';
+
+/** What a node needs, besides its manifest, to continue its part after a restart. */
+export interface PartRecord {
+  readonly id: string;
+  readonly order: BackupOrder;
+  readonly lead: Lead;
+  /** As it was before the first copy, or at the end. */
+  readonly progress: PartReply;
+  /** Whether `progress` counts what was linked and reused. */
+  readonly isCounted: boolean;
+  /** Present once the part is committed: the nodes that its manifest leaves out. */
+  readonly absent?: readonly AbsentNode[] | undefined;
+}
+
+/** Stores the record of a node's latest part. Writes apply in call order. */
+export class PartRecordFile {
+  readonly #disk: Pick<Disk, 'readFile' | 'replaceFile'>;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(disk: Pick<Disk, 'readFile' | 'replaceFile'>) {
+    this.#disk = disk;
+  }
+
+  /** @throws KvError */
+  async read(): Promise<PartRecord | undefined> {
+    const bytes = await this.#disk.readFile(FILE);
+    if (bytes === undefined || bytes.length === 0) return undefined;
+    const reader = JsonReader.parse(bytes, `the file ${FILE}`);
+    const id = reader.field('id').text();
+    if (!isBackupId(id))
+      throw new KvError('KV_FORMAT_UNKNOWN', `the file ${FILE} has no backup id`);
+    const order = readOrder(reader.field('order'));
+    checkOrder(order);
+    return {
+      id,
+      order,
+      lead: readLead(reader.field('lead')),
+      progress: readPartReply(reader.field('progress')),
+      isCounted: reader.field('isCounted').flag(),
+      absent: reader.field('absent').optional(readAbsentNodes),
+    };
+  }
+
+  write(record: PartRecord | undefined): Promise<void> {
+    const bytes = utf8Encode(record === undefined ? '' : canonicalJson(record));
+    const written = this.#last.then(() => this.#disk.replaceFile(FILE, bytes));
+    this.#last = Promise.allSettled([written]);
+    return written;
+  }
+}

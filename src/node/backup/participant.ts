@@ -1,0 +1,92 @@
+import type { AbsentNode } from '../../core/backup/manifest.js';
+import { KvError } from '../../core/errors.js';
+import type { Clock } from '../../env/clock.js';
+import { formatDuration } from '../../stdx/duration.js';
+import type { FateEnv, NamedNode } from './part-fate.js';
+import { isSilence, NOTHING_YET, type PartReply, type PartRequest } from './part-messages.js';
+
+/** A node that responds but neither reads nor writes for this long has a hung disk or mount. */
+const STALL_MS = 600_000;
+
+type ParticipantEnv = FateEnv & { readonly clock: Clock };
+
+/** A node with a part in a backup, as the driver sees it. */
+export class Participant {
+  readonly node: NamedNode;
+  reply: PartReply = NOTHING_YET;
+  /** When the node first failed to reply; undefined while it replies. */
+  silentSinceMs: number | undefined;
+  /** The steps that the node has confirmed. Release 0.2.0 does not report its stage. */
+  readonly #confirmed = new Set<PartRequest['step']>();
+  readonly #env: ParticipantEnv;
+  #advancedMs: number;
+
+  constructor(env: ParticipantEnv, { nodeId, name }: NamedNode) {
+    this.node = { nodeId, name };
+    this.#env = env;
+    this.#advancedMs = env.clock.monotonicMs();
+  }
+
+  get isDown(): boolean {
+    const { nodeId } = this.node;
+    return nodeId !== this.#env.ownId && this.#env.liveness.stateOf(nodeId) === 'down';
+  }
+
+  /** Whether the node runs release 0.2.0. */
+  get isOlder(): boolean {
+    return this.#confirmed.size > 0 && this.reply.state === undefined;
+  }
+
+  /** Only the driver that sealed an older node can know that it has no outline yet. */
+  get needsOutline(): boolean {
+    if (this.reply.state !== undefined) return this.reply.state.stage === 'prepared';
+    return this.#confirmed.has('seal') && !this.#confirmed.has('store');
+  }
+
+  /** Whether its finished manifest leaves out these nodes. */
+  isCommitted(absent: readonly AbsentNode[]): boolean {
+    const { state } = this.reply;
+    if (state === undefined) return this.#confirmed.has('commit');
+    return state.stage === 'committed' && state.absent.length >= absent.length;
+  }
+
+  /** Sends a step, and returns whether the node replied. @throws KvError, which names the node */
+  async send(request: PartRequest): Promise<boolean> {
+    const { clock, ask } = this.#env;
+    const before = this.reply;
+    const reply = this.isDown ? undefined : await ask(this.node, request).catch(this.#unlessSilent);
+    const nowMs = clock.monotonicMs();
+    if (reply === undefined) {
+      this.silentSinceMs ??= nowMs;
+      return false;
+    }
+    if (this.silentSinceMs !== undefined || progressOf(reply) !== progressOf(before))
+      this.#advancedMs = nowMs;
+    this.silentSinceMs = undefined;
+    this.reply = reply;
+    this.#confirmed.add(request.step);
+    if (reply.isStored && reply.state?.isWorking !== true) this.#advancedMs = nowMs;
+    return true;
+  }
+
+  /** @throws KvError KV_IO_FAILED */
+  checkProgress(): void {
+    if (this.#env.clock.monotonicMs() - this.#advancedMs <= STALL_MS) return;
+    throw new KvError(
+      'KV_IO_FAILED',
+      `${this.node.name} has written nothing for ${formatDuration(STALL_MS)}: check its backup directory`,
+    );
+  }
+
+  readonly #unlessSilent = (cause: unknown): undefined => {
+    if (isSilence(cause)) return undefined;
+    const { name } = this.node;
+    const isAboutNode = cause instanceof KvError && cause.code !== 'KV_PLAN_REFUSED';
+    if (!isAboutNode || cause.message.startsWith(`${name} `)) throw cause;
+    throw new KvError(cause.code, `${name}: ${cause.message}`, { cause });
+  };
+}
+
+function progressOf({ linkedBytes, copiedBytes, reusedBytes, state }: PartReply): number {
+  return state?.ticks ?? linkedBytes + copiedBytes + reusedBytes;
+}

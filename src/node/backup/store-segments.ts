@@ -1,0 +1,76 @@
+import type { BackupSegment } from '../../core/backup/manifest.js';
+import { KvError } from '../../core/errors.js';
+import type { BackupFiles, BackupPlace, Transfer } from '../../env/backup-files.js';
+import type { SegmentHold } from '../../env/storage.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
+
+/** A higher rate copies more segments at once, so that the latency of a mount does not limit it. */
+const LANES = { bytesPerSecond: 64 * 1024 ** 2, most: 4 };
+const RELEASES_PER_TURN = 2048;
+
+/** One of the directories that a part is stored in. */
+export interface Destination {
+  readonly place: BackupPlace;
+  readonly transfer: Transfer;
+}
+
+export interface Storing {
+  readonly files: Pick<BackupFiles, 'link' | 'copy'>;
+  readonly destinations: readonly Destination[];
+  /** Undefined if the log has lost it. */
+  readonly hold: SegmentHold | undefined;
+  /** Lets other work run. */
+  readonly rest: () => Promise<void>;
+}
+
+/** The segments that must be copied, oldest first, each with the directories that lack it. */
+type Missing = Map<number, { readonly segment: BackupSegment; readonly from: Destination[] }>;
+
+/**
+ * Links what can be linked, and releases the segments that every directory has.
+ * @throws KvError; KV_UNAVAILABLE if a segment is neither there nor in the log
+ */
+export async function linkSegments(
+  segments: readonly BackupSegment[],
+  { files, destinations, hold, rest }: Storing,
+): Promise<Missing> {
+  const missing: Missing = new Map();
+  for (const destination of destinations)
+    for (const segment of await files.link(destination.place, segments, destination.transfer)) {
+      const { number } = segment;
+      if (hold?.has(number) !== true)
+        throw new KvError('KV_UNAVAILABLE', `the log no longer has segment ${number}`);
+      if (!missing.has(number)) missing.set(number, { segment, from: [] });
+      missing.get(number)?.from.push(destination);
+    }
+  for (const [at, { number }] of segments.entries()) {
+    if (!missing.has(number)) await hold?.releaseOne(number);
+    if (at % RELEASES_PER_TURN === RELEASES_PER_TURN - 1) await rest();
+  }
+  return missing;
+}
+
+/**
+ * Copies the segments, and releases each as soon as it is stored. Collected ones go first, because
+ * only the backup keeps them on the data disk.
+ * @throws KvError
+ */
+export async function copySegments(
+  missing: Missing,
+  { files, hold }: Storing,
+  bytesPerSecond: number,
+): Promise<void> {
+  function* inOrder(): Generator<number, void, undefined> {
+    for (const oldest of missing.keys())
+      while (missing.has(oldest))
+        yield [...(hold?.collected() ?? [])].find((number) => missing.has(number)) ?? oldest;
+  }
+  const lanes = Math.min(LANES.most, Math.ceil(bytesPerSecond / LANES.bytesPerSecond));
+  await eachAtOnce(inOrder(), lanes, async (number) => {
+    const next = missing.get(number);
+    missing.delete(number);
+    if (next === undefined) return;
+    for (const { place, transfer } of next.from) await files.copy(place, next.segment, transfer);
+    await hold?.releaseOne(number);
+  });
+}
