@@ -56,7 +56,8 @@ export const STORE_LIMITS = {
   tableCheckEveryMs: 3_600_000,
   tableCheckRestsPerWork: 9,
   tableCheckBytesPerSecond: 16 * 1024 * 1024,
-  /** Time limit for the table check at startup; enough for about 5 GB of index. */
+  /** The table check at startup ends at the first of these. Reads verify their blocks anyway. */
+  tableCheckAtStartBytes: 512 * 1024 * 1024,
   tableCheckAtStartMs: 10_000,
   /**
    * Unhealed corrupt records that the scrub tracks, and the interval for rechecking them or

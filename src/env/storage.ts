@@ -218,6 +218,16 @@ export interface TableCheck {
   readonly isReadable: boolean;
 }
 
+/** A plan to remove the damaged parts of an ordered map's tables. */
+export interface DamageCut {
+  /** The names of the damaged tables. */
+  readonly tables: readonly string[];
+  /** Keys in these ranges may vanish, revert or reappear. All others keep their values. */
+  readonly lost: readonly KeyBounds[];
+  /** Resolves when the change is durable. @throws KvError KV_STORE_FAILED */
+  apply(): Promise<void>;
+}
+
 /** The data directory of one node: a few small files and the ordered maps in it. */
 export interface Disk {
   /**
@@ -244,6 +254,12 @@ export interface Disk {
    * @throws KvError KV_STORE_FAILED
    */
   salvageStorage(folder: string): Promise<void>;
+  /**
+   * Checks all tables of a closed map. Returns undefined if most of it is lost, or the damage is
+   * not in its tables.
+   * @throws KvError KV_STORE_FAILED
+   */
+  planCut?(folder: string): Promise<DamageCut | undefined>;
   /** Deletes the ordered map in a folder, whatever state it is in. @throws KvError KV_STORE_FAILED */
   clearStorage(folder: string): Promise<void>;
   /**

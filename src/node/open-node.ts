@@ -12,6 +12,7 @@ import { openDirectory } from './open-directory.js';
 import { DiskReserve } from './store/disk-reserve.js';
 import { ExpiryClock } from './store/expiry-clock.js';
 import { DurableHlc } from './store/hlc-service.js';
+import { noteLateDamage } from './store/loss/late-damage.js';
 import { openStore } from './store/open-store.js';
 import { STORE_OPTIONS } from './store/store-options.js';
 
@@ -76,8 +77,7 @@ export async function openNode(
     return { directory, store, disk, hashTree, hlc, expiry, events, readiness, close };
   } catch (error) {
     disk.stop();
-    await directory.close();
-    throw error;
+    throw await noteLateDamage(env.disk, error).finally(() => directory.close());
   }
 }
 

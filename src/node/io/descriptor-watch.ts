@@ -12,6 +12,7 @@ import { descriptorLimit } from './process/machine-limits.js';
 const LOOK_MS = 10_000;
 /** How often the files are counted, and a warning is repeated. */
 const COUNT_MS = 3_600_000;
+const SUGGESTED_MIN = 8192;
 
 export interface DescriptorWatchParts {
   readonly clock: NodeEnv['clock'];
@@ -42,7 +43,7 @@ export async function watchDescriptors(
         const why = isShort
           ? 'was reached, so connections or reads may have failed'
           : `is too low for its data and cluster (segments: ${segments}, tables: ${tables}, members: ${load.members})`;
-        const message = `this node's limit of ${limit} open files ${why}: raise \`ulimit -n\` or LimitNOFILE to ${Math.max(wanted, 2 * limit)}`;
+        const message = `this node's limit of ${limit} open files ${why}: raise \`ulimit -n\` or LimitNOFILE to ${Math.max(wanted, 2 * limit, SUGGESTED_MIN)}`;
         events.emit({ kind: 'store', severity: 'warn', message });
       }
       await pause(clock, LOOK_MS, signal);

@@ -1,6 +1,7 @@
 import type { DestinationStream } from 'pino';
 import { KvError } from '../../core/errors.js';
 import { readIdentity } from '../identity/identity-file.js';
+import { LateTableDamage } from '../store/loss/late-damage.js';
 import type { RawSettings } from './config/gather-settings.js';
 import { namedTilde, nodeConfig, type NodeConfig } from './config/node-config.js';
 import { LevelDisk } from './level/level-disk.js';
@@ -69,10 +70,12 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   try {
     running = await startNode(config, context);
   } catch (error) {
-    if (known === undefined || config.join.length === 0 || !wasDiscarded(error)) throw error;
-    // The node has only now learned that its join was discarded. Start again, so that it sends a
-    // new request through --join.
-    log.info('the pending join was discarded while this node was down: requesting to join again');
+    if (!(error instanceof LateTableDamage)) {
+      if (known === undefined || config.join.length === 0 || !wasDiscarded(error)) throw error;
+      // The node has only now learned that its join was discarded. Start again, so that it sends a
+      // new request through --join.
+      log.info('the pending join was discarded while this node was down: requesting to join again');
+    }
     running = await startNode(config, context);
   }
   const { drain, failed, tellWaiting } = running;

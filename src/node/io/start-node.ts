@@ -96,12 +96,17 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   const base = { clock: new SystemClock(), random: new SystemRandom(), log, metrics, facts };
   let node: KvNode | undefined;
   let starting = new KvError('KV_NOT_READY', 'the node is starting');
+  const tellStarting = (answer: KvError): void => void (starting = answer);
   const listeners = await openListeners(config, {
     ...{ base, metrics },
     node: () => node,
     starting: () => starting,
   });
-  const disk = new LogDisk({ ...base, disk: new LevelDisk(config.dataDir, config.openSegments) });
+  const disk = new LogDisk({
+    ...base,
+    tellStarting,
+    disk: new LevelDisk(config.dataDir, config.openSegments),
+  });
   const ballast = new Ballast({ ...base, disk }, config);
   try {
     clearReadyFile(config.readyFile);
@@ -128,9 +133,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       intent: await intentOf(config, {
         ...{ env, known, tls: listeners.tls },
         own: { host: config.advertise, port: listeners.addresses.clientPort },
-        tellStarting: (answer) => {
-          starting = answer;
-        },
+        tellStarting,
       }),
       clientStreams: () => listeners.client.streams(),
       backupFiles: new DiskBackupFiles({ ...config, ...env }),

@@ -2,8 +2,16 @@ import { open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { KvError } from '../../../core/errors.js';
-import type { Disk, LogFolder, Storage, StorageOptions, TableCheck } from '../../../env/storage.js';
+import type {
+  DamageCut,
+  Disk,
+  LogFolder,
+  Storage,
+  StorageOptions,
+  TableCheck,
+} from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
+import { planCut } from './cut-damage.js';
 import { withDescriptor } from '../files/descriptors.js';
 import { makeDirectory, syncDirectory, SyncUnsupported } from '../files/directories.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
@@ -113,6 +121,10 @@ export class LevelDisk implements Disk {
       const message = `The store in ${path} cannot be repaired: ${textOf(cause)}`;
       throw new KvError('KV_STORE_FAILED', message, { cause });
     }
+  }
+
+  planCut(folder: string): Promise<DamageCut | undefined> {
+    return planCut(join(this.#path, folder));
   }
 
   checkTables(folder: string, after?: string): AsyncIterable<TableCheck> {

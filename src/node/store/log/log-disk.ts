@@ -2,19 +2,19 @@ import type { NodeEnv } from '../../../env/env.js';
 import type { Disk, Storage, StorageOptions, TableCheck } from '../../../env/storage.js';
 import { hasRecordLog, noteRecordLog } from '../format.js';
 import { checkBeforeOpen, TableDamage } from '../loss/check-tables.js';
-import { noteRun } from '../loss/run-note.js';
+import { NOT_CHECKED, noteRun } from '../loss/run-note.js';
 import { SHARD_FOLDER } from '../store.js';
 import type { LogLimits } from './log-limits.js';
 import type { LogStorage } from './log-storage.js';
 import { IndexDamage, isRebuildable, openLogStorage } from './open-log-storage.js';
+import { rebuildDamagedPart } from './rebuild-damaged-part.js';
+import type { ProgressEnv } from './rebuild/progress.js';
 
 /** The folder of the first shard's record log. */
 export const LOG_FOLDER = 'log-0';
 
-/** Makes the next check start at the first table. */
-const NOT_CHECKED = { state: 'checked', detail: '' } as const;
-
-type LogDiskEnv = Pick<NodeEnv, 'disk' | 'clock' | 'random' | 'log'> &
+type LogDiskEnv = Pick<NodeEnv, 'disk' | 'random'> &
+  ProgressEnv &
   Partial<Pick<NodeEnv, 'buggify'>>;
 
 /**
@@ -68,6 +68,8 @@ export class LogDisk implements Disk {
     } catch (error) {
       if (!(error instanceof IndexDamage) || !hasLog) throw error;
       if (await isRebuildable(this.#disk, LOG_FOLDER)) {
+        const mended = this.#acceptsLoss ? undefined : await rebuildDamagedPart(parts, error);
+        if (mended !== undefined) return mended;
         const message = 'the index is damaged; rebuilding it from the record log';
         this.#env.log.warn(message, { error });
         await this.#disk.clearStorage(SHARD_FOLDER);

@@ -71,6 +71,7 @@ export async function rebuildRanges(
   { table, end }: RebuiltIndex,
   ranges: readonly KeyBounds[],
 ): Promise<void> {
+  if (ranges.length === 0) return;
   const lost = new KeyRanges(ranges);
   const sum = ranges.reduce((before, { gte, lt }) => crc32c(lt, crc32c(gte, before)), 0);
   const name = `${ranges.length} ranges (${sum}) up to ${end.number}`;

@@ -1,11 +1,12 @@
+import { KvError } from '../../../../core/errors.js';
 import type { NodeEnv } from '../../../../env/env.js';
 import { formatDuration } from '../../../../stdx/duration.js';
 
 const PROGRESS_MS = 5_000;
 
 export interface ProgressEnv extends Pick<NodeEnv, 'clock' | 'log'> {
-  /** Receives each line of progress, to pass on to clients that find the node starting. */
-  readonly tellRebuild?: ((line: string) => void) | undefined;
+  /** Sets the error that clients get until the node serves. */
+  readonly tellStarting?: ((answer: KvError) => void) | undefined;
 }
 
 /** Logs the progress of a rebuild step, with an estimate of the time left. */
@@ -31,6 +32,6 @@ export class Progress {
     const left = formatDuration(((nowMs - start.ms) * (1 - share)) / (share - start.share));
     const line = `rebuilding the index, ${this.#step}: ${Math.floor(share * 100)} %, ${left} left`;
     this.#env.log.info(line);
-    this.#env.tellRebuild?.(line);
+    this.#env.tellStarting?.(new KvError('KV_NOT_READY', `the node is ${line}`));
   }
 }

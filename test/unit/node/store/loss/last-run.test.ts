@@ -87,7 +87,7 @@ describe('the startup check of a large store', () => {
     [disk, seen, damaged] = [new MemoryDisk(), [], undefined];
   });
 
-  async function start(): Promise<void> {
+  async function start(bytes = 1): Promise<void> {
     seen = [];
     let nowMs = 0;
     async function* checkTables(_: string, after = ''): AsyncGenerator<TableCheck> {
@@ -96,7 +96,7 @@ describe('the startup check of a large store', () => {
         seen.push(name);
         nowMs += STORE_LIMITS.tableCheckAtStartMs / AT_ONCE;
         const isReadable = name !== damaged;
-        yield { name, bytes: 1, damage: isReadable ? undefined : 'is damaged', isReadable };
+        yield { name, bytes, damage: isReadable ? undefined : 'is damaged', isReadable };
       }
     }
     const { log, clock } = new StoreUnderTest();
@@ -118,6 +118,11 @@ describe('the startup check of a large store', () => {
       all.push(...seen);
     }
     expect(all).toEqual([...NAMES, NAMES[0]]);
+  });
+
+  it('stops at its limit of bytes, however fast the disk is', async () => {
+    await start(STORE_LIMITS.tableCheckAtStartBytes);
+    expect(seen).toEqual([NAMES[0]]);
   });
 
   it('finds the same damage again at the next start', async () => {

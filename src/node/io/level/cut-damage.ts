@@ -1,0 +1,175 @@
+import { open, readFile, rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { KvError } from '../../../core/errors.js';
+import type { DamageCut, KeyBounds } from '../../../env/storage.js';
+import { compareBytes, concatBytes } from '../../../stdx/bytes.js';
+import { crc32c } from '../../../stdx/crc32c.js';
+import { syncDirectory } from '../files/directories.js';
+import { BlockReader } from './tables/block-reader.js';
+import { findDamage, readIndex, type TableBlock } from './tables/check-table.js';
+import { checkTables } from './tables/check-tables.js';
+import { FileDamage, masked, TRAILER_BYTES, type FileCheck } from './tables/file-check.js';
+import { Manifest, tableName, type ListedTable } from './tables/manifest.js';
+import { runCheck } from './tables/run-check.js';
+
+/** A block with one restart point and no entries. */
+const EMPTY_BLOCK = Uint8Array.of(0, 0, 0, 0, 1, 0, 0, 0);
+const FOOTER_BYTES = 48;
+const TABLE_MAGIC = Uint8Array.of(0x57, 0xfb, 0x80, 0x8b, 0x24, 0x75, 0x47, 0xdb);
+
+interface Cut {
+  readonly table: ListedTable;
+  /** Undefined if the whole table must go. */
+  readonly blocks: readonly TableBlock[] | undefined;
+  /** Undefined if only filters are damaged. */
+  readonly lost: KeyBounds | undefined;
+}
+
+/**
+ * Plans to empty the damaged parts of a closed LevelDB. Each file keeps its name and length, so the
+ * MANIFEST stays valid. Returns undefined if that cannot mend it, or would lose most of it.
+ * @throws KvError KV_STORE_FAILED
+ */
+export async function planCut(path: string): Promise<DamageCut | undefined> {
+  const tables: string[] = [];
+  for await (const { name, damage } of checkTables(path)) {
+    if (damage === undefined) continue;
+    if (!name.endsWith('.ldb')) return undefined;
+    tables.push(name);
+  }
+  const cuts: Cut[] = [];
+  const listed = await attempt(path, () => listTables(path));
+  for (const table of listed)
+    if (tables.includes(tableName(table.number)))
+      cuts.push(await attempt(path, () => cutOf(path, table)));
+  const lost = cuts.flatMap((cut) => cut.lost ?? []);
+  const covered = listed.filter((table) => lost.some((range) => covers(range, table)));
+  if (bytesOf(covered) > bytesOf(listed) / 2) return undefined;
+  return { tables, lost, apply: () => attempt(path, () => applyCuts(path, cuts)) };
+}
+
+async function listTables(path: string): Promise<readonly ListedTable[]> {
+  const name = (await readFile(join(path, 'CURRENT'), 'utf8')).trim();
+  const manifest = new Manifest();
+  await onFile(join(path, name), (bytes) => manifest.readOn(bytes));
+  return [...manifest.tables.values()];
+}
+
+async function cutOf(path: string, table: ListedTable): Promise<Cut> {
+  const blocks: TableBlock[] = [];
+  try {
+    const index = await onFile(join(path, tableName(table.number)), function* (bytes) {
+      if (bytes !== table.bytes) throw new FileDamage('has the wrong length');
+      yield* findDamage(bytes, (block) => void blocks.push(block));
+      return yield* readIndex(bytes);
+    });
+    return { table, blocks, lost: keysIn(table, index, blocks) };
+  } catch (error) {
+    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    if (!(error instanceof FileDamage) && code !== 'ENOENT' && code !== 'EIO') throw error;
+    return { table, blocks: undefined, lost: { gte: table.firstKey, lt: after(table.lastKey) } };
+  }
+}
+
+/** Returns one range for all of these blocks. The versions of a key may span two blocks. */
+function keysIn(
+  { firstKey, lastKey }: ListedTable,
+  index: Uint8Array,
+  blocks: readonly TableBlock[],
+): KeyBounds | undefined {
+  const offsets = new Set(blocks.map(({ offset }) => offset));
+  const reader = new BlockReader();
+  reader.reset(index, 0, index.length);
+  let lost: KeyBounds | undefined;
+  let before = firstKey;
+  for (reader.first(); reader.isValid; reader.next()) {
+    // The index key of the last block can lie far beyond the table.
+    const last = reader.compare(lastKey) > 0 ? lastKey : reader.key.slice(0, reader.keyEnd);
+    if (offsets.has(reader.handle().offset)) lost = { gte: lost?.gte ?? before, lt: after(last) };
+    before = last;
+  }
+  return lost;
+}
+
+async function applyCuts(path: string, cuts: readonly Cut[]): Promise<void> {
+  for (const { table, blocks } of cuts) {
+    const file = join(path, tableName(table.number));
+    if (blocks === undefined) {
+      await writeParts(`${file}.new`, 'w', [emptyTableEnd(table.bytes)]);
+      await rename(`${file}.new`, file);
+    } else await writeParts(file, 'r+', blocks.map(blanked));
+  }
+  await syncDirectory(path);
+}
+
+type Part = readonly [offset: number, content: Uint8Array];
+
+function blanked({ offset, length, blank }: TableBlock): Part {
+  return [offset, withTrailer(new Uint8Array(length).fill(blank))];
+}
+
+/** Returns an empty metaindex, an empty index and a footer. Nothing reads the bytes before them. */
+function emptyTableEnd(tableBytes: number): Part {
+  const block = withTrailer(EMPTY_BLOCK);
+  const offset = tableBytes - FOOTER_BYTES - 2 * block.length;
+  const footer = new Uint8Array(FOOTER_BYTES);
+  const handles = [offset, EMPTY_BLOCK.length, offset + block.length, EMPTY_BLOCK.length];
+  footer.set(handles.flatMap(varint));
+  footer.set(TABLE_MAGIC, FOOTER_BYTES - TABLE_MAGIC.length);
+  return [offset, concatBytes(block, block, footer)];
+}
+
+function withTrailer(content: Uint8Array): Uint8Array {
+  const stored = concatBytes(content, new Uint8Array(TRAILER_BYTES));
+  const sum = masked(crc32c(stored, 0, content.length + 1));
+  new DataView(stored.buffer, stored.byteOffset).setUint32(content.length + 1, sum, true);
+  return stored;
+}
+
+function varint(value: number): number[] {
+  return value < 128 ? [value] : [128 + (value % 128), ...varint(Math.floor(value / 128))];
+}
+
+async function writeParts(path: string, flags: string, parts: readonly Part[]): Promise<void> {
+  const file = await open(path, flags);
+  try {
+    for (const [offset, content] of parts) {
+      const { bytesWritten } = await file.write(content, 0, content.length, offset);
+      if (bytesWritten < content.length) throw new Error(`${path} cannot be written`);
+    }
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+async function onFile<T>(path: string, check: (bytes: number) => FileCheck<T>): Promise<T> {
+  const file = await open(path, 'r');
+  try {
+    return await runCheck(check((await file.stat()).size), file.fd);
+  } finally {
+    await file.close();
+  }
+}
+
+async function attempt<T>(path: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    const message = `The index in ${path} cannot be mended: ${why}. Delete that folder to rebuild all of it`;
+    throw new KvError('KV_STORE_FAILED', message, { cause });
+  }
+}
+
+function covers({ gte, lt }: KeyBounds, { firstKey, lastKey }: ListedTable): boolean {
+  return compareBytes(gte, firstKey) <= 0 && compareBytes(lastKey, lt) < 0;
+}
+
+function bytesOf(tables: readonly ListedTable[]): number {
+  return tables.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+function after(key: Uint8Array): Uint8Array {
+  return concatBytes(key, Uint8Array.of(0));
+}
