@@ -1,5 +1,5 @@
 import { KvError } from '../../src/core/errors.js';
-import type { MetaReply, MetaRequest } from '../../src/core/messages.js';
+import type { BriefRequest, MetaReply, MetaRequest } from '../../src/core/messages.js';
 import type { ClusterMetadata, Member } from '../../src/core/metadata/cluster-metadata.js';
 import { applyEntry } from '../../src/core/metadata/transformations.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
@@ -53,6 +53,8 @@ export class StatusCluster {
   /** The report requests that the node has sent, and the bytes of the replies. */
   readonly traffic = { requests: 0, bytes: 0 };
   readonly #shape: ClusterShape;
+  /** Each reply is built once, so that a second call measures only the answering node. */
+  readonly #replies = new Map<string, Uint8Array>();
   readonly #positions: ReadonlyMap<string, number>;
 
   constructor(shape: ClusterShape, clock: Clock) {
@@ -105,6 +107,17 @@ export class StatusCluster {
     return observer === member ? 'up' : (this.#shape.sees?.(observer, member) ?? 'up');
   }
 
+  #reply(at: number, brief: BriefRequest | undefined): Uint8Array {
+    const key = `${at} ${brief?.about.join() ?? 'complete'}`;
+    let bytes = this.#replies.get(key);
+    if (bytes === undefined) {
+      const body = metaReplyBody(reportReply(this.#node(at), brief));
+      bytes = MetaResponse.encode({ hello: undefined, body }).finish();
+      this.#replies.set(key, bytes);
+    }
+    return bytes;
+  }
+
   async #answer(id: string, request: MetaRequest): Promise<MetaReply> {
     const at = this.#positions.get(id)!;
     this.traffic.requests += 1;
@@ -115,10 +128,8 @@ export class StatusCluster {
       body: metaRequestBody(request),
     });
     const asked = metaRequestOf(Request.decode(sent.finish()).body);
-    const brief =
-      asked.kind === 'report' && this.#shape.isOld?.(at) !== true ? asked.brief : undefined;
-    const body = metaReplyBody(reportReply(this.#node(at), brief));
-    const bytes = MetaResponse.encode({ hello: undefined, body }).finish();
+    const isBrief = asked.kind === 'report' && this.#shape.isOld?.(at) !== true;
+    const bytes = this.#reply(at, isBrief ? asked.brief : undefined);
     this.traffic.bytes += bytes.length;
     return await Promise.resolve(metaReplyOf(MetaResponse.decode(bytes).body as MetaReplyBody));
   }

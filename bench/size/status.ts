@@ -1,4 +1,3 @@
-import { performance } from 'node:perf_hooks';
 import { systemEnv } from '../../src/client/grpc/system-env.js';
 import { StatusResponse, WatchTick } from '../../src/generated/kv/v1/admin.js';
 import { tickToMessage } from '../../src/rpc/wire/gossip-message.js';
@@ -17,13 +16,23 @@ export async function measureStatus(scale: number): Promise<SizeRow[]> {
   return rows;
 }
 
-/** The time is that of a first status, and includes the peers' work of building their reports. */
+/** Measures a status after the first, which also walks the ring and builds the peers' replies. */
 async function measure(operation: string, shape: ClusterShape): Promise<SizeRow> {
-  const { admin, traffic } = new StatusCluster(shape, systemEnv().clock);
-  const startedMs = performance.now();
-  const status = StatusResponse.encode(await admin.status()).finish();
-  const ms = performance.now() - startedMs;
+  const { clock } = systemEnv();
+  let skippedMs = 0;
+  const monotonicMs = (): number => clock.monotonicMs() + skippedMs;
+  const { admin, traffic } = new StatusCluster(shape, {
+    monotonicMs,
+    wallMs: () => clock.wallMs(),
+    after: (ms, run) => clock.after(ms, run),
+  });
+  await admin.status();
   const { requests, bytes } = traffic;
+  // The reports must be too old to be shared.
+  skippedMs = 60_000;
+  const before = process.cpuUsage();
+  const status = StatusResponse.encode(await admin.status()).finish();
+  const { user, system } = process.cpuUsage(before);
   const tick = WatchTick.encode(tickToMessage(await admin.tick(0))).finish();
   return {
     operation,
@@ -33,7 +42,7 @@ async function measure(operation: string, shape: ClusterShape): Promise<SizeRow>
       'tick bytes': tick.length,
       'peer requests': requests,
       'peer bytes': bytes,
-      ms,
+      'CPU ms': (user + system) / 1000,
     },
   };
 }

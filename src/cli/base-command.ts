@@ -12,7 +12,13 @@ import {
   type Paint,
 } from './colour.js';
 import { earlyFlags } from './early-flags.js';
-import { errorEnvelope, successEnvelope, type Facts, type Warning } from './envelope.js';
+import {
+  errorEnvelope,
+  fewWarnings,
+  successEnvelope,
+  type Facts,
+  type Warning,
+} from './envelope.js';
 import { errorText } from './error-text.js';
 import { EXIT, failureOf, Interrupted, type Failure } from './exit-codes.js';
 import { OUTPUT_FLAGS, type OutputFormat } from './flags.js';
@@ -181,7 +187,7 @@ export abstract class BaseCommand extends Command {
       }
       return;
     }
-    for (const warning of answer.warnings ?? []) await this.#noteWarning(warning);
+    for (const warning of fewWarnings(answer.warnings ?? [])) await this.#noteWarning(warning);
     await this.output.data(answer.text(this.look));
   }
 

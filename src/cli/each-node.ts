@@ -4,7 +4,9 @@ import { ERRORS, KvError } from '../core/errors.js';
 import { unknownNode } from '../core/metadata/unknown-node.js';
 import type { NodeView } from '../core/views/node-views.js';
 import type { StatusView } from '../core/views/status-views.js';
+import { VIEW_LIMITS } from '../core/views/view-limits.js';
 import { parseAddress } from '../node/io/config/host-port.js';
+import { eachAtOnce } from '../stdx/at-once.js';
 import type { MissingPart } from './envelope.js';
 
 /** The responses of the queried nodes, and the nodes that did not respond. */
@@ -21,7 +23,7 @@ export interface AskedNode {
 }
 
 /**
- * Queries all nodes in sequence, or only the named node.
+ * Queries all nodes, a few at a time, or only the named node. The answers are in the nodes' order.
  * @throws KvError KV_USAGE for an unknown name; also the named node's error, or any error not
  * specific to one node
  */
@@ -34,29 +36,38 @@ export async function askNodes<T>(
   return { status, ...(await askEach({ among: status.nodes, name }, ask)) };
 }
 
+/** Which nodes to query. */
+interface Asked {
+  readonly among: StatusView['nodes'];
+  readonly name: string | undefined;
+  /** How many nodes are queried at the same time. */
+  readonly atOnce?: number;
+}
+
 /** Like `askNodes`, for an already known list of nodes. @throws as `askNodes` */
 export async function askEach<T>(
-  { among, name }: { readonly among: StatusView['nodes']; readonly name: string | undefined },
+  { among, name, atOnce = VIEW_LIMITS.nodesAtOnce }: Asked,
   ask: (node: AskedNode) => Promise<T>,
 ): Promise<Omit<NodeAnswers<T>, 'status'>> {
-  const answers: T[] = [];
-  const missing: MissingPart[] = [];
-  for (const node of nodesNamed(among, name)) {
+  const nodes = nodesNamed(among, name);
+  const answers = nodes.map((): T[] => []);
+  const missing = nodes.map((): MissingPart[] => []);
+  await eachAtOnce(nodes.entries(), atOnce, async ([at, node]) => {
     const endpoint = parseAddress(node.address);
     const known = node.error ?? { code: 'KV_UNREACHABLE', message: `it is ${node.state}` };
     if ('wanted' in endpoint || (node.report === undefined && name === undefined)) {
-      missing.push({ node: node.name, error: known });
-      continue;
+      missing[at] = [{ node: node.name, error: known }];
+      return;
     }
     try {
-      answers.push(await ask({ name: node.name, endpoint: { ...endpoint, node: node.nodeId } }));
+      answers[at] = [await ask({ name: node.name, endpoint: { ...endpoint, node: node.nodeId } })];
     } catch (error) {
       if (!(error instanceof KvError) || !concernsOne(error)) throw error;
       if (name !== undefined) throw error.code === 'KV_UNREACHABLE' ? silent(node, error) : error;
-      missing.push({ node: node.name, error: { code: error.code, message: error.message } });
+      missing[at] = [{ node: node.name, error: { code: error.code, message: error.message } }];
     }
-  }
-  return { answers, missing };
+  });
+  return { answers: answers.flat(), missing: missing.flat() };
 }
 
 /** Whether the error is specific to one node, so that the others may still succeed. */

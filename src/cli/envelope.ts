@@ -25,6 +25,25 @@ export function missingWarnings(missing: readonly MissingPart[]): readonly Warni
   }));
 }
 
+const WARNINGS_OF_A_CODE = 10;
+
+/** Keeps the first few warnings of each code for text output. A dead rack causes hundreds. */
+export function fewWarnings(warnings: readonly Warning[]): readonly Warning[] {
+  const counts = new Map<string, number>();
+  const kept = warnings.filter(({ code }) => {
+    const count = (counts.get(code) ?? 0) + 1;
+    counts.set(code, count);
+    return count <= WARNINGS_OF_A_CODE;
+  });
+  const rest = [...counts]
+    .filter(([, count]) => count > WARNINGS_OF_A_CODE)
+    .map(([code, count]) => ({
+      code,
+      message: `and ${count - WARNINGS_OF_A_CODE} more with code ${code}`,
+    }));
+  return [...kept, ...rest];
+}
+
 /** A command's result, before rendering as text or JSON. */
 export interface Facts {
   readonly result: object;

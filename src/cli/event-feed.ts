@@ -1,4 +1,5 @@
-import type { EventView } from '../core/views/event-views.js';
+import { LIMITS } from '../core/limits.js';
+import type { EventsQuery, EventView } from '../core/views/event-views.js';
 
 /** The new events from one poll of a node. */
 export interface FreshEvents {
@@ -19,6 +20,11 @@ export class EventFeed {
    */
   constructor(sinceMs: number) {
     this.#sinceMs = sinceMs;
+  }
+
+  /** Returns the time from which a node's next response must have its events. */
+  lastMs(node: string): number {
+    return this.#last.has(node) ? (this.#last.get(node)?.atMs ?? 0) : this.#sinceMs;
   }
 
   /** @param events the node's latest events, oldest first */
@@ -49,6 +55,22 @@ export interface EventFilter {
   readonly kind: EventView['kind'] | undefined;
   /** Earliest event time, in Unix ms. */
   readonly sinceMs: number;
+}
+
+/** The most events that one poll reads from all nodes together. */
+const EVENTS_MAX = 1_000_000;
+
+/** Selects what each of `nodes` must send for the latest `limit` events of all, or for all if 0. */
+export function firstSelection(
+  { severity, kind, sinceMs }: EventFilter,
+  { limit, nodes }: { readonly limit: number; readonly nodes: number },
+): EventsQuery['selection'] {
+  return {
+    limit: Math.min(limit || LIMITS.events, Math.ceil(EVENTS_MAX / nodes)),
+    sinceMs,
+    severities: SEVERITIES.slice(SEVERITIES.indexOf(severity)),
+    kinds: kind === undefined ? [] : [kind],
+  };
 }
 
 /** Filters the events of several nodes and sorts them by time. */

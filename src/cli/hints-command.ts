@@ -3,6 +3,7 @@ import type { KvClient } from '../client/client.js';
 import type { HintsAction } from '../core/views/hint-views.js';
 import { hintsByTarget, type TargetHints } from '../core/views/hint-backlog.js';
 import type { StatusView } from '../core/views/status-views.js';
+import { namesText } from '../stdx/wording.js';
 import { ClientCommand, type ConnectionFlags } from './client-command.js';
 import { askEach, missingExit, nodesNamed } from './each-node.js';
 import { missingWarnings, type Warning } from './envelope.js';
@@ -35,7 +36,7 @@ export const HOLDER_FLAG = {
 
 /** A command that applies an action to the hints on every holder. */
 export abstract class HintsCommand extends ClientCommand {
-  /** Sends the action to each holder in sequence and prints the results. */
+  /** Sends the action to each holder and prints the results. */
   protected async act(
     action: HintsAction,
     {
@@ -47,7 +48,7 @@ export abstract class HintsCommand extends ClientCommand {
     },
   ): Promise<void> {
     const { status, answers, missing, held } = await this.withClient(flags, async (client) => {
-      const view = await client.status();
+      const view = await client.status({ about: target, complete: target === '' });
       if (target !== '') hintsOf(view, target);
       const holders = holdersOf(view, flags.holder);
       const names = holders.map(({ name }) => name);
@@ -66,7 +67,7 @@ export abstract class HintsCommand extends ClientCommand {
     const hints = acted.reduce((sum, one) => sum + one.hints, 0);
     const isHeld = action === 'pause' || held.warnings.length > 0;
     const nothing = hints === 0 && isHeld ? NOTHING[action] : undefined;
-    const on = acted.flatMap((one) => (one.hints === 0 ? [] : one.node)).join(' ');
+    const on = namesText(acted.flatMap((one) => (one.hints === 0 ? [] : one.node)));
     await this.print({
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,
@@ -90,7 +91,7 @@ export abstract class HintsCommand extends ClientCommand {
     name: string,
     holder: string | undefined,
   ): Promise<Pick<TargetHints, 'count' | 'bytes'>> {
-    const view = await client.status();
+    const view = await client.status({ about: name });
     const holders = holdersOf(view, holder).map((node) => node.name);
     const kept = (hintsOf(view, name)?.holders ?? []).filter(({ node }) => holders.includes(node));
     return {
@@ -114,6 +115,20 @@ function hintsOf(view: StatusView, name: string): TargetHints | undefined {
   return found;
 }
 
+/** Keeps only the hints for one node. @throws KvError KV_USAGE for an unknown node name */
+export function onlyHintsFor(view: StatusView, name: string): StatusView {
+  const nodeId = hintsOf(view, name)?.nodeId;
+  const nodes = view.nodes.map(({ report, ...node }) => ({
+    ...node,
+    report: report && {
+      ...report,
+      hints: report.hints.filter(({ target }) => target === nodeId),
+      unlisted: undefined,
+    },
+  }));
+  return { ...view, nodes };
+}
+
 const NOTHING_HELD: HeldHints = { on: new Map(), warnings: [] };
 
 /** Hints that a replay skips, with the reasons. */
@@ -132,6 +147,7 @@ export function heldHints(
   target: string,
   holders: readonly string[],
 ): HeldHints {
+  const asked = new Set(holders);
   const on = new Map<string, number>();
   const warnings: Warning[] = [];
   for (const hints of hintsByTarget(view)) {
@@ -139,7 +155,7 @@ export function heldHints(
     const away = awayState(view, hints);
     const held = hints.holders.filter(
       ({ node, count, state }) =>
-        holders.includes(node) &&
+        asked.has(node) &&
         count > 0 &&
         (state === 'paused' || (away !== '' && state === 'waiting')),
     );
@@ -148,7 +164,7 @@ export function heldHints(
     const say = (message: string): unknown => warnings.push({ code: 'KV_HINTS_HELD', message });
     if (held.length > paused.length)
       say(`${hints.target} is ${away}: its hints will be replayed when it is back`);
-    const where = paused.length === hints.holders.length ? '' : ` on ${paused.join(' ')}`;
+    const where = paused.length === hints.holders.length ? '' : ` on ${namesText(paused)}`;
     if (paused.length > 0)
       say(`hints for ${hints.target} are paused${where} until you resume them`);
   }

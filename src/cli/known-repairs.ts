@@ -1,6 +1,7 @@
 import type { NodeEndpoint } from '../client/node-calls.js';
 import { KvError } from '../core/errors.js';
 import type { RepairJobView } from '../core/views/repair-views.js';
+import { namesText } from '../stdx/wording.js';
 import type { MissingPart } from './envelope.js';
 
 /** A repair job and the node that coordinates it. */
@@ -35,7 +36,7 @@ export function knownRepair({ found, missing }: KnownRepairs, id: string | undef
 
 /** Names the unreachable nodes: `n1 n2 did not respond`. */
 export function silentText(missing: readonly MissingPart[]): string {
-  return `${missing.map(({ node }) => node).join(' ')} did not respond`;
+  return `${namesText(missing.map(({ node }) => node))} did not respond`;
 }
 
 /**

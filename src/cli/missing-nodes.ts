@@ -1,4 +1,5 @@
-import { missingWarnings, type MissingPart } from './envelope.js';
+import { namesText } from '../stdx/wording.js';
+import { fewWarnings, missingWarnings, type MissingPart } from './envelope.js';
 
 /** Reports once when a node stops responding, and once when it recovers. */
 export class MissingNodes {
@@ -11,8 +12,10 @@ export class MissingNodes {
     const gone = missingWarnings(missing.filter(({ node }) => !before.has(node)));
     const back = answered.filter((node) => before.has(node));
     return [
-      ...gone.map(({ message }) => message),
-      ...back.map((node) => `${node} is responding again`),
+      ...fewWarnings(gone).map(({ message }) => message),
+      ...(back.length === 0
+        ? []
+        : [`${namesText(back)} ${back.length === 1 ? 'is' : 'are'} responding again`]),
     ];
   }
 }

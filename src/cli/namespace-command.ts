@@ -3,6 +3,7 @@ import { KvError } from '../core/errors.js';
 import { waitsForUpgrade } from '../core/features.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../core/views/namespace-views.js';
+import { namesText } from '../stdx/wording.js';
 import type { Warning } from './envelope.js';
 import { describedEndpoint } from './member-asker.js';
 import { renderNamespaceChanged } from './render/namespaces.js';
@@ -59,7 +60,7 @@ const UNTIL_THEN = {
 
 function warningsOf(behind: readonly string[], done: keyof typeof UNTIL_THEN): readonly Warning[] {
   if (behind.length === 0) return [];
-  const names = behind.join(' ');
+  const names = namesText(behind);
   const message = `${names} ${behind.length === 1 ? 'has' : 'have'} not confirmed the change yet, and ${UNTIL_THEN[done]}`;
   return [{ code: 'KV_NODES_BEHIND', message }];
 }

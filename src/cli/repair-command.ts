@@ -6,7 +6,7 @@ import type { NodeView } from '../core/views/node-views.js';
 import type { RepairJobView } from '../core/views/repair-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { parseAddress } from '../node/io/config/host-port.js';
-import { countOf } from '../stdx/wording.js';
+import { countOf, namesText } from '../stdx/wording.js';
 import { ClientCommand } from './client-command.js';
 import { missingWarnings, type MissingPart, type Warning } from './envelope.js';
 import { Interrupted } from './exit-codes.js';
@@ -187,7 +187,7 @@ export function endpointOf({
 }
 
 function jobWarnings({ state, partial, failed, away, problem }: RepairJobView): readonly Warning[] {
-  const names = away.length === 0 ? '' : ` (without ${away.join(' ')})`;
+  const names = away.length === 0 ? '' : ` (without ${namesText(away)})`;
   return [
     ...(partial > 0
       ? [

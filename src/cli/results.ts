@@ -3,9 +3,10 @@ import type { GetResult } from '../client/get-result.js';
 import { jobOf } from '../core/topology/topology-plan.js';
 import { formatVersion } from '../core/version/version.js';
 import { clustersText, type EndpointCluster } from '../core/views/describe-views.js';
-import type { GossipView } from '../core/views/gossip-views.js';
-import { hintsByTarget, repairMarks } from '../core/views/hint-backlog.js';
+import { silentObservers, type GossipView } from '../core/views/gossip-views.js';
+import { hintsByTarget, repairMarks, unlistedHints } from '../core/views/hint-backlog.js';
 import type { NodeDetailView, NodeView } from '../core/views/node-views.js';
+import { livenessAt } from '../core/views/packed-liveness.js';
 import type { OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { toHex } from '../stdx/bytes.js';
@@ -139,6 +140,7 @@ export function gossipFacts(view: GossipView): Facts {
         ageMs: heartbeatAgeMs,
         rttMs: roundTripMs,
       })),
+      groups: groupItems(view),
     },
   };
 }
@@ -149,13 +151,19 @@ export function gossipMatrixFacts(view: GossipView): Facts {
     result: {
       // An explicit null distinguishes a node that did not reply from one that sees no peers.
       observers: view.observers.map(({ node, sees }) => ({ node, sees: sees ?? null })),
+      groups: groupItems(view),
     },
-    partial: view.observers.flatMap(({ node, sees }) =>
-      sees === undefined
-        ? [{ node, error: { code: 'KV_UNREACHABLE', message: 'no response' } }]
-        : [],
-    ),
+    partial: silentObservers(view).map((node) => ({ node, error: NO_ANSWER })),
   };
+}
+
+/** Builds the JSON for a large cluster's groups of nodes with the same view. */
+function groupItems({ nodes, groups }: GossipView): readonly object[] | undefined {
+  return groups?.map(({ observers, liveness }) => {
+    const inState = (state: string): readonly string[] =>
+      nodes.filter((_, at) => livenessAt(liveness, at) === state).map(({ name }) => name);
+    return { observers, suspect: inState('suspect'), down: inState('down') };
+  });
 }
 
 export function hintsFacts(view: StatusView): Facts {
@@ -163,7 +171,11 @@ export function hintsFacts(view: StatusView): Facts {
   const missing = silentParts(view);
   return {
     ...statusFacts(view),
-    result: { targets: hintsByTarget(view), repairMarkedSlots: repairMarks(view) },
+    result: {
+      targets: hintsByTarget(view),
+      unlisted: unlistedHints(view),
+      repairMarkedSlots: repairMarks(view),
+    },
     warnings: missingWarnings(missing),
     partial: missing,
   };

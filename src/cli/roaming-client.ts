@@ -1,7 +1,7 @@
 import type { KvClient } from '../client/client.js';
 import type { Endpoint } from '../client/transport.js';
 import { KvError } from '../core/errors.js';
-import type { StatusView } from '../core/views/status-views.js';
+import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import { parseAddress } from '../node/io/config/host-port.js';
 import { assert } from '../stdx/assert.js';
 
@@ -20,10 +20,10 @@ export class RoamingClient {
   }
 
   /** @throws KvError; the next call tries other nodes */
-  async status(): Promise<StatusView> {
+  async status(query?: StatusQuery): Promise<StatusView> {
     this.#client ??= await this.#connect(this.#endpoints);
     try {
-      const view = await this.#client.status();
+      const view = await this.#client.status(query);
       this.#learned = view.nodes.flatMap((node) => {
         const address = parseAddress(node.address);
         return node.state === 'down' || 'wanted' in address ? [] : [address];

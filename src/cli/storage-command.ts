@@ -3,7 +3,7 @@ import { Flags } from '@oclif/core';
 import { KvError } from '../core/errors.js';
 import type { StorageJobRequest, StorageJobView } from '../core/views/storage-views.js';
 import { ClientCommand, type ConnectionFlags } from './client-command.js';
-import { askNodes, type AskedNode, type NodeAnswers } from './each-node.js';
+import { askEach, askNodes, type AskedNode, type NodeAnswers } from './each-node.js';
 import { missingWarnings, type Facts } from './envelope.js';
 import { Interrupted } from './exit-codes.js';
 import { progressOf } from './render/storage-jobs.js';
@@ -42,16 +42,19 @@ export abstract class StorageCommand extends ClientCommand {
     );
     let at = '';
     try {
-      return await this.withClient(flags, async (client, signal) =>
-        askNodes(client, flags.node, async ({ name, endpoint }) => {
+      return await this.withClient(flags, async (client, signal) => {
+        const status = await client.status();
+        const asked = { among: status.nodes, name: flags.node, atOnce: 1 };
+        const found = await askEach(asked, async ({ name, endpoint }) => {
           at = name;
           const ask = (action: StorageJobRequest['action']): Promise<StorageJobView> =>
             client.askNode(endpoint, (node, ms) => node.storageJob({ ...request, action }, ms));
           return await followJob({ range: request.range, ask }, signal, (job) =>
             progress.say(() => progressOf(job)),
           );
-        }),
-      );
+        });
+        return { status, ...found };
+      });
     } catch (error) {
       await progress.end();
       // No job can be running before the first node is contacted.

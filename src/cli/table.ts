@@ -1,4 +1,3 @@
-import Table from 'cli-table3';
 import type { Role } from './colour.js';
 import { tableWidth, type Look } from './look.js';
 import { cleanText } from './show-key.js';
@@ -29,16 +28,6 @@ interface Fitted {
   readonly width: number;
 }
 
-const NO_LINES = {
-  ...{ top: '', 'top-mid': '', 'top-left': '', 'top-right': '' },
-  ...{ bottom: '', 'bottom-mid': '', 'bottom-left': '', 'bottom-right': '' },
-  ...{ left: '', 'left-mid': '', mid: '', 'mid-mid': '' },
-  ...{ right: '', 'right-mid': '', middle: '' },
-};
-/** A one-cell private-use character that serves as a placeholder. */
-const STAND_IN = '\ue000';
-const STAND_INS = /\ue000+/g;
-
 /** Renders an aligned, borderless table. On a terminal it fits the width, except with `-o wide`. */
 export function renderTable<Row>(
   columns: readonly Column<Row>[],
@@ -49,38 +38,19 @@ export function renderTable<Row>(
     .filter((column) => look.wide || column.wide !== true)
     .map((column) => measured(column, rows, look.header));
   const { fitted, gap } = fit(shown, tableWidth(look));
-  const table = new Table({
-    chars: NO_LINES,
-    style: { 'padding-left': 0, 'padding-right': 0, head: [], border: [], compact: true },
-    colAligns: fitted.map(({ align }) => align),
-    colWidths: fitted.map(({ width: cells }, i) => cells + (i === 0 ? 0 : gap)),
-  });
-  const texts: string[] = [];
-  // The library measures rare characters differently, so give it placeholders of the width we
-  // computed.
-  const standIn = (text: string, column: Fitted, role: Role | undefined): string => {
-    const clipped = clipText(text, column.width);
-    const cells = textWidth(clipped);
-    if (cells > 0) texts.push(role === undefined ? clipped : look.paint(role, clipped));
-    // The gap goes on the left, where a right-aligned cell is already padded.
-    const lead = column === fitted[0] || column.align === 'right' ? '' : ' '.repeat(gap);
-    return lead + STAND_IN.repeat(cells);
-  };
-  if (look.header) table.push(fitted.map((column) => standIn(column.title, column, 'dim')));
-  for (const at of rows.keys()) {
-    table.push(
-      fitted.map((column) => {
-        const { text, role } = column.cells[at]!;
-        return standIn(text, column, role);
-      }),
-    );
-  }
-  if (table.length === 0) return [];
-  return table
-    .toString()
-    .replace(STAND_INS, () => texts.shift() ?? '')
-    .split('\n')
-    .map((line) => line.trimEnd());
+  const line = (cellOf: (column: Fitted) => Fitted['cells'][number]): string =>
+    fitted
+      .map((column) => {
+        const { text, role } = cellOf(column);
+        const clipped = clipText(text, column.width);
+        const painted = role === undefined || clipped === '' ? clipped : look.paint(role, clipped);
+        const blanks = ' '.repeat(column.width - textWidth(clipped));
+        return column.align === 'left' ? painted + blanks : blanks + painted;
+      })
+      .join(' '.repeat(gap))
+      .trimEnd();
+  const lines = rows.map((_, at) => line(({ cells }) => cells[at]!));
+  return look.header ? [line(({ title }) => ({ text: title, role: 'dim' })), ...lines] : lines;
 }
 
 function measured<Row>(column: Column<Row>, rows: readonly Row[], header: boolean): Fitted {
@@ -88,13 +58,13 @@ function measured<Row>(column: Column<Row>, rows: readonly Row[], header: boolea
     text: cleanText(column.cell(row)).replaceAll('\n', ' '),
     role: column.role?.(row),
   }));
-  const widths = cells.map(({ text }) => textWidth(text));
+  const least = header ? column.title.length : 0;
   return {
     align: column.align ?? 'left',
     drop: column.drop ?? 0,
     title: column.title,
     cells,
-    width: Math.max(header ? column.title.length : 0, ...widths),
+    width: cells.reduce((widest, { text }) => Math.max(widest, textWidth(text)), least),
   };
 }
 

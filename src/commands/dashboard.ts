@@ -4,6 +4,7 @@ import { ClientCommand } from '../cli/client-command.js';
 import { DashboardSource } from '../cli/dashboard-source.js';
 import { durationFlag } from '../cli/flags.js';
 import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
+import { FILTER_FLAGS } from '../cli/node-filter.js';
 import { openDashboard, requireTerminal } from '../cli/open-dashboard.js';
 
 const INTERVAL_MS = 1000;
@@ -28,6 +29,7 @@ export default class Dashboard extends ClientCommand {
       options: ['overview', 'ring', 'gossip', 'node', 'hints', 'jobs', 'events'] as const,
     })(),
     interval: durationFlag({ summary: 'refresh interval [default: 1s]' }),
+    host: FILTER_FLAGS.host,
     ...NAMESPACE_FLAG,
     ascii: Flags.boolean({ summary: 'draw with ASCII characters only' }),
   };
@@ -54,6 +56,7 @@ export default class Dashboard extends ClientCommand {
       await openDashboard(source, {
         intervalMs: flags.interval ?? INTERVAL_MS,
         initialView: flags.view,
+        host: flags.host,
         connection: flagWords(this.connectionFlags),
         signal: source.refused,
         ascii: flags.ascii ? true : undefined,

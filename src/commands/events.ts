@@ -9,7 +9,7 @@ import {
 } from '../cli/client-command.js';
 import { askEach, type NodeAnswers } from '../cli/each-node.js';
 import { missingWarnings } from '../cli/envelope.js';
-import { chosenEvents, EventFeed, type EventFilter } from '../cli/event-feed.js';
+import { chosenEvents, EventFeed, firstSelection, type EventFilter } from '../cli/event-feed.js';
 import { durationFlag } from '../cli/flags.js';
 import { MissingNodes } from '../cli/missing-nodes.js';
 import { repeatPoll } from '../cli/poll.js';
@@ -21,7 +21,7 @@ import { cleanText } from '../cli/show-key.js';
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { EventView } from '../core/views/event-views.js';
+import type { EventsQuery, EventView } from '../core/views/event-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { inertJson } from '../stdx/inert-text.js';
 
@@ -41,6 +41,8 @@ export default class Events extends ClientCommand {
   static override readonly summary = 'show recent events from all nodes, oldest first';
 
   static override readonly description = `Each node keeps its last ${LIMITS.events} events since startup: peers going down and coming back, cluster changes, disk and clock faults, hints and repairs. Several nodes may report the same event from their own point of view. Markers: ! warn, x bad.
+
+The command reads at most a million events in all, so --limit 0 may show only each node's latest in a large cluster.
 
 --follow prints new events until Ctrl-C, and reports how many it missed between polls.
 
@@ -110,7 +112,12 @@ export default class Events extends ClientCommand {
         else await this.#showAudit(await untilInterrupted(poll), audited.data);
         return;
       }
-      const found = await untilInterrupted(() => look(client, node, LIMITS.events));
+      const found = await untilInterrupted(() =>
+        look(client, node, (_, nodes) => ({
+          limit: LIMITS.events,
+          selection: firstSelection(filter, { limit, nodes }),
+        })),
+      );
       const all = found.answers.flatMap(({ events }) => events);
       const shown = chosenEvents(all, filter).slice(limit === 0 ? 0 : -limit);
       if (!flags.follow) {
@@ -156,7 +163,10 @@ export default class Events extends ClientCommand {
     },
   ): Promise<void> {
     await this.#repeat(flags.interval, async () => {
-      const { answers, missing } = await look(client, flags.node, AT_ONCE);
+      const { answers, missing } = await look(client, flags.node, (name) => ({
+        limit: AT_ONCE,
+        selection: { limit: AT_ONCE, sinceMs: on.feed.lastMs(name), severities: [], kinds: [] },
+      }));
       const names = answers.map(({ node }) => node);
       for (const line of on.missing.take(missing, names)) await this.note(line);
       const fresh = answers.map(({ node, events }) => ({ node, ...on.feed.take(node, events) }));
@@ -228,13 +238,15 @@ export default class Events extends ClientCommand {
 async function look(
   roaming: RoamingClient,
   name: string | undefined,
-  limit: number,
+  queryFor: (node: string, nodes: number) => EventsQuery,
 ): Promise<NodeAnswers<NodeEvents>> {
   return await roaming.ask(async (client: KvClient, status: StatusView) => ({
     status,
     ...(await askEach({ among: status.nodes, name }, async ({ name: node, endpoint }) => ({
       node,
-      events: await client.askNode(endpoint, (one, ms) => one.events({ limit }, ms)),
+      events: await client.askNode(endpoint, (one, ms) =>
+        one.events(queryFor(node, name === undefined ? status.nodes.length : 1), ms),
+      ),
     }))),
   }));
 }

@@ -9,6 +9,7 @@ import type { ClusterOptions } from '../cli/connect.js';
 import type { Warning } from '../cli/envelope.js';
 import { EXIT, ExitWith } from '../cli/exit-codes.js';
 import { durationFlag } from '../cli/flags.js';
+import { FILTER_FLAGS, filteredStatus, type NodeFilter } from '../cli/node-filter.js';
 import { renderStatus } from '../cli/render/status.js';
 import { otherClusters, statusFacts } from '../cli/results.js';
 import { RoamingClient } from '../cli/roaming-client.js';
@@ -25,6 +26,7 @@ import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { EndpointCluster } from '../core/views/describe-views.js';
 import type { StatusView } from '../core/views/status-views.js';
+import { namesText } from '../stdx/wording.js';
 
 const INTERVAL_MS = 2000;
 /** Default timeout for `--until`. */
@@ -44,6 +46,8 @@ export default class Status extends ClientCommand {
 
   static override readonly description = `Node markers: * queried node, x down, ? suspect, + joining, - leaving, ~ in maintenance, ! up but not serving.
 
+A large cluster is summarised by rack, with the nodes that need attention. --host and --rack select the nodes and alerts to list; health is always that of the whole cluster.
+
 Exit code 0 means that the status was retrieved, not that the cluster is healthy. Use --fail-on to exit with 5 if it is unhealthy.
 
 --until judges only the nodes that have joined so far. Add --nodes to wait until that many are up and own data.
@@ -53,11 +57,14 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> -w --interval 1s',
+    '<%= config.bin %> <%= command.id %> --host db7',
     '<%= config.bin %> <%= command.id %> --until healthy --nodes 3 --timeout 2m',
     '<%= config.bin %> <%= command.id %> --fail-on degraded -q --json',
   ];
 
   static override readonly flags = {
+    ...FILTER_FLAGS,
+    all: Flags.boolean({ summary: 'list every node and alert of a large cluster' }),
     watch: Flags.boolean({ char: 'w', summary: 'refresh continuously' }),
     interval: durationFlag({ summary: 'polling interval for --watch and --until [default: 2s]' }),
     until: Flags.option({
@@ -78,12 +85,15 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     })(),
   };
 
+  #selection: NodeFilter & { readonly all?: boolean } = {};
+
   async run(): Promise<void> {
     const { flags } = await this.parse(Status);
+    this.#selection = flags;
     const failOn = flags['fail-on'];
     if (!flags.watch && flags.until === undefined) {
       const [view, clusters] = await this.withClient(flags, (client) =>
-        Promise.all([client.status(), this.#clusters(client)]),
+        Promise.all([client.status({ complete: this.wantsJson }), this.#clusters(client)]),
       );
       await this.#show(view, { exit: exitOf(view, failOn), clusters });
       return;
@@ -138,7 +148,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
       return await run((signal) =>
         watchStatus(
           {
-            ask: () => client.status(),
+            ask: () => client.status({ complete: this.wantsJson }),
             intervalMs: flags.interval ?? INTERVAL_MS,
             until,
             nodes: flags.nodes,
@@ -158,13 +168,14 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     view: StatusView,
     { exit, clusters = [], warnings = [], place = (text): string => text }: ShowOptions,
   ): Promise<void> {
-    const facts = statusFacts(view);
+    const selected = filteredStatus(view, this.#selection);
+    const facts = statusFacts(selected);
     // Text output already lists the alerts below the table.
     const alerts = this.wantsJson ? (facts.warnings ?? []) : [];
     await this.print({
       ...facts,
       warnings: [...alerts, ...otherClusters(view, clusters), ...warnings],
-      text: (look) => place(renderStatus(view, look)),
+      text: (look) => place(renderStatus(view, look, { selected, all: this.#selection.all })),
       exit,
     });
   }
@@ -190,7 +201,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
 function stillJoining({ nodes }: StatusView): readonly Warning[] {
   const names = nodes.filter(({ membership }) => membership === 'joining').map(({ name }) => name);
   if (names.length === 0) return [];
-  const message = `still joining: ${names.join(' ')}; to wait until a node owns data, add --nodes with the size of the cluster`;
+  const message = `still joining: ${namesText(names)}; to wait until a node owns data, add --nodes with the size of the cluster`;
   return [{ code: 'KV_NOT_READY', message }];
 }
 

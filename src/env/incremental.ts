@@ -50,3 +50,18 @@ export async function inBatches<T>(clock: Clock, steps: Steps<T>): Promise<T> {
   await result.prepare(clock);
   return result.get();
 }
+
+/** Maps items, and yields after each batch. A list that fits one batch never yields. */
+export function* mapped<T, R>(
+  items: readonly T[],
+  atOnce: number,
+  map: (item: T, at: number) => R,
+): Steps<R[]> {
+  const results: R[] = [];
+  for (const item of items) {
+    if (items.length > atOnce && results.length % atOnce === 0) yield;
+    results.push(map(item, results.length));
+  }
+  if (items.length > atOnce) yield;
+  return results;
+}

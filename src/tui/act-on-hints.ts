@@ -1,9 +1,12 @@
 import type { NodeView } from '../core/views/node-views.js';
+import { VIEW_LIMITS } from '../core/views/view-limits.js';
+import { eachAtOnce } from '../stdx/at-once.js';
 import type { ActEnd, HintAct } from './act.js';
 import { messageOf, withDeadline } from './deadline.js';
 import type { TickSource } from './source.js';
 
 const ACT_MS = 4000;
+const FAILURES_SHOWN = 3;
 
 const DONE: Readonly<Record<HintAct['action'], string>> = {
   replay: 'queued for replay',
@@ -22,19 +25,20 @@ export async function actOnHints(
 ): Promise<ActEnd> {
   const holders = nodes.filter(({ report }) => report !== undefined);
   if (holders.length === 0) return { text: 'no node is responding', bad: true };
-  const ends = await Promise.all(
-    holders.map(async (node) => {
-      try {
-        const asked = source.hints(action, target, node);
-        const { hints } = await withDeadline(asked, ACT_MS, 'no reply within 4 s');
-        return { hints, failure: undefined };
-      } catch (error) {
-        return { hints: 0, failure: `${node.name}: ${messageOf(error)}` };
-      }
-    }),
-  );
-  const hints = ends.reduce((sum, end) => sum + end.hints, 0);
-  const failures = ends.flatMap(({ failure }) => failure ?? []);
+  let hints = 0;
+  const errors = new Map<NodeView, string>();
+  await eachAtOnce(holders, VIEW_LIMITS.nodesAtOnce, async (node) => {
+    try {
+      const asked = source.hints(action, target, node);
+      const answer = await withDeadline(asked, ACT_MS, 'no reply within 4 s');
+      hints += answer.hints;
+    } catch (error) {
+      errors.set(node, `${node.name}: ${messageOf(error)}`);
+    }
+  });
+  const failures = holders.flatMap((node) => errors.get(node) ?? []);
+  const more = failures.splice(FAILURES_SHOWN).length;
+  if (more > 0) failures.push(`${more} more`);
   const done =
     hints === 0
       ? `no hints for ${target}`

@@ -1,5 +1,7 @@
 import type { NodeView } from '../core/views/node-views.js';
 import type { StatusView } from '../core/views/status-views.js';
+import { VIEW_LIMITS } from '../core/views/view-limits.js';
+import { eachAtOnce } from '../stdx/at-once.js';
 import type { Action } from './actions.js';
 import { messageOf, withDeadline } from './deadline.js';
 import type { RepairsAnswer } from './job-facts.js';
@@ -11,6 +13,8 @@ const TOPOLOGY_MS = 3000;
 const REPAIRS_MS = 2000;
 /** Nodes queried for repairs per poll. Larger clusters are covered round-robin. */
 const NODES_AT_ONCE = 12;
+/** A large cluster gets larger batches, so that every node is asked within this many polls. */
+const POLLS_PER_PASS = 15;
 const ANSWER_MS = 4000;
 
 export interface JobWatchParts {
@@ -100,27 +104,33 @@ export class JobWatch {
     void this.#askRepairs(this.#next(nodes));
   }
 
-  /** Returns the next batch of nodes, round-robin. */
+  /** Returns the nodes that are known to run a repair, and the next batch of all, round-robin. */
   #next(nodes: readonly NodeView[]): readonly NodeView[] {
     const asked = nodes.filter(({ report }) => report !== undefined);
     const from = asked.findIndex(({ name }) => name === this.#turn) + 1;
-    const next = [...asked.slice(from), ...asked.slice(0, from)].slice(0, NODES_AT_ONCE);
+    const next = [...asked.slice(from), ...asked.slice(0, from)].slice(
+      0,
+      Math.max(NODES_AT_ONCE, Math.ceil(asked.length / POLLS_PER_PASS)),
+    );
     this.#turn = next.at(-1)?.name;
-    return next;
+    const { repairs } = this.#parts.state().facts.jobs;
+    const running = asked.filter(({ name }) =>
+      repairs.get(name)?.jobs.some(({ state }) => state === 'running'),
+    );
+    return [...new Set([...next, ...running.slice(0, NODES_AT_ONCE)])];
   }
 
   async #askRepairs(nodes: readonly NodeView[]): Promise<void> {
     const { source } = this.#parts;
-    const answers = await Promise.all(
-      nodes.map(async (node): Promise<RepairsAnswer> => {
-        try {
-          const jobs = await withDeadline(source.repairs(node), ANSWER_MS, 'no reply');
-          return { node: node.name, jobs, problem: '' };
-        } catch (error) {
-          return { node: node.name, jobs: undefined, problem: messageOf(error) };
-        }
-      }),
-    );
+    const answers: RepairsAnswer[] = [];
+    await eachAtOnce(nodes, VIEW_LIMITS.nodesAtOnce, async (node) => {
+      try {
+        const jobs = await withDeadline(source.repairs(node), ANSWER_MS, 'no reply');
+        answers.push({ node: node.name, jobs, problem: '' });
+      } catch (error) {
+        answers.push({ node: node.name, jobs: undefined, problem: messageOf(error) });
+      }
+    });
     this.#asksRepairs = false;
     this.#dispatch({ type: 'repairs', answers });
   }

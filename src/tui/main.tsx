@@ -28,6 +28,8 @@ export interface DashboardOptions {
   readonly stopsCluster?: boolean | undefined;
   /** The connection flags that the user typed, repeated in suggested commands. */
   readonly connection?: readonly string[] | undefined;
+  /** The host to which the lists of nodes are filtered at first. */
+  readonly host?: string | undefined;
   /** Called when the user quits, before the returned promise resolves. */
   readonly onQuit?: (() => void) | undefined;
   /** Closes the dashboard when aborted. */
@@ -99,6 +101,7 @@ function makeStore(terminal: Terminal, options: DashboardOptions): Store {
     view: options.initialView ?? 'overview',
     stopsCluster: options.stopsCluster,
     connection: options.connection,
+    host: options.host,
   });
   return new Store(state, read);
 }

@@ -1,10 +1,17 @@
-import type { EventView } from '../core/views/event-views.js';
-import type { GossipNodeView, ObserverView } from '../core/views/gossip-views.js';
+import type { EventView, WatchTick } from '../core/views/event-views.js';
+import {
+  observersOf,
+  silentObservers,
+  type GossipNodeView,
+  type ObserverView,
+} from '../core/views/gossip-views.js';
 import { hintsByTarget, type TargetHints } from '../core/views/hint-backlog.js';
-import type { NodeView } from '../core/views/node-views.js';
+import { byHost } from '../core/views/hosts.js';
+import { isUnusual, type NodeView } from '../core/views/node-views.js';
 import type { RingNodeView } from '../core/views/ring-views.js';
+import { VIEW_LIMITS } from '../core/views/view-limits.js';
 import { clean } from './line.js';
-import { shownFacts, type Severity, type State } from './state.js';
+import { HOST_FILTER, shownFacts, type Severity, type State, type ViewName } from './state.js';
 
 /** True when the filter is empty, occurs in one of the texts, or starts with `!` and occurs in none. */
 export function matches(filter: string, texts: readonly (string | undefined)[]): boolean {
@@ -21,31 +28,77 @@ export function eventId({ node, sequence, atMs }: EventView): string {
 
 const RANK: Readonly<Record<Severity, number>> = { info: 0, warn: 1, bad: 2 };
 
+/** A tick's rows in their default order, which is by host if nodes share hosts. */
+interface NodeRows {
+  readonly byName: ReadonlyMap<string, NodeView>;
+  readonly status: readonly NodeView[];
+  readonly ring: readonly RingNodeView[];
+  readonly gossip: readonly GossipNodeView[];
+  readonly observers: readonly ObserverView[];
+}
+
+const NO_ROWS: NodeRows = { byName: new Map(), status: [], ring: [], gossip: [], observers: [] };
+const rowsByTick = new WeakMap<WatchTick, NodeRows>();
+
+/** Returns the unfiltered rows. Those of a large cluster start with the unusual nodes. */
+export function nodeRows(state: State): NodeRows {
+  const { tick } = shownFacts(state);
+  if (tick === undefined) return NO_ROWS;
+  const rows = rowsByTick.get(tick) ?? rowsOf(tick);
+  rowsByTick.set(tick, rows);
+  return rows;
+}
+
+function rowsOf({ status, ring, gossip }: WatchTick): NodeRows {
+  const first = <Row>(rows: readonly Row[], isFirst: (row: Row) => boolean): readonly Row[] =>
+    rows.length > VIEW_LIMITS.readableRows
+      ? [...rows.filter(isFirst), ...rows.filter((row) => !isFirst(row))]
+      : rows;
+  const dissenting = new Set(gossip.groups?.slice(1).flatMap(({ observers }) => observers));
+  const silent = new Set(silentObservers(gossip));
+  const answered = first(observersOf(gossip), ({ node }) => !silent.has(node));
+  return {
+    byName: new Map(status.nodes.map((node) => [node.name, node])),
+    status: first(byHost(status.nodes), isUnusual),
+    ring: first(ring.nodes, ({ state }) => state !== 'up'),
+    gossip: first(gossip.nodes, ({ upIn, askedIn }) => upIn < askedIn),
+    observers: first(answered, ({ node }) => dissenting.has(node)),
+  };
+}
+
+/** Returns the filter of a view that has a row per node. It takes the node's name first. */
+function nodeFilter(state: State, view: ViewName): (texts: readonly string[]) => boolean {
+  const { filter } = state.places[view];
+  if (!filter.startsWith(HOST_FILTER)) return (texts) => matches(filter, texts);
+  const wanted = filter.slice(HOST_FILTER.length);
+  const { byName } = nodeRows(state);
+  return ([name = '']) => {
+    const node = byName.get(name);
+    return node !== undefined && (node.host === wanted || `${node.dc}/${node.host}` === wanted);
+  };
+}
+
 export function overviewRows(state: State): readonly NodeView[] {
-  const { filter } = state.places.overview;
-  const nodes = shownFacts(state).tick?.status.nodes ?? [];
-  return nodes.filter((node) =>
-    matches(filter, [node.name, node.state, node.rack, node.dc, node.address, node.host]),
+  const keeps = nodeFilter(state, 'overview');
+  return nodeRows(state).status.filter((node) =>
+    keeps([node.name, node.state, node.rack, node.dc, node.address, node.host]),
   );
 }
 
 export function ringRows(state: State): readonly RingNodeView[] {
-  const { filter } = state.places.ring;
-  const nodes = shownFacts(state).tick?.ring.nodes ?? [];
-  return nodes.filter((node) => matches(filter, [node.name, node.state, node.rack, node.dc]));
+  const keeps = nodeFilter(state, 'ring');
+  return nodeRows(state).ring.filter((node) => keeps([node.name, node.state, node.rack, node.dc]));
 }
 
 export function gossipRows(state: State): readonly GossipNodeView[] {
-  const { filter } = state.places.gossip;
-  const nodes = shownFacts(state).tick?.gossip.nodes ?? [];
-  return nodes.filter((node) => matches(filter, [node.name, node.state, node.release]));
+  const keeps = nodeFilter(state, 'gossip');
+  return nodeRows(state).gossip.filter((node) => keeps([node.name, node.state, node.release]));
 }
 
 /** Rows of the liveness matrix. */
 export function observerRows(state: State): readonly ObserverView[] {
-  const { filter } = state.places.gossip;
-  const observers = shownFacts(state).tick?.gossip.observers ?? [];
-  return observers.filter(({ node }) => matches(filter, [node]));
+  const keeps = nodeFilter(state, 'gossip');
+  return nodeRows(state).observers.filter(({ node }) => keeps([node]));
 }
 
 /** The stored hints for each node that missed writes. */

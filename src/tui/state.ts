@@ -125,6 +125,9 @@ export interface State {
   readonly severity: Severity;
 }
 
+/** A filter that starts with this selects the nodes of exactly one host. */
+export const HOST_FILTER = 'host=';
+
 const START: Place = {
   selected: undefined,
   index: 0,
@@ -143,8 +146,12 @@ export function initialState(
     readonly view: ViewName;
     readonly stopsCluster?: boolean | undefined;
     readonly connection?: readonly string[] | undefined;
+    /** The host to which the lists of nodes are filtered. */
+    readonly host?: string | undefined;
   },
 ): State {
+  const nodes =
+    options.host === undefined ? START : { ...START, filter: HOST_FILTER + options.host };
   return {
     connection: options.connection ?? [],
     now,
@@ -163,9 +170,9 @@ export function initialState(
     previous: 'overview',
     origins: { node: 'overview', help: 'overview' },
     places: {
-      overview: START,
-      ring: START,
-      gossip: START,
+      overview: nodes,
+      ring: nodes,
+      gossip: nodes,
       node: START,
       hints: START,
       jobs: START,

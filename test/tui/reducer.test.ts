@@ -35,9 +35,10 @@ describe('the node table', () => {
     bench.press('ctrl-u', 'k');
     expect(selectedId(bench.state)).toBe(`n${300 - Math.floor(visible(bench) / 2) - 1}`);
     bench.press('home', 'pgdn', 'j');
-    expect(selectedId(bench.state)).toBe(`n${visible(bench) + 2}`);
+    expect(selectedId(bench.state)).toBe(`n${visible(bench) + 1}`);
     bench.press('home', 'k');
-    expect(selectedId(bench.state)).toBe('n1');
+    // The node that is down comes first.
+    expect(selectedId(bench.state)).toBe('n17');
   });
 
   it('draws no more elements for 300 nodes than for 30', () => {
@@ -50,7 +51,7 @@ describe('the node table', () => {
 
   it('keeps the selected node when the sort order changes', () => {
     const bench = seasoned([80, 24], 'overview', MANY_NODES);
-    bench.press('j', 'j', 's', 's', 's', 's');
+    bench.press('j', 'j', 'j', 's', 's', 's', 's');
     expect(selectedId(bench.state)).toBe('n3');
     expect(text(bench)).toMatch(/LOADv/);
     expect(text(bench)).toMatch(/^> {2}n3 /m);

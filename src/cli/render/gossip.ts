@@ -1,11 +1,17 @@
-import type { GossipNodeView, GossipView } from '../../core/views/gossip-views.js';
+import {
+  observersOf,
+  type GossipNodeView,
+  type GossipView,
+} from '../../core/views/gossip-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatAge, UNKNOWN } from '../../stdx/figures.js';
 import { tableWidth, type Look } from '../look.js';
 import { cleanText } from '../show-key.js';
-import { renderTable, type Column } from '../table.js';
+import type { Column } from '../table.js';
 import { clipText, padText, textWidth } from '../text-width.js';
+import { renderGossipGroups } from './gossip-groups.js';
 import { document, flow } from './lines.js';
+import { fewOf, isTooLong, renderLongTable } from './many-rows.js';
 import { sightMark, stateMark, stateRole, stateText } from './node-state.js';
 
 const BAR = 8;
@@ -18,9 +24,19 @@ const CLOCK_NOTE_MS = 100;
 export function renderGossip(view: GossipView, look: Look): string {
   return document([
     ...headLines(view, look),
-    ...renderTable(columns(view), view.nodes, look),
+    ...renderLongTable(
+      { columns: columns(view), rank: doubt, first: 'the most doubtful' },
+      view.nodes,
+      look,
+    ),
     ...noteLines(view, look),
   ]);
+}
+
+/** Ranks disputed nodes first, then those that are down, then the rest by suspicion. */
+function doubt({ upIn, askedIn, phi = 0 }: GossipNodeView): number {
+  if (upIn === askedIn) return phi / (1 + phi);
+  return upIn === 0 ? 1 : 2;
 }
 
 function headLines(view: GossipView, { width, paint }: Look): readonly string[] {
@@ -91,7 +107,8 @@ function signed(ms: number | undefined): string {
   return `${ms < 0 ? '' : '+'}${formatDuration(ms)}`;
 }
 
-function noteLines({ nodes }: GossipView, { width, paint }: Look): readonly string[] {
+function noteLines({ nodes }: GossipView, look: Look): readonly string[] {
+  const { width, paint } = look;
   const notes = [
     ...releaseNotes(nodes),
     ...nodes.flatMap(({ name, clockOffsetMs }) =>
@@ -101,7 +118,10 @@ function noteLines({ nodes }: GossipView, { width, paint }: Look): readonly stri
     ),
   ];
   return flow(
-    notes.map((note) => `${paint('warn', '!')} ${cleanText(note)}`),
+    fewOf(
+      notes.map((note) => [`${paint('warn', '!')} ${cleanText(note)}`]),
+      look,
+    ),
     width,
     '     ',
   );
@@ -123,7 +143,9 @@ const CORNER = 'from\\sees';
 const NAME = 16;
 
 /** Renders the liveness matrix: a row per observer and a column per observed node. */
-export function renderGossipMatrix(view: GossipView, look: Look): string {
+export function renderGossipMatrix(given: GossipView, look: Look): string {
+  if (isTooLong(given.nodes.length, look)) return renderGossipGroups(given, look);
+  const view = { ...given, observers: observersOf(given) };
   const names = view.nodes.map(({ name }) => cleanText(name));
   const most = tableWidth(look) === Infinity ? Infinity : NAME;
   const rowNames = view.observers.map(({ node }) => clipText(cleanText(node), most));

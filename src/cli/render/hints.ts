@@ -1,19 +1,49 @@
-import { hintsByTarget, repairMarks, type TargetHints } from '../../core/views/hint-backlog.js';
+import {
+  hintsByTarget,
+  repairMarks,
+  unlistedHints,
+  type TargetHints,
+} from '../../core/views/hint-backlog.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
-import { renderTable, type Column } from '../table.js';
+import type { Column } from '../table.js';
 import { wrapText } from '../text-width.js';
-import { document } from './lines.js';
+import { adviceLines, document } from './lines.js';
+import { renderLongTable } from './many-rows.js';
 
 /** Renders stored hints, one row per target node. */
 export function renderHints(view: StatusView, look: Look): string {
   const targets = hintsByTarget(view);
   const marks = repairMarks(view);
-  const table = targets.length === 0 ? ['no hints'] : renderTable(COLUMNS, targets, look);
-  return document([...table, ...(marks === 0 ? [] : ['', ...markLines(marks, look)])]);
+  const table =
+    targets.length === 0
+      ? ['no hints']
+      : renderLongTable(
+          { columns: COLUMNS, rank: ({ bytes }) => bytes, first: 'the largest' },
+          targets,
+          look,
+        );
+  return document([
+    ...table,
+    ...unlistedLines(view, look),
+    ...(marks === 0 ? [] : ['', ...markLines(marks, look)]),
+  ]);
+}
+
+function unlistedLines(view: StatusView, look: Look): readonly string[] {
+  const { count, bytes } = unlistedHints(view);
+  if (count === 0) return [];
+  const text = `${count} more hints (${formatSize(bytes)}) are not in these rows, because each holder lists only its largest targets. Name a node for its exact figures.`;
+  const [largest] = hintsByTarget(view);
+  return [
+    '',
+    ...wrapText(text, look.width),
+    ...adviceLines([`kv hints list ${largest?.target ?? ''}`], look),
+  ];
 }
 
 function markLines(marks: number, { width, paint }: Look): readonly string[] {
@@ -42,7 +72,7 @@ const COLUMNS: readonly Column<TargetHints>[] = [
   },
   { title: 'REPLAY', cell: ({ state }) => state },
   { title: 'RATE', align: 'right', cell: rateOf, drop: 1 },
-  { title: 'HOLDERS', cell: ({ holders }) => holders.map(({ node }) => node).join(' ') },
+  { title: 'HOLDERS', cell: ({ holders }) => namesText(holders.map(({ node }) => node)) },
 ];
 
 function rateOf({ state, bytesPerSecond }: TargetHints): string {

@@ -8,10 +8,12 @@ import { pinnedTexts } from '../../core/views/pinned-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatAge, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
 import { wrapText } from '../text-width.js';
 import { flow, document } from './lines.js';
+import { isTooLong } from './many-rows.js';
 import { nodeRole, nodeStateText, stateRole } from './node-state.js';
 
 const LABEL = 10;
@@ -27,7 +29,9 @@ export function renderNodeDetail(view: NodeDetailView, look: Look): string {
     ['location', [`host ${node.host}`, `rack ${node.rack}`, `dc ${node.dc}`]],
     ['ring', ringParts(node)],
     ...reportSections(node.report),
-    ['seen by', seenParts(view, look)],
+    ...(isTooLong(view.seenBy.length, look)
+      ? peerSummary(view)
+      : [['seen by', seenParts(view, look)] as const]),
   ];
   return document([
     `${node.name}  ${role === undefined ? state : look.paint(role, state)}   ${cleanText(view.cluster)}, view of ${view.viewedFrom}`,
@@ -154,4 +158,23 @@ function seenParts({ seenBy }: NodeDetailView, { paint }: Look): readonly string
     const suspicion = phi === undefined ? '' : ` phi ${phi.toFixed(2)}`;
     return `${node} ${paint(role, liveness)}${age}${suspicion}`;
   });
+}
+
+/** Counts how a large cluster's nodes see the node, and how it sees them. */
+function peerSummary({
+  node,
+  seenBy,
+}: NodeDetailView): readonly (readonly [string, readonly string[]])[] {
+  const counts = (peers: readonly (readonly [name: string, state: string])[]): readonly string[] =>
+    ['up', 'suspect', 'down', 'no reply'].map((state) => {
+      const names = peers.filter(([, one]) => one === state).map(([name]) => name);
+      const listed =
+        state === 'up' && names.length * 2 > peers.length ? '' : `: ${namesText(names, 4)}`;
+      return names.length === 0 ? '' : `${names.length} ${state}${listed}`;
+    });
+  const sightings = node.report?.sightings.filter(({ nodeId }) => nodeId !== node.nodeId) ?? [];
+  return [
+    ['seen by', counts(seenBy.map((seen) => [seen.node, seen.liveness ?? 'no reply']))],
+    ['sees', counts(sightings.map(({ name, liveness }) => [name, liveness]))],
+  ];
 }

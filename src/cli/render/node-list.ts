@@ -1,3 +1,4 @@
+import { byHost, sharesHosts } from '../../core/views/hosts.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -9,7 +10,7 @@ import { nodeMark, nodeRole, nodeStateText } from './node-state.js';
 
 /** Renders the cluster members, focusing on configuration rather than health. */
 export function renderNodeList(view: StatusView, look: Look): string {
-  return document(renderTable(columns(view.nodes), view.nodes, look));
+  return document(renderTable(columns(view.nodes), byHost(view.nodes), look));
 }
 
 const columns = (nodes: readonly NodeView[]): readonly Column<NodeView>[] => [
@@ -23,7 +24,7 @@ const columns = (nodes: readonly NodeView[]): readonly Column<NodeView>[] => [
     wide: new Set(nodes.map(({ dc }) => dc)).size < 2,
   },
   { title: 'RACK', cell: (node) => node.rack, drop: 1 },
-  { title: 'HOST', cell: (node) => node.host, drop: 5 },
+  { title: 'HOST', cell: (node) => node.host, drop: sharesHosts(nodes) ? undefined : 5 },
   { title: 'VNODES', align: 'right', cell: (node) => String(node.vnodes), drop: 3 },
   { title: 'VOTER', cell: (node) => (node.voter ? 'yes' : 'no'), drop: 3 },
   { title: 'VERSION', cell: (node) => node.report?.release ?? UNKNOWN, drop: 4 },

@@ -9,7 +9,7 @@ import {
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import { countOf } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import type { Role } from '../colour.js';
 import { silentText, type KnownRepairs } from '../known-repairs.js';
 import type { Look } from '../look.js';
@@ -17,6 +17,7 @@ import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { document, flow } from './lines.js';
+import { isTooLong } from './many-rows.js';
 
 /** A repair plan, plus the live owners that cannot take part and why. */
 export interface ShownRepairPlan extends RepairPlanView {
@@ -36,7 +37,7 @@ export function renderRepairPlan(plan: ShownRepairPlan, scope: string, look: Loo
       look.width,
     ),
     ...wrapText(
-      `owners ${owners.map(({ node, ranges: of }) => `${cleanText(node)} ${of}`).join(', ')}`,
+      `owners ${isTooLong(owners.length, look) ? countOf(owners.length, 'node') : owners.map(({ node, ranges: of }) => `${cleanText(node)} ${of}`).join(', ')}`,
       look.width - 6,
     ).map((line) => `      ${line}`),
     ...blockers(plan).flatMap((text) => marked(text, look)),
@@ -51,7 +52,7 @@ export function blockers({
   idle = [],
 }: ShownRepairPlan): readonly string[] {
   const away = owners.filter(({ alive }) => !alive).map(({ node }) => cleanText(node));
-  const names = `${away.join(' ')} ${away.length === 1 ? 'is' : 'are'} unavailable`;
+  const names = `${namesText(away)} ${away.length === 1 ? 'is' : 'are'} unavailable`;
   const rest = partial - blocked;
   return [
     ...(rest > 0 ? [`${names}: ${countOf(rest, 'range')} compared between live owners only`] : []),
@@ -173,7 +174,7 @@ const COLUMNS: readonly Column<RepairJobView>[] = [
 
 function awayText({ away, partial }: RepairJobView): string {
   if (away.length === 0) return '';
-  const names = away.map((node) => cleanText(node)).join(' ');
+  const names = cleanText(namesText(away));
   return partial > 0 ? ` (without ${names})` : `; ${names} unavailable`;
 }
 

@@ -5,6 +5,7 @@ import type { Balance, BalanceGroup, BalanceNode, Evenness } from '../ring/balan
 import type { RingFrame } from '../ring/ring-frame.js';
 import { renderTable, type Column } from '../table.js';
 import { adviceLines, document } from './lines.js';
+import { renderLongTable } from './many-rows.js';
 import { stateMark, stateRole } from './node-state.js';
 import { frameLines, namespaceArgument } from './ring-frame.js';
 
@@ -32,7 +33,15 @@ export function balanceTables({ nodes, groups }: Balance, look: Look): readonly 
   const racks = new Set(nodes.map(({ dc, rack }) => JSON.stringify([dc, rack]))).size > 1;
   const dcs = new Set(nodes.map(({ dc }) => dc)).size > 1;
   return [
-    ...renderTable(nodeColumns({ racks, dcs, isPlanned: hasNext(nodes) }), nodes, look),
+    ...renderLongTable(
+      {
+        columns: nodeColumns({ racks, dcs, isPlanned: hasNext(nodes) }),
+        rank: ({ becomes, holds }) => Number(becomes !== undefined) + holds,
+        first: 'changing nodes and the largest shares',
+      },
+      nodes,
+      look,
+    ),
     '',
     ...renderTable(groupColumns(dcs, hasNext(groups)), groups, look),
   ];

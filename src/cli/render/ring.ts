@@ -12,6 +12,7 @@ import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { clipText, textWidth } from '../text-width.js';
 import { adviceLines, document, flow } from './lines.js';
+import { summarised } from './many-rows.js';
 import { stateMark, stateRole } from './node-state.js';
 import { pendingLines } from './ring-frame.js';
 import { boundColumns, NEXT_COLUMNS } from './ring-ranges.js';
@@ -91,16 +92,21 @@ function stripLines(
   const left = tableWidth(look) - (planned === undefined ? FIXED : FIXED + AFTER) - 2;
   const cells = left < STRIP + LEAST_NAME ? STRIP / 2 : STRIP;
   const room = Math.max(4, left - cells);
-  const labels = view.nodes.map((node) => clipText(label(node), room));
+  const nextOf = new Map(planned?.nodes.map((one) => [one.node, one]));
+  const { rows: nodes, note } = summarised(view.nodes, look, {
+    rank: ({ name, holds }) => Number(nextOf.get(name)?.becomes !== undefined) + holds,
+    first: 'changing nodes and the largest shares',
+  });
+  const labels = nodes.map((node) => clipText(label(node), room));
   const width = Math.max(...labels.map(textWidth), 4);
-  const greatest = Math.max(...view.nodes.flatMap(({ strip }) => strip), 0);
+  const greatest = nodes.reduce((most, { strip }) => Math.max(most, ...strip), 0);
   const scale =
     cells === STRIP
       ? `0%${'25%'.padStart(11)}${'50%'.padStart(10)}${'75%'.padStart(10)}${'100%'.padStart(9)}`
       : `0%${'50%'.padStart(11)}${'100%'.padStart(9)}`;
   const header = `   ${' '.repeat(width)}${scale}  PRIMARY   HOLDS${planned === undefined ? '' : 'AFTER'.padStart(AFTER)}`;
-  const rows = view.nodes.map((node, i) => {
-    const next = planned?.nodes.find((one) => one.node === node.name);
+  const rows = nodes.map((node, i) => {
+    const next = nextOf.get(node.name);
     const state = next?.becomes ?? node.state;
     const role = stateRole(state);
     const name = labels[i]! + ' '.repeat(width - textWidth(labels[i]!));
@@ -111,7 +117,7 @@ function stripLines(
     const line = `${painted} |${stripText(node, { greatest, cells }, look)}|${shares}`;
     return planned === undefined ? line : `${line}${after.padStart(AFTER)}`;
   });
-  return look.header ? [header, ...rows] : rows;
+  return look.header ? [header, ...rows, ...note] : rows;
 }
 
 function stripText(

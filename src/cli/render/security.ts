@@ -16,6 +16,7 @@ import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { adviceLines, document, flow } from './lines.js';
+import { fewOf, isTooLong, renderLongTable, SUMMARY_ROWS } from './many-rows.js';
 import { nodeRole } from './node-state.js';
 
 const MEANINGS: ReadonlyMap<string, string> = new Map([
@@ -30,7 +31,11 @@ export function renderSecurity(view: StatusView, look: Look): string {
   const title = `${cleanText(view.cluster)}  stage ${stageText(stage, look)}`;
   const sections = [
     flow([title, MEANINGS.get(stage) ?? ''], look.width, ': '),
-    renderTable(NODE_COLUMNS, view.nodes, look),
+    renderLongTable(
+      { columns: NODE_COLUMNS, rank: exposure, first: 'the least secure' },
+      view.nodes,
+      look,
+    ),
     authorities.length === 0 ? [] : renderTable(AUTHORITY_COLUMNS, authorities, look),
     anonymousLines(anonymousClients, look),
     stage === 'required' ? [] : nextSteps(view, look),
@@ -95,6 +100,12 @@ function stageText(stage: string, { paint }: Look): string {
   return paint(stage === 'required' ? 'ok' : 'warn', cleanText(stage));
 }
 
+function exposure({ report }: NodeView): number {
+  const security = report?.security;
+  if (security?.certificate === undefined) return report === undefined ? 1 : 3;
+  return security.plainPeers.length + security.anonymousConnections > 0 ? 2 : 0;
+}
+
 function nextSteps({ cluster, nodes }: StatusView, look: Look): readonly string[] {
   const answered = nodes.filter(({ report }) => report !== undefined);
   if (answered.some(({ report }) => report?.security === undefined))
@@ -102,13 +113,21 @@ function nextSteps({ cluster, nodes }: StatusView, look: Look): readonly string[
   const lacking = answered.filter(({ report }) => report?.security?.certificate === undefined);
   const commands = [
     ...(lacking.length === answered.length ? [`kv cert init --name ${cluster}`] : []),
-    ...lacking.map(({ name, address }) => `kv cert node ${name} ${shellQuote(hostOf(address))}`),
+    ...lacking
+      .slice(0, isTooLong(lacking.length, look) ? SUMMARY_ROWS : undefined)
+      .map(({ name, address }) => `kv cert node ${name} ${shellQuote(hostOf(address))}`),
     'kv security stage required',
   ];
   const places = securityReports(lacking).map(({ name, directory }) =>
     cleanText(`${name} needs a certificate in ${directory}`),
   );
-  return [...places, ...adviceLines(commands, look)];
+  return [
+    ...fewOf(
+      places.map((line) => [line]),
+      look,
+    ),
+    ...adviceLines(commands, look),
+  ];
 }
 
 function hostOf(address: string): string {

@@ -1,6 +1,7 @@
 import { isLate, oldestRepair } from '../../core/repair/oldest-repair.js';
 import { scheduleStateText } from '../../core/views/backup-views.js';
-import { hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.js';
+import { hintsByTarget, unlistedHints, type TargetHints } from '../../core/views/hint-backlog.js';
+import { byHost, hostsOf, sharesHosts } from '../../core/views/hosts.js';
 import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { refusedWritesText } from '../../core/views/refused-writes.js';
 import { hasSteps } from '../../core/views/security-summary.js';
@@ -16,19 +17,38 @@ import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { adviceLines, document, flow } from './lines.js';
+import { isTooLong } from './many-rows.js';
 import { countStates, nodeMark, nodeRole, nodeStateText } from './node-state.js';
 import { planChangeCommands, planChangeLines } from './plan-change.js';
 import { securityLines } from './security.js';
+import { fewAlerts, summaryLines } from './status-summary.js';
 
-/** Renders cluster health, a row per node, alerts and next steps. */
-export function renderStatus(view: StatusView, look: Look): string {
-  const alerts = alertLines(view.alerts, look);
-  const commands = [...alertCommands(view.alerts, look), ...planChangeCommands(view)];
+/** Which nodes and alerts to render. */
+export interface StatusSelection {
+  /** The status with only the selected nodes and their alerts. */
+  readonly selected?: StatusView | undefined;
+  /** Lists every node, even in a large cluster. */
+  readonly all?: boolean | undefined;
+}
+
+/** Renders cluster health, a row per node or a summary of many, alerts and next steps. */
+export function renderStatus(
+  view: StatusView,
+  look: Look,
+  { selected = view, all }: StatusSelection = {},
+): string {
+  const nodes = byHost(selected.nodes);
+  const isSummary = all !== true && isTooLong(nodes.length, look);
+  const alerts = alertLines(isSummary ? fewAlerts(selected.alerts) : selected.alerts, look);
+  const commands = [...alertCommands(selected.alerts, look), ...planChangeCommands(view)];
   const advice = adviceLines(commands, look);
+  const columns = nodeColumns(view);
   return document([
     ...verdictLines(view, look),
     '',
-    ...renderTable(nodeColumns(view), view.nodes, look),
+    ...(isSummary
+      ? summaryLines({ nodes, alerts: selected.alerts }, columns, look)
+      : renderTable(columns, nodes, look)),
     ...(alerts.length + advice.length === 0 ? [] : ['', ...alerts, ...advice]),
   ]);
 }
@@ -52,6 +72,7 @@ function verdictLines(view: StatusView, look: Look): readonly string[] {
       [
         `${cleanText(view.cluster)}  ${paint(HEALTH_ROLE[view.health], verdict)}`,
         countStates(view.nodes, paint),
+        sharesHosts(view.nodes) ? `${hostsOf(view.nodes).length} hosts` : '',
         replication(view),
       ],
       width,
@@ -160,9 +181,13 @@ function operationText(name: string, { perSecond, p99Ms }: OperationView): strin
   return `${name} ${formatRate(perSecond)}/s${latency}`;
 }
 
-/** Shows the DC and RACK columns only if the nodes differ in them. */
+/** Shows the DC and RACK columns only if the nodes differ in them, and HOST if they share hosts. */
 function nodeColumns({ nodes }: StatusView): readonly Column<NodeView>[] {
   const kept = new Map(hintsByTarget({ nodes }).map((one) => [one.nodeId, one]));
+  // Brief reports list only their largest targets, so the sums are lower bounds.
+  const atLeast = unlistedHints({ nodes }).count > 0 ? '>=' : '';
+  const host: readonly Column<NodeView>[] = [{ title: 'HOST', cell: (node) => node.host }];
+  const isGrouped = sharesHosts(nodes);
   return [
     {
       title: '  NODE',
@@ -170,6 +195,7 @@ function nodeColumns({ nodes }: StatusView): readonly Column<NodeView>[] {
       role: (node) => (node.state === 'up' ? undefined : nodeRole(node)),
     },
     { title: 'STATE', cell: nodeStateText, role: nodeRole },
+    ...(isGrouped ? host : []),
     { title: 'ADDRESS', cell: (node) => node.address, drop: 1 },
     { title: 'DC', cell: (node) => node.dc, drop: 2, wide: isSame(nodes, (node) => node.dc) },
     { title: 'RACK', cell: (node) => node.rack, drop: 3, wide: isSame(nodes, (node) => node.rack) },
@@ -177,17 +203,19 @@ function nodeColumns({ nodes }: StatusView): readonly Column<NodeView>[] {
     right('HOLDS', (node) => formatShare(node.holds)),
     { ...right('R p99', (node) => latencyOf(node.report?.reads)), drop: 5 },
     { ...right('W p99', (node) => latencyOf(node.report?.writes)), drop: 4 },
-    ...(kept.size === 0 ? [] : [right('HINTS FOR', ({ nodeId }) => keptText(kept.get(nodeId)))]),
+    ...(kept.size === 0
+      ? []
+      : [right('HINTS FOR', (node) => keptText(kept.get(node.nodeId), atLeast, node))]),
     { ...right('UP', upOf), drop: 2 },
-    ...wideColumns(),
+    ...wideColumns(isGrouped ? [] : host),
   ];
 }
 
-function wideColumns(): readonly Column<NodeView>[] {
+function wideColumns(host: readonly Column<NodeView>[]): readonly Column<NodeView>[] {
   const columns: readonly Column<NodeView>[] = [
     { title: 'PEER', cell: (node) => node.peerAddress },
     { title: 'HTTP', cell: (node) => node.httpAddress },
-    { title: 'HOST', cell: (node) => node.host },
+    ...host,
     right('VNODES', (node) => String(node.vnodes)),
     right('PRIMARY', (node) => formatShare(node.primary)),
     { title: 'VOTER', cell: (node) => (node.voter ? 'yes' : 'no') },
@@ -207,10 +235,10 @@ function right(title: string, cell: (node: NodeView) => string): Column<NodeView
   return { title, align: 'right', cell };
 }
 
-function keptText(kept: TargetHints | undefined): string {
-  if (kept === undefined) return UNKNOWN;
+function keptText(kept: TargetHints | undefined, atLeast: string, { liveness }: NodeView): string {
+  if (kept === undefined) return atLeast !== '' && liveness === 'down' ? 'not listed' : UNKNOWN;
   const count = kept.count < 1000 ? String(kept.count) : formatRate(kept.count);
-  return `${count} ${formatSize(kept.bytes)}`;
+  return `${atLeast}${count} ${formatSize(kept.bytes)}`;
 }
 
 function isSame(nodes: readonly NodeView[], pick: (node: NodeView) => string): boolean {

@@ -16,6 +16,7 @@ import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { document, flow } from './lines.js';
+import { fewOf, renderLongTable } from './many-rows.js';
 import { progressOf } from './storage-jobs.js';
 
 /** One of a node's stores. */
@@ -31,16 +32,37 @@ export function renderStorage(views: readonly StorageView[], look: Look, nowMs: 
   const rows = views.flatMap((view) => view.shards.map((shard) => ({ ...shard, view, nowMs })));
   const levels = views.length === 1 || look.wide ? rows : [];
   return document([
-    ...renderTable(COLUMNS, rows, look),
+    ...renderLongTable(
+      { columns: COLUMNS, rank: fullness, first: 'the fullest disks' },
+      rows,
+      look,
+    ),
     ...levels.flatMap((row) => ['', ...levelLines(row, look)]),
-    ...withGap(views.flatMap((view) => pinnedLines(view, look))),
-    ...withGap(rows.flatMap((row) => troubleLines(row, look))),
     ...withGap(
-      views.flatMap(({ jobs }) =>
-        jobs.filter(isRunning).flatMap((job) => wrapText(progressOf(job), look.width)),
+      fewOf(
+        views.map((view) => pinnedLines(view, look)),
+        look,
+      ),
+    ),
+    ...withGap(
+      fewOf(
+        rows.map((row) => troubleLines(row, look)),
+        look,
+      ),
+    ),
+    ...withGap(
+      fewOf(
+        views.flatMap(({ jobs }) =>
+          jobs.filter(isRunning).map((job) => wrapText(progressOf(job), look.width)),
+        ),
+        look,
       ),
     ),
   ]);
+}
+
+function fullness({ view }: Row): number {
+  return -(view.diskFreeBytes ?? Number.MAX_SAFE_INTEGER);
 }
 
 const NOTABLE_BYTES = 1024 * 1024;

@@ -9,6 +9,7 @@ import { formatCount, UNKNOWN } from '../../stdx/figures.js';
 import type { Look } from '../look.js';
 import { renderTable, type Column } from '../table.js';
 import { document } from './lines.js';
+import { renderLongTable } from './many-rows.js';
 
 type Row = NamespaceTombstones & Pick<TombstonesView, 'node' | 'atMs' | 'graceMs'>;
 type RangeRow = HeldRange & Pick<TombstonesView, 'atMs' | 'graceMs'>;
@@ -27,7 +28,11 @@ export function renderTombstones(views: readonly TombstonesView[], look: Look): 
   const rows = all.flatMap((ofNode) => (look.wide ? ofNode : withDeletes(ofNode)));
   const ranges = views.length === 1 || look.wide ? rows : [];
   return document([
-    ...renderTable(COLUMNS, rows, look),
+    ...renderLongTable(
+      { columns: COLUMNS, rank: ({ tombstones }) => tombstones, first: 'the most tombstones' },
+      rows,
+      look,
+    ),
     ...leftOut(all.flat().length - rows.length, look),
     ...ranges.flatMap((row) => ['', ...rangeLines(row, look)]),
   ]);

@@ -1,10 +1,10 @@
 import { migrationText } from '../../core/views/log-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { UNKNOWN } from '../../stdx/figures.js';
-import { countOf } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { tableWidth, type Look } from '../look.js';
 import { cleanText } from '../show-key.js';
-import { renderTable, type Column } from '../table.js';
+import type { Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import {
   namesOf,
@@ -13,6 +13,7 @@ import {
   type UpgradeView,
 } from '../upgrade/upgrade-view.js';
 import { adviceLines, document } from './lines.js';
+import { fewOf, renderLongTable } from './many-rows.js';
 import { stateMark, stateRole } from './node-state.js';
 
 const LABEL = 26;
@@ -44,9 +45,20 @@ export function renderUpgrade(view: UpgradeView, status: StatusView, look: Look)
       `${status.cluster}: ${done} of ${countOf(nodes.length, 'node')} upgraded to metadata format ${targetFormat}, view of ${status.viewedFrom}`,
     ),
     '',
-    ...renderTable(COLUMNS, nodes, look),
-    ...nodes.flatMap(({ name, migration }) =>
-      migration === undefined ? [] : wrapped(`${name} ${migrationText(migration)}`),
+    ...renderLongTable(
+      {
+        columns: COLUMNS,
+        rank: ({ upgrade }) => Number(upgrade !== 'done'),
+        first: 'those not done',
+      },
+      nodes,
+      look,
+    ),
+    ...fewOf(
+      nodes.map(({ name, migration }) =>
+        migration === undefined ? [] : wrapped(`${name} ${migrationText(migration)}`),
+      ),
+      look,
     ),
     '',
     look.paint('bold', 'Features'),
@@ -65,13 +77,13 @@ export function renderUpgrade(view: UpgradeView, status: StatusView, look: Look)
 }
 
 function featureText({ waitsFor, unconfirmed }: UpgradeFeature): string {
-  const perhaps = unconfirmed.join(' ');
+  const perhaps = namesText(unconfirmed);
   if (waitsFor.length === 0) return perhaps === '' ? 'available' : `not confirmed by ${perhaps}`;
-  return `waiting for ${waitsFor.join(' ')}${perhaps === '' ? '' : `, and perhaps ${perhaps}`}`;
+  return `waiting for ${namesText(waitsFor)}${perhaps === '' ? '' : `, and perhaps ${perhaps}`}`;
 }
 
 function nextStep({ nodes }: UpgradeView, { ranges }: StatusView): string {
-  const silent = namesOf(nodes, ({ upgrade }) => upgrade === 'unknown').join(' ');
+  const silent = namesText(namesOf(nodes, ({ upgrade }) => upgrade === 'unknown'));
   if (silent !== '') return `No response from ${silent}. Stop no other node until all respond.`;
   const next = nodes.find(({ upgrade }) => upgrade === 'needed');
   if (next === undefined) return migrationStep(nodes) ?? 'The upgrade is complete.';
@@ -84,6 +96,6 @@ function migrationStep(nodes: readonly UpgradeNode[]): string | undefined {
   const blocked = nodes.find(({ migration }) => (migration?.waitsFor ?? '') !== '');
   if (blocked?.migration !== undefined)
     return `The upgrade is blocked: ${blocked.name} is waiting for ${blocked.migration.waitsFor}.`;
-  const migrating = namesOf(nodes, ({ migration }) => migration !== undefined).join(' ');
+  const migrating = namesText(namesOf(nodes, ({ migration }) => migration !== undefined));
   return migrating === '' ? undefined : `Next: wait for the migration on ${migrating} to finish.`;
 }

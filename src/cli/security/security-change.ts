@@ -2,6 +2,7 @@ import { setTimeout } from 'node:timers/promises';
 import type { KvClient } from '../../client/client.js';
 import type { SecurityCalls } from '../../core/views/security-views.js';
 import { assert } from '../../stdx/assert.js';
+import { namesText } from '../../stdx/wording.js';
 import type { Warning } from '../envelope.js';
 
 const LOOK_MS = 200;
@@ -26,7 +27,7 @@ export async function unconfirmed(client: KvClient, epoch: number): Promise<Warn
     const behind = nodes.filter(({ report }) => (report?.epoch ?? 0) < epoch);
     if (behind.length === 0) return [];
     if (behind.every(({ liveness }) => liveness === 'down') || performance.now() > endMs) {
-      const names = behind.map(({ name }) => name).join(' ');
+      const names = namesText(behind.map(({ name }) => name));
       const message = `the change is not confirmed by ${names}, where the old stage applies until then`;
       return [{ code: 'KV_NODES_BEHIND', message }];
     }

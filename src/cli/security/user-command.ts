@@ -7,6 +7,7 @@ import type {
   UserViewSource,
 } from '../../core/views/user-views.js';
 import { assert } from '../../stdx/assert.js';
+import { namesText } from '../../stdx/wording.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
 import { confirmByName, hasUser } from '../confirm.js';
 import type { Warning } from '../envelope.js';
@@ -101,6 +102,6 @@ export function stageWarnings({ stage }: UserViewSource): readonly Warning[] {
 
 function behindWarnings(behind: readonly string[]): readonly Warning[] {
   if (behind.length === 0) return [];
-  const message = `${behind.join(' ')} ${behind.length === 1 ? 'has' : 'have'} not confirmed the change yet, and may apply the old rights until then`;
+  const message = `${namesText(behind)} ${behind.length === 1 ? 'has' : 'have'} not confirmed the change yet, and may apply the old rights until then`;
   return [{ code: 'KV_NODES_BEHIND', message }];
 }

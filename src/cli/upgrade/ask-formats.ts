@@ -1,5 +1,7 @@
 import type { KvClient } from '../../client/client.js';
+import type { DescribeView } from '../../core/views/describe-views.js';
 import type { LogFigures } from '../../core/views/log-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { askEach, type AskedNode, type NodeAnswers } from '../each-node.js';
 import { FIRST_RELEASE, RECORD_LOG_RELEASE, type NodeFormats } from './upgrade-view.js';
 
@@ -17,13 +19,25 @@ export async function askFormats(client: KvClient): Promise<NodeAnswers<NodeForm
       return status.nodes.find(({ nodeId }) => nodeId === endpoint.node)?.report?.log;
     return (await client.askNode(endpoint, (node, ms) => node.storage(ms))).shards[0]?.log;
   };
+  // Each description lists every member, so a large cluster is asked once per release.
+  const described = new Map<string, Promise<DescribeView>>();
+  const releases = new Map(status.nodes.map(({ nodeId, report }) => [nodeId, report?.release]));
+  const describe = ({ endpoint }: AskedNode): Promise<DescribeView> => {
+    const ask = (): Promise<DescribeView> =>
+      client.askNode(endpoint, (node, ms) => node.describe(ms));
+    if (status.nodes.length <= VIEW_LIMITS.completeMembers) return ask();
+    const release = releases.get(endpoint.node) ?? '';
+    const answer = described.get(release)?.catch(ask) ?? ask();
+    described.set(release, answer);
+    return answer;
+  };
   const found = await askEach<NodeFormats>(
     { among: status.nodes, name: undefined },
     async (asked) => {
       const nodeId = asked.endpoint.node;
       const log = await logOf(asked);
       if (log === undefined) return { nodeId, ...FIRST_RELEASE };
-      const { formats } = await client.askNode(asked.endpoint, (node, ms) => node.describe(ms));
+      const { formats } = await describe(asked);
       return { nodeId, migration: log.migration, ...(formats ?? RECORD_LOG_RELEASE) };
     },
   );

@@ -72,6 +72,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   readonly #env: SystemEnv;
   readonly #connection: ClientChannel;
   readonly #session: SessionStream;
+  readonly #tokens: KnownTokens;
 
   constructor(
     endpoint: Endpoint,
@@ -106,6 +107,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     this.users = userCalls(connection);
     this.#env = env;
     this.#connection = connection;
+    this.#tokens = tokens;
     this.#session = new SessionStream(this.#connection, env, { admits, group });
   }
 
@@ -135,7 +137,10 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   }
 
   through(node: string): AdminCalls {
-    return new GrpcAdminCalls(new ForwardingCaller(this.#connection, node, this.#env.clock));
+    return new GrpcAdminCalls(
+      new ForwardingCaller(this.#connection, node, this.#env.clock),
+      this.#tokens,
+    );
   }
 
   close(): void {

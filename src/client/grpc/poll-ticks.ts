@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { WatchTick } from '../../core/views/event-views.js';
+import { tickIntervalMs, type WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import { AdminService, type TickResponse } from '../../generated/kv/v1/admin.js';
@@ -40,7 +40,11 @@ export async function* pollTicks(
     const tick = parsed(answer, caller);
     yield { ...tick, events: tick.events.filter(({ atMs }) => atMs > afterMs) };
     [afterEvent, afterMs] = [answer.lastEvent, -Infinity];
-    const restMs = Math.max(LEAST_INTERVAL_MS, intervalMs) - (clock.monotonicMs() - askedMs);
+    const everyMs = tickIntervalMs(
+      Math.max(LEAST_INTERVAL_MS, intervalMs),
+      tick.status.nodes.length,
+    );
+    const restMs = everyMs - (clock.monotonicMs() - askedMs);
     await pause(clock, restMs, signal);
   }
 }

@@ -6,6 +6,8 @@ import { gossipMatrixFacts } from '../../cli/results.js';
 export default class GossipMatrix extends ClientCommand {
   static override readonly summary = 'show how each node sees every other node';
 
+  static override readonly description = `In a large cluster, nodes with the same view are grouped, and only the differences are listed.`;
+
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --json',

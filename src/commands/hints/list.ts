@@ -1,4 +1,5 @@
 import { ClientCommand } from '../../cli/client-command.js';
+import { onlyHintsFor, TARGET_ARG } from '../../cli/hints-command.js';
 import { renderHints } from '../../cli/render/hints.js';
 import { hintsFacts } from '../../cli/results.js';
 
@@ -8,12 +9,17 @@ export default class HintsList extends ClientCommand {
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
+    '<%= config.bin %> <%= command.id %> n4',
     '<%= config.bin %> <%= command.id %> --json',
   ];
 
+  static override readonly args = TARGET_ARG;
+
   async run(): Promise<void> {
-    const { flags } = await this.parse(HintsList);
-    const view = await this.withClient(flags, (client) => client.status());
+    const { args, flags } = await this.parse(HintsList);
+    const query = { about: args.node, complete: this.wantsJson };
+    const status = await this.withClient(flags, (client) => client.status(query));
+    const view = args.node === undefined ? status : onlyHintsFor(status, args.node);
     await this.print({ ...hintsFacts(view), text: (look) => renderHints(view, look) });
   }
 }

@@ -1,4 +1,5 @@
 import { ClientCommand } from '../../cli/client-command.js';
+import { FILTER_FLAGS, filteredStatus } from '../../cli/node-filter.js';
 import { renderNodeList } from '../../cli/render/node-list.js';
 import { nodeListFacts } from '../../cli/results.js';
 
@@ -9,12 +10,19 @@ export default class NodeList extends ClientCommand {
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> -o wide',
+    '<%= config.bin %> <%= command.id %> --host db7',
     '<%= config.bin %> <%= command.id %> --json',
   ];
 
+  static override readonly flags = FILTER_FLAGS;
+
   async run(): Promise<void> {
     const { flags } = await this.parse(NodeList);
-    const view = await this.withClient(flags, (client) => client.status());
+    const query = { complete: this.wantsJson };
+    const view = filteredStatus(
+      await this.withClient(flags, (client) => client.status(query)),
+      flags,
+    );
     await this.print({ ...nodeListFacts(view), text: (look) => renderNodeList(view, look) });
   }
 }

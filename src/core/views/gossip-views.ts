@@ -72,3 +72,10 @@ export function observersOf(view: GossipView): readonly ObserverView[] {
     },
   }));
 }
+
+/** Returns the names of the nodes that did not respond. */
+export function silentObservers({ nodes, observers, groups }: GossipView): readonly string[] {
+  if (groups === undefined) return observers.flatMap(({ node, sees }) => (sees ? [] : node));
+  const answered = new Set(groups.flatMap((group) => group.observers));
+  return nodes.map(({ name }) => name).filter((name) => !answered.has(name));
+}

@@ -24,8 +24,27 @@ export interface TargetHints {
   readonly holders: readonly HolderView[];
 }
 
+/** The dashboard asks several times for each frame. */
+const backlogs = new WeakMap<readonly NodeView[], readonly TargetHints[]>();
+
 /** Groups the reported hints by target, largest backlog first. */
 export function hintsByTarget({ nodes }: Pick<StatusView, 'nodes'>): readonly TargetHints[] {
+  const backlog = backlogs.get(nodes) ?? backlogOf(nodes);
+  backlogs.set(nodes, backlog);
+  return backlog;
+}
+
+/** Sums the hints that brief reports count but do not list by target. */
+export function unlistedHints({
+  nodes,
+}: Pick<StatusView, 'nodes'>): Pick<TargetHints, 'count' | 'bytes'> {
+  return {
+    count: nodes.reduce((sum, { report }) => sum + (report?.unlisted?.hints ?? 0), 0),
+    bytes: nodes.reduce((sum, { report }) => sum + (report?.unlisted?.hintBytes ?? 0), 0),
+  };
+}
+
+function backlogOf(nodes: readonly NodeView[]): readonly TargetHints[] {
   const holders = new Map<string, HolderView[]>();
   for (const { name, report } of nodes)
     for (const { target, ...kept } of report?.hints ?? []) {

@@ -29,7 +29,8 @@ export function sharesHosts(nodes: readonly Located[]): boolean {
   return length > 1 && length < nodes.length;
 }
 
-/** Sorts nodes by host. The nodes of one host keep their order. */
+/** Sorts nodes by host, if they share hosts. The nodes of one host keep their order. */
 export function byHost<Node extends Located>(nodes: readonly Node[]): readonly Node[] {
+  if (!sharesHosts(nodes)) return nodes;
   return sortedByName(hostsOf(nodes), ({ host }) => host).flatMap((one) => one.nodes);
 }

@@ -185,6 +185,12 @@ export interface NodeView {
   readonly maintenance: boolean;
 }
 
+/** Whether a node is anything but a normal member that is up and serving. */
+export function isUnusual({ state, maintenance, report }: NodeView): boolean {
+  if (state !== 'up' || maintenance || report === undefined) return true;
+  return !report.ready || report.drained || report.writesRefused !== '';
+}
+
 /** The view for `kv node show N`: the node's row, plus details that only it can report. */
 export interface NodeDetailView {
   readonly viewedFrom: string;

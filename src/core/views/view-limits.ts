@@ -13,6 +13,10 @@ export const VIEW_LIMITS = {
   briefSightings: 3,
   briefHintTargets: 8,
   briefNamespaces: 8,
+  /** A longer list of nodes is summarised, or shows the unusual ones first. */
+  readableRows: 40,
+  /** Nodes that a command or the dashboard asks at the same time. */
+  nodesAtOnce: 16,
   /** Reports that a node requests in one turn of its event loop. */
   reportsAtOnce: 16,
   /** Reports per second that a node requests for all of its watches together. */
@@ -22,4 +26,6 @@ export const VIEW_LIMITS = {
   tickSlowestMs: 1_800,
   /** Ranges that a node examines in one turn of its event loop. */
   rangesAtOnce: 1_024,
+  /** Members whose rows or alerts it builds in one turn. */
+  rowsAtOnce: 256,
 } as const;

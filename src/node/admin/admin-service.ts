@@ -267,7 +267,7 @@ export class AdminService {
     const ranges = rangesView(context);
     await prepareShares(context.view, clock);
     await ranges.prepare(clock);
-    return statusView(context, ranges.get());
+    return await inBatches(clock, statusView(context, ranges.get()));
   }
 
   /** Whether complete reports are wanted, and fit a message. */

@@ -15,6 +15,8 @@ import { changesText } from '../../core/views/plan-words.js';
 import type { RepairReport } from '../../core/views/repair-views.js';
 import { securityReports } from '../../core/views/security-summary.js';
 import type { AlertView } from '../../core/views/status-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import { mapped, type Steps } from '../../env/incremental.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -29,21 +31,23 @@ import { hostAlerts } from './host-alerts.js';
 import { recoveredUserAlerts } from './user-admin.js';
 
 /** Returns the active alerts, most severe first. */
-export function alertsOf(context: ViewContext, nodes: readonly NodeView[]): readonly AlertView[] {
+export function* alertsOf(
+  context: ViewContext,
+  nodes: readonly NodeView[],
+): Steps<readonly AlertView[]> {
   const reports = reportsOf(context);
   const held = heldByTarget(reports);
   const hintsFor = (ids: readonly NodeId[]): string =>
     hintText(ids.flatMap((id) => held.get(id) ?? []));
   const hosts = hostAlerts(nodes, hintsFor);
   const covered = new Set(hosts.flatMap(({ host }) => host?.nodes ?? []));
-  const isCovered = ({ code, node = '' }: AlertView): boolean =>
-    covered.has(node) && (code === 'KV_NODE_DOWN' || code === 'KV_NODE_SUSPECT');
+  const ofNodes = yield* mapped(nodes, VIEW_LIMITS.rowsAtOnce, (node) =>
+    covered.has(node.name) ? reportAlerts(context, node) : nodeAlerts(context, node, hintsFor),
+  );
+  const first = [...hosts, ...ofNodes.flat(), ...hintAlerts(reports, nodes, held)];
+  if (nodes.length > VIEW_LIMITS.rowsAtOnce) yield;
   const alerts = [
-    ...hosts,
-    ...nodes
-      .flatMap((node) => nodeAlerts(context, node, hintsFor))
-      .filter((one) => !isCovered(one)),
-    ...hintAlerts(reports, nodes, held),
+    ...first,
     ...clusterAlerts(context, nodes),
     ...backupAlerts(context.view.metadata, context.atMs),
     ...recoveredUserAlerts(context),
@@ -78,6 +82,14 @@ function nodeAlerts(
     const message = `suspect ${formatDuration(node.forMs)} (${node.reason})`;
     alerts.push(alert('warn', 'KV_NODE_SUSPECT', { node: node.name, message, hints: show }));
   }
+  return [...alerts, ...reportAlerts(context, node)];
+}
+
+/** Alerts on what a node reports, or on its failure to report. */
+function reportAlerts(context: ViewContext, node: NodeView): AlertView[] {
+  if (node.liveness === 'down') return [];
+  const show = [`kv node show ${node.name}`, 'kv gossip'];
+  const alerts: AlertView[] = [];
   const { report } = node;
   if (report === undefined) {
     if (node.error !== undefined && node.liveness === 'up') {

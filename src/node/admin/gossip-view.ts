@@ -9,7 +9,7 @@ import {
 import { livenessIn } from '../../core/views/node-views.js';
 import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import type { Steps } from '../../env/incremental.js';
+import { mapped, type Steps } from '../../env/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
 
@@ -37,7 +37,9 @@ export function* gossipView(context: ViewContext, complete: boolean): Steps<Goss
     fanout: GOSSIP_LIMITS.fanout,
     suspectPhi: GOSSIP_LIMITS.suspectPhi,
     ring: { hash: context.view.ring.hash, ...agreement(context) },
-    nodes: members.map((member, at) => gossipNode(context, member, { upIn: upIn(at), askedIn })),
+    nodes: yield* mapped(members, VIEW_LIMITS.rowsAtOnce, (member, at) =>
+      gossipNode(context, member, { upIn: upIn(at), askedIn }),
+    ),
     observers: [],
   };
   if (members.length > (complete ? VIEW_LIMITS.matrixMembers : VIEW_LIMITS.completeMembers))

@@ -1,7 +1,6 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Token } from '../../core/ring/token.js';
 import { isCountedByCentre, ownerQuorums } from '../../core/topology/owner-quorums.js';
-import type { Owners } from '../../core/topology/owners.js';
 import type { RangesView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { Incremental, type Steps } from '../../env/incremental.js';
@@ -46,8 +45,10 @@ interface Lacking {
 }
 
 function* countRanges(view: ClusterView, lacking: Lacking): Steps<RangesView> {
-  const alike = lacking.writes.size === 0 ? [] : servedAlike(view);
-  const stateOf = rangeStates(view, lacking);
+  const alike = (lacking.writes.size === 0 ? [] : servedAlike(view)).map((namespaces) => ({
+    namespaces,
+    stateAt: rangeStates(view, namespaces[0], lacking),
+  }));
   const counts = { full: 0, degraded: 0, noQuorum: 0 };
   let [total, readOnly, work] = [0, 0, 0];
   const without = new Set<readonly Namespace[]>();
@@ -58,8 +59,8 @@ function* countRanges(view: ClusterView, lacking: Lacking): Steps<RangesView> {
     }
     // A range that only needs counting is far cheaper than one whose owners are examined.
     work += alike.length + 1 / 32;
-    const states = alike.map((namespaces) => {
-      const state = stateOf(namespaces[0], view.ownersOf(namespaces[0], start));
+    const states = alike.map(({ namespaces, stateAt }) => {
+      const state = stateAt(start);
       if (state.copies === 'noQuorum') without.add(namespaces);
       return state;
     });
@@ -86,16 +87,17 @@ function* rangeStarts({ ring, planned }: ClusterView): Generator<Token, void, vo
   }
 }
 
-/** Returns a function that computes a range's state. */
+/** Returns a function that computes the state of the range that starts at a token. */
 function rangeStates(
   view: ClusterView,
+  namespace: Namespace,
   lacking: Lacking,
-): (namespace: Namespace, owners: Owners) => RangeState {
+): (start: Token) => RangeState {
   const quorumsOf = ownerQuorums(view.metadata);
   const serves = (nodeId: string): boolean => !lacking.reads.has(nodeId);
   const writes = (nodeId: string): boolean => !lacking.writes.has(nodeId);
-  return (namespace, owners) => {
-    if (owners.write.every(writes)) return FULL;
+  const stateAt = (start: Token): RangeState => {
+    const owners = view.ownersOf(namespace, start);
     const quorums = quorumsOf(namespace, owners);
     const haveQuorum = (can: (nodeId: string) => boolean): boolean =>
       quorums.every(({ nodeIds, needed }) => nodeIds.filter(can).length >= needed);
@@ -104,6 +106,23 @@ function rangeStates(
       copies: !isServed ? 'noQuorum' : owners.write.every(serves) ? 'full' : 'degraded',
       isReadOnly: isServed && !haveQuorum(writes),
     };
+  };
+  if (view.planned !== undefined)
+    return (start) => (view.ownersOf(namespace, start).write.every(writes) ? FULL : stateAt(start));
+  // Without a plan, the state depends only on each replica's data centre and availability.
+  const placement = view.placementOf(namespace);
+  const { ring, width } = placement;
+  const kinds = ring.members.map(
+    ({ nodeId, dc }) => `${dc}/${Number(serves(nodeId)) + Number(writes(nodeId))} `,
+  );
+  const known = new Map<string, RangeState>();
+  return (start) => {
+    const index = ring.rangeIndexOf(start);
+    let key = '';
+    for (let at = 0; at < width; at++) key += kinds[placement.memberAt(index, at)]!;
+    const state = known.get(key) ?? stateAt(start);
+    known.set(key, state);
+    return state;
   };
 }
 

@@ -59,43 +59,47 @@ function sharesIn(view: PlannedView, namespace: Namespace): Incremental<Shares> 
 }
 
 function* computeShares(ring: Ring, placement: Placement): Steps<Shares> {
-  const members = new Map(ring.members.map((member) => [member.nodeId, member]));
-  const positions = new Map(ring.members.map(({ nodeId }, at) => [nodeId, at]));
-  const primary = new Map<NodeId, number>();
-  const holds = new Map<NodeId, number>();
-  const strips = new Map<NodeId, number[]>();
+  const { members } = ring;
+  const [racks, hosts] = [placesOf(members, 'rack'), placesOf(members, 'host')];
+  const strips = members.map(() => new Array<number>(STRIP_CELLS).fill(0));
   // One set for each lowest member, because a single large set stalls when it grows.
-  const distinct = ring.members.map(() => new Set<string>());
+  const distinct = members.map(() => new Set<string>());
+  const replicas = new Uint16Array(placement.width);
   let [spanningRacks, spanningHosts] = [0, 0];
   for (let index = 0; index < ring.size; index++) {
     if (index > 0 && index % VIEW_LIMITS.rangesAtOnce === 0) yield;
-    const start = ring.tokenAt(index);
+    for (let at = 0; at < replicas.length; at++) replicas[at] = placement.memberAt(index, at);
     const end = index + 1 < ring.size ? ring.tokenAt(index + 1) : ring.tokenAt(0) + RING_SIZE;
-    const replicas = placement.replicaSetAt(index);
-    const places = replicas.map((id) => members.get(id)!);
-    const sorted = replicas.map((id) => positions.get(id)!).sort((a, b) => a - b);
-    distinct[sorted[0] ?? 0]!.add(String.fromCharCode(...sorted));
-    if (areApart(places, 'rack')) spanningRacks += 1;
-    if (areApart(places, 'host')) spanningHosts += 1;
-    const share = (end - start) / RING_SIZE;
-    for (const id of replicas) holds.set(id, (holds.get(id) ?? 0) + share);
-    const [first] = replicas;
-    if (first === undefined) continue;
-    primary.set(first, (primary.get(first) ?? 0) + share);
-    const strip = strips.get(first) ?? new Array<number>(STRIP_CELLS).fill(0);
-    strips.set(first, strip);
-    addToStrip(strip, start, end);
+    if (replicas.length > 0) addToStrip(strips[replicas[0]!]!, ring.tokenAt(index), end);
+    if (areApart(replicas, racks)) spanningRacks += 1;
+    if (areApart(replicas, hosts)) spanningHosts += 1;
+    let key = '';
+    for (const member of replicas.sort()) key += String.fromCharCode(member);
+    distinct[replicas[0] ?? 0]!.add(key);
   }
+  const { primary, holds } = placement.shares();
   const sets = distinct.reduce((sum, { size }) => sum + size, 0);
-  const replicaSets = { distinct: sets, spanningRacks, spanningHosts, total: ring.size };
-  return { primary, holds, strips, replicaSets };
+  return {
+    primary,
+    holds,
+    strips: new Map(
+      members.flatMap(({ nodeId }, at) => (primary.has(nodeId) ? [[nodeId, strips[at]!]] : [])),
+    ),
+    replicaSets: { distinct: sets, spanningRacks, spanningHosts, total: ring.size },
+  };
 }
 
-/** Whether no two of the members share a rack, or a host. */
-function areApart(members: readonly RingMember[], by: 'rack' | 'host'): boolean {
-  return members.every(
-    (one, at) => members.findIndex((other) => other.dc === one.dc && other[by] === one[by]) === at,
-  );
+/** Numbers the members' racks, or their hosts. */
+function placesOf(members: readonly RingMember[], by: 'rack' | 'host'): readonly number[] {
+  const numbers = new Map(members.map((member, at) => [`${member.dc}/${member[by]}`, at]));
+  return members.map((member) => numbers.get(`${member.dc}/${member[by]}`)!);
+}
+
+/** Whether no two of the replicas share a place. */
+function areApart(replicas: Uint16Array, places: readonly number[]): boolean {
+  for (let a = 1; a < replicas.length; a++)
+    for (let b = 0; b < a; b++) if (places[replicas[a]!] === places[replicas[b]!]) return false;
+  return true;
 }
 
 function addToStrip(strip: number[], start: number, end: number): void {

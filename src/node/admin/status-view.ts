@@ -6,21 +6,24 @@ import type { NodeReport, NodeView, OperationView } from '../../core/views/node-
 import { SECURITY_ALERTS } from '../../core/views/security-summary.js';
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import { mapped, type Steps } from '../../env/incremental.js';
 import { formatAddress } from '../../stdx/address.js';
 import { scheduleView } from '../backup/schedule-status.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { alertsOf } from './alerts.js';
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
-import { rangesView } from './ranges-view.js';
 import { sharesOf, type Shares } from './shares.js';
 import { clusterUsage } from './usage-view.js';
 
 /** Returns cluster health, cluster-wide statistics and one row per node. */
-export function statusView(context: ViewContext, ranges = rangesView(context).get()): StatusView {
+export function* statusView(context: ViewContext, ranges: RangesView): Steps<StatusView> {
   const { metadata, ring } = context.view;
   const shares = sharesOf(context.view);
-  const nodes = presentMembers(context).map((member) => nodeView(context, member, shares));
-  const alerts = alertsOf(context, nodes);
+  const nodes = yield* mapped(presentMembers(context), VIEW_LIMITS.rowsAtOnce, (member) =>
+    nodeView(context, member, shares),
+  );
+  const alerts = yield* alertsOf(context, nodes);
+  if (nodes.length > VIEW_LIMITS.rowsAtOnce) yield;
   const reports = nodes.flatMap(({ nodeId }) => context.answers.get(nodeId)?.report ?? []);
   const copies = fewestCopies(metadata);
   const isWaiting = missingNodes(metadata) > 0;

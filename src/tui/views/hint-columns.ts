@@ -1,6 +1,7 @@
 import type { TargetHints } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
 import { formatAge, formatCount, UNKNOWN } from '../format.js';
 import { clean, span, type Line, type Role, type Span } from '../line.js';
 import { widest, type Column } from '../widgets/table.js';
@@ -56,7 +57,7 @@ export function hintColumns(context: HintColumnContext): readonly Column<TargetH
       title: 'HOLDERS',
       align: 'left',
       ...{ min: 7, max: 48, drop: 3 },
-      cell: ({ holders }) => [span(clean(holders.map(({ node }) => node).join(' ')))],
+      cell: ({ holders }) => [span(clean(namesText(holders.map(({ node }) => node))))],
       sort: ({ holders }) => holders.length,
     },
   ];

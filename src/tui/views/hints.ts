@@ -1,6 +1,12 @@
-import { hintsByTarget, repairMarks, type TargetHints } from '../../core/views/hint-backlog.js';
+import {
+  hintsByTarget,
+  repairMarks,
+  unlistedHints,
+  type TargetHints,
+} from '../../core/views/hint-backlog.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
 import { adviceLine } from '../advice-line.js';
 import { formatCount } from '../format.js';
 import { bodyArea, type Area } from '../layout.js';
@@ -96,23 +102,35 @@ function headLine(status: StatusView, width: number): Line {
   const all = hintsByTarget(status);
   const sum = (pick: (one: TargetHints) => number): number =>
     all.reduce((total, one) => total + pick(one), 0);
-  const hints = sum(({ count }) => count);
+  const unlisted = unlistedHints(status);
+  const hints = sum(({ count }) => count) + unlisted.count;
   const rate = sum(({ bytesPerSecond }) => bytesPerSecond);
   const silent = status.nodes.filter(({ report }) => report === undefined);
-  const missed = `${all.length} ${all.length === 1 ? 'node' : 'nodes'} missed writes`;
+  const missed = `${unlisted.count > 0 ? 'at least ' : ''}${all.length} ${all.length === 1 ? 'node' : 'nodes'} missed writes`;
   const parts: readonly Line[] = [
     [span(all.length === 0 ? 'no hints stored' : missed, all.length === 0 ? 'ok' : 'warn')],
     all.length === 0
       ? []
       : [
           span(
-            `${formatCount(hints)} ${hints === 1 ? 'hint' : 'hints'}, ${formatSize(sum(({ bytes }) => bytes))}`,
+            `${formatCount(hints)} ${hints === 1 ? 'hint' : 'hints'}, ${formatSize(sum(({ bytes }) => bytes) + unlisted.bytes)}`,
           ),
         ],
+    unlisted.count === 0 ? [] : [span(`${formatCount(unlisted.count)} not in the rows`, 'warn')],
     rate === 0 ? [] : [span(`replaying at ${formatSize(rate)}/s`, 'info')],
     silent.length === 0
       ? []
-      : [span(`no reply from ${silent.map(({ name }) => clean(name)).join(' ')}`, 'dim')],
+      : [
+          span(
+            `no reply from ${clean(
+              namesText(
+                silent.map(({ name }) => name),
+                4,
+              ),
+            )}`,
+            'dim',
+          ),
+        ],
   ];
   return [span(' '), ...joinFitting(parts, width - 2)];
 }

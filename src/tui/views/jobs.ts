@@ -1,6 +1,7 @@
 import type { EventView } from '../../core/views/event-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
 import { adviceLine } from '../advice-line.js';
 import { allJobs, jobRows, type JobRow } from '../job-rows.js';
 import { bodyArea, type Area } from '../layout.js';
@@ -120,7 +121,17 @@ function headLine(state: State, status: StatusView, width: number): Line {
       : [span(repairs === 1 ? '1 repair running' : `${repairs} repairs running`, 'info')],
     silent.length === 0
       ? []
-      : [span(`no repair status from ${silent.map(({ name }) => clean(name)).join(' ')}`, 'dim')],
+      : [
+          span(
+            `no repair status from ${clean(
+              namesText(
+                silent.map(({ name }) => name),
+                4,
+              ),
+            )}`,
+            'dim',
+          ),
+        ],
     idle ? [] : [span(`${formatSize(rate)}/s moved`.padEnd('1023 KiB/s moved'.length))],
   ];
   return [span(' '), ...joinFitting(parts, width - 2)];

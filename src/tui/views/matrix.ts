@@ -1,7 +1,7 @@
 import type { ObserverView } from '../../core/views/gossip-views.js';
 import { bodyArea } from '../layout.js';
 import { clean, clipText, padText, span, type Line } from '../line.js';
-import { observerRows } from '../rows.js';
+import { nodeRows, observerRows } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
 import { drawTable, widest, type Column } from '../widgets/table.js';
@@ -23,7 +23,7 @@ export function matrixRows(state: State): number {
 
 /** Names of the observed nodes, one per column. */
 export function matrixSubjects(state: State): readonly string[] {
-  return (shownFacts(state).tick?.gossip.nodes ?? []).map(({ name }) => name);
+  return nodeRows(state).gossip.map(({ name }) => name);
 }
 
 /** Draws the liveness matrix, with a row per observer and a column per observed node. */

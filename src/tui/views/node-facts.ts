@@ -1,5 +1,6 @@
-import type { NodeReport, NodeView } from '../../core/views/node-views.js';
-import type { StatusView } from '../../core/views/status-views.js';
+import type { WatchTick } from '../../core/views/event-views.js';
+import type { LivenessState, NodeReport, NodeView } from '../../core/views/node-views.js';
+import { livenessAt } from '../../core/views/packed-liveness.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { pinnedTexts } from '../../core/views/pinned-views.js';
 import { formatSize } from '../../stdx/size.js';
@@ -134,16 +135,21 @@ export interface Sighting {
 }
 
 /**
- * Returns every peer's view of the node. Peers that did not reply are listed without a liveness.
+ * Returns every peer's view of the node. Peers that did not reply are listed without a liveness. In
+ * a large cluster most peers send only the liveness, and those that differ from most come first.
  */
-export function sightingsOf(status: StatusView, name: string): readonly Sighting[] {
-  return status.nodes
+export function sightingsOf({ status, gossip }: WatchTick, name: string): readonly Sighting[] {
+  const at = gossip.nodes.findIndex((node) => node.name === name);
+  const states = new Map<string, LivenessState>();
+  for (const { observers, liveness } of gossip.groups ?? [])
+    for (const observer of observers) states.set(observer, livenessAt(liveness, at));
+  const sightings = status.nodes
     .filter((other) => other.name !== name)
     .map(({ name: from, report, error }): Sighting => {
       const seen = report?.sightings.find((sighting) => sighting.name === name);
       return {
         from,
-        liveness: seen?.liveness,
+        liveness: seen?.liveness ?? states.get(from),
         phi: seen?.phi,
         ageMs: seen?.heartbeatAgeMs,
         roundTripMs: seen?.roundTripMs,
@@ -152,4 +158,10 @@ export function sightingsOf(status: StatusView, name: string): readonly Sighting
           (report === undefined ? `no reply${error === undefined ? '' : `: ${error.code}`}` : ''),
       };
     });
+  const [most] = gossip.groups ?? [];
+  if (most === undefined) return sightings;
+  const usual = livenessAt(most.liveness, at);
+  const rank = ({ liveness }: Sighting): number =>
+    liveness === undefined ? 2 : Number(liveness === usual);
+  return sightings.sort((a, b) => rank(a) - rank(b));
 }

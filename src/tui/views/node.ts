@@ -47,11 +47,11 @@ export function subjectOf(state: State): NodeView | undefined {
 }
 
 function sorted(state: State): readonly Sighting[] {
-  const status = shownFacts(state).tick?.status;
+  const { tick } = shownFacts(state);
   const node = subjectOf(state);
-  if (status === undefined || node === undefined) return [];
+  if (tick === undefined || node === undefined) return [];
   const place = state.places.node;
-  const sightings = sightingsOf(status, node.name).filter(({ from, liveness, reason }) =>
+  const sightings = sightingsOf(tick, node.name).filter(({ from, liveness, reason }) =>
     matches(place.filter, [from, liveness, reason]),
   );
   return ordered(sightings, sightingColumns(sightings, elapsedMs(state)), place);
@@ -93,12 +93,16 @@ function draw(state: State, theme: Theme): Drawn {
     theme,
   );
   const title: Line = [span(`how peers see ${clean(node.name)}`, 'bold')];
+  const isBrief = shownFacts(state).tick?.gossip.groups !== undefined;
+  const note = isBrief
+    ? [span(`details: kv node show ${clean(node.name)} -o wide`, 'dim')]
+    : undefined;
   return {
     lines: [
       titleLine(state, node),
       ...factLines(state, node, theme),
       ...trendLines(state, node, theme),
-      rule(area.width, theme.glyphs, { title }),
+      rule(area.width, theme.glyphs, { title, note }),
       ...table,
     ],
     window,

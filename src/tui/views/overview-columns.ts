@@ -1,3 +1,4 @@
+import { sharesHosts } from '../../core/views/hosts.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { formatSize } from '../../stdx/size.js';
 import {
@@ -51,6 +52,13 @@ export function nodeColumns(context: NodeColumnContext): readonly Column<NodeVie
       sort: ({ state }) => state,
     },
   ];
+  if (sharesHosts(nodes)) {
+    columns.push({
+      ...text('host', 'HOST', ({ host }) => host),
+      ...named(({ host }) => host, 16),
+      drop: 1,
+    });
+  }
   if (roomy && several) {
     columns.push({ ...text('dc', 'DC', ({ dc }) => dc), ...named(({ dc }) => dc, 8), drop: 6 });
   }

@@ -7,6 +7,7 @@ import {
 } from '../../core/views/repair-words.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
 import { formatClock, formatCount } from '../format.js';
 import { clean, span, type Line } from '../line.js';
 import type { Detail } from './detail.js';
@@ -50,7 +51,7 @@ export function repairDetail(job: RepairJobView, rate: number | undefined): Deta
 const count = formatCount;
 
 function awayText({ away }: RepairJobView): string {
-  return away.length === 0 ? '' : ` (without ${away.map(clean).join(' ')})`;
+  return away.length === 0 ? '' : ` (without ${clean(namesText(away))})`;
 }
 
 function warning(text: string | undefined, role: 'warn' | 'bad'): readonly Line[] {

@@ -5,19 +5,23 @@ import type {
   NodeId,
 } from '../../../../src/core/metadata/cluster-metadata.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
+import { Incremental } from '../../../../src/env/incremental.js';
+import type { ViewContext } from '../../../../src/node/admin/context.js';
+import { rangesView } from '../../../../src/node/admin/ranges-view.js';
 import { statusView } from '../../../../src/node/admin/status-view.js';
 import { clusterOf, idOf, nodeOf } from '../../core/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 
 /** Returns the status that n1 reports when the given nodes are down and no other node responds. */
 function statusOf({ now: view }: ViewsUnderTest, down: readonly NodeId[] = []): StatusView {
-  return statusView({
+  const context: ViewContext = {
     ...{ view, ownId: idOf(1), answers: new Map(), otherClusters: [], atMs: 0, round: 0 },
     gossipIntervalMs: 1000,
     stateOf: (nodeId) => (down.includes(nodeId) ? 'down' : 'up'),
     addressesOf: () => undefined,
     sightingOf: () => undefined,
-  });
+  };
+  return new Incremental(statusView(context, rangesView(context).get())).get();
 }
 
 /** Three nodes in dc1, and `count` in dc2. */
