@@ -66,7 +66,7 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
         kv('stream', 'limit', 'fast'),
         kv('stream', 'limit', '1KiB'),
       ]);
-      const usual = 'at most 1 GiB/s per receiving node\n';
+      const usual = 'at most 1.0 GiB/s per receiving node\n';
       expect(list).toMatchObject({
         code: 0,
         stdout: `no active streams: no plan is running\n${usual}`,

@@ -7,7 +7,7 @@ import type {
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import { duringPlanOf, goingIn } from '../../core/topology/plan-entries.js';
-import { isUrgent, jobOf } from '../../core/topology/topology-plan.js';
+import { isUrgent, jobOf, type PlannedChange } from '../../core/topology/topology-plan.js';
 import type { HostChange, TopologyChange } from '../../core/views/topology-views.js';
 
 /** A topology change that is made through ordinary log entries. */
@@ -45,11 +45,29 @@ export function namesIn(
   return (left.length === 0 ? members : left).map(({ name }) => name);
 }
 
+type Departure = Extract<PlannedChange, { kind: 'leave' }>;
 type SingleChange = Exclude<LoggedChange, HostChange>;
 
 function nodeChangesOf(state: ClusterMetadata, change: LoggedChange): readonly SingleChange[] {
   if (!('host' in change)) return [change];
-  return namesIn(state, change).map((node) => ({ action: change.action, node }));
+  const staged = stagedFor(state, change).map(({ nodeId }) => nodeId);
+  return namesIn(state, change)
+    .filter((node) => !staged.includes(memberNamed(state, node).nodeId))
+    .map((node) => ({ action: change.action, node }));
+}
+
+/**
+ * Returns the departures that a change for a host has already staged. Each takes its own entry, so
+ * a request can fail halfway, and repeating it must finish the work.
+ */
+export function stagedFor(state: ClusterMetadata, change: TopologyChange): readonly Departure[] {
+  if (!('host' in change) || change.action === 'maintain' || change.action === 'serve') return [];
+  const ids = namesIn(state, change).map((node) => memberNamed(state, node).nodeId);
+  const actionOf = ({ isDead, isForgotten = false }: Departure): string =>
+    isForgotten ? 'forget' : isDead ? 'remove' : 'leave';
+  return (state.staged ?? [])
+    .filter((one) => one.kind === 'leave')
+    .filter((one) => ids.includes(one.nodeId) && actionOf(one) === change.action);
 }
 
 /**

@@ -10,7 +10,7 @@ import { rangesOfOwner } from '../../core/topology/owner-ranges.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/topology/topology-plan.js';
 import type { TopologyChange } from '../../core/views/topology-views.js';
 import type { ClusterView } from '../services.js';
-import { memberNamed } from './order-entries.js';
+import { memberNamed, stagedFor } from './order-entries.js';
 import type { PlanKnowledge } from './plan-preview.js';
 
 /**
@@ -69,7 +69,9 @@ export function refuseBesides(state: ClusterMetadata, change: TopologyChange): v
   if (change.action === 'commit') return;
   // The replacement node's own staged join is expected.
   const by = change.action === 'replace' ? memberNamed(state, change.by).nodeId : undefined;
+  const own: readonly PlannedChange[] = stagedFor(state, change);
   const staged = (state.staged ?? [])
+    .filter((one) => !own.includes(one))
     .filter((one) => one.kind !== 'join' || one.nodeId !== by)
     // An interruption leaves the other changes staged.
     .filter((one) => state.plan === undefined || isUrgent(one));

@@ -177,6 +177,7 @@ export class PlanFollower {
       while (!idle.aborted) {
         const group = queue.pop();
         if (group !== undefined) {
+          failed.delete(group);
           moving.add(group);
           const why = await this.#moveGroup(view, group, state).catch(reasonOf);
           moving.delete(group);
@@ -188,7 +189,6 @@ export class PlanFollower {
     const note = (group: MovingGroup, why: string | undefined): void => {
       if (state.signal.aborted) return;
       if (why === undefined) {
-        failed.delete(group);
         state.finish(keyOf(group));
         state.rangesDone += group.ranges;
       } else failed.set(group, why);
@@ -199,7 +199,7 @@ export class PlanFollower {
       await pause(clock, LIMITS.planLookMs, idle);
       if (queue.length > 0 || clock.monotonicMs() - lastStartedMs < LIMITS.planLookMs) return;
       lastStartedMs = clock.monotonicMs();
-      for (const group of failed.keys()) if (!moving.has(group)) queue.push(group);
+      for (const group of failed.keys()) queue.push(group);
     };
     const workers = groups.slice(0, LIMITS.planGroupsAtOnce);
     await eachAtOnce(workers, workers.length, () => work().finally(() => finished.abort()));

@@ -39,6 +39,8 @@ describe('the nodes of one machine', () => {
     expect(await cluster.refusal('n1', change, NOW)).toMatch('n8 is alive');
     expect(cluster.view('n1').metadata.staged).toBeUndefined();
     await cluster.lose('n8');
+    // As after a request that failed halfway.
+    await cluster.order('n1', { action: 'remove', node: 'n7' });
     await cluster.order('n1', change, NOW);
     await expectSpread(cluster, ['n7 is removed, n8 is removed']);
   });
