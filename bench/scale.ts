@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { tokenOf } from '../src/core/ring/token.js';
 import { LevelDisk } from '../src/node/io/level/level-disk.js';
 import { formatSize } from '../src/stdx/size.js';
 import { numberOf, sizeOf } from './flags.js';
@@ -53,12 +54,24 @@ async function prepare(data: DataSet): Promise<void> {
   const cluster = await startRealCluster(1, undefined, { keptIn });
   await cluster.stop();
   const opened = await openStoreIn(new LevelDisk(cluster.directoryOf('n1')));
-  await fill(opened.store, { count: data.keys }, (n) => ({
-    key: data.key(n),
-    value: data.value(n),
-  }));
+  const order = loadOrder(data);
+  await fill(opened.store, { count: data.keys }, (at) => {
+    const n = Number(order[at]! & 0xffff_ffffn);
+    return { key: data.key(n), value: data.value(n) };
+  });
   await opened.close();
   writeFileSync(join(keptIn, 'filled'), '');
+}
+
+/**
+ * Returns the key numbers in the low halves. Nine tenths are in token order, as a joining node gets
+ * them, which is faster. The rest come at random, and fill the upper levels of the index.
+ */
+function loadOrder(data: DataSet): BigUint64Array {
+  const order = new BigUint64Array(data.keys);
+  for (let n = 0; n < data.keys; n++) order[n] = (BigInt(tokenOf(data.key(n))) << 32n) | BigInt(n);
+  order.subarray(0, Math.floor(0.9 * data.keys)).sort();
+  return order;
 }
 
 function dropFromPageCache(directory: string): void {

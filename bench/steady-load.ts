@@ -20,7 +20,7 @@ export class DataSet {
   }
 
   key(n: number): Uint8Array {
-    return utf8Encode(`${this.#prefix}:${n % this.keys}`);
+    return Buffer.from(`${this.#prefix}:${n % this.keys}`);
   }
 
   value(n: number): Uint8Array {

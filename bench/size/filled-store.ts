@@ -5,8 +5,10 @@ import { encodeRecord } from '../../src/core/version/record-codec.js';
 import type { StorageOptions } from '../../src/env/storage.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { loadNativeChecksum } from '../../src/node/io/process/native-checksum.js';
+import { loadNativeSnappy } from '../../src/node/io/process/native-snappy.js';
 import { openStore, type OpenedStore } from '../../src/node/store/open-store.js';
 import type { Store } from '../../src/node/store/store.js';
+import { transientBytes } from '../../src/stdx/transient-bytes.js';
 import { benchEnv } from '../store.js';
 
 const IN_FLIGHT = 4096;
@@ -24,7 +26,7 @@ export async function openStoreIn(
   options?: StorageOptions,
 ): Promise<OpenedStore & { close(): Promise<void> }> {
   const env = benchEnv(disk);
-  await loadNativeChecksum(env.log);
+  await Promise.all([loadNativeChecksum(env.log), loadNativeSnappy(env.log)]);
   const fail = (error: Error): never => {
     throw error;
   };
@@ -52,7 +54,11 @@ export function fill(
     const put = (): void => {
       const { key, value } = entryOf(next++);
       const place = inDefault(key);
-      const record = encodeRecord(encodeDataKey(place), { version, tombstone: false, value });
+      const record = encodeRecord(
+        encodeDataKey(place, transientBytes),
+        { version, tombstone: false, value },
+        transientBytes,
+      );
       store.apply({ record, repair: false, priority: 'live', ...place }, (outcome) => {
         if (outcome.kind !== 'written') reject(new Error(`a put was ${outcome.kind}`));
         else if (--left === 0) resolve();
