@@ -6,6 +6,9 @@ import type { BatchOperation, KeyRange, StorageOptions } from '../../src/env/sto
 import { StoreDamage } from '../../src/env/store-damage.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { LevelStorage } from '../../src/node/io/level/level-storage.js';
+import { useNativeSnappy } from '../../src/node/io/level/tables/snappy.js';
+import { loadNativeSnappy } from '../../src/node/io/process/native-snappy.js';
+import { LogRecorder } from '../../src/sim/recorders.js';
 import { fromHex, utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
 import { Prng } from '../../src/stdx/prng.js';
 
@@ -27,6 +30,7 @@ beforeEach(() => {
 });
 
 afterEach(async () => {
+  useNativeSnappy(undefined);
   await storage.close();
   rmSync(root, { recursive: true });
 });
@@ -76,9 +80,13 @@ function randomValue(prng: Prng): Uint8Array {
   return SOURCES[prng.int(2)]!.subarray(start, start + length);
 }
 
-it.each([16 * KIB, 4096 * KIB])(
-  'reads equal a model through flushes, compactions and restarts, with a cache of %i bytes',
-  async (cacheBytes) => {
+it.each([
+  [16 * KIB, 'native'],
+  [4096 * KIB, 'JavaScript'],
+])(
+  'reads equal a model through flushes, compactions and restarts, with a cache of %i bytes and %s Snappy',
+  async (cacheBytes, snappy) => {
+    if (snappy === 'native') await loadNativeSnappy(new LogRecorder().logger('test'));
     const prng = Prng.named(`reads ${cacheBytes}`);
     const model = new Map<string, string>();
     storage = await LevelStorage.open(path, { ...OPTIONS, cacheBytes });

@@ -9,6 +9,7 @@ import { reloadAtHangup, runDaemon, type DaemonEnd } from './process/daemon.js';
 import { letHeapGrow } from './process/heap.js';
 import { logLines } from './process/log-lines.js';
 import { loadNativeChecksum } from './process/native-checksum.js';
+import { loadNativeSnappy } from './process/native-snappy.js';
 import { PinoLogger } from './process/pino-logger.js';
 import { pretty } from './process/pretty-log.js';
 import { startNode, type RunningNode } from './start-node.js';
@@ -52,7 +53,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     log.warn(
       `this node's data is in ${config.dataDir}, but ~ now means the home directory: stop the node and move the data to ${settings['data-dir']?.value ?? ''}`,
     );
-  await loadNativeChecksum(log);
+  await Promise.all([loadNativeChecksum(log), loadNativeSnappy(log)]);
   let running: RunningNode | undefined;
   reloadAtHangup(log, () => {
     running?.reloadTls();

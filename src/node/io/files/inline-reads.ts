@@ -15,13 +15,16 @@ const FAST_READS = 32;
  */
 export class InlineReads {
   readonly #nowMs: () => number;
+  readonly #diskBlocks: () => number;
+  #blocksAtSlowRead = NaN;
   #restsUntilMs = 0;
   #restTimes = REST_TIMES.least;
   #fastReads = FAST_READS;
   #beganMs = 0;
 
-  constructor(nowMs = (): number => performance.now()) {
+  constructor(nowMs = (): number => performance.now(), diskBlocks = blocksReadFromDisk) {
     this.#nowMs = nowMs;
+    this.#diskBlocks = diskBlocks;
   }
 
   /** Returns whether to read inline. If so, call `end` after the read. */
@@ -37,9 +40,18 @@ export class InlineReads {
       this.#fastReads += 1;
       return;
     }
+    const blocks = this.#diskBlocks();
+    // If nothing came from the disk since the last slow read, this one only waited for a core.
+    if (blocks === this.#blocksAtSlowRead) return;
+    this.#blocksAtSlowRead = blocks;
     const isCold = this.#fastReads < FAST_READS;
     this.#restTimes = isCold ? Math.min(REST_TIMES.most, 2 * this.#restTimes) : REST_TIMES.least;
     this.#restsUntilMs = nowMs + Math.min(REST_MS_MAX, tookMs * this.#restTimes);
     this.#fastReads = 0;
   }
+}
+
+/** Returns NaN where the system does not count them. */
+function blocksReadFromDisk(): number {
+  return process.platform === 'linux' ? process.resourceUsage().fsRead : NaN;
 }

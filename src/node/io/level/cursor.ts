@@ -27,18 +27,17 @@ export interface Cursor {
   advance(): Promise<void> | undefined;
 }
 
-/** Compares a part of `bytes` with a key. The compiler inlines it, so the span costs nothing. */
-export function compareAt(
-  bytes: Uint8Array,
-  { at, end }: { readonly at: number; readonly end: number },
-  key: Uint8Array,
+/** Compares the current key of a cursor with another key. */
+export function compareKey(
+  cursor: Pick<Cursor, 'key' | 'keyAt' | 'keyEnd'>,
+  other: Uint8Array,
 ): number {
-  const shared = Math.min(end - at, key.length);
-  for (let i = 0; i < shared; i++) {
-    const order = bytes[at + i]! - key[i]!;
-    if (order !== 0) return order;
-  }
-  return end - at - key.length;
+  const { key, keyAt } = cursor;
+  const length = cursor.keyEnd - keyAt;
+  const shared = length < other.length ? length : other.length;
+  for (let i = 0; i < shared; i++)
+    if (key[keyAt + i] !== other[i]) return key[keyAt + i]! - other[i]!;
+  return length - other.length;
 }
 
 /** Longer values get their own memory, because a caller may keep them. */

@@ -4,6 +4,7 @@ import { nextTurn } from '../turn.js';
 import type { Found } from './cursor.js';
 import type { Memtable, Visible } from './memtable.js';
 import { mergeCursors, type OnDeletions } from './merge-cursors.js';
+import { bloomHash, type SoughtKey } from './tables/bloom-filter.js';
 import type { HeldTables, LiveTables } from './tables/live-tables.js';
 import { RunCursor } from './tables/run-cursor.js';
 import type { TableCache } from './tables/table-cache.js';
@@ -63,7 +64,8 @@ export class LevelReader {
           waiting = [];
           since = { keys: at, blocks: counts.blocks };
         }
-        const found = findIn(views, keys[at]!) ?? held.set.find(keys[at]!);
+        const sought = { key: keys[at]!, hash: bloomHash(keys[at]!) };
+        const found = findIn(views, sought) ?? held.set.find(sought);
         values.push(found instanceof Promise ? undefined : found?.value);
         if (found instanceof Promise)
           waiting.push(found.then((later) => void (values[at] = later?.value)));
@@ -131,9 +133,9 @@ export class LevelReader {
   }
 }
 
-function findIn(views: readonly MemtableView[], key: Uint8Array): Found | undefined {
+function findIn(views: readonly MemtableView[], sought: SoughtKey): Found | undefined {
   for (const { memtable, visible } of views) {
-    const found = memtable.find(key, visible);
+    const found = memtable.find(sought, visible);
     if (found !== undefined) return found;
   }
   return undefined;

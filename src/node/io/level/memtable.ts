@@ -1,5 +1,6 @@
 import type { BatchOperation } from '../../../env/storage.js';
-import { compareAt, copyOf, type Cursor, type Found } from './cursor.js';
+import { copyOf, type Cursor, type Found } from './cursor.js';
+import { bloomHash, type SoughtKey } from './tables/bloom-filter.js';
 
 /** An address is a chunk number and an offset in 4-byte words. */
 const OFFSET_BITS = 16;
@@ -8,9 +9,14 @@ const CHUNK_WORDS = 1 << OFFSET_BITS;
 const MAX_HEIGHT = 12;
 
 /** A node is `key length << 4 | height`, its newest version, one link per level, and the key. */
-const [SHAPE, NEWEST, LINKS] = [0, 1, 2];
+const SHAPE = 0;
+const NEWEST = 1;
+const LINKS = 2;
 /** A version is its batch, the version before it, the value's length, and the value. */
-const [BATCH, OLDER, LENGTH, VALUE] = [0, 1, 2, 3];
+const BATCH = 0;
+const OLDER = 1;
+const LENGTH = 2;
+const VALUE = 3;
 const DELETED = -1;
 /** The first node has no key. No link points to it, so its address also ends a list. */
 const HEAD = 0;
@@ -25,7 +31,8 @@ export interface Visible {
 }
 
 /**
- * The writes that are not yet in LevelDB's tables, as a skip list that keeps every version.
+ * The writes that are not yet in LevelDB's tables, as a skip list that keeps every version. A hash
+ * table over its nodes serves lookups and overwrites.
  *
  * It lives in typed arrays, so its size does not lengthen garbage collections.
  */
@@ -34,6 +41,9 @@ export class Memtable {
   readonly #bytes: Uint8Array[] = [];
   /** The last node before the sought key, on each level. */
   readonly #before = new Int32Array(MAX_HEIGHT);
+  /** Pairs of a hash and a node, with linear probing. It is at most half full. */
+  #table = new Int32Array(2 * 1024);
+  #nodes = 0;
   #usedWords = CHUNK_WORDS;
   #height = 1;
   #heightSeed = 1;
@@ -69,9 +79,9 @@ export class Memtable {
     this.#visible = { last, hidden: hidden.filter((other) => other !== batch) };
   }
 
-  find(key: Uint8Array, visible: Visible): Found | undefined {
-    const node = this.#seek(key);
-    if (node === HEAD || this.#compare(node, key) !== 0) return undefined;
+  find({ key, hash }: SoughtKey, visible: Visible): Found | undefined {
+    const node = this.#table[this.#pairOf(key, hash) + 1]!;
+    if (node === HEAD) return undefined;
     const version = this.#versionOf(node, visible);
     return version === HEAD ? undefined : { sequence: Infinity, value: this.#valueOf(version) };
   }
@@ -111,8 +121,14 @@ export class Memtable {
 
   #set(key: Uint8Array, value: Uint8Array | undefined, batch: number): void {
     const length = value?.length ?? 0;
-    let node = this.#seek(key);
-    if (node === HEAD || this.#compare(node, key) !== 0) node = this.#insert(key);
+    const hash = bloomHash(key);
+    const pair = this.#pairOf(key, hash);
+    let node = this.#table[pair + 1]!;
+    if (node === HEAD) {
+      this.#table[pair] = hash;
+      this.#table[pair + 1] = node = this.#insert(key);
+      if (4 * ++this.#nodes > this.#table.length) this.#growTable();
+    }
     const version = this.#allocate(VALUE + wordsFor(length));
     const words = this.#words[version >>> OFFSET_BITS]!;
     const at = version & OFFSET_MASK;
@@ -124,8 +140,29 @@ export class Memtable {
     this.#sizeBytes += key.length + length + OPERATION_BYTES;
   }
 
-  /** Links a new node behind the nodes that the last seek passed. */
+  /** Returns the position of the key's pair in the hash table, or of the empty one that it would take. */
+  #pairOf(key: Uint8Array, hash: number): number {
+    const table = this.#table;
+    for (let pair = firstPair(table, hash); ; pair = (pair + 2) & (table.length - 1)) {
+      const node = table[pair + 1]!;
+      if (node === HEAD || (table[pair] === hash && this.#compare(node, key) === 0)) return pair;
+    }
+  }
+
+  #growTable(): void {
+    const old = this.#table;
+    const table = (this.#table = new Int32Array(4 * old.length));
+    for (let from = 0; from < old.length; from += 2) {
+      if (old[from + 1] === HEAD) continue;
+      let pair = firstPair(table, old[from]!);
+      while (table[pair + 1] !== HEAD) pair = (pair + 2) & (table.length - 1);
+      table[pair] = old[from]!;
+      table[pair + 1] = old[from + 1]!;
+    }
+  }
+
   #insert(key: Uint8Array): number {
+    this.#seek(key);
     const height = this.#nextHeight();
     for (; this.#height < height; this.#height++) this.#before[this.#height] = HEAD;
     const node = this.#allocate(LINKS + height + wordsFor(key.length));
@@ -165,9 +202,13 @@ export class Memtable {
   }
 
   #compare(node: number, key: Uint8Array): number {
-    const at = this.#keyAt(node);
-    const end = at + (this.#word(node, SHAPE) >>> 4);
-    return compareAt(this.#bytes[node >>> OFFSET_BITS]!, { at, end }, key);
+    const bytes = this.#bytes[node >>> OFFSET_BITS]!;
+    const shape = this.#word(node, SHAPE);
+    const at = 4 * ((node & OFFSET_MASK) + LINKS + (shape & 15));
+    const length = shape >>> 4;
+    const shared = length < key.length ? length : key.length;
+    for (let i = 0; i < shared; i++) if (bytes[at + i] !== key[i]) return bytes[at + i]! - key[i]!;
+    return length - key.length;
   }
 
   #keyAt(node: number): number {
@@ -214,4 +255,9 @@ export class Memtable {
 
 function wordsFor(bytes: number): number {
   return (bytes + 3) >>> 2;
+}
+
+/** Mixes the hash again, because LevelDB's spreads the last bytes of a key poorly. */
+function firstPair(table: Int32Array, hash: number): number {
+  return (Math.imul(hash, 0x9e3779b1) >>> (Math.clz32(table.length) + 1)) & ~1;
 }

@@ -1,6 +1,6 @@
 import type { KeyRange, StorageEntry } from '../../../env/storage.js';
 import { nextTurn } from '../turn.js';
-import { compareAt, copyOf, type Cursor } from './cursor.js';
+import { compareKey, copyOf, type Cursor } from './cursor.js';
 
 /**
  * A page ends at whichever of these limits it reaches first. The first page is short, because many
@@ -77,13 +77,16 @@ class Merge {
       let sequence = -1;
       let value: Uint8Array | undefined;
       do {
-        if (cursor.sequence() > sequence) [sequence, value] = [cursor.sequence(), cursor.value()];
+        if (cursor.sequence() > sequence) {
+          sequence = cursor.sequence();
+          value = cursor.value();
+        }
         const moving = cursor.advance();
         if (moving !== undefined) await moving;
         this.#reorder();
         if (++this.#steps % STEPS_AT_ONCE === 0) await nextTurn();
         cursor = cursors[0];
-      } while (cursor !== undefined && compareWith(cursor, key) === 0);
+      } while (cursor !== undefined && compareKey(cursor, key) === 0);
       if (value === undefined) {
         this.#firstDeleted ??= key;
         this.#deletions += 1;
@@ -105,8 +108,8 @@ class Merge {
 
   #isPastEnd(cursor: Cursor): boolean {
     return this.#sign < 0
-      ? compareWith(cursor, this.#range.gte) < 0
-      : compareWith(cursor, this.#range.lt) >= 0;
+      ? compareKey(cursor, this.#range.gte) < 0
+      : compareKey(cursor, this.#range.lt) >= 0;
   }
 
   /** Puts the first cursor back in order after it has moved. Usually it stays first. */
@@ -124,7 +127,8 @@ class Merge {
   }
 
   #order(a: Cursor, b: Cursor): number {
-    const [keyA, keyB, atA, atB] = [a.key, b.key, a.keyAt, b.keyAt];
+    const { key: keyA, keyAt: atA } = a;
+    const { key: keyB, keyAt: atB } = b;
     const longer = a.keyEnd - atA - (b.keyEnd - atB);
     const shared = longer < 0 ? a.keyEnd - atA : b.keyEnd - atB;
     for (let i = 0; i < shared; i++) {
@@ -133,8 +137,4 @@ class Merge {
     }
     return this.#sign * longer;
   }
-}
-
-function compareWith(cursor: Cursor, key: Uint8Array): number {
-  return compareAt(cursor.key, { at: cursor.keyAt, end: cursor.keyEnd }, key);
 }

@@ -1,4 +1,4 @@
-import { compareAt, copyOf } from '../cursor.js';
+import { compareKey, copyOf } from '../cursor.js';
 import { KEY_SUFFIX_BYTES, readU32le, type FilePart } from './file-check.js';
 
 const NO_BYTES = new Uint8Array(0);
@@ -10,6 +10,7 @@ const NO_BYTES = new Uint8Array(0);
 export class BlockReader {
   /** The current key up to `keyEnd`, followed by LevelDB's suffix. Every move overwrites it. */
   key = new Uint8Array(64);
+  readonly keyAt = 0;
   keyEnd = 0;
   /** False before the first entry and after the last. */
   isValid = false;
@@ -28,7 +29,7 @@ export class BlockReader {
     this.#bytes = bytes;
     this.#start = start;
     // A block that a salvage has blanked is all zeros.
-    this.#restarts = end - start < 4 ? 0 : readU32le(bytes, end - 4);
+    this.#restarts = end - start < 4 ? 0 : readU32le(bytes, end - 4) | 0;
     this.#restartsAt = this.#restarts === 0 ? start : end - 4 - 4 * this.#restarts;
     this.#read(this.#restartsAt);
   }
@@ -40,11 +41,11 @@ export class BlockReader {
   /** Moves to the newest entry of the first key at or after `key`. */
   seek(key: Uint8Array): void {
     if (this.#restartsAt === this.#start) return;
-    let [low, high] = [0, this.#restarts - 1];
+    let low = 0;
+    let high = this.#restarts - 1;
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
-      this.#read(this.#restart(middle));
-      if (this.compare(key) < 0) low = middle;
+      if (this.#isRestartBelow(middle, key)) low = middle;
       else high = middle - 1;
     }
     this.#read(this.#restart(low));
@@ -61,7 +62,8 @@ export class BlockReader {
       this.isValid = false;
       return;
     }
-    let [low, high] = [0, this.#restarts - 1];
+    let low = 0;
+    let high = this.#restarts - 1;
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
       if (this.#restart(middle) < end) low = middle;
@@ -72,7 +74,7 @@ export class BlockReader {
   }
 
   compare(key: Uint8Array): number {
-    return compareAt(this.key, { at: 0, end: this.keyEnd }, key);
+    return compareKey(this, key);
   }
 
   isDeletion(): boolean {
@@ -95,8 +97,20 @@ export class BlockReader {
     return { offset: this.#varint(), length: this.#varint() };
   }
 
+  /** Compares in place, which saves copying the key. */
+  #isRestartBelow(number: number, key: Uint8Array): boolean {
+    this.#at = this.#restart(number) + 1;
+    const length = this.#varint() - KEY_SUFFIX_BYTES;
+    this.#varint();
+    const bytes = this.#bytes;
+    const at = this.#at;
+    for (let i = 0; i < length && i < key.length; i++)
+      if (bytes[at + i] !== key[i]) return bytes[at + i]! < key[i]!;
+    return length < key.length;
+  }
+
   #restart(number: number): number {
-    return this.#start + readU32le(this.#bytes, this.#restartsAt + 4 * number);
+    return (this.#start + readU32le(this.#bytes, this.#restartsAt + 4 * number)) | 0;
   }
 
   #read(entryAt: number): void {

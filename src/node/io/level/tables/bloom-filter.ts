@@ -1,5 +1,11 @@
 import { readU32le } from './file-check.js';
 
+/** A key with its `bloomHash`. */
+export interface SoughtKey {
+  readonly key: Uint8Array;
+  readonly hash: number;
+}
+
 /** The hash that LevelDB's Bloom filters use (see its util/hash.cc). */
 export function bloomHash(key: Uint8Array): number {
   const factor = 0xc6a4a793;
@@ -26,7 +32,7 @@ export function mayContain(filters: Uint8Array, blockOffset: number, hash: numbe
   const end = filters.length - 5;
   if (end < 0) return true;
   const listAt = readU32le(filters, end);
-  const entryAt = listAt + 4 * Math.floor(blockOffset / 2 ** filters[end + 4]!);
+  const entryAt = listAt + 4 * (blockOffset >>> filters[end + 4]!);
   if (entryAt + 4 > end) return true;
   const start = readU32le(filters, entryAt);
   const probesAt = readU32le(filters, entryAt + 4) - 1;

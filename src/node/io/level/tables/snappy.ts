@@ -5,13 +5,45 @@ const MOST_PER_BYTE = 22;
 /** Elements to decode before yielding to the event loop. */
 const ELEMENTS_AT_ONCE = 16_384;
 
-/** Decompresses a Snappy-compressed LevelDB block. @throws FileDamage */
+/** Native code decodes this much in about a millisecond. */
+const NATIVE_BYTES = 1024 * 1024;
+
+type NativeSnappy = (input: Uint8Array) => Uint8Array;
+let native: NativeSnappy | undefined;
+
+/** Installs or removes a faster implementation. It must throw on invalid input. */
+export function useNativeSnappy(implementation: NativeSnappy | undefined): void {
+  native = implementation;
+}
+
+/** Decompresses a Snappy-compressed LevelDB block in one step. @throws FileDamage */
+export function uncompress(input: Uint8Array): Uint8Array {
+  const steps = uncompressed(input);
+  for (;;) {
+    const step = steps.next(input);
+    if (step.done === true) return step.value;
+  }
+}
+
+/** Decompresses a block that may be large. @throws FileDamage */
 export function* uncompressed(input: Uint8Array): FileCheck<Uint8Array> {
   const fields = new FieldReader(input);
   const length = fields.varint();
   if (length > input.length * MOST_PER_BYTE) throw broken();
+  if (native === undefined || length > NATIVE_BYTES)
+    return yield* decode(input, fields.position, length);
+  try {
+    const output = native(input);
+    // A Buffer's `slice` would share memory instead of copying.
+    return new Uint8Array(output.buffer, output.byteOffset, output.length);
+  } catch {
+    throw broken();
+  }
+}
+
+function* decode(input: Uint8Array, start: number, length: number): FileCheck<Uint8Array> {
   const output = new Uint8Array(length);
-  let from = fields.position;
+  let from = start;
   let to = 0;
   let elements = 0;
   while (from < input.length) {

@@ -1,8 +1,8 @@
 import { compareBytes } from '../../../../stdx/bytes.js';
 import type { Found } from '../cursor.js';
-import { bloomHash } from './bloom-filter.js';
+import type { SoughtKey } from './bloom-filter.js';
 import { compareKeys } from './check-table.js';
-import type { SoughtKey, Table } from './table.js';
+import type { Table } from './table.js';
 
 /** Tables that do not overlap, in key order: a whole level, or one table of level 0. */
 export interface Run {
@@ -30,8 +30,8 @@ export class TableSet {
    * Returns the newest entry of a key. It returns a promise only if it must wait for the disk.
    * @throws StoreDamage, KvError KV_STORE_FAILED
    */
-  find(key: Uint8Array): ReturnType<Table['find']> {
-    return this.#findFrom(0, { key, hash: bloomHash(key) }, undefined);
+  find(sought: SoughtKey): ReturnType<Table['find']> {
+    return this.#findFrom(0, sought, undefined);
   }
 
   #findFrom(
@@ -56,7 +56,8 @@ export class TableSet {
 
 /** Returns the position of the first table whose last key is at or after `key`. */
 export function firstReaching(tables: readonly Table[], key: Uint8Array): number {
-  let [low, high] = [0, tables.length];
+  let low = 0;
+  let high = tables.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (compareBytes(tables[middle]!.listed.lastKey, key) < 0) low = middle + 1;

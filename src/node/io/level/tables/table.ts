@@ -5,7 +5,7 @@ import { crc32c } from '../../../../stdx/crc32c.js';
 import { transientBytes } from '../../../../stdx/transient-bytes.js';
 import type { Found } from '../cursor.js';
 import { BlockReader } from './block-reader.js';
-import { mayContain } from './bloom-filter.js';
+import { mayContain, type SoughtKey } from './bloom-filter.js';
 import { checkTable, hasKeysInOrder, readFilters, readIndex } from './check-table.js';
 import {
   FileDamage,
@@ -29,13 +29,7 @@ const INLINE_BYTES = 32 * 1024;
 /** A lookup uses these between two awaits, so all tables can share them. */
 const indexReader = new BlockReader();
 const dataReader = new BlockReader();
-const scratch = { stored: new Uint8Array(INLINE_BYTES), content: new Uint8Array(INLINE_BYTES) };
-
-/** A key with its `bloomHash`. */
-export interface SoughtKey {
-  readonly key: Uint8Array;
-  readonly hash: number;
-}
+const scratch = new Uint8Array(INLINE_BYTES);
 
 /** What the tables of one LevelDB share. */
 export interface TableParts {
@@ -120,7 +114,11 @@ export class Table {
 
   /** Verifies and decompresses a block. `stored` begins with it. */
   decode(block: FilePart, stored: Uint8Array): Uint8Array {
-    return this.#decode(block, stored, transientBytes);
+    if (hasValidChecksum(block, stored)) return this.#content(block, stored);
+    if (!this.#parts.usesDamagedBlocks()) throw this.#damagedBlock(block);
+    const content = this.#content(block, stored);
+    if (!hasKeysInOrder(content)) throw this.#damagedBlock(block);
+    return content;
   }
 
   async close(): Promise<void> {
@@ -137,7 +135,7 @@ export class Table {
       return undefined;
     if (this.#parts.cache.openBlock(this, block.offset, dataReader)) return entryOf(key);
     const part = { offset: block.offset, length: block.length + TRAILER_BYTES };
-    const stored = this.#readInline(part, (length) => scratch.stored.subarray(0, length));
+    const stored = this.#readInline(part, (length) => scratch.subarray(0, length));
     return stored === undefined
       ? this.#readLater(part).then((later) => this.#findIn(block, later, key))
       : this.#findIn(block, stored, key);
@@ -145,9 +143,7 @@ export class Table {
 
   #findIn(block: FilePart, stored: Uint8Array, key: Uint8Array): Found | undefined {
     const isWhole = hasValidChecksum(block, stored);
-    const content = isWhole
-      ? this.#content(block, stored, scratchContent)
-      : this.#decode(block, stored, scratchContent);
+    const content = isWhole ? this.#content(block, stored) : this.decode(block, stored);
     if (isWhole) this.#parts.cache.keepBlock(this, block.offset, content);
     dataReader.reset(content, 0, content.length);
     const found = entryOf(key);
@@ -156,19 +152,11 @@ export class Table {
     return found;
   }
 
-  #decode(block: FilePart, stored: Uint8Array, allocate: typeof transientBytes): Uint8Array {
-    if (hasValidChecksum(block, stored)) return this.#content(block, stored, allocate);
-    if (!this.#parts.usesDamagedBlocks()) throw this.#damagedBlock(block);
-    const content = this.#content(block, stored, allocate);
-    if (!hasKeysInOrder(content)) throw this.#damagedBlock(block);
-    return content;
-  }
-
-  #content(block: FilePart, stored: Uint8Array, allocate: typeof transientBytes): Uint8Array {
+  #content(block: FilePart, stored: Uint8Array): Uint8Array {
     this.#parts.cache.counts.blocks += 1;
     const content = stored.subarray(0, block.length);
     try {
-      return stored[block.length] === 0 ? content : uncompress(content, allocate);
+      return stored[block.length] === 0 ? content : uncompress(content);
     } catch (error) {
       throw this.#failure(error);
     }
@@ -228,8 +216,4 @@ function entryOf(key: Uint8Array): Found | undefined {
 /** The checksum also covers the type byte. */
 function hasValidChecksum({ length }: FilePart, stored: Uint8Array): boolean {
   return crc32c(stored, 0, length + 1) === unmasked(stored, length + 1);
-}
-
-function scratchContent(length: number): Uint8Array {
-  return length > INLINE_BYTES ? new Uint8Array(length) : scratch.content.subarray(0, length);
 }

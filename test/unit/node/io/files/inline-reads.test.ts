@@ -4,9 +4,13 @@ import { InlineReads } from '../../../../../src/node/io/files/inline-reads.js';
 /** Issues reads 1 ms apart for 100 s, and returns the start and duration of the inline ones. */
 function inlineReads(
   durationAt: (nowMs: number, done: number) => number,
+  isFromDisk = true,
 ): { atMs: number; tookMs: number }[] {
   let nowMs = 0;
-  const inline = new InlineReads(() => nowMs);
+  const inline = new InlineReads(
+    () => nowMs,
+    () => (isFromDisk ? nowMs : 0),
+  );
   const reads: { atMs: number; tookMs: number }[] = [];
   for (; nowMs < 100_000; nowMs += 1) {
     if (!inline.begin()) continue;
@@ -33,4 +37,9 @@ it('occasional slow reads block the event loop for at most 6 % of the time', () 
 
 it('reads run inline again within a minute of a long stall', () => {
   expect(inlineReads((nowMs) => (nowMs === 0 ? 30_000 : 0))[1]?.atMs).toBe(90_000);
+});
+
+it('reads that only waited for a core stay inline', () => {
+  const reads = inlineReads((_, done) => (done % 10 === 0 ? 4 : 0), false);
+  expect(reads.length).toBeGreaterThan(70_000);
 });
