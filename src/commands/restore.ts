@@ -9,10 +9,14 @@ import { LiveText } from '../cli/live-text.js';
 import { replicationFlag } from '../cli/namespace-flags.js';
 import { renderRestore, type RestoreResult } from '../cli/render/restore.js';
 import { parseMoment } from '../cli/restore/moment.js';
+import { RestoreJobs } from '../cli/restore/restore-jobs.js';
 import { RestoreProgress } from '../cli/restore/restore-progress.js';
 import { RestoreRun, type RestoreOrder } from '../cli/restore/restore-run.js';
+import { shareOf } from '../cli/restore/share-flags.js';
+import { cleanText } from '../cli/show-key.js';
 import { systemEnv } from '../client/grpc/system-env.js';
 import { KvError } from '../core/errors.js';
+import { workersText } from '../core/restore/restore-state.js';
 
 /** Batches are spread over this many of the endpoints. */
 const COORDINATORS = 6;
@@ -24,13 +28,16 @@ export default class Restore extends ClientCommand {
 
   static override readonly description = `Reads DIR on this machine, verifies the whole backup, writes its keys to the cluster and checks that each one arrived. The cluster can have any size and replication. A restore never overwrites data: each target namespace must be missing or empty.
 
-To resume an interrupted restore, run the same command again. Writes and deletes made in the meantime are kept.
+To resume an interrupted restore, run the same command again. It keeps its progress in --temp-dir. Writes and deletes made in the meantime are kept.
+
+--jobs uses several cores. --worker divides the restore among machines, which must share DIR and --temp-dir and run at the same time. The cluster's status lists the workers that are not done.
 
 Values, expiry times, siblings and namespace settings are restored. Keys get new versions. Users, cluster settings and the backup schedule are not restored.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/backups --dry-run',
     '<%= config.bin %> <%= command.id %> /mnt/backups',
+    '<%= config.bin %> <%= command.id %> /mnt/backups --worker 3/300 --jobs 4 --temp-dir /mnt/scratch',
     '<%= config.bin %> <%= command.id %> /mnt/backups -n orders --as orders-before',
     '<%= config.bin %> <%= command.id %> /mnt/backups -n orders --as orders-before --at 2026-03-01T14:05:00Z',
   ];
@@ -70,9 +77,19 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
     'accept-loss': Flags.boolean({
       summary: 'restore what is readable, even if acknowledged writes are missing',
     }),
+    worker: Flags.string({
+      helpValue: 'I/N',
+      summary: 'do one of N shares, such as 3/300; needs a --temp-dir that all workers share',
+    }),
+    jobs: Flags.string({
+      char: 'j',
+      helpValue: 'N',
+      summary: 'processes to use on this machine [default: 1]',
+    }),
     'temp-dir': pathFlag({
       helpValue: 'DIR',
-      summary: "where to sort the keys [default: the system's temporary directory]",
+      summary:
+        "where to sort the keys and keep progress [default: the system's temporary directory]",
     }),
   };
 
@@ -92,28 +109,39 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
       without,
       acceptsLoss,
       tempDir,
+      dryRun,
+      share: shareOf(flags),
     };
     const endpoints = this.endpoints();
     const { withBackup } = await import('../node/io/restore/open-backup.js');
     await withBackup(request, async (source) => {
-      const clients: KvClient[] = [];
+      const { connect } = await import('../cli/connect.js');
+      const { onWarning, clusterChoice } = this.clusterOptions();
+      const security = await this.security();
+      const limits = { dialTimeoutMs: flags['dial-timeout'], timeoutMs: flags.timeout };
+      // The default endpoints are guesses, which may belong to different clusters.
+      const count = flags.endpoint === undefined ? 1 : Math.min(COORDINATORS, endpoints.length);
+      const connections = Array.from({ length: count }, (_, index) => {
+        // Workers that are given the same long list use different parts of it.
+        const at = ((source.share.worker - 1) * count + index) % endpoints.length;
+        const own = count === 1 ? endpoints : [...endpoints.slice(at), ...endpoints.slice(0, at)];
+        return { endpoints: own, security, clusterChoice, ...limits };
+      });
+      const clients = connections.map((options) => connect({ onWarning, ...options }));
+      const pinned = { ...request, id: source.id, share: source.share };
+      const jobs = new RestoreJobs({ request: pinned, connections });
       try {
-        // The default endpoints are guesses, which may belong to different clusters.
-        const count = flags.endpoint === undefined ? 1 : Math.min(COORDINATORS, endpoints.length);
-        for (let at = 0; at < count; at++)
-          clients.push(
-            await this.connect(flags, [...endpoints.slice(at), ...endpoints.slice(0, at)]),
-          );
-        await this.#restore(clients, { source, as, replication, dryRun, acceptsLoss });
+        await this.#restore(clients, { source, as, replication, dryRun, acceptsLoss, jobs });
       } finally {
         for (const client of clients) client.close();
+        await jobs.stop();
       }
     });
   }
 
   async #restore(
     clients: readonly KvClient[],
-    order: Omit<RestoreOrder, 'onProgress'>,
+    order: Omit<RestoreOrder, 'onProgress' | 'onWaiting'> & { readonly jobs: RestoreJobs },
   ): Promise<void> {
     const { source, dryRun } = order;
     const at = new Date(source.atMs).toISOString();
@@ -125,7 +153,8 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
       note: (text) => this.note(text),
     });
     let run: RestoreRun | undefined;
-    const { cluster, warnings, ...report } = await untilInterrupted((signal) => {
+    const { cluster, files, warnings, ...report } = await untilInterrupted((interrupt) => {
+      const signal = AbortSignal.any([interrupt, order.jobs.signal]);
       run = new RestoreRun(
         { ...systemEnv(), clients, signal },
         {
@@ -134,18 +163,22 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
             signal.throwIfAborted();
             progress.update(step, done, total);
           },
+          onWaiting: (workers, folder) =>
+            progress.note(cleanText(`waiting for ${workersText(workers)} to write to ${folder}`)),
         },
       );
       return run.run();
     })
       .catch((error: unknown) => {
         throw error instanceof Interrupted
-          ? new Interrupted(run?.unfinished ?? 'nothing was written')
+          ? new Interrupted(run?.leftBehind ?? 'nothing was written')
           : error;
       })
       .finally(() => progress.end());
     const result: RestoreResult = {
-      backup: { id: source.id, cluster: source.cluster, at, ...source.files },
+      backup: { id: source.id, cluster: source.cluster, at, ...files },
+      worker: source.share.worker,
+      workers: source.share.workers,
       dryRun,
       ...report,
       tookMs: Math.round(performance.now() - startMs),

@@ -127,6 +127,11 @@ export const ALERTS = {
     means: 'A restore lacks the data of some nodes or namespaces, or uses an older backup.',
     next: 'If that is not what you want, choose another backup with --backup.',
   },
+  KV_RESTORE_UNFINISHED: {
+    means:
+      'A restore is running or has stopped, so its namespaces lack keys and purge no tombstones.',
+    next: 'Keep applications away; run each missing worker again if it has stopped, or abandon the restore.',
+  },
   KV_RESTORE_SETTINGS: {
     means: 'A restored namespace has other settings than it had in the backup.',
     next: 'Alter the namespace if the difference matters.',

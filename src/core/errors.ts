@@ -141,8 +141,8 @@ export const ERRORS = {
   ),
   KV_RESTORE_REFUSED: row(
     [6, 'FAILED_PRECONDITION', false],
-    'The target of a restore holds other data, or the restore is too old to resume.',
-    'Restore into an empty cluster, or under a new name with --as.',
+    'The target of a restore holds other data, or belongs to another restore.',
+    'Repeat the options of the unfinished restore, or use an empty cluster or a new name with --as.',
   ),
   KV_NOT_CONFIRMED: row(
     [7, 'FAILED_PRECONDITION', false],

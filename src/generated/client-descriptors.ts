@@ -1925,6 +1925,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"default_ttl_ms","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"defaultTtlMs","proto3Optional":true},
             {"name":"default_level","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"defaultLevel"},
             {"name":"home","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"home","proto3Optional":true},
+            {"name":"restore","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.NamespaceRestore","jsonName":"restore"},
           ],
           nestedType: [
             {
@@ -1947,6 +1948,15 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           oneofDecl: [
             {"name":"_default_ttl_ms"},
             {"name":"_home"},
+          ],
+        },
+        {
+          name: "NamespaceRestore",
+          field: [
+            {"name":"backup","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"backup"},
+            {"name":"version","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"version"},
+            {"name":"workers","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"workers"},
+            {"name":"missing","number":4,"label":"LABEL_REPEATED","type":"TYPE_UINT32","jsonName":"missing"},
           ],
         },
         {
@@ -2247,6 +2257,26 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
         {
+          name: "ChangeRestoreRequest",
+          field: [
+            {"name":"step","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"step"},
+            {"name":"namespace_ids","number":2,"label":"LABEL_REPEATED","type":"TYPE_UINT32","jsonName":"namespaceIds"},
+            {"name":"backup","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"backup"},
+            {"name":"version","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"version"},
+            {"name":"workers","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"workers"},
+            {"name":"worker","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"worker"},
+            {"name":"epoch","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+          ],
+        },
+        {
+          name: "ChangeRestoreResponse",
+          field: [
+            {"name":"version","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"version"},
+            {"name":"missing","number":2,"label":"LABEL_REPEATED","type":"TYPE_UINT32","jsonName":"missing"},
+            {"name":"epoch","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+          ],
+        },
+        {
           name: "LoadRecordsRequest",
           field: [
             {"name":"cluster_id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"clusterId"},
@@ -2274,6 +2304,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           name: "Restore",
           method: [
             {"name":"MarkRestore","inputType":".kv.v1.MarkRestoreRequest","outputType":".kv.v1.MarkRestoreResponse"},
+            {"name":"ChangeRestore","inputType":".kv.v1.ChangeRestoreRequest","outputType":".kv.v1.ChangeRestoreResponse"},
             {"name":"LoadRecords","inputType":".kv.v1.LoadRecordsRequest","outputType":".kv.v1.LoadRecordsResponse"},
           ],
         },

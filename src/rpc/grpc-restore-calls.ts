@@ -14,6 +14,14 @@ export function grpcRestoreCalls(caller: Pick<Connection, 'target' | 'unary'>): 
       const { RestoreService } = await import('../generated/kv/v1/restore.js');
       return await caller.unary(RestoreService.markRestore, mark, timeoutMs).catch(explain);
     },
+    change: async (change, timeoutMs) => {
+      const { RestoreService } = await import('../generated/kv/v1/restore.js');
+      return await caller
+        .unary(RestoreService.changeRestore, change, timeoutMs)
+        .catch((error: unknown) => {
+          throw explainMissingMethod(error, formatAddress(caller.target), 'restoreShares');
+        });
+    },
     load: async (batch, timeoutMs) => {
       const { RestoreService } = await import('../generated/kv/v1/restore.js');
       const request = { ...batch, version: versionToBytes(batch.version) };

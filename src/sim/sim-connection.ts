@@ -69,6 +69,7 @@ export class SimConnection implements ClientConnection, Connection {
   readonly endpoint: Endpoint;
   readonly restore: RestoreCalls = {
     mark: (mark, ms) => this.#ask(ms, (_, node) => node.restore.mark(mark, ms)),
+    change: (change, ms) => this.#ask(ms, (_, node) => node.restore.change(change, ms)),
     load: (batch, ms) => this.#ask(ms, (_, node) => node.restore.load(batch, ms)),
   };
   readonly #parts: SimConnectionParts;

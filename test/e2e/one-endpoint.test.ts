@@ -36,6 +36,7 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
     ['namespace show orders', 0, /orders/],
     ['namespace alter orders --no-default-ttl', 0, /orders/],
     ['namespace alter orders --replication 3', 0, /already/],
+    ['namespace abandon-restore orders', 2, /no unfinished restore/],
     ['namespace drop orders --confirm orders', 0, /orders/],
   ],
   [

@@ -73,6 +73,7 @@ const ROWS: readonly Row[] = [
   ['Security/SetStage', ADMINS_AT_EVERY_STAGE],
   ['Security/RevokeNode', ADMINS_AT_EVERY_STAGE],
   ['Restore/MarkRestore', ADMINS],
+  ['Restore/ChangeRestore', ADMINS],
   ['Restore/LoadRecords', ADMINS],
   ['Users/WhoAmI', USERS],
   ['Users/ListUsers', ADMINS],

@@ -1,3 +1,4 @@
+import { restoreText, unfinishedRestore } from '../../core/restore/restore-state.js';
 import type {
   ModeView,
   NamespaceChanged,
@@ -14,7 +15,13 @@ import { document } from './lines.js';
 
 /** Renders one row per namespace. */
 export function renderNamespaces({ namespaces }: SizedNamespaces, look: Look): string {
-  return document(renderTable(COLUMNS, namespaces, look));
+  const notes = namespaces.flatMap((one) => {
+    const restore = unfinishedRestore(one);
+    if (restore === undefined) return [];
+    return look.paint('warn', cleanText(`the restore of ${one.name} is ${restoreText(restore)}`));
+  });
+  const table = renderTable(COLUMNS, namespaces, look);
+  return document(notes.length === 0 ? table : [...table, '', ...notes]);
 }
 
 const COLUMNS: readonly Column<SizedNamespace>[] = [
@@ -31,7 +38,7 @@ const COLUMNS: readonly Column<SizedNamespace>[] = [
 
 /** Renders a namespace's properties, one per line. */
 export function renderNamespace(namespace: SizedNamespace, look: Look): string {
-  const { name, copies, defaultLevel, id } = namespace;
+  const { name, copies, defaultLevel, id, restore } = namespace;
   return document([
     look.paint('bold', cleanText(name)),
     `  replication  ${replicationText(namespace)}`,
@@ -40,6 +47,7 @@ export function renderNamespace(namespace: SizedNamespace, look: Look): string {
     `  consistency  ${defaultLevel}`,
     `  mode         ${modeText(namespace)}`,
     `  id           ${id}`,
+    ...(restore === undefined ? [] : [`  restore      ${cleanText(restoreText(restore))}`]),
     ...(namespace.keys === undefined
       ? []
       : [`  keys         ${keysText(namespace)}`, `  size         ${sizeText(namespace)}`]),

@@ -1,4 +1,5 @@
-import type { RestoreSource } from '../../core/restore/snapshot.js';
+import { workersText } from '../../core/restore/restore-state.js';
+import type { RestoreSource, Snapshot } from '../../core/restore/snapshot.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
@@ -8,9 +9,11 @@ import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 
 /** The result of `kv restore`, as in its JSON. */
-export interface RestoreResult extends Omit<RestoreReport, 'cluster' | 'warnings'> {
+export interface RestoreResult extends Omit<RestoreReport, 'cluster' | 'files' | 'warnings'> {
   readonly backup: Pick<RestoreSource, 'id' | 'cluster'> &
-    RestoreSource['files'] & { readonly at: string };
+    Partial<Snapshot['files']> & { readonly at: string };
+  readonly worker: number;
+  readonly workers: number;
   readonly dryRun: boolean;
   readonly tookMs: number;
 }
@@ -18,7 +21,10 @@ export interface RestoreResult extends Omit<RestoreReport, 'cluster' | 'warnings
 type Count = 'keys' | 'verified' | 'changed' | 'expired' | 'unreadable';
 
 export function renderRestore(result: RestoreResult, look: Look): string {
-  const { backup, namespaces, dryRun, resumed, tookMs } = result;
+  const { backup, namespaces, dryRun, resumed, tookMs, worker, workers, missing } = result;
+  const { nodes = 0, segments = 0, bytes } = backup;
+  if (bytes === undefined)
+    return `${cleanText(`the restore of backup ${backup.id} is already complete`)}\n`;
   const total = (count: Count): number => namespaces.reduce((sum, row) => sum + row[count], 0);
   const counts = (['verified', 'changed'] as const).filter((count) => total(count) > 0);
   const columns: readonly Column<RestoredNamespace>[] = [
@@ -30,10 +36,15 @@ export function renderRestore(result: RestoreResult, look: Look): string {
   ];
   const note = (count: Count, text: string): readonly string[] =>
     total(count) === 0 ? [] : [`${countOf(total(count), 'key')} ${text}`];
-  const keys = countOf(total('keys'), 'key');
+  const share = workers === 1 ? '' : ` as worker ${worker} of ${workers}`;
+  const keys = `${countOf(total('keys'), 'key')}${share}`;
+  const whole =
+    missing.length === 0
+      ? 'all shares are done: the restore is complete'
+      : `the restore is not complete yet: waiting for ${workersText(missing)}`;
   const lines = [
     cleanText(`backup ${backup.id} of cluster ${backup.cluster}, as of ${backup.at}`),
-    `${countOf(backup.segments, 'segment')} of ${countOf(backup.nodes, 'node')} (${formatSize(backup.bytes)}) checked against the manifests`,
+    `${countOf(segments, 'segment')} of ${countOf(nodes, 'node')} (${formatSize(bytes)}) checked against the manifests`,
     '',
     ...renderTable(columns, namespaces, look),
     '',
@@ -43,6 +54,7 @@ export function renderRestore(result: RestoreResult, look: Look): string {
     dryRun
       ? `dry run: would ${resumed ? 'resume restoring' : 'restore'} ${keys}; nothing was written`
       : `${resumed ? 'resumed and ' : ''}restored ${keys} in ${formatDuration(tookMs)}`,
+    ...(workers === 1 || dryRun ? [] : [whole]),
   ];
   return `${lines.join('\n')}\n`;
 }

@@ -10,6 +10,7 @@ interface ProgressOutput {
 }
 
 const STEPS: Readonly<Record<RestoreStep, readonly [title: string, noun: string, unit: number]>> = {
+  searching: ['finding the segments that hold that moment', 'node', 1],
   reading: ['reading the backup', 'megabyte', 1e6],
   merging: ['merging the replicas', 'record', 1],
   resuming: ['finding where the earlier run stopped', 'key', 1],
@@ -22,6 +23,8 @@ const UPDATE_MS = 100;
 export class RestoreProgress {
   readonly #output: ProgressOutput;
   #current: { readonly step: RestoreStep; readonly line: ProgressLine } | undefined;
+  /** Each piece of a resumed restore begins with a search, so steps can recur. */
+  readonly #named = new Set<RestoreStep>();
   #updatedMs = 0;
   #drawn = Promise.resolve();
   #failure: Error | undefined;
@@ -33,16 +36,22 @@ export class RestoreProgress {
   /** @throws the error of an earlier write to standard error */
   update(step: RestoreStep, done: number, total: number): void {
     if (this.#failure !== undefined) throw this.#failure;
-    const { live, width, note } = this.#output;
+    const { live, width } = this.#output;
     const [title, noun, unit] = STEPS[step];
     const nowMs = performance.now();
     if (step !== this.#current?.step) {
       this.#current = { step, line: new ProgressLine(live, noun, width) };
-      this.#draw(() => live.end().then(() => note(title)));
+      if (!this.#named.has(step)) this.note(title);
+      this.#named.add(step);
     } else if (!live.paints || nowMs - this.#updatedMs < UPDATE_MS) return;
     const { line } = this.#current;
     this.#updatedMs = nowMs;
     this.#draw(() => line.update(Math.floor(done / unit), done / total, nowMs));
+  }
+
+  note(text: string): void {
+    const { live, note } = this.#output;
+    this.#draw(() => live.end().then(() => note(text)));
   }
 
   async end(): Promise<void> {

@@ -3,26 +3,41 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
+import type { RestoreChange, RestoreChanged } from '../../core/restore/restore-calls.js';
+import {
+  hasWriter,
+  unfinishedRestore,
+  versionOfRestore,
+} from '../../core/restore/restore-state.js';
 import type {
+  KeyCounts,
   NamespaceSnapshot,
   OnProgress,
   RestoreSource,
-  RestoreStep,
   Snapshot,
 } from '../../core/restore/snapshot.js';
-import type { Version } from '../../core/version/version.js';
+import { formatVersion, type Version } from '../../core/version/version.js';
+import type { NamespaceView } from '../../core/views/namespace-views.js';
+import { pause } from '../../env/pause.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { countOf } from '../../stdx/wording.js';
 import type { Warning } from '../envelope.js';
 import { describedEndpoint } from '../member-asker.js';
-import { RestoreWriter, type BatchLimits, type RestoreEnv } from './restore-writer.js';
-import { compareKeys, probe, writerOf, type Target, type Writer } from './restored-keys.js';
+import { callRestore, RestoreWriter, type BatchLimits, type RestoreEnv } from './restore-writer.js';
+import { probe, writerOf, type Writer } from './restored-keys.js';
 import {
   planTarget,
   type TargetChoice,
   type TargetCluster,
   type TargetPlan,
 } from './target-namespaces.js';
+import { ownKeys, writeShare, type Checked, type WritePlan } from './write-share.js';
+
+/** The worker's other processes. They report a failure through the signal of the run. */
+export interface OtherJobs {
+  start(target: readonly string[], nowMs: number): void;
+  write(plan: WritePlan): void;
+}
 
 export interface RestoreOrder extends TargetChoice {
   readonly source: RestoreSource;
@@ -30,85 +45,89 @@ export interface RestoreOrder extends TargetChoice {
   /** Leaves out unreadable keys instead of refusing the backup. */
   readonly acceptsLoss: boolean;
   readonly onProgress: OnProgress;
+  /** Called now and then with the workers that this one waits for. */
+  readonly onWaiting: (workers: readonly number[], folder: string) => void;
+  readonly jobs?: OtherJobs | undefined;
   readonly batchLimits?: BatchLimits | undefined;
 }
 
-/** The result for one namespace. After a restore, `keys` is `verified` plus `changed`. */
-export interface RestoredNamespace extends Pick<
-  NamespaceSnapshot,
-  'keys' | 'sizeBytes' | 'expired' | 'unreadable'
-> {
+/** This worker's share of one namespace. After a restore, `keys` is `verified` plus `changed`. */
+export interface RestoredNamespace extends KeyCounts, Checked {
   readonly name: string;
   readonly target: string;
   readonly mode: string;
   readonly created: boolean;
-  readonly verified: number;
-  readonly changed: number;
 }
 
 export interface RestoreReport {
   readonly cluster: string;
+  /** Undefined if the workers had completed the restore before this run. */
+  readonly files: Snapshot['files'] | undefined;
   readonly resumed: boolean;
   /** The keys that this run sent. */
   readonly written: number;
+  /** The workers whose shares were not done when this one ended. */
+  readonly missing: readonly number[];
   readonly namespaces: readonly RestoredNamespace[];
   readonly warnings: readonly Warning[];
 }
 
-interface Job {
-  readonly snapshot: NamespaceSnapshot;
-  readonly plan: TargetPlan;
+/** What the cluster holds of this restore. */
+interface Inspection {
+  readonly cluster: TargetCluster;
+  /** The version of an earlier run, or of another worker. */
+  readonly earlier: Version | undefined;
+  readonly isComplete: boolean;
 }
+
+type Written = Pick<RestoreReport, 'written' | 'missing'> & { checked: readonly Checked[] };
 
 /** The tolerated difference between the clocks of this machine, the cluster and the backup. */
 const CLOCK_SLACK_MS = 60_000;
 
 /**
- * One run of `kv restore`. It checks the target and the whole backup, writes the keys, and finds
- * each of them again with a scan. All keys get the version at which the first run began, so a
- * repeated run neither duplicates a value nor replaces a later write or delete.
+ * One run of `kv restore`, as one of its workers. It checks the target and the whole backup, writes
+ * its share of the keys, and finds each of them again with a scan. All keys get the version at which
+ * the first run began, so a repeated run neither duplicates a value nor replaces a later write or
+ * delete.
  */
 export class RestoreRun {
   readonly #env: RestoreEnv;
-  readonly #client: KvClient;
   readonly #order: RestoreOrder;
   readonly #writer: RestoreWriter;
   readonly #writerId: Writer;
-  #hasBegun = false;
-  #totalKeys = 0;
-  #skippedKeys = 0;
-  #writtenKeys = 0;
+  #folder: string | undefined;
+  /** Set once the cluster may have changed. */
+  #keys: { done: number; readonly total: number } | undefined;
 
   constructor(env: RestoreEnv, order: RestoreOrder) {
-    const { id, atMs, namespaces } = order.source;
+    const { id, atMs, namespaces, share } = order.source;
     this.#env = env;
-    this.#client = env.clients[0]!;
     this.#order = order;
-    this.#writer = new RestoreWriter(env, order.batchLimits);
+    this.#writer = new RestoreWriter(env, share, order.batchLimits);
     this.#writerId = writerOf([id, atMs, ...namespaces.map((one) => one.id)]);
   }
 
-  /** Describes what a run that ended early has left in the cluster; undefined for nothing. */
-  get unfinished(): string | undefined {
-    if (!this.#hasBegun) return undefined;
-    const done = `${this.#skippedKeys + this.#writtenKeys} of ${countOf(this.#totalKeys, 'key')}`;
-    return `the restore stopped after ${done}; to resume, run it again with --backup ${this.#order.source.id}`;
+  /** Describes what a run that ended early has left behind. */
+  get leftBehind(): string {
+    if (this.#folder === undefined) return 'nothing was written';
+    const again = `to resume, run it again with --backup ${this.#order.source.id}`;
+    if (this.#keys === undefined) return `nothing was written; ${again}, or delete ${this.#folder}`;
+    const { done, total } = this.#keys;
+    return `the restore stopped after ${done} of ${countOf(total, 'key')}; ${again}`;
   }
 
   /** @throws KvError */
   async run(): Promise<RestoreReport> {
     try {
       return await this.#run();
-    } catch (cause) {
-      const { unfinished } = this;
-      if (
-        !(cause instanceof KvError) ||
-        unfinished === undefined ||
-        cause.code === 'KV_RESTORE_REFUSED'
-      )
+    } catch (thrown) {
+      const { signal } = this.#env;
+      const cause: unknown = signal.aborted ? signal.reason : thrown;
+      if (!(cause instanceof KvError) || !this.#keys || cause.code === 'KV_RESTORE_REFUSED')
         throw cause;
       const { code, message, replicas, hints } = cause;
-      throw new KvError(code, `${message}; ${unfinished}`, {
+      throw new KvError(code, `${message}; ${this.leftBehind}`, {
         outcome: 'unknown',
         replicas,
         hints,
@@ -118,128 +137,167 @@ export class RestoreRun {
   }
 
   async #run(): Promise<RestoreReport> {
-    const { source, dryRun, onProgress } = this.#order;
+    const { source, dryRun, as } = this.#order;
     // Reading can take hours, so check the target before and after.
-    const { atMs = this.#env.clock.wallMs() } = (await this.#inspect()).cluster.described;
-    const merged = await source.read(atMs, onProgress);
-    const damage = damageOf(merged, this.#order);
-    const { cluster, earlier } = await this.#inspect();
-    const jobs = merged.namespaces.map((snapshot) => ({
-      snapshot,
-      plan: planTarget(snapshot.namespace, cluster, this.#order),
-    }));
-    this.#totalKeys = jobs.reduce((sum, { snapshot }) => sum + snapshot.keys, 0);
-    const namespaces = dryRun ? jobs.map(rowOf) : await this.#restore(jobs, cluster, earlier);
+    const before = await this.#inspect(this.#env.clients[0]!);
+    const { cluster, clusterId, atMs = this.#env.clock.wallMs() } = before.cluster.described;
+    const resumed = before.earlier !== undefined;
+    const target = [`cluster ${clusterId}`, as === undefined ? 'no --as' : `--as ${as}`];
+    const folder = (this.#folder = await source.prepare(target));
+    // The other workers have ended, so they would not read their parts again.
+    if (before.isComplete && source.share.workers > 1) {
+      source.complete();
+      const nothing = { files: undefined, written: 0, missing: [], namespaces: [], warnings: [] };
+      return { cluster, resumed, ...nothing };
+    }
+    this.#order.jobs?.start(target, atMs);
+    const snapshot = await this.#read(atMs, folder);
+    const damage = damageOf(snapshot, this.#order);
+    const after = await this.#writer.retrying((client) => this.#inspect(client));
+    const plans = snapshot.namespaces.map((one) =>
+      planTarget(one.namespace, after.cluster, this.#order),
+    );
+    const { checked, ...written } = dryRun
+      ? { written: 0, missing: [], checked: [] }
+      : await this.#restore(snapshot, plans, { resumed, ...after });
     const coded = (code: string) => (message: string) => ({ code, message });
     return {
-      cluster: cluster.described.cluster,
-      resumed: earlier !== undefined,
-      written: this.#writtenKeys,
-      namespaces,
+      cluster,
+      files: snapshot.files,
+      resumed,
+      ...written,
+      namespaces: snapshot.namespaces.map((one, at) => ({
+        ...rowOf(one, plans[at]!, before.cluster),
+        ...checked[at],
+      })),
       warnings: [
         ...source.warnings.map(coded('KV_RESTORE_PARTIAL')),
         ...damage.map(coded('KV_BACKUP_DAMAGED')),
-        ...jobs.flatMap(({ plan }) => plan.warnings).map(coded('KV_RESTORE_SETTINGS')),
+        ...plans.flatMap((plan) => plan.warnings).map(coded('KV_RESTORE_SETTINGS')),
       ],
     };
   }
 
-  /** Finds the version of an earlier run. @throws KvError if the targets hold other data */
-  async #inspect(): Promise<{ cluster: TargetCluster; earlier: Version | undefined }> {
-    const client = this.#client;
-    const { source, as } = this.#order;
-    const cluster = {
-      described: await client.describe(),
-      namespaces: (await client.namespaces()).namespaces,
+  #read(nowMs: number, folder: string): Promise<Snapshot> {
+    const { clock, signal } = this.#env;
+    const { source, onProgress, onWaiting } = this.#order;
+    const wait = async (delayMs: number, workers: readonly number[]): Promise<void> => {
+      if (workers.length > 0) onWaiting(workers, folder);
+      await pause(clock, delayMs, signal);
+      signal.throwIfAborted();
     };
-    const occupied: string[] = [];
-    const missing = new Set<string>();
-    for (const one of source.namespaces) {
-      const isAmbiguous = source.namespaces.some(
-        (other) => other !== one && other.name === one.name,
-      );
-      if (!isAmbiguous) planTarget(one, cluster, this.#order);
-      const namespace = cluster.namespaces.find(({ name }) => name === (as ?? one.name));
-      const found =
-        namespace && (await probe({ client, namespace, signal: this.#env.signal }, this.#writerId));
-      if (typeof found === 'object') return { cluster, earlier: found };
-      if (found === 'occupied') occupied.push(one.name);
-      if (found === undefined) missing.add(one.name);
+    return source.read({ nowMs, onProgress, wait });
+  }
+
+  /** @throws KvError if the targets hold other data, or the cluster would refuse the restore */
+  async #inspect(client: KvClient): Promise<Inspection> {
+    const { source, as } = this.#order;
+    const described = await client.describe();
+    const { namespaces, epoch } = await client.namespaces();
+    const cluster = { described, namespaces };
+    for (const one of source.namespaces)
+      if (!source.namespaces.some((other) => other !== one && other.name === one.name))
+        planTarget(one, cluster, this.#order);
+    const names = new Set(source.namespaces.map(({ name }) => as ?? name));
+    const targets = namespaces.filter(({ name }) => names.has(name));
+    const check = (version: Version): Promise<unknown> =>
+      this.#check(client, { epoch, ...this.#changeOf('check', targets, version) });
+    await check({ ms: described.atMs ?? this.#env.clock.wallMs(), logical: 0, ...this.#writerId });
+    const running = targets.flatMap((one) => unfinishedRestore(one) ?? [])[0];
+    if (running !== undefined)
+      return { cluster, earlier: versionOfRestore(running), isComplete: false };
+    let occupied: string | undefined;
+    for (const namespace of targets) {
+      const found = await probe({ client, namespace, signal: this.#env.signal }, this.#writerId);
+      if (found === 'occupied') occupied ??= namespace.name;
+      if (typeof found !== 'object') continue;
+      const ours = targets.filter(({ restore }) => restore && hasWriter(restore, this.#writerId));
+      const isComplete = ours.length === names.size;
+      if (!isComplete || source.share.workers === 1) await check(found);
+      return { cluster, earlier: found, isComplete };
     }
-    const [name] = occupied;
-    if (name !== undefined)
+    if (occupied !== undefined)
       throw new KvError(
         'KV_RESTORE_REFUSED',
-        `namespace ${as ?? name} already holds keys, and a restore never overwrites data: use an empty cluster, or another name with -n ${name} --as NAME`,
+        `namespace ${occupied} already holds keys, and a restore never overwrites data: use an empty cluster, or another name with -n ${as === undefined ? occupied : source.namespaces[0]?.name} --as NAME`,
       );
-    if (cluster.namespaces.length + missing.size > LIMITS.namespaces)
+    if (namespaces.length + names.size - targets.length > LIMITS.namespaces)
       throw new KvError(
         'KV_USAGE',
         `the restore would exceed the limit of ${LIMITS.namespaces} namespaces: choose fewer with -n`,
       );
-    return { cluster, earlier: undefined };
+    return { cluster, earlier: undefined, isComplete: false };
+  }
+
+  async #check(client: KvClient, change: RestoreChange): Promise<void> {
+    try {
+      await this.#record(callRestore(client, (calls, ms) => calls.change(change, ms)));
+    } catch (error) {
+      // A dry run only reads, so it does without the admin role.
+      const isForbidden = error instanceof KvError && error.code === 'KV_FORBIDDEN';
+      if (!isForbidden || !this.#order.dryRun) throw error;
+    }
+  }
+
+  /** Returns undefined if a node is too old to record a restore, and there are no other workers. */
+  async #record(call: Promise<RestoreChanged>): Promise<RestoreChanged | undefined> {
+    try {
+      return await call;
+    } catch (error) {
+      const isOlder = error instanceof KvError && error.code === 'KV_PLAN_REFUSED';
+      if (isOlder && this.#order.source.share.workers === 1) return undefined;
+      throw error;
+    }
+  }
+
+  #changeOf(
+    step: string,
+    targets: readonly NamespaceView[],
+    version: Version,
+  ): Omit<RestoreChange, 'epoch'> {
+    const { id: backup, share } = this.#order.source;
+    const { worker, workers } = share;
+    const namespaceIds = targets.map(({ id }) => id);
+    return { step, namespaceIds, backup, version: formatVersion(version), workers, worker };
   }
 
   async #restore(
-    jobs: readonly Job[],
-    cluster: TargetCluster,
-    earlier: Version | undefined,
-  ): Promise<readonly RestoredNamespace[]> {
-    const mark = { backup: this.#order.source.id, namespaces: jobs.map(({ plan }) => plan.name) };
-    const stamp = await this.#writer.mark({
-      step: earlier === undefined ? 'begin' : 'resume',
-      ...mark,
-    });
+    snapshot: Snapshot,
+    plans: readonly TargetPlan[],
+    { cluster, earlier, resumed }: Inspection & { readonly resumed: boolean },
+  ): Promise<Written> {
+    const { source, jobs } = this.#order;
+    const writer = this.#writer;
+    const mark = { backup: source.id, namespaces: plans.map(({ name }) => name) };
+    const step = resumed ? 'resume' : 'begin';
+    const stamp = await writer.call((calls, ms) => calls.mark({ step, ...mark }, ms));
     this.#checkClocks(stamp.ms);
-    const version = earlier ?? { ...stamp, ...this.#writerId };
-    this.#hasBegun = true;
-    const targets: Target[] = [];
-    for (const { plan } of jobs) targets.push(await this.#prepare(plan, cluster));
+    const keys = (this.#keys = { done: 0, total: ownKeys(snapshot) });
+    const targets: NamespaceView[] = [];
+    for (const plan of plans) targets.push(await this.#prepare(plan, cluster));
 
-    const skips: number[] = [];
-    const onFound = this.#counter('resuming', this.#totalKeys);
-    for (const [at, { snapshot }] of earlier === undefined ? [] : jobs.entries()) {
-      const { reached } = await compareKeys(targets[at]!, { snapshot, version, onKey: onFound });
-      // The last keys of the earlier run may lack replicas or siblings.
-      skips.push(Math.max(0, reached - this.#writer.windowKeys));
-      this.#skippedKeys += skips[at]!;
-    }
-
+    const fresh = { ...stamp, ...this.#writerId };
+    const begin = { epoch: 0, ...this.#changeOf('begin', targets, earlier ?? fresh) };
+    const begun = await this.#record(writer.call((calls, ms) => calls.change(begin, ms)));
+    const version = versionOfRestore(begun ?? begin);
     const { clusterId } = cluster.described;
-    const onKeys = (count: number): void => {
-      this.#writtenKeys += count;
-      this.#order.onProgress('writing', this.#writtenKeys, this.#totalKeys - this.#skippedKeys);
+    const plan = { clusterId, targets, version, isResumed: resumed, runId: formatVersion(fresh) };
+    jobs?.write(plan);
+    const onProgress: OnProgress = (now, done, total) => {
+      keys.done = now === 'verifying' ? total : done;
+      this.#order.onProgress(now, done, total);
     };
-    for (const [at, { snapshot }] of jobs.entries()) {
-      const [namespaceId, skip] = [targets[at]!.namespace.id, skips[at] ?? 0];
-      await this.#writer.write({
-        clusterId,
-        namespaceId,
-        version,
-        keys: snapshot.read(),
-        skip,
-        onKeys,
-      });
-    }
+    const written = await writeShare({ writer, snapshot, onProgress, ...plan });
 
-    const rows: RestoredNamespace[] = [];
-    const onKey = this.#counter('verifying', this.#totalKeys);
-    for (const [at, job] of jobs.entries()) {
-      const { verified, changed, missing } = await compareKeys(targets[at]!, {
-        snapshot: job.snapshot,
-        version,
-        onKey,
-      });
-      if (missing !== undefined)
-        throw new KvError(
-          'KV_STORE_FAILED',
-          `key ${quoteBytes(missing)} was written to ${job.plan.name}, but the cluster no longer has it`,
-          { hints: ['kv status'] },
-        );
-      rows.push({ ...rowOf(job), verified, changed });
+    const finish = { epoch: begun?.epoch ?? 0, ...this.#changeOf('finish', targets, version) };
+    const { missing } = begun
+      ? await writer.call((calls, ms) => calls.change(finish, ms))
+      : { missing: [] };
+    if (missing.length === 0) {
+      await writer.call((calls, ms) => calls.mark({ step: 'finish', ...mark }, ms));
+      source.complete();
     }
-    await this.#writer.mark({ step: 'finish', ...mark });
-    return rows;
+    return { missing, ...written };
   }
 
   /** Versions must not go back in time. With an older node, this machine's clock decides expiry. */
@@ -256,50 +314,33 @@ export class RestoreRun {
         );
   }
 
-  async #prepare(
-    { name, change }: TargetPlan,
-    { described, namespaces }: TargetCluster,
-  ): Promise<Target> {
-    const client = this.#client;
-    const changed =
-      change &&
-      (await client.askNode(describedEndpoint(described), (node, ms) =>
-        node.changeNamespace(change, ms),
-      ));
-    return {
-      client,
-      namespace: changed?.namespace ?? namespaceNamed(namespaces, name),
-      signal: this.#env.signal,
-    };
-  }
-
-  #counter(step: RestoreStep, total: number): () => void {
-    let done = 0;
-    return () => this.#order.onProgress(step, ++done, total);
+  async #prepare({ name, change }: TargetPlan, cluster: TargetCluster): Promise<NamespaceView> {
+    if (change === undefined) return namespaceNamed(cluster.namespaces, name);
+    return await this.#writer.retrying(async (client) => {
+      const node = describedEndpoint(await client.describe());
+      try {
+        return (await client.askNode(node, (one, ms) => one.changeNamespace(change, ms))).namespace;
+      } catch (error) {
+        if (!(error instanceof KvError) || error.code !== 'KV_NAMESPACE_EXISTS') throw error;
+      }
+      // Another worker or an earlier attempt has created it.
+      const { namespaces } = await client.askNode(node, (one, ms) => one.namespaces(ms));
+      const found = namespaceNamed(namespaces, name);
+      if (change.action === 'create' && change.namespace.mode === found.mode) return found;
+      throw new KvError('KV_RESTORE_REFUSED', `${name} has just been created in another mode`);
+    });
   }
 }
 
-function rowOf({ snapshot, plan }: Job): RestoredNamespace {
-  const {
-    namespace: { name, mode },
-    keys,
-    sizeBytes,
-    expired,
-    unreadable,
-  } = snapshot;
-  const created = plan.existing === undefined;
-  return {
-    name,
-    target: plan.name,
-    mode,
-    created,
-    keys,
-    sizeBytes,
-    expired,
-    unreadable,
-    verified: 0,
-    changed: 0,
-  };
+function rowOf(
+  { namespace: { name, mode }, own }: NamespaceSnapshot,
+  { name: target }: TargetPlan,
+  before: TargetCluster,
+): RestoredNamespace {
+  const { keys, sizeBytes, expired, unreadable } = own;
+  const created = before.namespaces.every((one) => one.name !== target);
+  const counts = { keys, sizeBytes, expired, unreadable, verified: 0, changed: 0 };
+  return { name, target, mode, created, ...counts };
 }
 
 /** Returns warnings about corrupt values. @throws KvError if keys are lost and that is not accepted */
@@ -311,7 +352,8 @@ function damageOf(
     ({ node, values }) =>
       `skipped ${countOf(values, 'corrupt value')} in the data of ${node}; check the backup's disk`,
   );
-  for (const { namespace, unreadable, unreadableKeys } of namespaces) {
+  for (const { namespace, whole, unreadableKeys } of namespaces) {
+    const { unreadable } = whole;
     if (unreadable === 0) continue;
     const problem = `too few copies are intact for ${countOf(unreadable, 'key')} of ${namespace.name}`;
     const keys = unreadableKeys.map(quoteBytes);

@@ -1,13 +1,7 @@
 import type { ClientOptions, KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
-import type {
-  LoadBatch,
-  LoadedRecord,
-  RestoreCalls,
-  RestoreMark,
-} from '../../core/restore/restore-calls.js';
-import type { SnapshotKey } from '../../core/restore/snapshot.js';
-import type { Stamp } from '../../core/version/version.js';
+import type { LoadBatch, LoadedRecord, RestoreCalls } from '../../core/restore/restore-calls.js';
+import type { Share, SnapshotKey } from '../../core/restore/snapshot.js';
 import { asError } from '../../stdx/as-error.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
@@ -25,8 +19,8 @@ export interface BatchLimits {
 }
 
 const BATCH_LIMITS: BatchLimits = { records: 256, bytes: 512 * 1024, atOnce: 6 };
-/** Long enough for the cluster to mark a dead node as down. */
-const RETRY_MS = 30_000;
+/** Long enough for the cluster to mark a dead node as down, and for many workers to outlast a restart. */
+const RETRY_MS = { alone: 30_000, workers: 600_000 };
 /** A batch takes longer than an ordinary request, and waits for clients' writes. */
 const LOAD_MS = 20_000;
 
@@ -41,20 +35,18 @@ interface WriteOrder extends Omit<LoadBatch, 'records'> {
 export class RestoreWriter {
   readonly #env: RestoreEnv;
   readonly #limits: BatchLimits;
+  readonly #retryMs: number;
   #calls = 0;
 
-  constructor(env: RestoreEnv, limits = BATCH_LIMITS) {
+  constructor(env: RestoreEnv, { workers }: Share, limits = BATCH_LIMITS) {
     this.#env = env;
     this.#limits = limits;
+    this.#retryMs = workers === 1 ? RETRY_MS.alone : RETRY_MS.workers;
   }
 
   /** When a key is sent, all keys at least this far before it have been acknowledged. */
   get windowKeys(): number {
     return this.#limits.records * this.#limits.atOnce;
-  }
-
-  mark(mark: RestoreMark): Promise<Stamp> {
-    return this.#call((calls, ms) => calls.mark(mark, ms));
   }
 
   /** @throws KvError once no batch is in flight */
@@ -83,7 +75,7 @@ export class RestoreWriter {
     );
     // The siblings of one key can exceed a batch.
     for await (const records of this.#batches(all, ({ key, value }) => key.length + value.length))
-      await this.#call((calls) => calls.load({ records, ...header }, LOAD_MS));
+      await this.call((calls) => calls.load({ records, ...header }, LOAD_MS));
   }
 
   async *#batches<T>(
@@ -101,25 +93,39 @@ export class RestoreWriter {
     if (batch.length > 0) yield batch;
   }
 
-  async #call<T>(call: (calls: RestoreCalls, timeoutMs: number) => Promise<T>): Promise<T> {
+  /** Makes a call that is safe to repeat, and repeats it while the cluster is unavailable. */
+  call<T>(call: RestoreCall<T>): Promise<T> {
+    return this.retrying((client) => callRestore(client, call));
+  }
+
+  /** The time limit counts from the first failure, because a scan can take longer. */
+  async retrying<T>(attempt: (client: KvClient, signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clients, clock, random, signal } = this.#env;
-    const deadlineMs = clock.monotonicMs() + RETRY_MS;
+    let deadlineMs: number | undefined;
     const backoff = new Backoff({ baseMs: 100, maxMs: 1_000, random: () => random.nextFloat() });
     for (;;) {
       signal.throwIfAborted();
       try {
-        return await clients[this.#calls++ % clients.length]!.askAny(({ restore }, ms) => {
-          assert(restore !== undefined, "kv's own transports can restore");
-          return call(restore, ms);
-        });
+        return await attempt(clients[this.#calls++ % clients.length]!, signal);
       } catch (error) {
         const mayPass =
           error instanceof KvError && error.row.retryable && error.code !== 'KV_DISK_FULL';
+        deadlineMs ??= clock.monotonicMs() + this.#retryMs;
         if (!mayPass || clock.monotonicMs() >= deadlineMs) throw error;
       }
       await new Promise<void>((resolve) => clock.after(backoff.nextMs(), resolve));
     }
   }
+}
+
+type RestoreCall<T> = (calls: RestoreCalls, timeoutMs: number) => Promise<T>;
+
+/** Makes one call of a restore, at any node. */
+export function callRestore<T>(client: KvClient, call: RestoreCall<T>): Promise<T> {
+  return client.askAny(({ restore }, ms) => {
+    assert(restore !== undefined, "kv's own transports can restore");
+    return call(restore, ms);
+  });
 }
 
 async function* skipping<T>(

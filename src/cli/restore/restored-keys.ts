@@ -1,7 +1,14 @@
 import type { KvClient, ReadOptions } from '../../client/client.js';
+import type { ScanEntry } from '../../client/scan-entry.js';
 import { SIBLING_BITS } from '../../core/restore/restore-calls.js';
-import type { NamespaceSnapshot, SnapshotKey } from '../../core/restore/snapshot.js';
-import { tokenOf } from '../../core/ring/token.js';
+import type { Piece, SnapshotKey } from '../../core/restore/snapshot.js';
+import { RING_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
+import {
+  decodeCursor,
+  encodeCursor,
+  filterChecksum,
+  scopeChecksum,
+} from '../../core/scan/scan-cursor.js';
 import { compareStamps, type Version } from '../../core/version/version.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 import { compareBytes, utf8Encode } from '../../stdx/bytes.js';
@@ -12,7 +19,7 @@ export type Writer = Pick<Version, 'writerHi' | 'writerLo'>;
 const WRITER_HASH_KEY = { hi: 0x72657374, lo: 0x6f726564 };
 /** A restore writes in scan order, so its keys are among the first. */
 const PROBED_KEYS = 5_000;
-/** Generous, because a restore that fails must read the whole backup again. */
+/** Generous, because the cluster is busy with the restore. */
 const READ_MS = 30_000;
 
 /**
@@ -56,6 +63,8 @@ export async function probe(
     keysOnly: true,
     limit: PROBED_KEYS,
     ...readOptions(target),
+    // A refusal should not keep the operator waiting.
+    timeoutMs: undefined,
   })) {
     if (isBy(writer, version)) return { ms: version.ms, logical: version.logical, ...writer };
     found = 'occupied';
@@ -75,22 +84,23 @@ export interface Comparison {
 }
 
 interface Expectation {
-  readonly snapshot: NamespaceSnapshot;
+  readonly clusterId: string;
+  readonly piece: Piece;
+  readonly keys: AsyncIterable<SnapshotKey>;
   readonly version: Version;
   readonly onKey: () => void;
 }
 
-/** Walks the backup and a scan of the cluster side by side. */
+/** Walks a piece of the backup and a scan of the cluster side by side. */
 export async function compareKeys(
   target: Target,
-  { snapshot, version, onKey }: Expectation,
+  { keys, version, onKey, ...range }: Expectation,
 ): Promise<Comparison> {
   const result: Comparison = { verified: 0, changed: 0, reached: 0, missing: undefined };
-  const entries = target.client
-    .scan({ keysOnly: true, ...readOptions(target) })
-    [Symbol.asyncIterator]();
-  let next = await entries.next();
-  for await (const expected of snapshot.read()) {
+  const entries = scanPiece(target, range);
+  let next: IteratorResult<ScanEntry> | undefined;
+  for await (const expected of keys) {
+    next ??= await entries.next();
     while (next.done !== true && orderOf(next.value.key, expected) < 0) next = await entries.next();
     // A key that has expired or was deleted still has its version.
     const isListed = next.done !== true && orderOf(next.value.key, expected) === 0;
@@ -107,6 +117,27 @@ export async function compareKeys(
     onKey();
   }
   return result;
+}
+
+/** Yields the keys from the piece's first token, and stops with the page that passes its last. */
+async function* scanPiece(
+  target: Target,
+  { clusterId, piece }: Pick<Expectation, 'clusterId' | 'piece'>,
+): AsyncGenerator<ScanEntry, void, undefined> {
+  const none = new Uint8Array(0);
+  const start = encodeCursor({
+    scope: scopeChecksum(clusterId, target.namespace.id),
+    filter: filterChecksum({ prefix: none, tag: none, from: none, to: none }),
+    startedMs: 0,
+    spanSlots: slotOf(Math.min(piece.toToken, RING_SIZE - 1)) - slotOf(piece.fromToken) + 1,
+    token: piece.fromToken,
+    key: none,
+  });
+  const scan = target.client.scan({ keysOnly: true, cursor: start, ...readOptions(target) });
+  for await (const { entries, cursor } of scan.pages()) {
+    yield* entries;
+    if (cursor !== undefined && decodeCursor(cursor).token >= piece.toToken) return;
+  }
 }
 
 function orderOf(key: Uint8Array, expected: SnapshotKey): number {

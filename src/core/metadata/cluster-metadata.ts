@@ -69,6 +69,18 @@ export interface NamespaceSpec {
  */
 export interface Namespace extends NamespaceSpec {
   readonly id: number;
+  /** The latest restore into it; absent if there was none. */
+  readonly restore?: NamespaceRestore | undefined;
+}
+
+/** The progress of a restore. Each of its workers writes one share of the ring. */
+export interface NamespaceRestore {
+  readonly backup: string;
+  /** The version of all its records, as text. */
+  readonly version: string;
+  readonly workers: number;
+  /** The workers whose shares are not done, ascending from 1. Empty once it is complete. */
+  readonly missing: readonly number[];
 }
 
 /** The authoritative cluster state at one epoch: the fold of all metadata entries up to it. */
@@ -155,6 +167,12 @@ export type MetadataChange =
   /** Replaces all defaults. */
   | ({ readonly kind: 'alter-namespace'; readonly id: number } & NamespaceDefaults)
   | { readonly kind: 'drop-namespace'; readonly id: number }
+  | {
+      readonly kind: 'set-restore';
+      readonly namespaceIds: readonly number[];
+      /** Absent to abandon it. */
+      readonly restore?: NamespaceRestore | undefined;
+    }
   | {
       readonly kind: 'stage-join';
       readonly member: NodeDescriptor;

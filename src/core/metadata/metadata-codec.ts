@@ -20,6 +20,7 @@ import {
   type MetadataEntry,
   type Namespace,
   type NamespaceDefaults,
+  type NamespaceRestore,
   type NamespaceSpec,
   type NodeDescriptor,
 } from './cluster-metadata.js';
@@ -134,6 +135,7 @@ const KINDS = [
   'create-namespace',
   'alter-namespace',
   'drop-namespace',
+  'set-restore',
   ...PLAN_KINDS,
   ...SECURITY_KINDS,
   ...BACKUP_KINDS,
@@ -172,6 +174,11 @@ function readChange(reader: JsonReader): MetadataChange {
     }
     case 'drop-namespace':
       return { kind, id: reader.object(['kind', 'id']).id.count() };
+    case 'set-restore': {
+      const { namespaceIds, restore } = reader.object(['kind', 'namespaceIds', 'restore']);
+      const ids = namespaceIds.list((item) => item.count());
+      return { kind, namespaceIds: ids, restore: restore.optional(readRestore) };
+    }
     default:
       return unreachable(kind);
   }
@@ -249,8 +256,19 @@ const SPEC_FIELDS = [
 type SpecFields = Readonly<Record<(typeof SPEC_FIELDS)[number], JsonReader>>;
 
 function readNamespace(reader: JsonReader): Namespace {
-  const fields = reader.object(['id', ...SPEC_FIELDS]);
-  return { id: fields.id.count(), ...readSpec(fields) };
+  const fields = reader.object(['id', 'restore', ...SPEC_FIELDS]);
+  const restore = fields.restore.optional((item) => ({ restore: readRestore(item) }));
+  return { id: fields.id.count(), ...readSpec(fields), ...restore };
+}
+
+function readRestore(reader: JsonReader): NamespaceRestore {
+  const fields = reader.object(['backup', 'version', 'workers', 'missing']);
+  return {
+    backup: fields.backup.text(),
+    version: fields.version.text(),
+    workers: fields.workers.count(),
+    missing: fields.missing.list((item) => item.count()),
+  };
 }
 
 function readSpec(fields: SpecFields): NamespaceSpec {

@@ -11,6 +11,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   'create-namespace': 2,
   'alter-namespace': 2,
   'drop-namespace': 2,
+  'set-restore': 7,
   'stage-join': 3,
   'stage-leave': 3,
   'stage-replication': 3,

@@ -3,6 +3,7 @@ import { KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import { levelRefusal } from '../mode-rules.js';
 import type {
+  ChangeOf,
   ClusterMetadata,
   Namespace,
   NamespaceDefaults,
@@ -107,6 +108,16 @@ export function dropNamespace(state: ClusterMetadata, id: number): ClusterMetada
   if (gone.name === DEFAULT_NAMESPACE.name)
     throw new KvError('KV_USAGE', 'the default namespace cannot be dropped');
   return { ...state, namespaces: state.namespaces.filter((one) => one !== gone) };
+}
+
+/** Replaces the state of the namespaces' restore. @throws KvError KV_NAMESPACE_UNKNOWN */
+export function setRestore(
+  state: ClusterMetadata,
+  { namespaceIds, restore }: ChangeOf<'set-restore'>,
+): ClusterMetadata {
+  const targets = new Set(namespaceIds.map((id) => namespaceWithId(state, id)));
+  const namespaces = state.namespaces.map((one) => (targets.has(one) ? { ...one, restore } : one));
+  return { ...state, namespaces };
 }
 
 function namespaceWithId({ namespaces }: ClusterMetadata, id: number): Namespace {

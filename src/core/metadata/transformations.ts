@@ -34,7 +34,13 @@ import {
 import { memberOf } from './member-of.js';
 import { checkDescriptor, checkId, checkName, checkTokens } from './member-rules.js';
 import { formatOf, formatOfEntry } from './metadata-format.js';
-import { alterNamespace, createNamespace, DEFAULT_NAMESPACE, dropNamespace } from './namespaces.js';
+import {
+  alterNamespace,
+  createNamespace,
+  DEFAULT_NAMESPACE,
+  dropNamespace,
+  setRestore,
+} from './namespaces.js';
 import { changeSecurity, revokeRemoved } from './security-changes.js';
 import { SECURITY_KINDS } from './security-json.js';
 import { securityOf } from './security-state.js';
@@ -51,6 +57,7 @@ const KINDS: ReadonlySet<string> = new Set([
   'create-namespace',
   'alter-namespace',
   'drop-namespace',
+  'set-restore',
   'stage-join',
   'stage-leave',
   'stage-replication',
@@ -121,6 +128,8 @@ function applyChange(
       return alterNamespace(state, change);
     case 'drop-namespace':
       return dropNamespace(state, change.id);
+    case 'set-restore':
+      return setRestore(state, change);
     case 'stage-join':
       return stageNewcomer(state, change);
     case 'stage-leave':

@@ -1,3 +1,5 @@
+import type { Requester } from '../access/requester.js';
+import type { NamespaceRestore } from '../metadata/cluster-metadata.js';
 import type { Stamp, Version } from '../version/version.js';
 
 /** The most records in one `load`. */
@@ -11,6 +13,21 @@ export interface RestoreMark {
   readonly step: string;
   readonly backup: string;
   readonly namespaces: readonly string[];
+}
+
+/** A step of one worker, for the cluster's metadata. */
+export interface RestoreChange extends Omit<NamespaceRestore, 'missing'> {
+  /** `begin`, `finish`, `abandon`, or `check`, which only refuses what `begin` would refuse. */
+  readonly step: string;
+  readonly namespaceIds: readonly number[];
+  readonly worker: number;
+  /** An epoch that the node must know before it decides. */
+  readonly epoch: number;
+}
+
+/** The version that all workers must use, and those whose shares are not done. */
+export interface RestoreChanged extends Pick<NamespaceRestore, 'version' | 'missing'> {
+  readonly epoch: number;
 }
 
 export interface LoadedRecord {
@@ -32,9 +49,11 @@ export interface LoadBatch {
   readonly records: readonly LoadedRecord[];
 }
 
-/** The calls that `kv restore` makes. Any node serves them, and both are safe to repeat. */
+/** The calls that `kv restore` makes. Any node serves them, and all are safe to repeat. */
 export interface RestoreCalls {
   /** Returns a fresh timestamp from the node's clock. */
   mark(mark: RestoreMark, timeoutMs: number): Promise<Stamp>;
+  /** @throws KvError KV_PLAN_REFUSED if a node is too old to record a restore */
+  change(change: RestoreChange, timeoutMs: number, by?: Requester): Promise<RestoreChanged>;
   load(batch: LoadBatch, timeoutMs: number): Promise<void>;
 }

@@ -16,33 +16,82 @@ export interface SnapshotKey {
   readonly values: () => Promise<readonly SnapshotValue[]>;
 }
 
-/** The content of one namespace in a backup, with the replicas merged. */
-export interface NamespaceSnapshot {
-  readonly namespace: Namespace;
+/** The part of a restore that one process does. */
+export interface Share {
+  /** From 1 to `workers`. */
+  readonly worker: number;
+  readonly workers: number;
+  /** One of the worker's processes, from 0. Job 0 speaks for the worker. */
+  readonly job: number;
+  readonly jobs: number;
+}
+
+/** A range of tokens. It is the unit in which a restore merges, writes and keeps its progress. */
+export interface Piece {
+  readonly index: number;
+  readonly fromToken: number;
+  /** Exclusive. */
+  readonly toToken: number;
+  /** The keys in this worker's earlier pieces. */
+  readonly keysBefore: number;
+}
+
+export interface KeyCounts {
   readonly keys: number;
   readonly sizeBytes: number;
   /** Keys that are left out because they have expired. */
   readonly expired: number;
   /** Keys that are left out because too many of their copies are corrupt. */
   readonly unreadable: number;
-  /** The first few of them. */
+}
+
+/** The content of one namespace in a backup, with the replicas merged. */
+export interface NamespaceSnapshot {
+  readonly namespace: Namespace;
+  /** The counts of this worker's share, and of all shares. */
+  readonly own: KeyCounts;
+  readonly whole: KeyCounts;
+  /** The first few unreadable keys of all shares. */
   readonly unreadableKeys: readonly Uint8Array[];
-  /** Yields the keys in scan order: by token, then by key. */
-  readonly read: () => AsyncIterable<SnapshotKey>;
+  /** Yields a piece's keys in scan order: by token, then by key. */
+  readonly read: (piece: Piece) => AsyncIterable<SnapshotKey>;
 }
 
 /** The content of a backup at one moment. */
 export interface Snapshot {
+  /** The files that hold this moment. The workers together have verified all of them. */
+  readonly files: { readonly nodes: number; readonly segments: number; readonly bytes: number };
   readonly namespaces: readonly NamespaceSnapshot[];
   /** The number of values that fail their checksum, for each node that has any. */
   readonly corrupt: readonly { readonly node: string; readonly values: number }[];
+  /** Returns a result for each piece of this worker. A piece that has one is not run again. */
+  readonly eachPiece: <T>(
+    stage: string,
+    run: (piece: Piece) => Promise<T>,
+  ) => Promise<readonly T[]>;
+  /** Drops such a result. */
+  readonly forget: (stage: string, piece: Piece) => Promise<void>;
 }
 
-/** The steps of a restore, in order. Reading counts bytes, merging copies, and the others keys. */
-export type RestoreStep = 'reading' | 'merging' | 'resuming' | 'writing' | 'verifying';
+/**
+ * The steps of a restore, in order. Searching counts nodes, reading bytes, merging copies, and the
+ * others keys.
+ */
+export type RestoreStep =
+  'searching' | 'reading' | 'merging' | 'resuming' | 'writing' | 'verifying';
 
 /** Reports progress. It may throw to stop the restore. */
 export type OnProgress = (step: RestoreStep, done: number, total: number) => void;
+
+/** Pauses for other processes. `workers` is empty unless it is time to name them. It may throw. */
+export type Wait = (delayMs: number, workers: readonly number[]) => Promise<void>;
+
+export interface ReadOrder {
+  /** Values that have expired by this time are left out. */
+  readonly nowMs: number;
+  readonly onProgress: OnProgress;
+  readonly wait: Wait;
+}
 
 /** A backup that was chosen for a restore. */
 export interface RestoreSource {
@@ -52,9 +101,17 @@ export interface RestoreSource {
   readonly atMs: number;
   /** A name occurs twice if the namespace was recreated. `read` returns at most one of them. */
   readonly namespaces: readonly Namespace[];
-  /** The files that the manifests list for this moment. `read` verifies all of them. */
-  readonly files: { readonly nodes: number; readonly segments: number; readonly bytes: number };
+  /** It has fewer jobs than requested if the backup is small. */
+  readonly share: Share;
   readonly warnings: readonly string[];
-  /** Verifies and merges the backup, leaving out what has expired by `nowMs`. @throws KvError */
-  readonly read: (nowMs: number, onProgress: OnProgress) => Promise<Snapshot>;
+  /**
+   * Creates or finds the temporary files of the restore, and returns their folder.
+   * @param target the options that choose where the keys go, in words
+   * @throws KvError
+   */
+  readonly prepare: (target: readonly string[]) => Promise<string>;
+  /** Verifies and merges the backup, together with the other workers. @throws KvError */
+  readonly read: (order: ReadOrder) => Promise<Snapshot>;
+  /** Says that no worker needs the temporary files any more. */
+  readonly complete: () => void;
 }

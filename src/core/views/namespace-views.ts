@@ -1,4 +1,8 @@
-import type { NamespaceDefaults, NamespaceSpec } from '../metadata/cluster-metadata.js';
+import type {
+  NamespaceDefaults,
+  NamespaceRestore,
+  NamespaceSpec,
+} from '../metadata/cluster-metadata.js';
 
 /** A namespace with its actual replica counts. */
 export interface NamespaceView extends NamespaceSpec {
@@ -6,6 +10,8 @@ export interface NamespaceView extends NamespaceSpec {
   readonly id: number;
   /** Replicas per data centre, capped by its node count. */
   readonly copies: Readonly<Record<string, number>>;
+  /** The latest restore into it; absent if there was none. */
+  readonly restore?: NamespaceRestore | undefined;
 }
 
 /** One node's view of all namespaces. */

@@ -6,6 +6,7 @@ import { copiesByCentre } from '../../core/metadata/replication.js';
 import { majority } from '../../core/metadata/voters.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
 import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.js';
+import { restoreText, unfinishedRestore } from '../../core/restore/restore-state.js';
 import { jobOf } from '../../core/topology/topology-plan.js';
 import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
@@ -50,6 +51,7 @@ export function* alertsOf(
     ...first,
     ...clusterAlerts(context, nodes),
     ...backupAlerts(context.view.metadata, context.atMs),
+    ...restoreAlerts(context.view.metadata),
     ...recoveredUserAlerts(context),
     ...securityAlerts(context.view.metadata.clusterName, securityReports(nodes), context.atMs),
   ];
@@ -225,6 +227,22 @@ function copiesAlerts(metadata: ClusterMetadata): AlertView[] {
       const hints = metadata.opened ? [] : ['kv help node start'];
       return alert('warn', 'KV_FEWER_COPIES', { node: undefined, message, hints });
     });
+}
+
+/** Alerts once on each unfinished restore. */
+function restoreAlerts({ namespaces }: ClusterMetadata): AlertView[] {
+  const byText = new Map<string, string[]>();
+  for (const namespace of namespaces) {
+    const restore = unfinishedRestore(namespace);
+    if (restore === undefined) continue;
+    const text = restoreText(restore);
+    byText.set(text, [...(byText.get(text) ?? []), namespace.name]);
+  }
+  return [...byText].map(([text, names]) => {
+    const message = `the restore of ${names.join(', ')} is ${text}`;
+    const hints = ['kv help restore'];
+    return alert('warn', 'KV_RESTORE_UNFINISHED', { node: undefined, message, hints });
+  });
 }
 
 /** Alerts on a paused or stalled plan. */

@@ -70,6 +70,7 @@ function adminCalls(running: () => KvNode, clock: Clock): ServedAdminCalls {
     changeTopology: async (order, ms, by) => await running().admin.topology.change(order, ms, by),
     restore: {
       mark: async (mark, ms) => await running().restore.mark(mark, ms),
+      change: async (change, ms, by) => await running().restore.change(change, ms, by),
       load: async (batch, ms) => await running().restore.load(batch, ms),
     },
     backup: async (call, ms, by) => await running().backups.call(call, ms, by),

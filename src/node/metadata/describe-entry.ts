@@ -7,6 +7,7 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import { describePlan, describeStep } from '../../core/topology/describe-plan.js';
+import { restoreText } from '../../core/restore/restore-state.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
@@ -49,6 +50,8 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
       return `namespace ${namespaceOf(change.id)} has new defaults`;
     case 'drop-namespace':
       return `namespace ${change.id} is dropped`;
+    case 'set-restore':
+      return `the restore of ${change.namespaceIds.map(namespaceOf).join(', ')} is ${change.restore === undefined ? 'abandoned' : restoreText(change.restore)}`;
     case 'stage-join': {
       const instead =
         change.replaces === undefined ? '' : ` in place of ${nameOf(change.replaces)}`;

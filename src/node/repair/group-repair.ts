@@ -1,9 +1,9 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
-import type { ClusterSettings } from '../../core/settings.js';
+import { watermarkLimitMs } from '../../core/restore/restore-state.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
@@ -165,7 +165,7 @@ export class GroupRepairs {
     const isWhole = partners.length === group.owners.length;
     const { runs, isMoving = false } = group;
     const gainers = asked.flatMap((id, place) => (group.gainers?.includes(id) ? [place] : []));
-    const floorMs = isWhole && !isMoving ? this.#floorMs(group, view.metadata.settings) : 0;
+    const floorMs = isWhole && !isMoving ? this.#floorMs(group, view.metadata) : 0;
     const rateOf = (bytesPerSecond: number): number => bytesPerSecond * this.#shareOf(group);
     const bulkRate = (): number =>
       rateOf(isMoving ? order.bytesPerSecond : this.#refillRate(group.owners.length));
@@ -268,7 +268,7 @@ export class GroupRepairs {
    * Returns the purge watermark to set once the owners are in sync, or 0 for no change. No hint,
    * delayed write or skewed clock can add a version at or below it.
    */
-  #floorMs({ namespace, runs }: RepairGroup, settings: ClusterSettings): number {
+  #floorMs({ namespace, runs }: RepairGroup, { settings, namespaces }: ClusterMetadata): number {
     const { hlc, floors } = this.#parts;
     // The gainers of an interrupted plan keep their records but miss deletes, like a down owner.
     if (this.#parts.metadata.current()?.metadata.plan?.origin !== undefined) return 0;
@@ -277,7 +277,10 @@ export class GroupRepairs {
     if (!hlc.isCompared()) return 0;
     // Subtract the skew limit, so that even an owner with a slow clock has rejected writes this old
     // since the repair started.
-    const floorMs = hlc.ownMs() - forgottenAgeMs(settings) - settings.clockSkewMaxMs;
+    const floorMs = Math.min(
+      hlc.ownMs() - forgottenAgeMs(settings) - settings.clockSkewMaxMs,
+      watermarkLimitMs(namespaces.find(({ id }) => id === namespace)),
+    );
     const held = runs.flatMap((run) => floors.within(namespace, run));
     const lowest = held.reduce((least, { value }) => Math.min(least, value), Infinity);
     // Raise in steps, because each costs a synced write on every owner. A short grace period needs

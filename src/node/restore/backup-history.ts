@@ -4,17 +4,24 @@ import { frameEntries, type FrameOperation } from '../store/log/frame.js';
 import { decodeSegments, SEGMENTS_KEY, WHOLE_KEY } from '../store/log/own-keys.js';
 import type { SegmentTable } from '../store/log/segment-table.js';
 import { LOSS_KEY } from '../store/system-keys.js';
-import { framesOf, type BackupLog, type BackupLogs, type BackupSegment } from './backup-log.js';
+import { framesOf, type BackupLog, type SegmentName } from './backup-log.js';
 import { ceilingOf } from './log-reader.js';
 
-/** Logs that hold the state of every moment from `fromMs` to `toMs`. */
-interface HistoryWindow {
+/** Segments that hold the state of every moment from `fromMs` to `toMs`. */
+export interface HistoryWindow {
   readonly fromMs: number;
   readonly toMs: number;
-  readonly logs: readonly BackupLog[];
+  readonly segments: readonly SegmentName[];
 }
 
-type SegmentName = Pick<BackupSegment, 'number' | 'seed' | 'bytes'>;
+interface HistoryOrder {
+  /** The node's parts in all backups. */
+  readonly parts: readonly BackupLog[];
+  readonly skewMs: number;
+  /** The search ends here, so its cost depends on the bytes written since, not on the whole log. */
+  readonly sinceMs: number;
+  readonly onSegment: () => void;
+}
 
 /** A point in a log at which older versions may have disappeared. */
 interface Break {
@@ -33,116 +40,73 @@ interface SegmentNotes {
 }
 
 /**
- * Finds the moments that a series of backups can restore.
+ * Finds the moments that a series of backups can restore for one node. The windows do not overlap,
+ * and the newest is first.
  *
  * A log keeps overwritten versions until the collector drops their segment. Its history is
  * therefore complete since the last drop of a segment that no backup holds. Segments that were
  * dropped before that point must not be read: the removals of their records may be gone. The same
  * holds for the log as it was just before each missing segment, which can give earlier windows.
+ * @throws KvError KV_BACKUP_DAMAGED
  */
-export class BackupHistory {
-  readonly #backups: readonly BackupLogs[];
-  readonly #notes = new Map<string, SegmentNotes>();
-
-  /** @param backups of one cluster, oldest first */
-  constructor(backups: readonly BackupLogs[]) {
-    this.#backups = backups;
+export async function windowsOfLog(
+  log: BackupLog,
+  order: HistoryOrder,
+): Promise<readonly HistoryWindow[]> {
+  const { parts, skewMs, sinceMs, onSegment } = order;
+  const known = new Map<string, SegmentName>();
+  for (const part of parts) for (const one of await part.segments()) known.set(idOf(one), one);
+  const segments = await log.segments();
+  let window = await extend(segments, { log, known, ...order });
+  const windows = [window];
+  const present = new Set(segments.map(({ number }) => number));
+  for (const last of segments.slice(0, -1).reverse()) {
+    if (window.fromMs <= sinceMs) break;
+    if (last.number >= window.firstRead || present.has(last.number + 1)) continue;
+    onSegment();
+    const { kept, lastCeilingMs } = await readNotes(log, last);
+    const toMs = Math.min(window.fromMs - 1, lastCeilingMs - LIMITS.hlcReserveMs - skewMs);
+    if (lastCeilingMs > 0 && toMs < sinceMs) break;
+    const older = kept?.flatMap((one) => known.get(idOf(one)) ?? []);
+    if (older === undefined || older.length !== kept?.length) continue;
+    window = { ...(await extend([...older, last], { log, known, ...order })), toMs };
+    windows.push(window);
   }
-
-  /**
-   * Returns the windows that a backup covers together with the segments of the others.
-   * @throws KvError KV_BACKUP_DAMAGED
-   */
-  async windowsOf(backup: BackupLogs): Promise<readonly HistoryWindow[]> {
-    // Versions come from clients' clocks, and the times in a log from the node's.
-    const { clockSkewMaxMs } = backup.metadata.settings;
-    let shared: readonly HistoryWindow[] = [
-      { fromMs: this.#sameRingSinceMs(backup), toMs: backup.upToMs, logs: [] },
-    ];
-    for (const log of backup.logs) {
-      const own = await this.#windowsOfLog(log, clockSkewMaxMs);
-      shared = shared
-        .flatMap((a) => own.map((b) => intersection(a, b)))
-        .filter(({ fromMs, toMs }) => fromMs <= toMs);
-    }
-    return shared;
-  }
-
-  /** A plan moves only the newest versions, so history starts at the first backup after it. */
-  #sameRingSinceMs({ metadata }: BackupLogs): number {
-    if (metadata.plan !== undefined) return Infinity;
-    const ended = metadata.ended?.at(-1);
-    if (ended === undefined) return 0;
-    const first = this.#backups.find((one) => one.metadata.epoch >= ended.epoch);
-    return (first?.upToMs ?? Infinity) + LIMITS.hlcReserveMs;
-  }
-
-  /** Returns windows that do not overlap, newest first. */
-  async #windowsOfLog(log: BackupLog, skewMs: number): Promise<readonly HistoryWindow[]> {
-    const parts = this.#backups.flatMap(({ logs }) =>
-      logs.filter((one) => one.nodeId === log.nodeId),
-    );
-    const known = new Map(parts.flatMap((part) => part.segments).map((one) => [idOf(one), one]));
-    let window = await this.#extend(log, known, skewMs);
-    const windows = [window];
-    const present = new Set(log.segments.map(({ number }) => number));
-    for (const last of log.segments.slice(0, -1).reverse()) {
-      if (last.number >= window.firstRead || present.has(last.number + 1)) continue;
-      const { kept, lastCeilingMs } = await readNotes(log.name, last);
-      const older = kept?.flatMap((one) => known.get(idOf(one)) ?? []);
-      if (older === undefined || older.length !== kept?.length) continue;
-      const toMs = Math.min(window.fromMs - 1, lastCeilingMs - LIMITS.hlcReserveMs - skewMs);
-      window = {
-        ...(await this.#extend({ ...log, segments: [...older, last] }, known, skewMs)),
-        toMs,
-      };
-      windows.push(window);
-    }
-    return windows;
-  }
-
-  /** Walks a log backwards, and undoes each drop for as long as a backup has the segment. */
-  async #extend(
-    log: BackupLog,
-    known: ReadonlyMap<string, BackupSegment>,
-    skewMs: number,
-  ): Promise<HistoryWindow & { readonly firstRead: number }> {
-    const used = new Map(log.segments.map((one) => [one.number, one]));
-    let breakMs: number | undefined;
-    let beginMs = Infinity;
-    let firstRead = Infinity;
-    const numbers = new Set([...known.values()].map(({ number }) => number));
-    for (const number of [...numbers].sort((a, b) => b - a)) {
-      const segment = used.get(number);
-      if (segment === undefined || breakMs !== undefined) continue;
-      const { breaks, firstCeilingMs } = await this.#notesOf(log, segment);
-      firstRead = number;
-      beginMs = Math.min(beginMs, firstCeilingMs - LIMITS.hlcReserveMs);
-      for (const { dropped, ceilingMs } of breaks) {
-        const kept = dropped && known.get(idOf(dropped));
-        if (kept === undefined) breakMs ??= ceilingMs + skewMs;
-        else if (breakMs === undefined) used.set(kept.number, kept);
-      }
-    }
-    const segments = [...used.values()].sort((a, b) => a.number - b.number);
-    return { fromMs: breakMs ?? beginMs, toMs: Infinity, logs: [{ ...log, segments }], firstRead };
-  }
-
-  async #notesOf({ nodeId, name }: BackupLog, segment: BackupSegment): Promise<SegmentNotes> {
-    const id = `${nodeId} ${idOf(segment)}`;
-    const notes = this.#notes.get(id) ?? (await readNotes(name, segment));
-    // Keeping the table of every segment would take quadratic memory.
-    this.#notes.set(id, { ...notes, kept: undefined });
-    return notes;
-  }
+  return windows;
 }
 
-function intersection(a: HistoryWindow, b: HistoryWindow): HistoryWindow {
-  return {
-    fromMs: Math.max(a.fromMs, b.fromMs),
-    toMs: Math.min(a.toMs, b.toMs),
-    logs: [...a.logs, ...b.logs],
-  };
+interface Search extends HistoryOrder {
+  readonly log: BackupLog;
+  readonly known: ReadonlyMap<string, SegmentName>;
+}
+
+/** Walks a log backwards, and undoes each drop for as long as a backup has the segment. */
+async function extend(
+  newest: readonly SegmentName[],
+  { log, known, skewMs, sinceMs, onSegment }: Search,
+): Promise<HistoryWindow & { readonly firstRead: number }> {
+  const used = new Map(newest.map((one) => [one.number, one]));
+  let breakMs: number | undefined;
+  let beginMs = Infinity;
+  let firstRead = Infinity;
+  const numbers = new Set([...known.values()].map(({ number }) => number));
+  for (const number of [...numbers].sort((a, b) => b - a)) {
+    const segment = used.get(number);
+    if (segment === undefined || breakMs !== undefined) continue;
+    onSegment();
+    const { breaks, firstCeilingMs } = await readNotes(log, segment);
+    firstRead = number;
+    beginMs = Math.min(beginMs, firstCeilingMs - LIMITS.hlcReserveMs);
+    for (const { dropped, ceilingMs } of breaks) {
+      const kept = dropped && known.get(idOf(dropped));
+      if (kept === undefined) breakMs ??= ceilingMs + skewMs;
+      else if (breakMs === undefined) used.set(kept.number, kept);
+    }
+    // Stopping is the same as finding a break just before this segment.
+    if (firstCeilingMs + skewMs <= sinceMs) breakMs ??= firstCeilingMs + skewMs;
+  }
+  const segments = [...used.values()].sort((a, b) => a.number - b.number);
+  return { fromMs: breakMs ?? beginMs, toMs: Infinity, segments, firstRead };
 }
 
 /** A node that has lost its log uses its segment numbers again. */
@@ -150,12 +114,12 @@ function idOf({ number, seed, bytes }: SegmentName): string {
   return `${number} ${seed} ${bytes}`;
 }
 
-async function readNotes(node: string, segment: BackupSegment): Promise<SegmentNotes> {
+async function readNotes(log: BackupLog, segment: SegmentName): Promise<SegmentNotes> {
   const breaks: Break[] = [];
   let older: SegmentTable | undefined;
   let ceilingMs = 0;
   let firstCeilingMs = Infinity;
-  for await (const { frame } of framesOf(node, segment))
+  for await (const { frame } of framesOf(log, segment))
     for (const { operation } of frameEntries(frame)) {
       ceilingMs = ceilingOf(operation) ?? ceilingMs;
       if (ceilingMs > 0) firstCeilingMs = Math.min(firstCeilingMs, ceilingMs);

@@ -5,20 +5,25 @@ import { SegmentReader } from '../store/log/segment-reader.js';
 import { SEGMENT_HEADER, type SegmentId } from '../store/log/segment.js';
 
 /** A sealed log segment in a backup. */
-export interface BackupSegment extends SegmentId {
+export interface SegmentName extends SegmentId {
   readonly bytes: number;
-  /** Names the file in messages. */
-  readonly path: string;
-  /** Reads exactly `length` bytes. @throws KvError */
-  readonly read: (position: number, length: number) => Promise<Uint8Array>;
 }
 
 /** One node's part of a backup. */
 export interface BackupLog {
   readonly nodeId: NodeId;
   readonly name: string;
-  /** In ascending order. */
-  readonly segments: readonly BackupSegment[];
+  /** The number and the size of its segments. */
+  readonly count: number;
+  readonly bytes: number;
+  /** Lists them in ascending order. The lists of all nodes do not fit in memory. @throws KvError */
+  readonly segments: () => Promise<readonly SegmentName[]>;
+  /** Names the file of any segment of this node, for messages. */
+  readonly pathOf: (segment: SegmentName) => string;
+  /** Reads exactly `length` bytes of it. @throws KvError */
+  readonly read: (segment: SegmentName, position: number, length: number) => Promise<Uint8Array>;
+  /** Finds missing and truncated files without reading them. @throws KvError */
+  readonly checkSizes: (segments: readonly SegmentName[]) => Promise<void>;
 }
 
 /** What a restore needs to know about a backup, however it is stored. */
@@ -40,18 +45,22 @@ export function damagedPart(node: string, problem: string): KvError {
 
 /** Yields a segment's frames, with a reader for their values. @throws KvError KV_BACKUP_DAMAGED */
 export async function* framesOf(
-  node: string,
-  segment: BackupSegment,
+  log: BackupLog,
+  segment: SegmentName,
 ): AsyncGenerator<{ readonly frame: Frame; readonly reader: SegmentReader }, void, undefined> {
-  const { bytes, path, read } = segment;
-  const reader = new SegmentReader({ read: (_name, at, length) => read(at, length) }, segment, {
-    bytes,
-    skipsBadBlocks: false,
-  });
+  const { bytes } = segment;
+  const reader = new SegmentReader(
+    { read: (_name, at, length) => log.read(segment, at, length) },
+    segment,
+    {
+      bytes,
+      skipsBadBlocks: false,
+    },
+  );
   for (let position = SEGMENT_HEADER; position < bytes;) {
     const frame = await reader.frameAt(position);
     if (frame === undefined || frame.end > bytes)
-      throw damagedPart(node, `${path} is damaged at byte ${position}`);
+      throw damagedPart(log.name, `${log.pathOf(segment)} is damaged at byte ${position}`);
     yield { frame, reader };
     position = frame.end;
   }

@@ -1,6 +1,7 @@
 import { compareBytes } from '../../stdx/bytes.js';
 import { Heap } from '../../stdx/heap.js';
-import { ITEM_HEADER, itemAt, ItemBuffer, Spool, type Item, type Scratch } from './spool.js';
+import { ITEM_HEADER, itemAt, ItemBuffer, Spool, type Item, type Run } from './spool.js';
+import type { Scratch } from './work-folder.js';
 
 interface SortLimits {
   /** Bytes that are sorted in memory. */
@@ -19,7 +20,7 @@ export class ExternalSort {
   readonly #buffer = new ItemBuffer();
   #offsets: number[] = [];
   /** The sorted runs, by how often their items were merged. */
-  readonly #levels: Spool[][] = [];
+  readonly #levels: Run[][] = [];
   #count = 0;
 
   constructor(scratch: Scratch, limits = SORT_LIMITS) {
@@ -52,17 +53,22 @@ export class ExternalSort {
     }
     this.#offsets = [];
     this.#buffer.clear();
+    await run.flush();
+    await this.#keep(run, 0);
+  }
+
+  /** Adds items that are already sorted. `count` leaves them out. */
+  async addRun(run: Run): Promise<void> {
     await this.#keep(run, 0);
   }
 
   /** Yields all items in order, in pages. Call it once. */
   async *sorted(): AsyncGenerator<readonly Item[], void, undefined> {
-    await this.spill();
+    if (this.#offsets.length > 0) await this.spill();
     yield* merged(this.#levels.flat());
   }
 
-  async #keep(run: Spool, level: number): Promise<void> {
-    await run.flush();
+  async #keep(run: Run, level: number): Promise<void> {
     const runs = (this.#levels[level] ??= []);
     if (runs.push(run) < this.#limits.fanIn) return;
     const longer = new Spool(await this.#scratch());
@@ -71,6 +77,7 @@ export class ExternalSort {
         longer.add(item);
         if (longer.isFull) await longer.flush();
       }
+    await longer.flush();
     await this.#keep(longer, level + 1);
   }
 }
@@ -96,7 +103,7 @@ interface Cursor {
 }
 
 /** Merges sorted runs, then deletes them. */
-async function* merged(runs: readonly Spool[]): AsyncGenerator<readonly Item[], void, undefined> {
+async function* merged(runs: readonly Run[]): AsyncGenerator<readonly Item[], void, undefined> {
   const heap = new Heap<Cursor>((a, b) => compareItems(a.item, b.item));
   const advance = (blocks: Cursor['blocks'], items: Cursor['items']): boolean => {
     const next = items.next();

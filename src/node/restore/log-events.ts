@@ -1,3 +1,4 @@
+import { RING_SIZE } from '../../core/ring/token.js';
 import { FieldReader, FieldWriter } from '../../core/serial/fields.js';
 import type { Vote } from '../../core/serial/serial-messages.js';
 import type { DataKey } from '../../core/version/data-key.js';
@@ -5,6 +6,7 @@ import { decodeRecordHead, decodeVerifiedRecord } from '../../core/version/recor
 import type { RecordHead } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
+import type { SegmentName } from './backup-log.js';
 
 /** A removal is first, because it can have the same position as the value after it. */
 const KINDS = ['removed', 'stored', 'corrupt', 'hinted', 'proposed'] as const;
@@ -23,6 +25,8 @@ export interface KeyEvent {
   readonly bytes: Uint8Array;
   /** The version of the proposal, or the version that a corrupt record claims. */
   readonly version?: Version | undefined;
+  /** Completes the name of a large record's segment, so that reading it needs no manifest. */
+  readonly file?: Omit<SegmentName, 'number'> | undefined;
 }
 
 /** A node's vote in a serial partition. Encoded votes sort by ballot, highest first. */
@@ -35,8 +39,19 @@ export interface Subject extends DataKey {
   readonly isVote: boolean;
 }
 
-export function encodeSubject({ namespace, token, key }: DataKey, isVote: boolean): Uint8Array {
+/** Returns the first token of one of the ring's equal pieces. */
+export function firstTokenOf(piece: number, pieces: number): number {
+  return Math.ceil((piece * RING_SIZE) / pieces);
+}
+
+/** The result starts with the token's piece, as u16be. */
+export function encodeSubject(
+  { namespace, token, key }: DataKey,
+  isVote: boolean,
+  pieces: number,
+): Uint8Array {
   return new FieldWriter()
+    .u16(Math.floor((token * pieces) / RING_SIZE))
     .u32(namespace)
     .u32(token)
     .u8(isVote ? 0 : 1)
@@ -45,7 +60,7 @@ export function encodeSubject({ namespace, token, key }: DataKey, isVote: boolea
 }
 
 export function decodeSubject(bytes: Uint8Array): Subject {
-  const fields = new FieldReader(bytes);
+  const fields = new FieldReader(bytes.subarray(2));
   return {
     namespace: fields.u32(),
     token: fields.u32(),
@@ -60,6 +75,7 @@ export function encodeKeyEvent(event: KeyEvent): Uint8Array {
   fields.u8(KINDS.indexOf(event.kind)).u32(event.length);
   return fields
     .optional(event.version, (one) => fields.version(one))
+    .optional(event.file, ({ seed, bytes }) => fields.u32(seed).u32(bytes))
     .raw(event.bytes)
     .view();
 }
@@ -73,6 +89,7 @@ export function decodeKeyEvent(bytes: Uint8Array): KeyEvent {
     kind: KINDS[fields.u8()]!,
     length: fields.u32(),
     version: fields.optional(() => fields.version()),
+    file: fields.optional(() => ({ seed: fields.u32(), bytes: fields.u32() })),
     bytes: fields.raw(),
   };
 }

@@ -1,6 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import { SlotMap } from '../../core/repair/slot-map.js';
-import { slotOf } from '../../core/ring/token.js';
+import type { ValuedRun } from '../../core/repair/slot-map.js';
 import type { Vote } from '../../core/serial/serial-messages.js';
 import {
   decodeHead,
@@ -30,6 +29,7 @@ import { isDataKey } from '../store/log/record-keys.js';
 import type { SegmentReader } from '../store/log/segment-reader.js';
 import { unsealRuns } from '../store/sealed-runs.js';
 import { CEILING_KEY, FLOORS, namespaceOfKey, unsealU48 } from '../store/system-keys.js';
+import type { SegmentName } from './backup-log.js';
 import type { ExternalSort } from './external-sort.js';
 import { encodeKeyEvent, encodeSubject, encodeVote, type KeyEvent } from './log-events.js';
 
@@ -43,6 +43,31 @@ interface LogReaderParts {
   readonly namespaces: ReadonlySet<number>;
   /** Later changes are left out. Infinity reads everything. */
   readonly atMs: number;
+  readonly pieces: number;
+}
+
+/** What a run of segments says about one node's log as a whole. */
+export interface LogNotes {
+  readonly source: number;
+  /**
+   * The frame in which the clock ceiling passed `atMs`. Removals and watermarks have no version, so
+   * they are ignored from here. That is slightly early, which only keeps a purged tombstone.
+   */
+  readonly passedAt?: Origin | undefined;
+  /** The last purge watermarks before it, by namespace. Absent if no frame came before it. */
+  readonly watermarks?: Readonly<Record<number, readonly ValuedRun[]>> | undefined;
+  readonly corruptValues: number;
+}
+
+/** Joins the notes of two runs of one log. Each segment's first frame repeats the watermarks. */
+export function joinNotes(earlier: LogNotes, later: LogNotes): LogNotes {
+  const { source, passedAt, watermarks } = earlier;
+  return {
+    source,
+    passedAt: passedAt ?? later.passedAt,
+    watermarks: passedAt === undefined ? (later.watermarks ?? watermarks) : watermarks,
+    corruptValues: earlier.corruptValues + later.corruptValues,
+  };
 }
 
 /** A value in the log. */
@@ -58,35 +83,34 @@ export function ceilingOf(operation: FrameOperation): number | undefined {
   return unsealU48(CEILING_KEY, operation.value);
 }
 
-/** Verifies one node's log, and turns it into events for the sort. */
+/** Verifies a run of one node's segments, and turns it into events for the sort. */
 export class LogReader {
   readonly #parts: LogReaderParts;
-  readonly #watermarks = new Map<number, SlotMap>();
-  /**
-   * The frame in which the clock ceiling passed `atMs`. Removals and watermarks have no version, so
-   * they are ignored from here. That is slightly early, which only keeps a purged tombstone.
-   */
+  #watermarks: Record<number, readonly ValuedRun[]> | undefined;
   #passedAt: Origin | undefined;
   #corruptValues = 0;
+  #segment: SegmentName | undefined;
 
   constructor(parts: LogReaderParts) {
     this.#parts = parts;
   }
 
-  get corruptValues(): number {
-    return this.#corruptValues;
-  }
-
-  watermarkOf({ namespace, token }: DataKey): number {
-    return this.#watermarks.get(namespace)?.at(slotOf(token)) ?? 0;
+  notes(): LogNotes {
+    return {
+      source: this.#parts.source,
+      passedAt: this.#passedAt,
+      watermarks: this.#watermarks,
+      corruptValues: this.#corruptValues,
+    };
   }
 
   /** Adds the next frame. @throws KvError */
-  async add(frame: Frame, reader: SegmentReader): Promise<void> {
+  async add(frame: Frame, reader: SegmentReader, segment: SegmentName): Promise<void> {
+    this.#segment = segment;
     const entries = [...frameEntries(frame)];
     if (entries.some(({ operation }) => (ceilingOf(operation) ?? 0) > this.#parts.atMs))
-      this.#passedAt ??= frame;
-    if (frame.isFirst && this.#passedAt === undefined) this.#watermarks.clear();
+      this.#passedAt ??= { segment: frame.segment, position: frame.position };
+    if (frame.isFirst && this.#passedAt === undefined) this.#watermarks = {};
     const bodyAt = frame.position + FRAME_HEADER + frame.directory.length;
     const body = await reader.bytes(bodyAt, frame.end - bodyAt);
     let position = bodyAt;
@@ -104,16 +128,16 @@ export class LogReader {
   }
 
   #setRaw(key: Uint8Array, value: Uint8Array): void {
-    if (this.#passedAt === undefined && key[0] === FLOORS.gte[0] && key[1] === FLOORS.gte[1])
-      this.#watermarks.set(namespaceOfKey(key), new SlotMap(unsealRuns(key, value)));
+    if (this.#passedAt !== undefined || key[0] !== FLOORS.gte[0] || key[1] !== FLOORS.gte[1])
+      return;
+    const namespace = namespaceOfKey(key);
+    if (this.#parts.namespaces.has(namespace))
+      (this.#watermarks ??= {})[namespace] = unsealRuns(key, value) ?? [];
   }
 
   #remove(key: Uint8Array, { segment, position }: Origin): void {
     const { source, namespaces } = this.#parts;
-    const passed = this.#passedAt;
     if (!isDataKey(key) || !namespaces.has(namespaceOfData(key))) return;
-    if (passed !== undefined && (segment - passed.segment || position - passed.position) >= 0)
-      return;
     this.#emit(key, { source, segment, position, kind: 'removed', length: 0, bytes: NO_BYTES });
   }
 
@@ -172,10 +196,13 @@ export class LogReader {
   }
 
   #vote(partition: DataKey, vote: Vote | undefined): void {
-    const { sort, source, atMs } = this.#parts;
+    const { sort, source, atMs, pieces } = this.#parts;
     if (vote === undefined) this.#corruptValues += 1;
     else if (vote.version.ms <= atMs)
-      sort.add({ key: encodeSubject(partition, true), value: encodeVote({ source, ...vote }) });
+      sort.add({
+        key: encodeSubject(partition, true, pieces),
+        value: encodeVote({ source, ...vote }),
+      });
   }
 
   /** Emits a record, which is a view of `within` if it is large. Returns whether it is intact. */
@@ -199,13 +226,14 @@ export class LogReader {
       const position =
         within.place.position + (isLarge ? value.byteOffset - within.value.byteOffset : 0);
       const bytes = isLarge ? headOf(value) : value;
-      this.#emit(key, { source, segment, position, kind, length, bytes, version });
+      const file = isLarge ? this.#segment : undefined;
+      this.#emit(key, { source, segment, position, kind, length, bytes, version, file });
     }
     return record !== 'corrupt';
   }
 
   #emit(dataKey: Uint8Array, event: KeyEvent): void {
-    const key = encodeSubject(decodeDataKey(dataKey), false);
+    const key = encodeSubject(decodeDataKey(dataKey), false, this.#parts.pieces);
     this.#parts.sort.add({ key, value: encodeKeyEvent(event) });
   }
 }

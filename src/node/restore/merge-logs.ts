@@ -1,14 +1,14 @@
-import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { SlotMap } from '../../core/repair/slot-map.js';
 import type {
-  NamespaceSnapshot,
-  OnProgress,
+  KeyCounts,
+  Piece,
   Snapshot,
   SnapshotKey,
   SnapshotValue,
 } from '../../core/restore/snapshot.js';
-import { partitionOf } from '../../core/ring/token.js';
+import { partitionOf, slotOf } from '../../core/ring/token.js';
 import { recordOfSet, setOf } from '../../core/siblings/set-codec.js';
 import { visibleValues } from '../../core/siblings/sibling-set.js';
 import { decodeDataKey, encodeDataKey } from '../../core/version/data-key.js';
@@ -16,9 +16,10 @@ import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { assert } from '../../stdx/assert.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { equalBytes } from '../../stdx/bytes.js';
+import { equalBytes, fromHex, toHex } from '../../stdx/bytes.js';
 import { forgottenAgeMs } from '../repair/forgotten-age.js';
-import { damagedPart, framesOf, type BackupLogs, type BackupSegment } from './backup-log.js';
+import type { Origin } from '../store/log/frame.js';
+import { damagedPart, type BackupLogs } from './backup-log.js';
 import { BackupOwners } from './backup-owners.js';
 import { ExternalSort } from './external-sort.js';
 import { KeyMerge } from './key-merge.js';
@@ -27,143 +28,183 @@ import {
   decodeSubject,
   decodeVote,
   encodeKeyEvent,
+  firstTokenOf,
   type KeyEvent,
   type Subject,
 } from './log-events.js';
-import { LogReader } from './log-reader.js';
 import { PartitionCut } from './partition-cut.js';
-import { Spool, type Scratch } from './spool.js';
+import { eventsFile, sortLogs, type ReadParts, type SortedLogs } from './sort-logs.js';
+import { openSection, SectionWriter } from './spool.js';
+import { damagedWork } from './work-folder.js';
 
-interface MergeOrder {
-  readonly backup: BackupLogs;
-  readonly namespaces: readonly Namespace[];
-  /** An earlier moment to restore. The logs must hold its history; see `BackupHistory`. */
-  readonly atMs?: number | undefined;
+interface MergeOrder extends ReadParts {
   /** Values that have expired by this time are left out. */
   readonly nowMs: number;
-  readonly scratch: Scratch;
-  readonly onProgress: OnProgress;
 }
+
+/** The counts of a namespace, and its first unreadable keys in hex. */
+type Tally = Record<keyof KeyCounts, number> & { readonly unreadableKeys: string[] };
 
 const UNREADABLE_KEYS_KEPT = 100;
 
 /**
- * Merges the logs of a backup into the value of each key, in bounded memory. It verifies every
- * frame and value, so a restore finds damage before its first write.
+ * Merges the logs of a backup into the value of each key, in bounded memory. Each worker sorts a
+ * part of the segments, and then merges a part of the ring from what all have sorted. It resolves
+ * when every frame and value is verified, so a restore finds damage before its first write.
  * @throws KvError KV_BACKUP_DAMAGED, KV_FORMAT_UNKNOWN, KV_IO_FAILED
  */
-export async function mergeLogs(order: MergeOrder): Promise<Snapshot> {
-  const sort = new ExternalSort(order.scratch);
-  const readers = await readLogs(order, sort);
-  const merge = new LogMerge(order, readers, new Spool(await order.scratch()));
+export async function mergeLogs(parts: MergeOrder): Promise<Snapshot> {
+  const order = { ...parts, namespaces: parts.namespaces.toSorted((a, b) => a.id - b.id) };
+  const { backup, namespaces, pieces, folder, runner } = order;
+  const sorted = await sortLogs(order);
+  const merge = new LogMerge(order, sorted);
+  const results = await runner.own({ name: 'merge', tasks: pieces, run: (at) => merge.run(at) });
+  const own = sumOf(results, namespaces);
+  const whole = sumOf(await runner.exchange('merge', own), namespaces);
+  for (const task of runner.ofJob(pieces)) await folder.remove(eventsFile(task));
+  const pieceOf = (index: number): Piece => ({
+    index,
+    fromToken: firstTokenOf(index, pieces),
+    toToken: firstTokenOf(index + 1, pieces),
+    keysBefore: results
+      .slice(0, runner.ofWorker(pieces).indexOf(index))
+      .flat()
+      .reduce((sum, { keys }) => sum + keys, 0),
+  });
+  const total = (size: 'count' | 'bytes'): number =>
+    backup.logs.reduce((sum, log) => sum + log[size], 0);
   return {
-    namespaces: await merge.run(sort),
-    corrupt: order.backup.logs
-      .map(({ name }, source) => ({ node: name, values: readers[source]!.corruptValues }))
+    files: { nodes: backup.logs.length, segments: total('count'), bytes: total('bytes') },
+    namespaces: namespaces.map((namespace, at) => ({
+      namespace,
+      own: own[at]!,
+      whole: whole[at]!,
+      unreadableKeys: whole[at]!.unreadableKeys.flatMap((hex) => fromHex(hex) ?? []),
+      read: ({ index }) => keysOf(order, index, at),
+    })),
+    corrupt: sorted.notes
+      .map(({ source, corruptValues: values }) => ({ node: backup.logs[source]!.name, values }))
       .filter(({ values }) => values > 0),
+    eachPiece: (name, run) => runner.own({ name, tasks: pieces, run: (at) => run(pieceOf(at)) }),
+    forget: (name, { index }) => runner.forget(name, index),
   };
 }
 
-async function readLogs(order: MergeOrder, sort: ExternalSort): Promise<readonly LogReader[]> {
-  const { backup, atMs = Infinity, onProgress } = order;
-  const namespaces = new Set(order.namespaces.map(({ id }) => id));
-  const totalBytes = backup.logs
-    .flatMap((log) => log.segments)
-    .reduce((sum, one) => sum + one.bytes, 0);
-  const readers = backup.logs.map((_, source) => new LogReader({ source, sort, namespaces, atMs }));
-  let doneBytes = 0;
-  for (const [source, { name, segments }] of backup.logs.entries())
-    for (const segment of segments) {
-      for await (const { frame, reader } of framesOf(name, segment)) {
-        await readers[source]!.add(frame, reader);
-        if (sort.isFull) await sort.spill();
-        onProgress('reading', doneBytes + frame.end, totalBytes);
-      }
-      doneBytes += segment.bytes;
-    }
-  return readers;
+/** Adds up lists that have one tally for each namespace. */
+function sumOf(lists: readonly (readonly Tally[])[], namespaces: readonly Namespace[]): Tally[] {
+  return namespaces.map((_, at) => {
+    const tallies = lists.map((list) => list[at]!);
+    const sum = (count: keyof KeyCounts): number =>
+      tallies.reduce((total, tally) => total + tally[count], 0);
+    return {
+      keys: sum('keys'),
+      sizeBytes: sum('sizeBytes'),
+      expired: sum('expired'),
+      unreadable: sum('unreadable'),
+      unreadableKeys: tallies.flatMap((one) => one.unreadableKeys).slice(0, UNREADABLE_KEYS_KEPT),
+    };
+  });
 }
 
-/** The counts of a namespace, and the positions of its keys in the spool. */
-interface Tally {
-  readonly namespace: Namespace;
-  readonly unreadableKeys: Uint8Array[];
-  keys: number;
-  sizeBytes: number;
-  expired: number;
-  unreadable: number;
-  from: number;
-  to: number;
+/** Names the file of a piece's winning records, with one section for each namespace. */
+function keysFile(piece: number): string {
+  return `keys-${piece}`;
 }
 
 /** The key or partition whose events are being merged. */
 interface Group {
   readonly sortKey: Uint8Array;
   readonly subject: Subject;
-  readonly tally: Tally;
+  /** The index of its namespace. */
+  readonly section: number;
   readonly merge: KeyMerge | PartitionCut;
 }
 
 class LogMerge {
   readonly #order: MergeOrder;
-  readonly #readers: readonly LogReader[];
-  readonly #spool: Spool;
+  readonly #events: number;
   readonly #owners: BackupOwners;
-  readonly #segments: readonly ReadonlyMap<number, BackupSegment>[];
-  readonly #tallies = new Map<number, Tally>();
+  readonly #sections: ReadonlyMap<number, number>;
+  /** By the index of the log. */
+  readonly #passedAt = new Map<number, Origin | undefined>();
+  readonly #watermarks = new Map<number, ReadonlyMap<number, SlotMap>>();
   /** The serial partitions of the current token. */
   readonly #cuts = new Map<string, PartitionCut>();
 
-  constructor(order: MergeOrder, readers: readonly LogReader[], spool: Spool) {
+  constructor(order: MergeOrder, { events, notes }: SortedLogs) {
     this.#order = order;
-    this.#readers = readers;
-    this.#spool = spool;
+    this.#events = events;
     this.#owners = new BackupOwners(order.backup);
-    this.#segments = order.backup.logs.map(
-      ({ segments }) => new Map(segments.map((one) => [one.number, one])),
-    );
-    const zeros = { keys: 0, sizeBytes: 0, expired: 0, unreadable: 0, from: 0, to: 0 };
-    for (const namespace of order.namespaces)
-      this.#tallies.set(namespace.id, { namespace, unreadableKeys: [], ...zeros });
+    this.#sections = new Map(order.namespaces.map(({ id }, section) => [id, section]));
+    for (const { source, passedAt, watermarks = {} } of notes) {
+      this.#passedAt.set(source, passedAt);
+      const maps = Object.entries(watermarks).map(
+        ([id, runs]) => [Number(id), new SlotMap(runs)] as const,
+      );
+      this.#watermarks.set(source, new Map(maps));
+    }
   }
 
-  async run(sort: ExternalSort): Promise<readonly NamespaceSnapshot[]> {
+  /** Merges one piece into its file. */
+  async run(piece: number): Promise<readonly Tally[]> {
+    const { namespaces, pieces, folder, runner, onProgress } = this.#order;
+    const tasks = runner.ofWorker(pieces);
+    const total = (tasks.length * this.#events) / pieces;
+    let done = (tasks.indexOf(piece) * this.#events) / pieces;
+    const sort = new ExternalSort(folder.scratch);
+    for (let task = 0; task < pieces; task++) {
+      const run = await openSection(folder, eventsFile(task), { section: piece, sections: pieces });
+      if (run !== undefined) await sort.addRun(run);
+    }
+    const tallies = sumOf([], namespaces);
+    const file = new SectionWriter(await folder.create(keysFile(piece)), namespaces.length);
+    const finish = async (ended: Group): Promise<void> => {
+      const kept = await this.#finish(ended, tallies[ended.section]!);
+      if (kept === undefined) return;
+      if (file.needsFlush(ended.section)) await file.flush(ended.section);
+      const [key, tally] = [encodeDataKey(ended.subject), tallies[ended.section]!];
+      tally.keys += 1;
+      tally.sizeBytes += key.length + kept.length;
+      file.add({ key, value: encodeKeyEvent(kept) });
+    };
     let group: Group | undefined;
-    let done = 0;
     for await (const page of sort.sorted()) {
       for (const { key, value } of page) {
         if (group === undefined || !equalBytes(group.sortKey, key)) {
-          const subject = decodeSubject(key);
-          if (group !== undefined) await this.#finish(group, subject);
-          group = this.#begin(key, subject, group);
+          if (group !== undefined) await finish(group);
+          group = this.#begin(key, group);
         }
-        const { merge, subject, tally } = group;
+        const { merge, subject, section } = group;
         if (merge instanceof PartitionCut) {
           merge.add(decodeVote(value));
           continue;
         }
         const event = decodeKeyEvent(value);
-        if (event.kind === 'hinted' && tally.namespace.mode === 'siblings')
-          merge.addHintedSet(await this.#load(encodeDataKey(subject), event));
-        else merge.add(event);
+        if (event.kind === 'hinted' && namespaces[section]!.mode === 'siblings')
+          merge.addHintedSet(await load(this.#order.backup, encodeDataKey(subject), event));
+        else if (!this.#isLateRemoval(event)) merge.add(event);
       }
       done += page.length;
-      this.#order.onProgress('merging', done, sort.count);
+      onProgress('merging', done, Math.max(done, total, 1));
     }
-    if (group !== undefined) await this.#finish(group, undefined);
-    return [...this.#tallies.values()].map(({ from, to, ...counts }) => ({
-      read: () => this.#keys(from, to),
-      ...counts,
-    }));
+    if (group !== undefined) await finish(group);
+    await file.commit();
+    return tallies;
   }
 
-  #begin(sortKey: Uint8Array, subject: Subject, previous: Group | undefined): Group {
-    const tally = this.#tallies.get(subject.namespace);
-    assert(tally !== undefined, 'only the chosen namespaces are sorted');
-    if (tally !== previous?.tally) tally.from = this.#spool.sizeBytes;
-    const isSameToken = tally === previous?.tally && subject.token === previous.subject.token;
+  #isLateRemoval({ kind, source, segment, position }: KeyEvent): boolean {
+    const passed = kind === 'removed' ? this.#passedAt.get(source) : undefined;
+    return passed !== undefined && (segment - passed.segment || position - passed.position) >= 0;
+  }
+
+  #begin(sortKey: Uint8Array, previous: Group | undefined): Group {
+    const subject = decodeSubject(sortKey);
+    const section = this.#sections.get(subject.namespace);
+    assert(section !== undefined, 'only the chosen namespaces are sorted');
+    const isSameToken = section === previous?.section && subject.token === previous.subject.token;
     if (!isSameToken && this.#cuts.size > 0) this.#cuts.clear();
-    return { sortKey, subject, tally, merge: this.#mergeOf(subject, tally.namespace) };
+    const merge = this.#mergeOf(subject, this.#order.namespaces[section]!);
+    return { sortKey, subject, section, merge };
   }
 
   #mergeOf(subject: Subject, namespace: Namespace): Group['merge'] {
@@ -172,7 +213,7 @@ class LogMerge {
     const { writers, voters, needed } = this.#owners.of(namespace, subject.token);
     const owners = writers.map((source) => ({
       source,
-      watermarkMs: this.#readers[source]!.watermarkOf(subject),
+      watermarkMs: this.#watermarks.get(source)?.get(namespace.id)?.at(slotOf(subject.token)) ?? 0,
       isComplete: voters.includes(source),
     }));
     const watermarkMs = owners.reduce((ms, owner) => Math.max(ms, owner.watermarkMs), 0);
@@ -191,83 +232,73 @@ class LogMerge {
     return cut;
   }
 
-  async #finish({ subject, tally, merge }: Group, next: Subject | undefined): Promise<void> {
-    if (merge instanceof KeyMerge) {
-      const dataKey = encodeDataKey(subject);
-      if (merge.isUnreadable()) {
-        tally.unreadable += 1;
-        if (tally.unreadable <= UNREADABLE_KEYS_KEPT)
-          tally.unreadableKeys.push(subject.key.slice());
-      } else if (tally.namespace.mode === 'siblings') await this.#keepSet(tally, dataKey, merge);
-      else this.#keepWinner(tally, dataKey, merge);
+  /** Returns the record to restore, or counts why there is none. */
+  async #finish({ subject, section, merge }: Group, tally: Tally): Promise<KeyEvent | undefined> {
+    if (merge instanceof PartitionCut) return undefined;
+    if (merge.isUnreadable()) {
+      tally.unreadable += 1;
+      if (tally.unreadable <= UNREADABLE_KEYS_KEPT) tally.unreadableKeys.push(toHex(subject.key));
+      return undefined;
     }
-    if (this.#spool.isFull || next?.namespace !== subject.namespace) await this.#spool.flush();
-    tally.to = this.#spool.sizeBytes;
+    const kept =
+      this.#order.namespaces[section]!.mode === 'siblings'
+        ? await this.#unionOf(encodeDataKey(subject), merge)
+        : this.#winnerOf(merge);
+    if (kept !== 'expired') return kept;
+    tally.expired += 1;
+    return undefined;
   }
 
-  #keepWinner(tally: Tally, dataKey: Uint8Array, merge: KeyMerge): void {
+  #winnerOf(merge: KeyMerge): KeyEvent | 'expired' | undefined {
     const winner = merge.winner();
-    if (winner === undefined || winner.head.tombstone) return;
-    if ((winner.head.expiresAtMs ?? Infinity) <= this.#order.nowMs) tally.expired += 1;
-    else this.#keep(tally, dataKey, winner.event);
+    if (winner === undefined || winner.head.tombstone) return undefined;
+    return (winner.head.expiresAtMs ?? Infinity) <= this.#order.nowMs ? 'expired' : winner.event;
   }
 
-  async #keepSet(tally: Tally, dataKey: Uint8Array, merge: KeyMerge): Promise<void> {
-    const set = await merge.union((event) => this.#load(dataKey, event));
+  async #unionOf(dataKey: Uint8Array, merge: KeyMerge): Promise<KeyEvent | 'expired' | undefined> {
+    const { backup, nowMs } = this.#order;
+    const set = await merge.union((event) => load(backup, dataKey, event));
     // Expired siblings stay, so that each sibling has the same index when a restore resumes.
     const values = visibleValues(set, 0);
-    if (values.length === 0) return;
-    if (values.every(({ expiresAtMs = Infinity }) => expiresAtMs <= this.#order.nowMs)) {
-      tally.expired += 1;
-      return;
-    }
+    if (values.length === 0) return undefined;
+    if (values.every(({ expiresAtMs = Infinity }) => expiresAtMs <= nowMs)) return 'expired';
     const bytes = recordOfSet(dataKey, { clock: set.clock, values, receipts: [] }).encoded;
-    const { length } = bytes;
-    this.#keep(tally, dataKey, {
-      source: 0,
-      segment: 0,
-      position: 0,
-      kind: 'stored',
-      length,
-      bytes,
-    });
+    return { source: 0, segment: 0, position: 0, kind: 'stored', length: bytes.length, bytes };
   }
+}
 
-  #keep(tally: Tally, dataKey: Uint8Array, event: KeyEvent): void {
-    tally.keys += 1;
-    tally.sizeBytes += dataKey.length + event.length;
-    this.#spool.add({ key: dataKey, value: encodeKeyEvent(event) });
-  }
-
-  async *#keys(from: number, to: number): AsyncGenerator<SnapshotKey, void, undefined> {
-    for await (const block of this.#spool.blocks(from, to))
+async function* keysOf(
+  { backup, namespaces, folder }: MergeOrder,
+  piece: number,
+  section: number,
+): AsyncGenerator<SnapshotKey, void, undefined> {
+  const run = await openSection(folder, keysFile(piece), { section, sections: namespaces.length });
+  if (run === undefined) return;
+  try {
+    for await (const block of run.blocks())
       for (const { key: dataKey, value } of block) {
         const { token, key } = decodeDataKey(dataKey);
         const event = decodeKeyEvent(value);
         const values = async (): Promise<readonly SnapshotValue[]> => {
-          const record = await this.#load(dataKey, event);
+          const record = await load(backup, dataKey, event);
           return isSetRecord(record) ? setOf(record).values : [record];
         };
         yield { token, key, sizeBytes: dataKey.length + event.length, values };
       }
+  } finally {
+    await run.close();
   }
+}
 
-  async #load(dataKey: Uint8Array, event: KeyEvent): Promise<StoredRecord> {
-    const { source, position, length, bytes } = event;
-    const file = bytes.length < length ? this.#segments[source]!.get(event.segment) : undefined;
-    const record = decodeRecord(
-      dataKey,
-      file === undefined ? bytes : await file.read(position, length),
-    );
-    if (typeof record === 'object') return record;
-    if (file === undefined)
-      throw new KvError(
-        'KV_IO_FAILED',
-        'a temporary file is damaged: choose another disk with --temp-dir',
-      );
-    throw damagedPart(
-      this.#order.backup.logs[source]!.name,
-      `${file.path} changed during the restore`,
-    );
-  }
+async function load(
+  { logs }: BackupLogs,
+  dataKey: Uint8Array,
+  { source, segment: number, position, length, bytes, file }: KeyEvent,
+): Promise<StoredRecord> {
+  const log = logs[source]!;
+  const segment = file && { number, seed: file.seed, bytes: file.bytes };
+  const record = decodeRecord(dataKey, segment ? await log.read(segment, position, length) : bytes);
+  if (typeof record === 'object') return record;
+  if (segment === undefined) throw damagedWork();
+  throw damagedPart(log.name, `${log.pathOf(segment)} changed during the restore`);
 }

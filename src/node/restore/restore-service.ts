@@ -1,30 +1,59 @@
+import type { Requester } from '../../core/access/requester.js';
 import { isBackupId } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
-import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
+import { LIMITS } from '../../core/limits.js';
+import type {
+  ClusterMetadata,
+  MetadataChange,
+  Namespace,
+} from '../../core/metadata/cluster-metadata.js';
+import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
+import { majority } from '../../core/metadata/voters.js';
 import {
   LOAD_RECORDS_MAX,
   SIBLING_BITS,
   type LoadBatch,
   type LoadedRecord,
   type RestoreCalls,
+  type RestoreChange,
+  type RestoreChanged,
   type RestoreMark,
 } from '../../core/restore/restore-calls.js';
+import {
+  unfinishedRestore,
+  versionOfRestore,
+  WORKERS_MAX,
+} from '../../core/restore/restore-state.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { recordOfSet } from '../../core/siblings/set-codec.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { makeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
-import { formatVersion, type Stamp, type Version } from '../../core/version/version.js';
+import {
+  formatVersion,
+  parseVersion,
+  type Stamp,
+  type Version,
+} from '../../core/version/version.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { hash64 } from '../../stdx/hash64.js';
 import { countOf } from '../../stdx/wording.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
+import { refuseUnreadable, type OtherMembers } from '../metadata/older-members.js';
 import { forgottenAgeMs } from '../repair/forgotten-age.js';
-import type { EventSink, HlcService, MetadataService, Readiness } from '../services.js';
+import type {
+  EventSink,
+  HlcService,
+  LivenessService,
+  MetadataService,
+  Readiness,
+} from '../services.js';
+import { decideRestore, restoredNamespace } from './restore-changes.js';
 
-interface RestoreParts {
+interface RestoreParts extends OtherMembers {
+  readonly liveness: LivenessService;
   readonly coordinator: Pick<Coordinator, 'restore'>;
   readonly metadata: MetadataService;
   readonly hlc: HlcService;
@@ -38,7 +67,11 @@ const STEPS = new Map([
   ['resume', 'resumed'],
   ['finish', 'finished'],
 ]);
-/** A restore stops at this share of the age at which a purge watermark could pass its version. */
+const CHANGE_STEPS = ['check', 'begin', 'finish', 'abandon'];
+/**
+ * A restore that the metadata does not protect stops at this share of the age at which a purge
+ * watermark could pass its version.
+ */
 const AGE_SHARE = 0.9;
 const EXPIRY_END_MS = 2 ** 48;
 const REQUEST_HASH_KEY = { hi: 0x6b762d72, lo: 0x73746f72 };
@@ -71,18 +104,42 @@ export class RestoreService implements RestoreCalls {
     return { ms, logical };
   }
 
+  async change(
+    change: RestoreChange,
+    remainingMs: number,
+    by?: Requester,
+  ): Promise<RestoreChanged> {
+    const { metadata } = this.#parts;
+    const { step, namespaceIds } = change;
+    checkChange(change);
+    const waiting = awaitingNodes(this.#metadata());
+    if (waiting !== undefined) throw waiting;
+    await this.#catchUp(Math.max(change.epoch, ...namespaceIds), remainingMs);
+    const decide = (state: ClusterMetadata): MetadataChange | undefined =>
+      decideRestore(state, change, () => this.#checkAge(versionOfRestore(change)));
+    let state = this.#metadata();
+    if (step === 'check') decide(state);
+    await refuseUnreadable(this.#parts, state, 'restoreShares');
+    if (step === 'check') this.#checkVoters(state);
+    else state = (await metadata.change((view) => decide(view.metadata), remainingMs, by)).metadata;
+    const restore = state.namespaces.find(({ id }) => id === namespaceIds[0])?.restore;
+    return {
+      version: restore?.version ?? change.version,
+      missing: restore?.missing ?? [],
+      epoch: state.epoch,
+    };
+  }
+
   async load(batch: LoadBatch, remainingMs: number): Promise<void> {
-    const { coordinator, metadata } = this.#parts;
+    const { coordinator } = this.#parts;
     const { clusterId, namespaceId, version, records } = batch;
     if (clusterId !== this.#metadata().clusterId)
       throw new KvError('KV_CLUSTER_MISMATCH', 'the endpoints belong to different clusters');
     checkRecords(records);
-    this.#checkAge(version);
     // A namespace's id is the epoch that created it.
-    if (namespaceId > this.#metadata().epoch) await metadata.catchUp(namespaceId, remainingMs);
-    const namespace = this.#metadata().namespaces.find(({ id }) => id === namespaceId);
-    if (namespace === undefined)
-      throw new KvError('KV_NAMESPACE_UNKNOWN', 'the namespace was dropped during the restore');
+    await this.#catchUp(namespaceId, remainingMs);
+    const namespace = restoredNamespace(this.#metadata(), namespaceId);
+    if (unfinishedRestore(namespace)?.version !== formatVersion(version)) this.#checkAge(version);
     const write = (loaded: LoadedRecord): Promise<KvError | undefined> =>
       new Promise((done) => {
         const record = recordOf(namespace, loaded, version);
@@ -95,6 +152,20 @@ export class RestoreService implements RestoreCalls {
     const failure = (await Promise.all(records.map(write))).find((error) => error !== undefined);
     if (failure !== undefined) throw failure;
     this.#loaded.inc(records.length);
+  }
+
+  async #catchUp(epoch: number, remainingMs: number): Promise<void> {
+    if (epoch > this.#metadata().epoch) await this.#parts.metadata.catchUp(epoch, remainingMs);
+  }
+
+  #checkVoters({ voters }: ClusterMetadata): void {
+    const alive = voters.filter((id) => this.#parts.liveness.stateOf(id) !== 'down').length;
+    if (alive < majority(voters.length))
+      throw new KvError(
+        'KV_NO_VOTER_MAJORITY',
+        `a restore needs a majority of the voters, but only ${alive} of ${voters.length} are alive: start the others`,
+        { hints: ['kv status'] },
+      );
   }
 
   #checkAge({ ms }: Version): void {
@@ -118,6 +189,24 @@ export class RestoreService implements RestoreCalls {
     if (refusal === undefined && metadata !== undefined) return metadata;
     throw refusal ?? new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
   }
+}
+
+function checkChange({
+  step,
+  namespaceIds,
+  backup,
+  version,
+  workers,
+  worker,
+}: RestoreChange): void {
+  const isKnown = CHANGE_STEPS.includes(step) && isBackupId(backup);
+  if (!isKnown || parseVersion(version) === undefined || namespaceIds.length > LIMITS.namespaces)
+    throw new KvError(
+      'KV_USAGE',
+      `a restore needs a backup id, a version, its namespaces and a step: ${CHANGE_STEPS.join(', ')}`,
+    );
+  if (worker < 1 || worker > workers || workers > WORKERS_MAX)
+    throw new KvError('KV_USAGE', `worker ${worker} of ${workers} is out of range`);
 }
 
 function checkRecords(records: readonly LoadedRecord[]): void {

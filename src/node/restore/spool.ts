@@ -1,14 +1,19 @@
-import { readU16be, readU32be, writeU16be, writeU32be } from '../../stdx/bytes.js';
-
-/** A temporary file. Closing it deletes it. */
-export interface ScratchFile {
-  append(bytes: Uint8Array): Promise<void>;
-  read(position: number, length: number): Promise<Uint8Array>;
-  close(): Promise<void>;
-}
-
-/** Creates a temporary file. Its owner closes the files that are left after a failure. */
-export type Scratch = () => Promise<ScratchFile>;
+import {
+  readU16be,
+  readU32be,
+  readU48be,
+  writeU16be,
+  writeU32be,
+  writeU48be,
+} from '../../stdx/bytes.js';
+import { crc32c } from '../../stdx/crc32c.js';
+import {
+  damagedWork,
+  type KeptFile,
+  type NewFile,
+  type ScratchFile,
+  type WorkFolder,
+} from './work-folder.js';
 
 export interface Item {
   readonly key: Uint8Array;
@@ -17,7 +22,10 @@ export interface Item {
 
 /** `key length u16be | value length u32be`, followed by the key and the value. */
 export const ITEM_HEADER = 6;
-const BLOCK_HEADER = 4;
+/** `length u32be | crc32c u32be`, followed by the items. */
+const BLOCK_HEADER = 8;
+/** `from u48be | to u48be | crc32c u32be`. */
+const SECTION_ENTRY = 16;
 const BLOCK_BYTES = 128 * 1024;
 
 /** Items packed into one buffer, so that millions of them cost the garbage collector nothing. */
@@ -63,13 +71,19 @@ export function itemAt(bytes: Uint8Array, at: number): Item {
   };
 }
 
-/** A sequence of items in a temporary file, written once and then read any number of times. */
-export class Spool {
-  readonly #file: ScratchFile;
+/** Items that are read in order, in blocks that are not empty. */
+export interface Run {
+  blocks(): AsyncGenerator<Iterable<Item>, void, undefined>;
+  close(): Promise<void>;
+}
+
+/** Writes items in blocks. */
+class BlockWriter {
+  readonly #file: Pick<ScratchFile, 'append'>;
   readonly #pending = new ItemBuffer();
   #sizeBytes = 0;
 
-  constructor(file: ScratchFile) {
+  constructor(file: Pick<ScratchFile, 'append'>) {
     this.#file = file;
   }
 
@@ -93,23 +107,107 @@ export class Spool {
     if (length === 0) return;
     const block = new Uint8Array(BLOCK_HEADER + length);
     writeU32be(block, 0, length);
+    writeU32be(block, 4, crc32c(this.#pending.view()));
     block.set(this.#pending.view(), BLOCK_HEADER);
     this.#pending.clear();
     this.#sizeBytes += block.length;
     await this.#file.append(block);
   }
+}
 
-  /** Yields the blocks between two positions. No block is empty. */
-  async *blocks(from = 0, to = this.#sizeBytes): AsyncGenerator<Iterable<Item>, void, undefined> {
-    for (let position = from; position < to;) {
-      const length = readU32be(await this.#file.read(position, BLOCK_HEADER), 0);
-      yield itemsOf(await this.#file.read(position + BLOCK_HEADER, length));
-      position += BLOCK_HEADER + length;
-    }
+/** A sequence of items in a temporary file, written once and then read. */
+export class Spool extends BlockWriter implements Run {
+  readonly #file: ScratchFile;
+
+  constructor(file: ScratchFile) {
+    super(file);
+    this.#file = file;
+  }
+
+  blocks(): AsyncGenerator<Iterable<Item>, void, undefined> {
+    return blocksOf(this.#file, 0, this.sizeBytes);
   }
 
   close(): Promise<void> {
     return this.#file.close();
+  }
+}
+
+/** Writes a file of numbered sections, in ascending order. A table of their positions ends it. */
+export class SectionWriter {
+  readonly #file: NewFile;
+  readonly #blocks: BlockWriter;
+  readonly #table: Uint8Array;
+  #section = 0;
+  #from = 0;
+
+  constructor(file: NewFile, sections: number) {
+    this.#file = file;
+    this.#blocks = new BlockWriter(file);
+    this.#table = new Uint8Array(sections * SECTION_ENTRY);
+  }
+
+  /** Whether the caller must `flush` before it adds an item to this section. */
+  needsFlush(section: number): boolean {
+    return section !== this.#section || this.#blocks.isFull;
+  }
+
+  /** Writes the added items, and ends all sections before this one. */
+  async flush(section: number): Promise<void> {
+    await this.#blocks.flush();
+    for (; this.#section < section; this.#section++) {
+      const entry = this.#table.subarray(this.#section * SECTION_ENTRY);
+      writeU48be(entry, 0, this.#from);
+      this.#from = this.#blocks.sizeBytes;
+      writeU48be(entry, 6, this.#from);
+      writeU32be(entry, 12, crc32c(entry, 0, 12));
+    }
+  }
+
+  add(item: Item): void {
+    this.#blocks.add(item);
+  }
+
+  async commit(): Promise<void> {
+    await this.flush(this.#table.length / SECTION_ENTRY);
+    await this.#file.append(this.#table);
+    await this.#file.commit();
+  }
+}
+
+/** Opens one section of a file; undefined if it is empty. @throws KvError KV_IO_FAILED */
+export async function openSection(
+  folder: WorkFolder,
+  name: string,
+  { section, sections }: { readonly section: number; readonly sections: number },
+): Promise<Run | undefined> {
+  const file = await folder.open(name);
+  if (file === undefined || file.sizeBytes < sections * SECTION_ENTRY) throw damagedWork();
+  const tableAt = file.sizeBytes - sections * SECTION_ENTRY;
+  const entry = await file.read(tableAt + section * SECTION_ENTRY, SECTION_ENTRY);
+  const [from, to] = [readU48be(entry, 0), readU48be(entry, 6)];
+  // In a truncated file, the entry of an earlier section could be in this place.
+  const last = await file.read(file.sizeBytes - SECTION_ENTRY, SECTION_ENTRY);
+  if (readU32be(entry, 12) !== crc32c(entry, 0, 12) || readU48be(last, 6) !== tableAt)
+    throw damagedWork();
+  if (from < to) return { blocks: () => blocksOf(file, from, to), close: () => file.close() };
+  await file.close();
+  return undefined;
+}
+
+async function* blocksOf(
+  file: Pick<KeptFile, 'read'>,
+  from: number,
+  to: number,
+): AsyncGenerator<Iterable<Item>, void, undefined> {
+  for (let position = from; position < to;) {
+    const header = await file.read(position, BLOCK_HEADER);
+    const length = readU32be(header, 0);
+    position += BLOCK_HEADER + length;
+    if (length === 0 || position > to) throw damagedWork();
+    const block = await file.read(position - length, length);
+    if (crc32c(block) !== readU32be(header, 4)) throw damagedWork();
+    yield itemsOf(block);
   }
 }
 

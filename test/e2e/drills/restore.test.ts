@@ -139,10 +139,10 @@ describe('three nodes that lose all disks after a backup under load', () => {
   });
 
   it('return as five nodes with every acknowledged write and delete, although the restore is killed', async () => {
-    const killed = fresh.kv(restore());
+    const killed = fresh.kv(restore('--jobs', '2'));
     await killed.line(/^writing$/);
     await killed.kill();
-    const { document } = await fresh.json(restore());
+    const { document } = await fresh.json(restore('--jobs', '2'));
     expect(document).toMatchObject({ result: { resumed: true, backup: { nodes: 3 } } });
 
     const content = await contentOf(client, 'default');
@@ -161,6 +161,21 @@ describe('three nodes that lose all disks after a backup under load', () => {
     expect(value).toBeGreaterThan(load.transfers.filter((ms) => ms < upToMs).length);
     const { values } = await client.get('cart', CARTS);
     expect(values.map((one) => one.text()[0] ?? '').sort()).toEqual(['0', '1', '2', '3']);
+  });
+
+  it('are restored by two workers, although one is killed', async () => {
+    const worker = (share: string): readonly string[] =>
+      restore('-n', 'default', '--as', 'shared', '--worker', share, '--temp-dir', fresh.dir);
+    const killed = fresh.kv(worker('1/2'));
+    await killed.line(/^waiting for worker 2 /);
+    await killed.kill();
+    expect((await fresh.json(worker('2/3'))).document).toMatchObject({
+      error: { code: 'KV_RESTORE_REFUSED' },
+    });
+    const ends = await Promise.all(['1/2', '2/2'].map((share) => fresh.command(worker(share))));
+    expect(ends.filter(({ stdout }) => stdout.includes('the restore is complete'))).toHaveLength(1);
+    expect(await contentOf(client, 'shared')).toEqual(await contentOf(client, 'default'));
+    expect(existsSync(join(fresh.dir, 'kv-restore-workers'))).toBe(false);
   });
 
   it('show an earlier moment beside the live data, but not in its place', async () => {

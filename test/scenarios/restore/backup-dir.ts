@@ -11,9 +11,14 @@ import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.
 import { defaultLevelOf } from '../../../src/core/mode-rules.js';
 import type {
   NamespaceSnapshot,
+  Piece,
+  ReadOrder,
   RestoreSource,
+  Share,
+  Snapshot,
   SnapshotKey,
 } from '../../../src/core/restore/snapshot.js';
+import { RING_SIZE } from '../../../src/core/ring/token.js';
 import type { LogUpkeep } from '../../../src/env/storage.js';
 import {
   manifestPath,
@@ -33,6 +38,14 @@ import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 import type { BootedCluster } from '../cluster/booted-cluster.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';
+
+const ALONE: Share = { worker: 1, workers: 1, job: 0, jobs: 1 };
+const RING: Piece = { index: 0, fromToken: 0, toToken: RING_SIZE, keysBefore: 0 };
+export const READ: ReadOrder = {
+  nowMs: 0,
+  onProgress: () => undefined,
+  wait: async () => undefined,
+};
 
 const upkeeps = new WeakMap<NodeRun, LogUpkeep>();
 
@@ -182,22 +195,35 @@ export class BackupDir {
     }
   }
 
+  request(request: Partial<BackupRequest> = {}): BackupRequest {
+    const { dir } = this;
+    const choice = { dir, namespaces: [], without: [], acceptsLoss: false };
+    return { ...choice, tempDir: dir, share: ALONE, dryRun: false, ...request };
+  }
+
   /** Reads a backup into memory, because virtual time does not wait for real files. */
   async open(request: Partial<BackupRequest> = {}): Promise<RestoreSource> {
-    const { dir } = this;
-    const defaults = { dir, tempDir: dir, namespaces: [], without: [], acceptsLoss: false };
-    return await withBackup({ ...defaults, ...request }, async (source) => {
-      const merged = await source.read(nowOf(this.#cluster), () => undefined);
-      const namespaces = await Promise.all(merged.namespaces.map(inMemory));
-      return { ...source, read: async () => ({ ...merged, namespaces }) };
+    return await withBackup(this.request({ dryRun: true, ...request }), async (source) => {
+      await source.prepare([]);
+      const merged = await source.read({ ...READ, nowMs: nowOf(this.#cluster) });
+      const pieces = await merged.eachPiece('pieces', async (piece) => piece);
+      const namespaces = await Promise.all(merged.namespaces.map((one) => inMemory(one, pieces)));
+      const snapshot: Snapshot = {
+        ...merged,
+        namespaces,
+        eachPiece: async (_stage, run) => [await run(RING)],
+        forget: async () => undefined,
+      };
+      return { ...source, prepare: async () => this.dir, read: async () => snapshot };
     });
   }
 
+  /** Merges in many pieces, so that each segment is read without the ones before it. */
   async content(request: Partial<BackupRequest> = {}): Promise<Content> {
-    const { namespaces } = await (await this.open(request)).read(0, () => undefined);
+    const { namespaces } = await (await this.open({ pieceBytes: 16_384, ...request })).read(READ);
     const content: Content = {};
     for (const { namespace, read } of namespaces)
-      for await (const { key, values } of read())
+      for await (const { key, values } of read(RING))
         content[`${namespace.name}/${utf8Decode(key)}`] = (await values())
           .map(({ value }) => utf8Decode(value).trim())
           .join();
@@ -221,12 +247,16 @@ export class BackupDir {
   }
 }
 
-async function inMemory(snapshot: NamespaceSnapshot): Promise<NamespaceSnapshot> {
+async function inMemory(
+  snapshot: NamespaceSnapshot,
+  pieces: readonly Piece[],
+): Promise<NamespaceSnapshot> {
   const keys: SnapshotKey[] = [];
-  for await (const key of snapshot.read()) {
-    const values = await key.values();
-    keys.push({ ...key, values: async () => values });
-  }
+  for (const piece of pieces)
+    for await (const key of snapshot.read(piece)) {
+      const values = await key.values();
+      keys.push({ ...key, values: async () => values });
+    }
   return {
     ...snapshot,
     async *read() {

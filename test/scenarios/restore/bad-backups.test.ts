@@ -1,8 +1,10 @@
 import { readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
 import { manifestPath } from '../../../src/node/io/backup/layout.js';
-import { BackupDir, loggedCluster } from './backup-dir.js';
+import { withBackup, type BackupRequest } from '../../../src/node/io/restore/open-backup.js';
+import { BackupDir, loggedCluster, READ } from './backup-dir.js';
 
 const NODES = ['n1', 'n2', 'n3'];
 const CONTENT = { 'default/the-key': 'the-value' };
@@ -62,10 +64,59 @@ describe('a damaged backup', () => {
       expect(await backups.content()).toEqual(CONTENT);
       backups.damage(name, 'the-value');
     }
-    expect(await (await backups.open()).read(0, () => undefined)).toMatchObject({
-      namespaces: [{ keys: 0, unreadable: 1 }],
+    expect(await (await backups.open()).read(READ)).toMatchObject({
+      namespaces: [{ whole: { keys: 0, unreadable: 1 } }],
       corrupt: NODES.map((node) => ({ node, values: 1 })),
     });
+  });
+});
+
+describe('the temporary files', () => {
+  const left = ({ dir }: BackupDir): string[] =>
+    readdirSync(dir).filter((name) => name.startsWith('kv-'));
+
+  /** Reads the backup, then ends with `failure`. Returns the steps that it went through. */
+  async function stepsOf(request: BackupRequest, failure?: Error): Promise<readonly string[]> {
+    const steps = new Set<string>();
+    const reading = withBackup(request, async (source) => {
+      await source.prepare([]);
+      await source.read({ ...READ, onProgress: (step) => steps.add(step) });
+      if (failure !== undefined) throw failure;
+      source.complete();
+    });
+    await (failure === undefined ? reading : expect(reading).rejects.toBe(failure));
+    return [...steps];
+  }
+
+  it('stay for the next run if the cluster is away, and go if the restore is refused or complete', async () => {
+    const backups = await backedUp();
+    const request = backups.request();
+    await stepsOf(request, new KvError('KV_RESTORE_REFUSED', 'occupied'));
+    expect(left(backups)).toEqual([]);
+    expect(await stepsOf(request, new KvError('KV_UNREACHABLE', 'away'))).toEqual([
+      'reading',
+      'merging',
+    ]);
+    expect(await stepsOf(request)).toEqual([]);
+    expect(left(backups)).toEqual([]);
+  });
+
+  it('refuse a worker with other options, and go with the last worker of a dry run', async () => {
+    const backups = await backedUp();
+    const older = (await backups.open()).id;
+    backups.take();
+    const join = (worker: number, workers: number, id?: string): Promise<string> => {
+      const share = { worker, workers, job: 0, jobs: 1 };
+      return withBackup(backups.request({ share, id, dryRun: true }), (source) =>
+        source.prepare([]),
+      );
+    };
+    await join(1, 2);
+    await expect(join(2, 3)).rejects.toThrow('a restore with 2 workers, not 3 workers');
+    await expect(join(2, 2, older)).rejects.toThrow(`, not backup ${older}`);
+    expect(left(backups)).toEqual(['kv-restore-workers']);
+    await join(2, 2);
+    expect(left(backups)).toEqual([]);
   });
 });
 

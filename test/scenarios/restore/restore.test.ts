@@ -5,10 +5,11 @@ import {
   type NamespaceSpec,
 } from '../../../src/core/metadata/cluster-metadata.js';
 import type { LoadBatch } from '../../../src/core/restore/restore-calls.js';
+import type { Piece } from '../../../src/core/restore/snapshot.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import type { ChangingCluster } from '../cluster/changing-cluster.js';
-import { addNamespace, BackupDir, loggedCluster, nowOf } from './backup-dir.js';
+import { addNamespace, BackupDir, loggedCluster, nowOf, READ } from './backup-dir.js';
 import { restore, type Order } from './run-restore.js';
 
 const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`);
@@ -174,12 +175,12 @@ describe('a restore', () => {
   it('fails if the final check misses a key', async () => {
     const { origin, backups } = await backedUp();
     const whole = await backups.open({ namespaces: ['app'] });
-    const merged = await whole.read(0, () => undefined);
+    const merged = await whole.read(READ);
     const app = merged.namespaces[0]!;
     const lossy = {
       ...app,
-      async *read() {
-        for await (const key of app.read())
+      async *read(piece: Piece) {
+        for await (const key of app.read(piece))
           yield utf8Decode(key.key) === 'k7' ? { ...key, values: async () => [] } : key;
       },
     };

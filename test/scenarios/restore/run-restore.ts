@@ -8,7 +8,16 @@ import type { ChangingCluster } from '../cluster/changing-cluster.js';
 export type Order = Pick<RestoreOrder, 'source'> & Partial<RestoreOrder>;
 
 export function restore(cluster: ChangingCluster, order: Order): Promise<RestoreReport> {
-  const { client, process: clock } = cluster.client('restorer');
+  return cluster.run(startRestore(cluster, order));
+}
+
+/** Like `restore`, but leaves it to the caller to run the cluster. */
+export function startRestore(
+  cluster: ChangingCluster,
+  order: Order,
+  host = 'restorer',
+): Promise<RestoreReport> {
+  const { client, process: clock } = cluster.client(host);
   const env = {
     clients: [client],
     clock,
@@ -16,6 +25,12 @@ export function restore(cluster: ChangingCluster, order: Order): Promise<Restore
     signal: new AbortController().signal,
   };
   const batchLimits = { records: 3, bytes: 1_000, atOnce: 2 };
-  const defaults = { dryRun: false, acceptsLoss: false, onProgress: () => undefined, batchLimits };
-  return cluster.run(new RestoreRun(env, { ...defaults, ...order }).run());
+  const defaults = {
+    dryRun: false,
+    acceptsLoss: false,
+    onProgress: () => undefined,
+    onWaiting: () => undefined,
+    batchLimits,
+  };
+  return new RestoreRun(env, { ...defaults, ...order }).run();
 }

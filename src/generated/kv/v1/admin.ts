@@ -1106,7 +1106,11 @@ export interface Namespace {
   readonly defaultTtlMs?: number | undefined;
   readonly defaultLevel: string;
   /** Serial mode: the data centre whose majority decides. */
-  readonly home?: string | undefined;
+  readonly home?:
+    | string
+    | undefined;
+  /** The latest restore into the namespace; absent if there was none. */
+  readonly restore: NamespaceRestore | undefined;
 }
 
 export interface Namespace_ReplicationEntry {
@@ -1117,6 +1121,16 @@ export interface Namespace_ReplicationEntry {
 export interface Namespace_CopiesEntry {
   readonly key: string;
   readonly value: number;
+}
+
+export interface NamespaceRestore {
+  /** The id of the backup. */
+  readonly backup: string;
+  /** The version of all restored records, as text. */
+  readonly version: string;
+  readonly workers: number;
+  /** The workers whose shares are not done, ascending from 1. Empty once the restore is complete. */
+  readonly missing: readonly number[];
 }
 
 export interface ChangeNamespaceRequest {
@@ -10133,6 +10147,7 @@ function createBaseNamespace(): Namespace {
     defaultTtlMs: undefined,
     defaultLevel: "",
     home: undefined,
+    restore: undefined,
   };
 }
 
@@ -10161,6 +10176,9 @@ export const Namespace: MessageFns<Namespace> = {
     }
     if (message.home !== undefined) {
       writer.uint32(66).string(message.home);
+    }
+    if (message.restore !== undefined) {
+      NamespaceRestore.encode(message.restore, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -10246,6 +10264,14 @@ export const Namespace: MessageFns<Namespace> = {
             }
 
             message.home = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.restore = NamespaceRestore.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -10361,6 +10387,99 @@ export const Namespace_CopiesEntry: MessageFns<Namespace_CopiesEntry> = {
 
             message.value = reader.uint32();
             continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNamespaceRestore(): NamespaceRestore {
+  return { backup: "", version: "", workers: 0, missing: [] };
+}
+
+export const NamespaceRestore: MessageFns<NamespaceRestore> = {
+  encode(message: NamespaceRestore, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.backup !== "") {
+      writer.uint32(10).string(message.backup);
+    }
+    if (message.version !== "") {
+      writer.uint32(18).string(message.version);
+    }
+    if (message.workers !== 0) {
+      writer.uint32(24).uint32(message.workers);
+    }
+    if (message.missing.length !== 0) {
+      writer.uint32(34).fork();
+      for (const v of message.missing) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NamespaceRestore {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNamespaceRestore() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.backup = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.workers = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag === 32) {
+              message.missing.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 34) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.missing.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

@@ -37,6 +37,29 @@ export interface MarkRestoreResponse {
   readonly logical: number;
 }
 
+export interface ChangeRestoreRequest {
+  /** begin, finish or abandon; or check, which refuses what begin would refuse and changes nothing. */
+  readonly step: string;
+  /** The namespaces that receive the data. */
+  readonly namespaceIds: readonly number[];
+  readonly backup: string;
+  /** As text. Its writer id identifies the restore. An unfinished restore keeps its own timestamp. */
+  readonly version: string;
+  readonly workers: number;
+  /** From 1. */
+  readonly worker: number;
+  /** The epoch that begin returned, which the node must know; 0 before that. */
+  readonly epoch: number;
+}
+
+export interface ChangeRestoreResponse {
+  /** The version that all workers must use. */
+  readonly version: string;
+  /** The workers whose shares are not done. */
+  readonly missing: readonly number[];
+  readonly epoch: number;
+}
+
 export interface LoadRecordsRequest {
   readonly clusterId: string;
   readonly namespaceId: number;
@@ -170,6 +193,214 @@ export const MarkRestoreResponse: MessageFns<MarkRestoreResponse> = {
             }
 
             message.logical = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseChangeRestoreRequest(): ChangeRestoreRequest {
+  return { step: "", namespaceIds: [], backup: "", version: "", workers: 0, worker: 0, epoch: 0 };
+}
+
+export const ChangeRestoreRequest: MessageFns<ChangeRestoreRequest> = {
+  encode(message: ChangeRestoreRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.step !== "") {
+      writer.uint32(10).string(message.step);
+    }
+    if (message.namespaceIds.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.namespaceIds) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.backup !== "") {
+      writer.uint32(26).string(message.backup);
+    }
+    if (message.version !== "") {
+      writer.uint32(34).string(message.version);
+    }
+    if (message.workers !== 0) {
+      writer.uint32(40).uint32(message.workers);
+    }
+    if (message.worker !== 0) {
+      writer.uint32(48).uint32(message.worker);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(56).uint64(message.epoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeRestoreRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeRestoreRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.step = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.namespaceIds.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.namespaceIds.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.backup = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.workers = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.worker = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseChangeRestoreResponse(): ChangeRestoreResponse {
+  return { version: "", missing: [], epoch: 0 };
+}
+
+export const ChangeRestoreResponse: MessageFns<ChangeRestoreResponse> = {
+  encode(message: ChangeRestoreResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.version !== "") {
+      writer.uint32(10).string(message.version);
+    }
+    if (message.missing.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.missing) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(24).uint64(message.epoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeRestoreResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeRestoreResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.missing.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.missing.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -394,6 +625,17 @@ export const RestoreService = {
     responseSerialize: (value: MarkRestoreResponse): Buffer => Buffer.from(MarkRestoreResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): MarkRestoreResponse => MarkRestoreResponse.decode(value),
   },
+  /** Records the progress of a restore in the cluster's metadata. A retry is safe. */
+  changeRestore: {
+    path: "/kv.v1.Restore/ChangeRestore" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ChangeRestoreRequest): Buffer => Buffer.from(ChangeRestoreRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ChangeRestoreRequest => ChangeRestoreRequest.decode(value),
+    responseSerialize: (value: ChangeRestoreResponse): Buffer =>
+      Buffer.from(ChangeRestoreResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ChangeRestoreResponse => ChangeRestoreResponse.decode(value),
+  },
   /** Writes records at a quorum in each data centre. Newer records stay, so a retry is safe. */
   loadRecords: {
     path: "/kv.v1.Restore/LoadRecords" as const,
@@ -409,6 +651,8 @@ export const RestoreService = {
 export interface RestoreServer extends UntypedServiceImplementation {
   /** Records a step of a restore as an event, and returns a timestamp from the node's clock. */
   markRestore: handleUnaryCall<MarkRestoreRequest, MarkRestoreResponse>;
+  /** Records the progress of a restore in the cluster's metadata. A retry is safe. */
+  changeRestore: handleUnaryCall<ChangeRestoreRequest, ChangeRestoreResponse>;
   /** Writes records at a quorum in each data centre. Newer records stay, so a retry is safe. */
   loadRecords: handleUnaryCall<LoadRecordsRequest, LoadRecordsResponse>;
 }
@@ -429,6 +673,22 @@ export interface RestoreClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: MarkRestoreResponse) => void,
+  ): ClientUnaryCall;
+  /** Records the progress of a restore in the cluster's metadata. A retry is safe. */
+  changeRestore(
+    request: ChangeRestoreRequest,
+    callback: (error: ServiceError | null, response: ChangeRestoreResponse) => void,
+  ): ClientUnaryCall;
+  changeRestore(
+    request: ChangeRestoreRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ChangeRestoreResponse) => void,
+  ): ClientUnaryCall;
+  changeRestore(
+    request: ChangeRestoreRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ChangeRestoreResponse) => void,
   ): ClientUnaryCall;
   /** Writes records at a quorum in each data centre. Newer records stay, so a retry is safe. */
   loadRecords(

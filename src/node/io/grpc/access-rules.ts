@@ -87,7 +87,11 @@ export const ACCESS_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   }),
   ...rulesOf(SecurityService, { setStage: 'change-security', revokeNode: 'change-security' }),
   // Loaded records bypass conditions and Paxos, so the right to write is not enough.
-  ...rulesOf(RestoreService, { markRestore: 'administer', loadRecords: 'administer' }),
+  ...rulesOf(RestoreService, {
+    markRestore: 'administer',
+    changeRestore: 'administer',
+    loadRecords: 'administer',
+  }),
   ...rulesOf(UsersService, {
     whoAmI: 'view-cluster',
     listUsers: 'administer',

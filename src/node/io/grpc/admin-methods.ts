@@ -219,8 +219,13 @@ function namespaceChangedToMessage(changed: NamespaceChanged): ChangeNamespaceRe
   };
 }
 
-function namespaceToMessage({ replication = {}, copies, ...rest }: NamespaceView): Namespace {
-  return { ...rest, replication, copies };
+function namespaceToMessage({
+  replication = {},
+  copies,
+  restore,
+  ...rest
+}: NamespaceView): Namespace {
+  return { ...rest, replication, copies, restore };
 }
 
 const KINDS = ['flush', 'compact', 'verify'] as const;

@@ -108,6 +108,11 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
   describer(RestoreService.markRestore, 'restore', ({ step, backup, namespaces }) =>
     deed(step, backup, option('namespaces', namespaces.join())),
   ),
+  describer(RestoreService.changeRestore, 'restore', ({ step, backup, worker, workers }) =>
+    step === 'check'
+      ? undefined
+      : deed('record', backup, option('step', step), option('worker', `${worker}/${workers}`)),
+  ),
   describer(RestoreService.loadRecords, 'restore', ({ namespaceId }) =>
     deed('load', option('namespace-id', namespaceId)),
   ),

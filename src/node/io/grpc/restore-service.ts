@@ -14,6 +14,7 @@ export function addRestoreService(env: ClientServiceEnv): void {
   };
   env.listener.server.addService(RestoreService, {
     markRestore: unary(env, async (mark, ms) => await calls().mark(mark, ms)),
+    changeRestore: unary(env, async (change, ms, by) => await calls().change(change, ms, by)),
     loadRecords: unary(env, async (batch, ms) => {
       const version = versionFromBytes(batch.version);
       if (version === undefined) throw new KvError('KV_USAGE', 'a version must have 16 bytes');

@@ -1,87 +1,132 @@
 import { KvError } from '../../../core/errors.js';
 import type { Namespace } from '../../../core/metadata/cluster-metadata.js';
-import type { NamespaceSnapshot, RestoreSource } from '../../../core/restore/snapshot.js';
+import { unfinishedRestore } from '../../../core/restore/restore-state.js';
+import type { NamespaceSnapshot, RestoreSource, Share } from '../../../core/restore/snapshot.js';
 import { formatShare } from '../../../stdx/figures.js';
 import { shellQuote } from '../../../stdx/shell-words.js';
-import { BackupHistory } from '../../restore/backup-history.js';
-import type { BackupLog, BackupLogs } from '../../restore/backup-log.js';
+import { countOf } from '../../../stdx/wording.js';
+import type { BackupLogs } from '../../restore/backup-log.js';
+import { logsAt } from '../../restore/backup-moment.js';
 import { BackupOwners } from '../../restore/backup-owners.js';
 import { mergeLogs } from '../../restore/merge-logs.js';
+import { TaskRunner } from '../../restore/task-runner.js';
 import { readBackups, type StoredBackup } from '../backup/read-backups.js';
+import { loadNativeChecksum } from '../process/native-checksum.js';
 import {
   chooseBackup,
   chooseNamespaces,
   type BackupChoice,
   type ReadableBackup,
 } from './choose-backup.js';
-import { checkSizes, RestoreFiles } from './restore-files.js';
+import { DiskWorkFolder } from './disk-work-folder.js';
+import { RestoreFiles } from './restore-files.js';
 
 export interface BackupRequest extends BackupChoice {
   readonly tempDir: string;
+  readonly share: Share;
+  readonly dryRun: boolean;
   /** Goes on even if the parts that are read may lack acknowledged writes. */
   readonly acceptsLoss: boolean;
+  /** The least bytes of the backup that are worth a piece of their own. */
+  readonly pieceBytes?: number | undefined;
 }
 
-/** How many backups on each side of a refused moment are searched for covered windows. */
-const NEARBY_BACKUPS = 2;
+interface OpenParts {
+  readonly files: RestoreFiles;
+  readonly folder: DiskWorkFolder;
+  readonly complete: () => void;
+}
 
-/** Chooses and checks a backup, and keeps its files open while `use` runs. @throws KvError */
+/** The layout of the temporary files, and the rule that divides the work. */
+const WORK_FORMAT = 1;
+const PIECE_BYTES = 16 * 1024 * 1024;
+/** Every piece reads a section from the file of every other piece, so their number is limited. */
+const PIECES_MAX = { ofWorker: 64, inAll: 32_768 };
+
+/**
+ * Chooses and checks a backup, and keeps its files open while `use` runs. The temporary files stay
+ * for as long as another run can use them. @throws KvError
+ */
 export async function withBackup<T>(
   request: BackupRequest,
   use: (source: RestoreSource) => Promise<T>,
 ): Promise<T> {
-  const files = new RestoreFiles(request.tempDir);
+  const { tempDir, share, dryRun } = request;
+  const [files, folder] = [new RestoreFiles(), new DiskWorkFolder(tempDir, share)];
+  const state = { isComplete: false };
+  const complete = (): void => void (state.isComplete = true);
+  // Without the addon a restore is only slower.
+  await loadNativeChecksum({ warn: () => undefined });
   try {
-    return await use(await openBackup(request, files));
+    const result = await use(await openBackup(request, { files, folder, complete }));
+    if (share.job === 0 && state.isComplete) await folder.delete();
+    else if (share.job === 0 && dryRun) await folder.leave();
+    return result;
+  } catch (error) {
+    const isFinal = error instanceof KvError && !error.row.retryable && error.outcome !== 'unknown';
+    if (isFinal && share.job === 0 && share.workers === 1) await folder.delete();
+    throw error;
   } finally {
-    await files.close();
+    await Promise.all([files.close(), folder.close()]);
   }
 }
 
-async function openBackup(request: BackupRequest, files: RestoreFiles): Promise<RestoreSource> {
-  const { dir, atMs, without } = request;
+async function openBackup(
+  request: BackupRequest,
+  { files, folder, complete }: OpenParts,
+): Promise<RestoreSource> {
+  const { dir, atMs, without, pieceBytes = PIECE_BYTES } = request;
   const all = await readBackups(dir);
-  const { chosen, series } = chooseBackup(all, request);
-  const namespaces = chooseNamespaces({ chosen, series }, request);
-  const backups: BackupLogs[] = [];
-  // Only an earlier moment needs the segments of other backups.
-  const needed = atMs === undefined ? [chosen] : series;
-  for (const { id, summary, parts } of needed) {
-    const logs: BackupLog[] = [];
-    for (const part of parts)
-      if (!without.includes(part.node.name)) logs.push(await files.logOf(part));
-    backups.push({ id, upToMs: summary.upToMs, metadata: summary.metadata, logs });
-  }
-  const index = needed.indexOf(chosen);
-  const losses = checkCoverage(backups[index]!, namespaces, request);
+  const found = chooseBackup(all, request);
+  const namespaces = chooseNamespaces(found, request);
+  const series = found.series.map(({ id, summary: { upToMs, metadata }, parts }) => {
+    const logs = parts
+      .filter(({ node }) => !without.includes(node.name))
+      .map((part) => files.logOf(part));
+    return { id, upToMs, metadata, logs };
+  });
+  const chosen = series[found.series.indexOf(found.chosen)]!;
+  const losses = checkCoverage(chosen, namespaces, request);
+  const { workers, jobs } = request.share;
+  const workerBytes = chosen.logs.reduce((sum, { bytes }) => sum + bytes, 0) / workers;
+  const piecesEach = Math.min(
+    Math.ceil(workerBytes / pieceBytes) || 1,
+    PIECES_MAX.ofWorker,
+    Math.floor(PIECES_MAX.inAll / workers),
+  );
+  const pieces = piecesEach * workers;
+  const share = { ...request.share, jobs: Math.min(jobs, piecesEach) };
   // A backup's own moment needs no history, and includes acknowledged writes with later versions.
-  const earlierMs = atMs === chosen.summary.upToMs ? undefined : atMs;
-  const backup =
-    earlierMs === undefined
-      ? backups[index]!
-      : await covering(backups, index, { dir, atMs: earlierMs });
-  for (const log of backup.logs) await checkSizes(log);
-  const segments = backup.logs.flatMap((log) => log.segments);
-  const bytes = segments.reduce((sum, segment) => sum + segment.bytes, 0);
+  const earlierMs = atMs === chosen.upToMs ? undefined : atMs;
+  const options = [
+    `backup ${chosen.id}`,
+    countOf(workers, 'worker'),
+    `the moment ${new Date(atMs ?? chosen.upToMs).toISOString()}`,
+    `the namespaces ${namespaces.map(({ name }) => name).join()}`,
+    without.length === 0 ? 'all nodes' : `--without ${[...new Set(without)].sort().join()}`,
+    request.dryRun ? '--dry-run' : 'no --dry-run',
+    `format ${WORK_FORMAT} and ${countOf(pieces, 'piece')}`,
+  ];
   return {
-    id: backup.id,
-    cluster: backup.metadata.clusterName,
-    atMs: atMs ?? backup.upToMs,
+    id: chosen.id,
+    cluster: chosen.metadata.clusterName,
+    atMs: atMs ?? chosen.upToMs,
     namespaces,
-    files: { nodes: backup.logs.length, segments: segments.length, bytes },
-    warnings: [...surprisesOf(all, chosen, request), ...losses],
-    read: async (nowMs, onProgress) => {
-      const scratch = files.scratch.bind(files);
-      const merged = await mergeLogs({
-        backup,
-        namespaces,
-        atMs: earlierMs,
-        nowMs,
-        scratch,
-        onProgress,
-      });
+    share,
+    warnings: [...surprisesOf(all, found.chosen, request), ...losses],
+    prepare: (target) => folder.join([...options, ...target]),
+    read: async ({ nowMs, onProgress, wait }) => {
+      const parts = { runner: new TaskRunner(folder, share, wait), onProgress };
+      const hints = [`kv backup list ${shellQuote(dir)}`];
+      const backup =
+        earlierMs === undefined
+          ? chosen
+          : await logsAt({ series, backup: chosen, atMs: earlierMs, hints, ...parts });
+      const order = { backup, namespaces, atMs: earlierMs, pieces, nowMs, folder, ...parts };
+      const merged = await mergeLogs(order);
       return { ...merged, namespaces: existing(merged.namespaces, backup, request) };
     },
+    complete,
   };
 }
 
@@ -109,42 +154,7 @@ function checkCoverage(
   throw new KvError('KV_BACKUP_DAMAGED', `${loss}: choose another backup, or add --accept-loss`);
 }
 
-/** Returns the logs that hold a moment. @throws KvError KV_USAGE, naming the covered windows */
-async function covering(
-  backups: readonly BackupLogs[],
-  index: number,
-  { dir, atMs }: { readonly dir: string; readonly atMs: number },
-): Promise<BackupLogs> {
-  const history = new BackupHistory(backups);
-  const covered = backups[index]!;
-  const found = (await history.windowsOf(covered)).find(
-    ({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs,
-  );
-  if (found !== undefined) return { ...covered, logs: found.logs };
-  const spans: (readonly [fromMs: number, toMs: number])[] = [];
-  for (const backup of backups.slice(Math.max(0, index - NEARBY_BACKUPS), index + NEARBY_BACKUPS)) {
-    for (const { fromMs, toMs } of await history.windowsOf(backup)) spans.push([fromMs, toMs]);
-    spans.push([backup.upToMs, backup.upToMs]);
-  }
-  const windows: [fromMs: number, toMs: number][] = [];
-  for (const [fromMs, toMs] of spans.sort((a, b) => a[0] - b[0])) {
-    const last = windows.at(-1);
-    if (last !== undefined && fromMs <= last[1]) last[1] = Math.max(last[1], toMs);
-    else windows.push([fromMs, toMs]);
-  }
-  const text = (ms: number): string => new Date(ms).toISOString();
-  const listed = windows.map((window) => [...new Set(window)].map(text).join(' to ')).join(', ');
-  const problem = atMs > covered.upToMs ? 'was taken before' : 'does not hold the full history of';
-  throw new KvError(
-    'KV_USAGE',
-    `--at: backup ${covered.id} ${problem} ${text(atMs)}; the nearest backups cover ${listed}`,
-    {
-      hints: [`kv backup list ${shellQuote(dir)}`],
-    },
-  );
-}
-
-/** Warns if the default choice is not the whole of the newest backup. */
+/** Warns if the choice is not the whole of the newest backup, or that lacks keys. */
 function surprisesOf(
   all: readonly StoredBackup[],
   chosen: ReadableBackup,
@@ -162,6 +172,11 @@ function surprisesOf(
     summary.namespaces.length < summary.metadata.namespaces.length
   )
     warnings.push(`backup ${chosen.id} was limited to ${summary.namespaces.join(', ')}`);
+  for (const one of summary.metadata.namespaces) {
+    const names = request.namespaces.length === 0 ? summary.namespaces : request.namespaces;
+    if (names.includes(one.name) && unfinishedRestore(one) !== undefined)
+      warnings.push(`backup ${chosen.id} was taken during an unfinished restore of ${one.name}`);
+  }
   return warnings;
 }
 
@@ -172,11 +187,12 @@ function existing(
   request: BackupRequest,
 ): readonly NamespaceSnapshot[] {
   const byName = new Map<string, NamespaceSnapshot>();
-  for (const one of merged.toSorted((a, b) => a.namespace.id - b.namespace.id)) {
+  for (const one of merged) {
     const { id, name } = one.namespace;
     const isExpected =
       request.namespaces.includes(name) || metadata.namespaces.some((kept) => kept.id === id);
-    if (one.keys + one.unreadable > 0 || (isExpected && !byName.has(name))) byName.set(name, one);
+    if (one.whole.keys + one.whole.unreadable > 0 || (isExpected && !byName.has(name)))
+      byName.set(name, one);
   }
   return [...byName.values()];
 }

@@ -46,6 +46,12 @@ const CHANGES: readonly MetadataChange[] = [
   },
   { kind: 'alter-namespace', id: 4, defaultTtlMs: undefined, defaultLevel: 'all' },
   { kind: 'drop-namespace', id: 4 },
+  { kind: 'set-restore', namespaceIds: [1] },
+  {
+    kind: 'set-restore',
+    namespaceIds: [1, 4],
+    restore: { backup: 'b', version: 'v', workers: 3, missing: [2] },
+  },
   { kind: 'stage-leave', nodeId: idOf(2), isDead: true },
   { kind: 'stage-leave', nodeId: idOf(2), isDead: true, isForgotten: true },
   { kind: 'pause-plan', plan: 7, paused: true },
@@ -92,7 +98,7 @@ describe('the metadata codec', () => {
       return parsed;
     });
     expect(formats).toMatchObject(
-      [1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 3, 4, 3, 4, 7, 7].map((format) => ({ format })),
+      [1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 7, 7, 3, 4, 3, 4, 7, 7].map((format) => ({ format })),
     );
   });
 

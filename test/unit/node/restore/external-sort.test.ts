@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { ExternalSort } from '../../../../src/node/restore/external-sort.js';
-import type { Item, Scratch } from '../../../../src/node/restore/spool.js';
+import type { Item } from '../../../../src/node/restore/spool.js';
+import type { Scratch } from '../../../../src/node/restore/work-folder.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { concatBytes, toHex } from '../../../../src/stdx/bytes.js';
 
@@ -33,7 +34,7 @@ it.each([0, 1, 4_000])('sorts %i items through a few files, and deletes them', a
   const sorted: string[] = [];
   for await (const page of sort.sorted()) sorted.push(...page.map(text));
   expect(sorted).toEqual(items.map(text).sort());
-  expect(files.created).toBeGreaterThan(count / 40);
+  expect(files.created).toBeGreaterThanOrEqual(count / 40);
   expect(files.most).toBeLessThan(12);
   expect(files.open).toBe(0);
 });

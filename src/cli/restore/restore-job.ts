@@ -1,0 +1,51 @@
+// The entry point of a worker's other processes; see `RestoreJobs`. It leaves all decisions and all
+// output to the first process, and runs until that one ends.
+import { on } from 'node:events';
+import { setTimeout } from 'node:timers/promises';
+import { systemEnv } from '../../client/grpc/system-env.js';
+import { KvError } from '../../core/errors.js';
+import { withBackup, type BackupRequest } from '../../node/io/restore/open-backup.js';
+import { asError } from '../../stdx/as-error.js';
+import { connect } from '../connect.js';
+import { RestoreWriter } from './restore-writer.js';
+import { writeShare, type WritePlan } from './write-share.js';
+
+/** The first message to a job. The second is a `WritePlan`. */
+export interface JobOrder {
+  readonly request: BackupRequest;
+  readonly connections: readonly Omit<Parameters<typeof connect>[0], 'onWarning'>[];
+  readonly target: readonly string[];
+  readonly nowMs: number;
+}
+
+export type JobFailure = Pick<KvError, 'code' | 'message' | 'hints'>;
+
+const messages = on(process, 'message');
+process.on('disconnect', () => process.exit());
+// The first process may have ended while the modules loaded.
+if (!process.connected) process.exit();
+// Ctrl-C reaches the whole process group, and the first process reports it.
+process.on('SIGINT', () => undefined);
+
+async function receive<T>(): Promise<T> {
+  return ((await messages.next()).value as [T])[0];
+}
+
+async function run({ request, connections, target, nowMs }: JobOrder): Promise<void> {
+  await withBackup(request, async (source) => {
+    const onProgress = (): undefined => undefined;
+    await source.prepare(target);
+    const snapshot = await source.read({ nowMs, onProgress, wait: (ms) => setTimeout(ms) });
+    const plan = await receive<WritePlan>();
+    const { signal } = new AbortController();
+    const env = { clients: connections.map(connect), signal, ...systemEnv() };
+    const writer = new RestoreWriter(env, request.share);
+    await writeShare({ writer, snapshot, onProgress, ...plan });
+  });
+}
+
+await run(await receive<JobOrder>()).catch((error: unknown) => {
+  const { code, message, hints } =
+    error instanceof KvError ? error : new KvError('KV_INTERNAL', asError(error).message);
+  process.send?.({ code, message, hints } satisfies JobFailure);
+});

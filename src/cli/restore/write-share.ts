@@ -1,0 +1,112 @@
+import { KvError } from '../../core/errors.js';
+import { quoteBytes } from '../../core/quote-bytes.js';
+import type { OnProgress, Piece, Snapshot } from '../../core/restore/snapshot.js';
+import { formatVersion, type Version } from '../../core/version/version.js';
+import type { NamespaceView } from '../../core/views/namespace-views.js';
+import { hex32, utf8Encode } from '../../stdx/bytes.js';
+import { crc32c } from '../../stdx/crc32c.js';
+import type { RestoreWriter } from './restore-writer.js';
+import { compareKeys, type Comparison } from './restored-keys.js';
+
+/** Where and how the processes of one worker write. */
+export interface WritePlan {
+  readonly clusterId: string;
+  /** The target of each namespace of the snapshot. */
+  readonly targets: readonly NamespaceView[];
+  readonly version: Version;
+  readonly isResumed: boolean;
+  /** Tells this run's results from those of earlier runs. */
+  readonly runId: string;
+}
+
+interface ShareOrder extends WritePlan {
+  readonly writer: RestoreWriter;
+  readonly snapshot: Snapshot;
+  readonly onProgress: OnProgress;
+}
+
+export type Checked = Pick<Comparison, 'verified' | 'changed'>;
+
+/**
+ * Writes this process's pieces, and finds each of their keys again with a scan. Resolves when the
+ * worker's other processes have done so too.
+ * @returns the keys that this run sent, and the counts of each namespace
+ * @throws KvError
+ */
+export async function writeShare(
+  order: ShareOrder,
+): Promise<{ readonly written: number; readonly checked: readonly Checked[] }> {
+  const { snapshot, targets, version, runId } = order;
+  // A namespace that was dropped and created again has none of the earlier results.
+  const ids = hex32(crc32c(utf8Encode(targets.map(({ id }) => id).join())));
+  const stage = `write-${formatVersion(version)}-${ids}`;
+  const writes = await snapshot.eachPiece(stage, async (piece) => ({
+    runId,
+    keys: await writePiece(order, piece),
+  }));
+  const checks = await snapshot.eachPiece(`check-${stage}`, async (piece) => {
+    const found = await comparePiece(order, piece, 'verifying');
+    const at = found.findIndex(({ missing }) => missing !== undefined);
+    const missing = found[at]?.missing;
+    if (missing === undefined) return found.map(({ verified, changed }) => ({ verified, changed }));
+    await snapshot.forget(stage, piece);
+    throw new KvError(
+      'KV_STORE_FAILED',
+      `key ${quoteBytes(missing)} was written to ${targets[at]!.name}, but the cluster no longer has it`,
+      { hints: ['kv status'] },
+    );
+  });
+  const sum = (at: number, count: keyof Checked): number =>
+    checks.reduce((total, piece) => total + piece[at]![count], 0);
+  return {
+    written: writes.reduce((total, one) => total + (one.runId === runId ? one.keys : 0), 0),
+    checked: targets.map((_, at) => ({
+      verified: sum(at, 'verified'),
+      changed: sum(at, 'changed'),
+    })),
+  };
+}
+
+async function writePiece(order: ShareOrder, piece: Piece): Promise<number> {
+  const { writer, snapshot, clusterId, targets, version, isResumed, onProgress } = order;
+  const found = isResumed ? await comparePiece(order, piece, 'resuming') : [];
+  const total = ownKeys(snapshot);
+  let [done, written] = [piece.keysBefore, 0];
+  const onKeys = (count: number): void => {
+    written += count;
+    onProgress('writing', (done += count), total);
+  };
+  for (const [at, { read }] of snapshot.namespaces.entries()) {
+    // The last keys of the earlier run may lack replicas or siblings.
+    const skip = Math.max(0, (found[at]?.reached ?? 0) - writer.windowKeys);
+    done += skip;
+    const namespaceId = targets[at]!.id;
+    await writer.write({ clusterId, namespaceId, version, keys: read(piece), skip, onKeys });
+  }
+  return written;
+}
+
+function comparePiece(
+  { writer, snapshot, clusterId, targets, version, onProgress }: ShareOrder,
+  piece: Piece,
+  step: 'resuming' | 'verifying',
+): Promise<readonly Comparison[]> {
+  const total = ownKeys(snapshot);
+  return writer.retrying(async (client, signal) => {
+    let done = piece.keysBefore;
+    const onKey = (): void => onProgress(step, ++done, total);
+    const found: Comparison[] = [];
+    for (const [at, { read }] of snapshot.namespaces.entries()) {
+      const target = { client, namespace: targets[at]!, signal };
+      found.push(
+        await compareKeys(target, { clusterId, piece, keys: read(piece), version, onKey }),
+      );
+    }
+    return found;
+  });
+}
+
+/** Returns the number of keys in this worker's share. */
+export function ownKeys({ namespaces }: Snapshot): number {
+  return namespaces.reduce((sum, { own }) => sum + own.keys, 0);
+}

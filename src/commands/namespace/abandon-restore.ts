@@ -1,0 +1,48 @@
+import { Args } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
+import { callRestore } from '../../cli/restore/restore-writer.js';
+import { cleanText } from '../../cli/show-key.js';
+import { KvError } from '../../core/errors.js';
+import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { unfinishedRestore } from '../../core/restore/restore-state.js';
+
+/** Makes the cluster forget an unfinished restore. */
+export default class NamespaceAbandonRestore extends ClientCommand {
+  static override readonly summary = 'give up the unfinished restore of a namespace';
+
+  static override readonly description = `The keys that were restored stay, and the others remain missing. The alert ends, and the namespace purges tombstones again. Stop the restore first.`;
+
+  static override readonly examples = ['<%= config.bin %> <%= command.id %> orders'];
+
+  static override readonly args = {
+    name: Args.string({ description: 'namespace name', ignoreStdin: true, required: true }),
+  };
+
+  async run(): Promise<void> {
+    const { flags, args } = await this.parse(NamespaceAbandonRestore);
+    const { cluster, namespace, backup } = await this.withClient(flags, async (client) => {
+      const view = await client.namespaces();
+      const found = namespaceNamed(view.namespaces, args.name);
+      const unfinished = unfinishedRestore(found);
+      if (unfinished === undefined)
+        throw new KvError('KV_USAGE', `namespace ${found.name} has no unfinished restore`, {
+          hints: ['kv namespace list'],
+        });
+      const change = {
+        step: 'abandon',
+        namespaceIds: [found.id],
+        worker: 1,
+        epoch: view.epoch,
+        ...unfinished,
+      };
+      await callRestore(client, (calls, ms) => calls.change(change, ms));
+      return { cluster: view.cluster, namespace: found.name, backup: unfinished.backup };
+    });
+    const text = cleanText(`abandoned the restore of ${namespace} from backup ${backup}`);
+    await this.print({
+      cluster,
+      result: { done: 'abandoned', namespace, backup },
+      text: () => (this.quiet ? '' : `${text}\n`),
+    });
+  }
+}

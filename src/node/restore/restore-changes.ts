@@ -1,0 +1,73 @@
+import { KvError } from '../../core/errors.js';
+import type {
+  ClusterMetadata,
+  MetadataChange,
+  Namespace,
+  NamespaceRestore,
+} from '../../core/metadata/cluster-metadata.js';
+import type { RestoreChange } from '../../core/restore/restore-calls.js';
+import {
+  hasWriter,
+  unfinishedRestore,
+  versionOfRestore,
+} from '../../core/restore/restore-state.js';
+import { countOf } from '../../stdx/wording.js';
+
+/**
+ * Returns the metadata change for a step of a restore; undefined if the step is already recorded.
+ * @param checkAge refuses a version that a purge watermark may have passed
+ * @throws KvError KV_RESTORE_REFUSED, KV_NAMESPACE_UNKNOWN
+ */
+export function decideRestore(
+  state: ClusterMetadata,
+  change: RestoreChange,
+  checkAge: () => void,
+): MetadataChange | undefined {
+  const { step, namespaceIds, backup, version, workers, worker } = change;
+  const targets = namespaceIds.map((id) => restoredNamespace(state, id));
+  const set = (restore?: NamespaceRestore): MetadataChange => ({
+    kind: 'set-restore',
+    namespaceIds,
+    restore,
+  });
+  const running = targets.flatMap((one) => unfinishedRestore(one) ?? [])[0];
+  if (step === 'abandon') return running?.version === version ? set() : undefined;
+  for (const target of targets) refuseOther(target, change);
+  const kept = running?.version ?? version;
+  const isRecorded = targets.every(({ restore }) => restore?.version === kept);
+  if (step === 'finish') {
+    if (!isRecorded || kept !== version)
+      throw new KvError('KV_RESTORE_REFUSED', 'the restore was abandoned while it was running');
+    if (running?.missing.includes(worker) !== true) return undefined;
+    return set({ ...running, missing: running.missing.filter((one) => one !== worker) });
+  }
+  if (running === undefined) checkAge();
+  if (isRecorded) return undefined;
+  // If a namespace was dropped and created again, no share is done in it.
+  const missing = Array.from({ length: workers }, (_, at) => at + 1);
+  return set({ backup, version: kept, workers, missing });
+}
+
+/** @throws KvError KV_NAMESPACE_UNKNOWN */
+export function restoredNamespace({ namespaces }: ClusterMetadata, id: number): Namespace {
+  const found = namespaces.find((one) => one.id === id);
+  if (found !== undefined) return found;
+  throw new KvError('KV_NAMESPACE_UNKNOWN', 'the namespace was dropped during the restore');
+}
+
+function refuseOther(target: Namespace, change: RestoreChange): void {
+  const running = unfinishedRestore(target);
+  if (running === undefined) return;
+  const isSame = hasWriter(running, versionOfRestore(change));
+  if (isSame && running.workers === change.workers) return;
+  const difference = isSame
+    ? `${countOf(running.workers, 'worker')}, not ${change.workers}`
+    : running.backup === change.backup
+      ? 'another --at or -n'
+      : `backup ${running.backup}, not ${change.backup}`;
+  throw new KvError(
+    'KV_RESTORE_REFUSED',
+    `the unfinished restore of ${target.name} uses ${difference}: repeat its options, or abandon it`,
+    { hints: [`kv namespace abandon-restore ${target.name}`] },
+  );
+}
