@@ -65,3 +65,25 @@ export function* mapped<T, R>(
   if (items.length > atOnce) yield;
   return results;
 }
+
+/** Starts a call for each item, `atOnce` in each turn of the event loop, and waits for all. */
+export async function startedInBatches<T, R>(
+  { clock, atOnce }: { readonly clock: Clock; readonly atOnce: number },
+  items: readonly T[],
+  start: (item: T, at: number) => Promise<R>,
+): Promise<R[]> {
+  const batches: Promise<PromiseSettledResult<R>[]>[] = [];
+  for (let from = 0; from < items.length; from += atOnce) {
+    if (from > 0) await nextTurn(clock);
+    // A failure must not go unhandled while later batches start.
+    batches.push(
+      Promise.allSettled(
+        items.slice(from, from + atOnce).map((item, at) => start(item, from + at)),
+      ),
+    );
+  }
+  return (await Promise.all(batches)).flat().map((result) => {
+    if (result.status === 'rejected') throw result.reason;
+    return result.value;
+  });
+}

@@ -4,9 +4,9 @@ import type { PlanNodeView, PlanView, TopologyView } from '../../core/views/topo
 import { formatSize } from '../../stdx/size.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
-import { renderTable } from '../table.js';
 import { clipText } from '../text-width.js';
 import { document } from './lines.js';
+import { renderLongTable } from './many-rows.js';
 import { changesText } from './plan-words.js';
 import { nodeColumns, planHead, progressOf } from './plan.js';
 
@@ -20,7 +20,17 @@ export function planFrame({ plan, preview }: Running, look: Look): string {
   const nodes = (preview?.nodes ?? []).filter((node) => isBusy(node, plan));
   return document([
     ...planHead(plan, preview, look),
-    ...(nodes.length === 0 ? [] : renderTable(nodeColumns(plan), nodes, look)),
+    ...(nodes.length === 0
+      ? []
+      : renderLongTable(
+          {
+            columns: nodeColumns(plan),
+            rank: ({ report }) => (report?.ranges ?? 0) - (report?.rangesDone ?? 0),
+            first: 'the most ranges left',
+          },
+          nodes,
+          look,
+        )),
     ...planWaits({ plan, preview }).map((text) => clipText(text, look.width)),
   ]);
 }

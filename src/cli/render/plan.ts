@@ -17,9 +17,10 @@ import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
-import { renderTable, type Column } from '../table.js';
+import type { Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { adviceLines, document, flow } from './lines.js';
+import { renderLongTable } from './many-rows.js';
 import { stateMark, stateRole } from './node-state.js';
 
 /** Context for rendering a plan. */
@@ -118,7 +119,15 @@ function previewLines(
   return [
     ...labelled('moves', [movesText(preview, streamBytesPerSecond)], look),
     '',
-    ...renderTable(nodeColumns(plan), nodes, look),
+    ...renderLongTable(
+      {
+        columns: nodeColumns(plan),
+        rank: ({ holds, holdsAfter }) => Math.abs(holdsAfter - holds),
+        first: 'the largest changes',
+      },
+      nodes,
+      look,
+    ),
     ...(checks.length === 0 ? [] : ['', ...checkLines(checks, frame.checks, look)]),
   ];
 }

@@ -6,8 +6,9 @@ import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import type { DiffView, Movement, Moves } from '../ring/diff-view.js';
 import { cleanText } from '../show-key.js';
-import { renderTable, type Column } from '../table.js';
+import type { Column } from '../table.js';
 import { adviceLines, document, flow } from './lines.js';
+import { renderLongTable } from './many-rows.js';
 import { copiesChange, frameLines, namespaceArgument, nothingPlanned } from './ring-frame.js';
 
 /** Renders the ownership changes of a staged or running plan, grouped by source and destination. */
@@ -70,7 +71,15 @@ function timeText(ms: number, bytesPerSecond: number): string {
 /** A line for each group of nodes that lose and gain the same ranges. */
 function movementLines({ movements }: Moves, look: Look): readonly string[] {
   if (movements.length === 0) return [];
-  return ['', ...renderTable(movementColumns(movements), movements, look), ''];
+  return [
+    '',
+    ...renderLongTable(
+      { columns: movementColumns(movements), rank: ({ share }) => share, first: 'the largest' },
+      movements,
+      look,
+    ),
+    '',
+  ];
 }
 
 function movementColumns(movements: readonly Movement[]): readonly Column<Movement>[] {

@@ -5,9 +5,10 @@ import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
-import { renderTable, type Column } from '../table.js';
+import type { Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { document } from './lines.js';
+import { fewOf, renderLongTable } from './many-rows.js';
 
 const BAR = 24;
 
@@ -40,8 +41,19 @@ function shareOf({ totalBytes, doneBytes, parts, doneParts }: StorageJobView): n
 export function renderJobs(jobs: readonly StorageJobView[], look: Look): string {
   const failures = jobs.flatMap(({ node, reason }) => (reason === '' ? [] : `${node}: ${reason}`));
   return document([
-    ...renderTable(COLUMNS, jobs, look),
-    ...failures.flatMap((line) => told(line, look)),
+    ...renderLongTable(
+      {
+        columns: COLUMNS,
+        rank: ({ state }) => Number(state === 'running') + 2 * Number(state === 'failed'),
+        first: 'failed and running jobs',
+      },
+      jobs,
+      look,
+    ),
+    ...fewOf(
+      failures.map((line) => told(line, look)),
+      look,
+    ),
   ]);
 }
 

@@ -8,9 +8,10 @@ import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
-import { renderTable, type Column } from '../table.js';
+import type { Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { document } from './lines.js';
+import { renderLongTable } from './many-rows.js';
 
 /** A group of ranges that is streamed together. */
 export interface StreamRow extends PlanStream {
@@ -39,7 +40,14 @@ export function streamRows({ plan, nodes }: StatusView): readonly StreamRow[] {
 /** Renders one row per stream, and the rate limit. */
 export function renderStreams(status: StatusView, look: Look): string {
   const rows = streamRows(status);
-  const lines = rows.length === 0 ? idleLines(status) : renderTable(COLUMNS, rows, look);
+  const lines =
+    rows.length === 0
+      ? idleLines(status)
+      : renderLongTable(
+          { columns: COLUMNS, rank: ({ forMs }) => forMs, first: 'the oldest' },
+          rows,
+          look,
+        );
   return document([
     ...lines.flatMap((line) => (rows.length === 0 ? wrapText(line, look.width) : [line])),
     ...moreLines(status),

@@ -15,12 +15,16 @@ import type {
   StageOrder,
   TlsCheck,
 } from '../../core/views/security-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
+import { startedInBatches } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import type { NodeTls } from '../../env/tls.js';
+import { membersHash } from '../admin/brief-report.js';
 import { clusterWallMs } from '../metadata/cluster-time.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import { dialTargets, missingTrust, type NodeTrust } from './sampled-checks.js';
 
 export interface SecurityAdminParts {
   readonly ownId: NodeId;
@@ -153,6 +157,8 @@ export class SecurityAdmin {
     // The first round dials nobody. It makes every node load files that were only just installed.
     for (const targets of [[], up.map(({ nodeId }) => nodeId)])
       refuseIfAny(stage, await this.#problems(up, targets, ({ failures }) => failures));
+    if (up.length > VIEW_LIMITS.completeMembers)
+      refuseIfAny(stage, await this.#untrusted(state, up));
     if (stage === 'required')
       refuseIfAny(stage, await this.#plainLinks(up, down, Math.min(DRAIN_MS, remainingMs / 2)));
     return down;
@@ -183,10 +189,49 @@ export class SecurityAdmin {
     targets: readonly NodeId[],
     pick: (check: TlsCheck) => readonly string[],
   ): Promise<Problem[]> {
-    const found = members.map(async ({ nodeId, name }) =>
-      pick(await this.#ask(nodeId, targets)).map((detail) => ({ node: name, detail })),
+    const found = await this.#each(members, async ({ nodeId, name }, at) =>
+      pick(await this.#ask(nodeId, dialTargets(targets, at))).map((detail) => ({
+        node: name,
+        detail,
+      })),
     );
-    return (await Promise.all(found)).flat();
+    return found.flat();
+  }
+
+  /** Compares the authorities in the nodes' reports. */
+  async #untrusted(state: ClusterMetadata, up: readonly Member[]): Promise<Problem[]> {
+    const { ownId, peers, tls } = this.#parts;
+    const brief = { membersHash: membersHash(state.members), about: [] };
+    const silent: Problem[] = [];
+    const found = await this.#each(up, async ({ nodeId, name: node }): Promise<NodeTrust[]> => {
+      try {
+        const reply =
+          nodeId === ownId
+            ? undefined
+            : await peers.linkTo(nodeId)?.meta({ kind: 'report', brief }, CHECK_MS);
+        const own = nodeId === ownId ? tls?.report() : undefined;
+        const security = reply?.kind === 'report' ? reply.report.security : own;
+        if (security !== undefined)
+          return [{ node, certificate: security.certificate, authorities: security.authorities }];
+        silent.push({ node, detail: 'did not report its certificates' });
+      } catch (error) {
+        if (!(error instanceof KvError)) throw error;
+        silent.push({ node, detail: `did not respond: ${error.message}` });
+      }
+      return [];
+    });
+    return [...silent, ...missingTrust(found.flat())];
+  }
+
+  #each<R>(
+    members: readonly Member[],
+    ask: (member: Member, at: number) => Promise<R>,
+  ): Promise<R[]> {
+    return startedInBatches(
+      { clock: this.#parts.clock, atOnce: VIEW_LIMITS.completeMembers },
+      members,
+      ask,
+    );
   }
 
   async #ask(nodeId: NodeId, nodeIds: readonly NodeId[]): Promise<TlsCheck> {
