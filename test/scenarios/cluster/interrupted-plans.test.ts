@@ -34,7 +34,7 @@ async function boot(size: number, keys: readonly string[] = []): Promise<void> {
 /** Starts a plan, and pauses it once `isFarEnough`. Returns its id. */
 async function begin(change: TopologyChange, isFarEnough = () => true): Promise<number> {
   await limit(cluster, 256 * 1024);
-  const id = (await cluster.order('n1', change, NOW)).plan!.id;
+  const id = (await cluster.order('n1', change, NOW)).plan?.id ?? 0;
   await cluster.stepped('n1', 'write-both');
   await cluster.until(isFarEnough, MOVE_MS);
   await cluster.order('n1', { action: 'pause', plan: id });
@@ -86,7 +86,7 @@ describe('a node that dies during a join', () => {
     const id = await beginJoin(800_000);
     const copied = cluster.keysOn('new');
     await cluster.lose('n3');
-    const urgent = (await cluster.order('n1', { action: 'remove', node: 'n3' }, NOW)).plan!.id;
+    const urgent = (await cluster.order('n1', { action: 'remove', node: 'n3' }, NOW)).plan?.id ?? 0;
     await cluster.order('n1', { action: 'pause', plan: urgent });
     for (const key of copied) await cluster.execute('n1', { kind: 'delete', key });
     await cluster.scheduler.advance(6 * GRACE_MS);

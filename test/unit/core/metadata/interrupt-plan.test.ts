@@ -60,7 +60,7 @@ describe('an interrupted plan', () => {
       'normal',
     ]);
     const resumed = finished(urgent);
-    const { id } = first.plan!;
+    const id = first.plan?.id;
     expect(resumed.plan).toMatchObject({ id, origin: id, step: 'prepare' });
     expect(resumed.members.map(({ state }) => state)).toEqual([
       'normal',
@@ -112,7 +112,7 @@ describe('a plan', () => {
   it('is not interrupted once reads have switched, or once it is final', () => {
     const moving = stepped(begun(5, LEAVE_2), 'write-both');
     expect(() => interrupted(stepped(moving, 'read-new'), 3)).toThrow('about to finish');
-    const final = after(moving, { kind: 'forget', plan: moving.plan!.id, nodeIds: [idOf(4)] });
+    const final = after(moving, { kind: 'forget', plan: moving.plan?.id ?? 0, nodeIds: [idOf(4)] });
     expect(() => interrupted(final, 3)).toThrow('forgets nodes');
   });
 
