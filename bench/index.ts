@@ -25,6 +25,7 @@ const ALL = [
   'space',
   'refill',
   'scale',
+  'size',
   'puts',
   'peers',
   'hot-key',
