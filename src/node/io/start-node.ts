@@ -8,6 +8,7 @@ import { openNotice, stepsText } from '../../core/views/security-summary.js';
 import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { formatAddress } from '../../stdx/address.js';
+import { Deferred } from '../../stdx/deferred.js';
 import { readIdentity, type Identity } from '../identity/identity-file.js';
 import { KvNode } from '../node.js';
 import type { NodeIntent } from '../open-directory.js';
@@ -89,10 +90,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   collectDefaultMetrics({ register: metrics.registry });
   const { log } = context;
   const facts = new NodeProcessFacts(context.release);
-  let fail: (error: KvError) => void = () => undefined;
-  const failed = new Promise<KvError>((resolve) => {
-    fail = resolve;
-  });
+  const fatal = new Deferred<KvError>();
   const base = { clock: new SystemClock(), random: new SystemRandom(), log, metrics, facts };
   let node: KvNode | undefined;
   let starting = new KvError('KV_NOT_READY', 'the node is starting');
@@ -118,7 +116,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       tls: listeners.tls,
       audit: listeners.audit,
       buggify: () => false,
-      fatal: (error) => fail(asKvError(error)),
+      fatal: (error) => fatal.resolve(asKvError(error)),
     };
     const known = await readIdentity(disk);
     node = await KvNode.start({
@@ -146,7 +144,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   }
   try {
     const finder = new PeerFinder({ env: seedEnv(base, listeners.tls), node, join: config.join });
-    const running = serve({ config, log, listeners, node, failed, finder, ballast });
+    const running = serve({ config, log, listeners, node, failed: fatal.promise, finder, ballast });
     finder.start();
     return running;
   } catch (error) {

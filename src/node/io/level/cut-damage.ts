@@ -60,7 +60,9 @@ async function cutOf(path: string, table: ListedTable): Promise<Cut> {
   try {
     const index = await onFile(join(path, tableName(table.number)), function* (bytes) {
       if (bytes !== table.bytes) throw new FileDamage('has the wrong length');
-      yield* findDamage(bytes, (block) => void blocks.push(block));
+      yield* findDamage(bytes, (block) => {
+        blocks.push(block);
+      });
       return yield* readIndex(bytes);
     });
     return { table, blocks, lost: keysIn(table, index, blocks) };
