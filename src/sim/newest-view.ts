@@ -1,3 +1,4 @@
+import { memberOf } from '../core/metadata/member-of.js';
 import { decodeDataKey } from '../core/version/data-key.js';
 import type { ClusterView } from '../node/services.js';
 import type { SimCluster } from './sim-cluster.js';
@@ -24,6 +25,7 @@ export function ownersOfData(
   const { namespace: id, token } = decodeDataKey(dataKey);
   const namespace = view?.metadata.namespaces.find((one) => one.id === id);
   if (view === undefined || namespace === undefined) return undefined;
-  const names = new Map(view.metadata.members.map(({ nodeId, name }) => [nodeId, name]));
-  return view.ownersOf(namespace, token).write.map((nodeId) => names.get(nodeId) ?? nodeId);
+  return view
+    .ownersOf(namespace, token)
+    .write.map((nodeId) => memberOf(view.metadata, nodeId)?.name ?? nodeId);
 }

@@ -10,6 +10,7 @@ import type { NodeIntent } from '../node/open-directory.js';
 import { LogDisk } from '../node/store/log/log-disk.js';
 import type { LogLimits } from '../node/store/log/log-limits.js';
 import { assert } from '../stdx/assert.js';
+import { formCluster } from './formed-cluster.js';
 import { followedLog } from './log-view.js';
 import { MachineClock } from './machine-clock.js';
 import { MemoryDisk } from './memory-disk.js';
@@ -50,6 +51,12 @@ const START_MS = 60_000;
 /** Short enough to repair every range many times per run, and within the grace period. */
 const REPAIR_CYCLE_MS = 60_000;
 const VNODES = 16;
+/** The nodes that a client is configured with. It learns the others from them. */
+const ENDPOINTS_MAX = 20;
+/** A larger cluster starts with all its members, instead of joining them one at a time. */
+const JOINING_MAX = 40;
+/** Time for such a cluster to start, during which checking it after each event would be wasted. */
+const FORMED_START_MS = 3_000;
 
 /** Runs production nodes and clients in virtual time on an in-memory env. */
 export class SimCluster {
@@ -71,6 +78,7 @@ export class SimCluster {
   settings: ClusterSettings = DEFAULT_SETTINGS;
   readonly #machines = new Map<string, SimMachine>();
   readonly #runs = new Map<string, NodeRun>();
+  #unsettled: NodeRun | undefined;
 
   /**
    * Whether stores use the record log, as in production. Tests that inspect a store can leave it
@@ -105,18 +113,7 @@ export class SimCluster {
 
   /** Starts `count` nodes (n1, n2, ...) and waits until they all see each other. */
   async boot(count: number): Promise<readonly NodeRun[]> {
-    const first = await this.start('n1', {
-      kind: 'init',
-      clusterName: 'sim',
-      settings: this.settings,
-    });
-    for (let i = 2; i <= count; i++) {
-      await this.start(`n${i}`, {
-        kind: 'join',
-        clusterId: first.node.clusterId(),
-        seeds: [peerAddressOf('n1')],
-      });
-    }
+    await (count > JOINING_MAX ? this.#startFormed(count) : this.#joinInTurn(count));
     await this.scheduler.until(() => this.isSettled(count), START_MS);
     return this.running();
   }
@@ -246,13 +243,22 @@ export class SimCluster {
   isSettled(count: number): boolean {
     const nodes = this.running();
     if (nodes.length !== count) return false;
-    const epoch = nodes[0]?.node.admin.describe().epoch;
-    return nodes.every((run) => {
+    const epoch = nodes[0]?.node.metadata.current()?.metadata.epoch;
+    const agrees = (run: NodeRun): boolean => {
       const view = run.node.admin.describe();
       const others = view.nodes.filter(({ membership }) => membership !== 'removed');
       const all = others.length === count && view.epoch === epoch;
       return all && others.every((other) => other.liveness === 'up');
-    });
+    };
+    // This runs after every event, so start with the node that disagreed last time.
+    if (
+      this.#unsettled !== undefined &&
+      nodes.includes(this.#unsettled) &&
+      !agrees(this.#unsettled)
+    )
+      return false;
+    this.#unsettled = nodes.find((run) => !agrees(run));
+    return this.#unsettled === undefined;
   }
 
   /** Creates a client on a separate machine with an independent clock. */
@@ -266,7 +272,7 @@ export class SimCluster {
     const { onRequest, ...rest } = options;
     const process = new SimProcess(name, this.scheduler);
     const client = new KvClient({
-      endpoints: [...this.#machines.keys()].map(clientAddressOf),
+      endpoints: [...this.#machines.keys()].slice(0, ENDPOINTS_MAX).map(clientAddressOf),
       transport: this.#clientTransport(process, onRequest),
       clock: process,
       random: new SeededRandom(this.random.nextU32()),
@@ -274,6 +280,37 @@ export class SimCluster {
       ...rest,
     });
     return { client, process };
+  }
+
+  async #startFormed(count: number): Promise<void> {
+    const names = Array.from({ length: count }, (_, i) => `n${i + 1}`);
+    const { vnodes = VNODES } = this.startOptions;
+    const clock = new SimProcess('installer', this.scheduler);
+    const parts = { clock, random: this.random, buggify: this.buggify };
+    const diskOf = ({ disk, log }: SimMachine): NodeEnv['disk'] =>
+      this.hasRecordLog
+        ? new LogDisk({ ...parts, disk, log: log.logger(clock.name) }, SMALL_LOG)
+        : disk;
+    const formed = formCluster(this, { names, vnodes, release: SIM_FACTS.release, diskOf });
+    await this.scheduler.settle(formed, START_MS);
+    clock.kill();
+    for (const name of names) this.launch(name);
+    await this.scheduler.advance(FORMED_START_MS);
+  }
+
+  async #joinInTurn(count: number): Promise<void> {
+    const first = await this.start('n1', {
+      kind: 'init',
+      clusterName: 'sim',
+      settings: this.settings,
+    });
+    for (let i = 2; i <= count; i++) {
+      await this.start(`n${i}`, {
+        kind: 'join',
+        clusterId: first.node.clusterId(),
+        seeds: [peerAddressOf('n1')],
+      });
+    }
   }
 
   #envOf(run: NodeRun, fatal: (error: Error) => void): NodeEnv {

@@ -99,7 +99,7 @@ describe('kv sim run', () => {
     [['--seeds', '9..1'], /--seeds ends before it starts: 9\.\.1/],
     [['--seeds', '5'], /--seeds takes a range such as 1\.\.100, not "5"/],
     [['--seed', '1', '--seeds', '1..2'], /cannot be used together/],
-    [['--nodes', '2'], /--nodes takes a number from 3 to 100, not "2"/],
+    [['--nodes', '2'], /--nodes takes a number from 3 to 500, not "2"/],
     [['--clients', '0'], /--clients takes a number from 1 to 100, not "0"/],
     [['--jobs', '0'], /--jobs takes a number from 1 to 256, not "0"/],
     [['--minutes', 'long'], /--minutes takes a number/],

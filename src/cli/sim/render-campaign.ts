@@ -1,6 +1,7 @@
 import type { StoryLine } from '../../sim/run/story.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, formatRate } from '../../stdx/figures.js';
+import { formatSize } from '../../stdx/size.js';
 import type { Look } from '../look.js';
 import { document, flow } from '../render/lines.js';
 import { cleanText } from '../show-key.js';
@@ -75,6 +76,8 @@ function countLines(campaign: Campaign, look: Look): readonly string[] {
   const { operations, linearized, forgotten } = totals;
   const faults = Object.entries(totals.faults).sort(([a], [b]) => (a < b ? -1 : 1));
   const changes = Object.entries(totals.ringChanges).map(([kind, count]) => `${kind} ${count}`);
+  const { status, dashboard } = totals.viewBytes;
+  const sizes = [`status ${formatSize(status)}`, `dashboard ${formatSize(dashboard)}`];
   const branches = Object.values(totals.buggified).reduce((sum, count) => sum + count, 0);
   return [
     renderPace(campaign),
@@ -98,6 +101,7 @@ function countLines(campaign: Campaign, look: Look): readonly string[] {
       ],
       look.width,
     ),
+    ...(status === 0 ? [] : flow(sizes, look.width)),
     ...(changes.length === 0 ? [] : flow(['ring changes', ...changes], look.width)),
     ...flow(
       [

@@ -149,7 +149,7 @@ interface FollowUp {
 }
 
 async function smallest(
-  { seed, nodes, clients, minutes, graceMs, schedule, violations }: SimReport,
+  { seed, nodes, racks, clients, minutes, graceMs, schedule, violations }: SimReport,
   { watch, runner, ringChanges, mode }: FollowUp,
 ): Promise<Scenario> {
   // The timeline covers the first violation, so the smaller run must violate the same rule.
@@ -157,7 +157,7 @@ async function smallest(
   const start: Scenario = {
     name: `seed-${seed}`,
     description: `Breaks ${broken} with seed ${seed}.`,
-    ...{ nodes, clients, minutes, graceMs },
+    ...{ nodes, racks, clients, minutes, graceMs },
     faults: schedule,
   };
   let tried = 0;

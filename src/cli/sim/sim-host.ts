@@ -1,3 +1,4 @@
+import { VIEW_ROUND_TRIP } from '../../node/io/grpc/view-round-trip.js';
 import { eachTurn } from '../../node/io/turn.js';
 import type { SimHost } from '../../sim/run/sim-options.js';
 import { Interrupted } from '../exit-codes.js';
@@ -25,7 +26,12 @@ export async function withSimHost<T>(work: (host: SimHost) => Promise<T>): Promi
   process.on('SIGINT', stop);
   try {
     const interrupted = (): boolean => stopped;
-    return await work({ turns, takeDefects: () => defects.splice(0), interrupted });
+    return await work({
+      turns,
+      codecs: VIEW_ROUND_TRIP,
+      takeDefects: () => defects.splice(0),
+      interrupted,
+    });
   } finally {
     process.off('unhandledRejection', note);
     process.off('SIGINT', stop);

@@ -88,7 +88,8 @@ for the rules and the scenario file syntax.`);
     const ringChanges = flags['ring-changes'];
     const schedule = typeof faults === 'string' ? faults : faults.faults;
     const mode = flags.mode === 'lww' ? undefined : flags.mode;
-    const options = { ...size, mode, faults: schedule, graceMs: scenario?.graceMs, ringChanges };
+    const { graceMs, racks } = scenario ?? {};
+    const options = { ...size, mode, faults: schedule, graceMs, racks, ringChanges };
     if (isCalm(schedule, size.minutes))
       await this.note(
         scenario === undefined

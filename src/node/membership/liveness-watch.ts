@@ -15,6 +15,9 @@ import type { MembershipMetrics } from './membership-metrics.js';
 import type { Prober } from './prober.js';
 import type { Leaving } from './suspicion.js';
 
+/** Nodes that are probed at once under buggify. */
+const EARLY_PROBES = 12;
+
 export interface LivenessWatchOptions {
   readonly clock: Clock;
   readonly intervalMs: number;
@@ -117,9 +120,8 @@ export class LivenessWatch {
 
   /** Probes nodes that are not suspect. A reply counts as contact, and a failure is ignored. */
   #probeEarly(startedMs: number): void {
-    for (const [nodeId, state] of this.#detector.liveness())
-      if (state === 'up' && this.#probing < GOSSIP_LIMITS.probeRounds)
-        void this.#probe({ nodeId, startedMs });
+    for (const nodeId of this.#detector.inState('up').slice(0, EARLY_PROBES))
+      if (this.#probing < GOSSIP_LIMITS.probeRounds) void this.#probe({ nodeId, startedMs });
   }
 
   async #probe(ticket: ProbeTicket): Promise<void> {

@@ -48,6 +48,8 @@ export function machinesOf(fault: Fault): readonly string[] {
     case 'reset':
       return [fault.from, fault.to];
     case 'network':
+    case 'join':
+    case 'status':
       return [];
     default:
       return unreachable(fault);

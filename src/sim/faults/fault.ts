@@ -78,7 +78,11 @@ export type Fault =
    * Runs a second process from a copy of a running node's disk. After `forMs` both stop and the
    * node restarts.
    */
-  | { readonly kind: 'clone'; readonly node: string; readonly forMs: number };
+  | { readonly kind: 'clone'; readonly node: string; readonly forMs: number }
+  /** Starts a new node and commits its join, even while other nodes are down. */
+  | { readonly kind: 'join' }
+  /** Reads the data of `kv status` and the dashboard from a random node. */
+  | { readonly kind: 'status' };
 
 /** A fault and its start time. */
 export interface ScheduledFault {

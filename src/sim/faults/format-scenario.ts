@@ -18,6 +18,7 @@ const MIB = 1024 * 1024;
 export function formatScenario(scenario: Scenario): string {
   const { name, description, nodes, minutes, clients, graceMs, faults } = scenario;
   const settings = [`name ${name}`, `nodes ${nodes}`, `minutes ${minutes}`, `clients ${clients}`];
+  if (scenario.racks !== undefined) settings.push(`racks ${scenario.racks}`);
   if (graceMs !== undefined) settings.push(`grace ${exact(graceMs)}`);
   if (description !== '') settings.splice(1, 0, `about ${description}`);
   const lines = faults.map(({ atMs, fault }) => `at ${exact(atMs)} ${formatFault(fault)}`);
@@ -53,6 +54,9 @@ export function formatFault(fault: Fault): string {
     case 'rot':
     case 'rollback':
       return formatDisk(fault);
+    case 'join':
+    case 'status':
+      return fault.kind;
     default:
       return unreachable(fault);
   }

@@ -9,23 +9,32 @@ import type { Fault, ScheduledFault } from './fault.js';
 import { formatFault } from './format-scenario.js';
 import { NetworkFaults } from './network-faults.js';
 
+export interface InjectorParts {
+  /** Returns the duration of one operation on a healthy disk. */
+  readonly diskMs: () => number;
+  /** What the operator does on schedule. Each returns whether a node was running. */
+  readonly join: () => boolean;
+  readonly status: () => boolean;
+}
+
 /** Injects scheduled faults into a simulated world and reverts them when they end. */
 export class FaultInjector {
   readonly #world: World;
+  readonly #parts: InjectorParts;
   readonly #random: Random;
   readonly #network: NetworkFaults;
   readonly #disks: DiskFaults;
   readonly #injected = new Map<Fault['kind'], number>();
 
-  /** `diskMs` returns the duration of one operation on a healthy disk. */
-  constructor(world: World, random: Random, diskMs: () => number) {
+  constructor(world: World, random: Random, parts: InjectorParts) {
+    this.#parts = parts;
     this.#world = world;
     this.#random = random;
     this.#network = new NetworkFaults(world);
     const kill = (node: string): void => {
       this.#kill(node, 'lost');
     };
-    this.#disks = new DiskFaults({ world, random, stepMs: diskMs, kill });
+    this.#disks = new DiskFaults({ world, random, stepMs: parts.diskMs, kill });
   }
 
   /** Number of faults that took effect, by kind. */
@@ -123,6 +132,9 @@ export class FaultInjector {
         return this.#disks.rollBack(scheduled, fault);
       case 'clone':
         return this.#disks.clone(scheduled, fault);
+      case 'join':
+      case 'status':
+        return this.#parts[fault.kind]();
     }
     return true;
   }

@@ -4,19 +4,26 @@ import type { ScenarioLine } from './scenario-line.js';
 export interface Roster {
   readonly nodes: number;
   readonly clients: number;
+  readonly racks?: number | undefined;
 }
 
 /** The machines that a fault can target. */
 export type MachineSort = 'node' | 'machine';
 
 const NAME = /^([nc])([1-9]\d{0,5})$/;
+const RACK = /^r([1-9]\d{0,5})$/;
+
+/** The number of a node's rack, from 1. A clone is in the rack of its original. */
+export function rackOf(node: string, racks = 1): number {
+  return ((Number(/\d+/.exec(node)?.[0] ?? 1) - 1) % racks) + 1;
+}
 
 /** The names of all nodes (n1, ...) or all clients (c1, ...). */
 export function namesOf(letter: 'n' | 'c', count: number): readonly string[] {
   return Array.from({ length: count }, (_, i) => `${letter}${i + 1}`);
 }
 
-/** Parses a list such as `n1,n2`, `nodes` or `c1`. Rejects unknown and repeated machines. */
+/** Parses a list such as `n1,n2`, `r1`, `nodes` or `c1`. Rejects unknown and repeated machines. */
 export function readMachines(
   line: ScenarioLine,
   roster: Roster,
@@ -25,7 +32,10 @@ export function readMachines(
   const expected = sort === 'node' ? 'nodes such as n1 or n1,n2' : 'machines such as n1 or n1,c2';
   const names: string[] = [];
   for (const word of line.take(expected).split(',')) {
-    for (const name of expand(word, roster)) {
+    const expanded = expand(word, roster);
+    if (RACK.test(word) && expanded.length === 0)
+      throw line.wrong(word, `a rack up to r${Math.min(roster.racks ?? 1, roster.nodes)}`);
+    for (const name of expanded) {
       const refusal =
         refuse(name, roster, sort) ?? (names.includes(name) ? 'each machine once' : '');
       if (refusal !== '') throw line.wrong(word, refusal === 'name' ? expected : refusal);
@@ -55,7 +65,9 @@ export function readLinks(
   return links;
 }
 
-function expand(word: string, { nodes, clients }: Roster): readonly string[] {
+function expand(word: string, { nodes, clients, racks }: Roster): readonly string[] {
+  if (RACK.test(word))
+    return namesOf('n', nodes).filter((name) => `r${rackOf(name, racks)}` === word);
   if (word === 'nodes') return namesOf('n', nodes);
   if (word === 'clients') return namesOf('c', clients);
   return [word];

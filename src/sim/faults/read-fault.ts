@@ -31,6 +31,8 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ],
   ['rollback', readRollback],
   ['clone', lastingOnNodes('clone')],
+  ['join', () => [{ kind: 'join' }]],
+  ['status', () => [{ kind: 'status' }]],
 ]);
 
 /** Parses the rest of a line into one fault per listed machine, in list order. */

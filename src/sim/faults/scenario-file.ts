@@ -19,7 +19,8 @@ const NAME = /^[a-z0-9][a-z0-9-]{0,63}$/;
 const ABOUT = /^\s*about(?:\s|$)/;
 const COUNT = /^\d{1,6}$/;
 const MINUTES = /^\d{1,4}(?:\.\d{1,2})?$/;
-const LINE_START = 'a setting (name, about, nodes, minutes, clients, grace), or at, or every';
+const LINE_START =
+  'a setting (name, about, nodes, racks, minutes, clients, grace), or at, or every';
 
 /**
  * Parses a scenario file: settings, then one fault per line. See `docs/scenarios.md` for the
@@ -52,6 +53,8 @@ function readSetting(line: ScenarioLine, draft: Draft, given: Set<string>): void
   if (setting === 'name') draft.name = readName(line);
   else if (setting === 'nodes')
     draft.nodes = readCount(line, { least: 1, most: SCENARIO_LIMITS.nodes });
+  else if (setting === 'racks')
+    draft.racks = readCount(line, { least: 1, most: SCENARIO_LIMITS.racks });
   else if (setting === 'clients')
     draft.clients = readCount(line, { least: 0, most: SCENARIO_LIMITS.clients });
   else if (setting === 'minutes') draft.minutes = readMinutes(line);

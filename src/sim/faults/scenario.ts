@@ -6,6 +6,8 @@ export interface Scenario {
   /** One line, possibly empty. */
   readonly description: string;
   readonly nodes: number;
+  /** Nodes go to the racks in turn. Undefined means one rack. */
+  readonly racks?: number | undefined;
   /** Duration in virtual minutes, with up to two decimals. */
   readonly minutes: number;
   readonly clients: number;
@@ -27,7 +29,8 @@ export const SCENARIO_DEFAULTS: Scenario = {
 
 /** Upper limits on the size of a scenario. */
 export const SCENARIO_LIMITS = {
-  nodes: 100,
+  nodes: 500,
+  racks: 100,
   clients: 100,
   minutes: 24 * 60,
   faults: 10_000,

@@ -1,5 +1,6 @@
 import type { MetaReply } from '../../core/messages.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
+import type { Member } from '../../core/metadata/cluster-metadata.js';
 import type { Transport } from '../../env/transport.js';
 import type { ClusterView } from '../../node/services.js';
 import type { NodeRun } from '../node-run.js';
@@ -18,6 +19,9 @@ export class MetadataWatch {
   readonly #findings: Findings;
   readonly #isImpostor: (process: SimProcess) => boolean;
   readonly #values = new Map<number, Seen>();
+  /** A number for each distinct member record. Most epochs change few of them. */
+  readonly #numbers = new Map<string, number>();
+  readonly #numberOf = new WeakMap<Member, number>();
 
   constructor(findings: Findings, isImpostor: (process: SimProcess) => boolean) {
     this.#findings = findings;
@@ -70,14 +74,28 @@ export class MetadataWatch {
     const { epoch } = metadata;
     const known = this.#values.get(epoch);
     if (known === undefined) {
-      this.#values.set(epoch, { metadata, text: JSON.stringify(metadata) });
+      this.#values.set(epoch, { metadata, text: this.#textOf(metadata) });
       return;
     }
     // Fast path: all nodes apply the same entries the same way, so field order rarely differs.
-    if (known.text === JSON.stringify(metadata)) return;
+    if (known.text === this.#textOf(metadata)) return;
     const [one, other] = [canonicalJson(known.metadata), canonicalJson(metadata)];
     if (one !== other)
       this.#report(run, `disagrees with another node on epoch ${epoch}: ${differing(one, other)}`);
+  }
+
+  /** Equal texts mean equal metadata. */
+  #textOf(metadata: ClusterView['metadata']): string {
+    const members = metadata.members.map((member) => {
+      let number = this.#numberOf.get(member);
+      if (number !== undefined) return number;
+      const text = JSON.stringify(member);
+      number = this.#numbers.get(text) ?? this.#numbers.size;
+      this.#numbers.set(text, number);
+      this.#numberOf.set(member, number);
+      return number;
+    });
+    return JSON.stringify({ ...metadata, members });
   }
 
   #report(run: NodeRun, what: string): void {

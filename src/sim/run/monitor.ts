@@ -69,8 +69,12 @@ export class Monitor {
     for (const run of running) this.#lookAtQueues(run);
     for (const client of this.#clients) this.#lookAtClient(client);
     const calm = running.filter((run) => this.#isCalm(run.machine.name));
+    // A removed node exits as soon as it learns of its removal, which its peers may learn later.
+    const members = newestViewOf(this.#world.cluster)?.metadata.members ?? [];
     const names = new Set(calm.map((run) => run.machine.name));
-    for (const run of calm) this.#lookAtSight(run, names);
+    const expected = members.filter(({ name, state }) => state !== 'removed' && names.has(name));
+    const ids = new Set(expected.map(({ nodeId }) => nodeId));
+    for (const run of calm) this.#lookAtSight(run, ids);
   }
 
   #lookAtQueues({ machine, metrics }: NodeRun): void {
@@ -103,14 +107,8 @@ export class Monitor {
   }
 
   #lookAtSight(run: NodeRun, calm: ReadonlySet<string>): void {
-    const members = newestViewOf(this.#world.cluster)?.metadata.members ?? [];
     for (const other of run.node.admin.describe().nodes) {
-      // A removed node exits as soon as it learns of its removal.
-      if (other.membership === 'removed') continue;
-      // A node can notice the exit before it applies the epoch of the removal.
-      if (members.some(({ nodeId, state }) => nodeId === other.nodeId && state === 'removed'))
-        continue;
-      if (other.liveness !== 'down' || !calm.has(other.name)) continue;
+      if (other.liveness !== 'down' || !calm.has(other.nodeId)) continue;
       const message = `${run.machine.name} considers ${other.name} down, but neither has had a fault for ${CALM_MS} ms`;
       this.#findings.add('false-death', message);
     }

@@ -3,12 +3,14 @@ import type { Traffic } from '../network.js';
 import type { HistoryOperation, Violation } from '../workload/history.js';
 import type { ChronicleLine } from './chronicle.js';
 import type { RingChanges } from './ring-operator.js';
+import type { ViewBytes } from './view-reader.js';
 import type { Forgotten } from './watermark-watch.js';
 
 /** The statistics and violations of one simulator run. */
 export interface SimReport {
   readonly seed: number;
   readonly nodes: number;
+  readonly racks: number | undefined;
   readonly clients: number;
   /** Virtual time of the workload. */
   readonly minutes: number;
@@ -45,6 +47,7 @@ export interface SimReport {
   readonly ringChanges: RingChanges;
   /** Counts of data that nodes removed permanently. */
   readonly forgotten: Forgotten;
+  readonly viewBytes: ViewBytes;
   readonly violations: readonly Violation[];
   readonly history: readonly HistoryOperation[];
   readonly chronicle: readonly ChronicleLine[];

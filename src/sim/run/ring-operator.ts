@@ -55,13 +55,17 @@ export class RingOperator {
   constructor(
     world: World,
     random: Random,
-    { findings, hasRot }: { readonly findings: Findings; readonly hasRot: boolean },
+    {
+      findings,
+      hasRot,
+      nodes,
+    }: { readonly findings: Findings; readonly hasRot: boolean; readonly nodes: number },
   ) {
     this.#world = world;
     this.#random = random;
     this.#findings = findings;
     this.#hasRot = hasRot;
-    this.#nextNode = 0;
+    this.#nextNode = nodes + 1;
   }
 
   /** Begins with a `ForgetDrill`. Call it before the first write. */
@@ -71,11 +75,29 @@ export class RingOperator {
     await this.#drill.start({ mayLoseThird: !this.#hasRot });
   }
 
-  /** Starts the operator on a cluster of this size. Replication changes apply to `namespace`. */
-  start(nodes: number, namespace = 'default'): void {
+  /** Starts the operator. Replication changes apply to `namespace`. */
+  start(namespace = 'default'): void {
     this.#namespace = namespace;
-    this.#nextNode = nodes + 1;
     this.#next();
+  }
+
+  /** Adds a node, and commits its join without the checks. Returns false if no node is running. */
+  joinNow(): boolean {
+    const name = this.#join();
+    if (name !== undefined) this.#commitJoin(name);
+    return name !== undefined;
+  }
+
+  #commitJoin(name: string): void {
+    const { cluster } = this.#world;
+    cluster.scheduler.after(LOOK_MS, () => {
+      const metadata = newestViewOf(cluster)?.metadata;
+      const state = metadata?.members.find((member) => member.name === name)?.state;
+      if (this.#stopped || (state ?? 'joining') !== 'joining') return;
+      if (state !== undefined && metadata?.plan === undefined)
+        this.#order({ action: 'commit' }, { checks: 'skip' });
+      this.#commitJoin(name);
+    });
   }
 
   /** Stops making changes. Running plans continue. */
@@ -210,16 +232,18 @@ export class RingOperator {
     else this.#replicate();
   }
 
-  #join(): void {
+  /** Starts a new node and returns its name. */
+  #join(): string | undefined {
     const { cluster, supervisor } = this.#world;
     const seeds = cluster.running().map(({ machine }) => peerAddressOf(machine.name));
     const [first] = cluster.running();
-    if (first === undefined) return;
+    if (first === undefined) return undefined;
     const name = `n${this.#nextNode}`;
     this.#nextNode += 1;
     this.#count('join');
     supervisor.adopt(name, { kind: 'join', clusterId: first.node.clusterId(), seeds });
     supervisor.ensure(name);
+    return name;
   }
 
   #leave(owners: readonly Member[]): void {
@@ -280,11 +304,20 @@ export class RingOperator {
    * Sends a command to a random running node. Rejections are expected, but an error without a code
    * is a bug.
    */
-  #order(change: TopologyChange, { commit } = { commit: false }): void {
+  #order(
+    change: TopologyChange,
+    how: Partial<Pick<TopologyOrder, 'commit' | 'checks'>> = {},
+  ): void {
     const running = this.#world.cluster.running();
     if (running.length === 0) return;
     this.#count(change.action);
-    const order: TopologyOrder = { change, checks: 'enabled', commit, dryRun: false };
+    const order: TopologyOrder = {
+      change,
+      checks: 'enabled',
+      commit: false,
+      dryRun: false,
+      ...how,
+    };
     this.#ask(pick(running, this.#random), order);
   }
 

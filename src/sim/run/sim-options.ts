@@ -1,6 +1,7 @@
 import type { ScheduledFault } from '../faults/fault.js';
 import type { Intensity } from '../faults/random-schedule.js';
 import type { Turns } from '../scheduler.js';
+import type { ViewCodecs } from './view-reader.js';
 
 /** The namespace modes that have a workload of their own. */
 type SimMode = 'serial' | 'siblings';
@@ -9,6 +10,8 @@ type SimMode = 'serial' | 'siblings';
 export interface SimOptions {
   readonly seed: number;
   readonly nodes: number;
+  /** Nodes go to the racks in turn. Undefined means one rack. */
+  readonly racks?: number | undefined;
   readonly clients: number;
   /** Virtual minutes of workload. */
   readonly minutes: number;
@@ -29,6 +32,7 @@ export interface SimOptions {
 /** The services that a simulation needs from its host process. */
 export interface SimHost {
   readonly turns: Turns;
+  readonly codecs: ViewCodecs;
   /** Returns the unhandled rejections since the last call. */
   readonly takeDefects: () => readonly unknown[];
   /** Called periodically with the elapsed and total virtual time. */

@@ -3,6 +3,7 @@ import type { Random } from '../../env/random.js';
 import { checkHistory } from '../check/check-history.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import { FaultInjector } from '../faults/injector.js';
+import { rackOf } from '../faults/machine-list.js';
 import { randomSchedule } from '../faults/random-schedule.js';
 import type { NetworkOptions } from '../network.js';
 import { Scheduler } from '../scheduler.js';
@@ -35,6 +36,7 @@ import { cacheBytesOf, settingsOf } from './settings-of.js';
 import type { SimHost, SimOptions } from './sim-options.js';
 import { Supervisor } from './supervisor.js';
 import { TreeWatch } from './tree-watch.js';
+import { ViewReader } from './view-reader.js';
 import { WatermarkWatch } from './watermark-watch.js';
 import { chanceOf, type World } from './world.js';
 import { SerialWorkload } from '../serial/serial-workload.js';
@@ -83,13 +85,14 @@ class Simulation {
   readonly #monitor: Monitor;
   readonly #operator: Operator;
   readonly #ring: RingOperator;
+  readonly #views: ViewReader;
   readonly #schedule: readonly ScheduledFault[];
   readonly #keyWatch: KeyWatch | undefined;
   readonly #modeClients: ModeClient[] = [];
   #mode: ModeWorkload | undefined;
 
   constructor(options: SimOptions, host: SimHost) {
-    const { seed, clients, graceMs } = options;
+    const { seed, clients } = options;
     this.#options = options;
     this.#host = host;
     this.#scheduler = new Scheduler((run) =>
@@ -102,11 +105,7 @@ class Simulation {
     this.#findings = new Findings(nowMs);
     this.#guard = new RunGuard(this.#scheduler, this.#findings, host.takeDefects);
     this.#chronicle = new Chronicle(nowMs);
-    this.#cluster = new SimCluster(this.#scheduler, chanceOf(seed, 'cluster').nextU32());
-    this.#cluster.hasRecordLog = true;
-    this.#cluster.startOptions = { cacheBytes: options.cacheBytes ?? cacheBytesOf(options.seed) };
-    this.#cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
-    this.#cluster.network.options = networkOf(chanceOf(seed, 'network'));
+    this.#cluster = clusterOf(this.#scheduler, options);
     this.#buggifier = new Buggifier(chanceOf(seed, 'buggify'));
     const processes = new Map<string, SimProcess>();
     const cluster = this.#cluster;
@@ -116,8 +115,13 @@ class Simulation {
     const names = Array.from({ length: clients }, (_, i) => `c${i + 1}`);
     this.#keys = new KeySpace({ clients: names, registersEach: 3, hot: 4, mixed: 40 });
     this.#recorder = new HistoryRecorder(this.#scheduler, clocks, cluster.settings.graceMs);
-    const disk = chanceOf(seed, 'disk');
-    this.#injector = new FaultInjector(this.#world, chanceOf(seed, 'faults'), () => diskMs(disk));
+    this.#views = new ViewReader({
+      world: this.#world,
+      findings: this.#findings,
+      random: chanceOf(seed, 'views'),
+      codecs: host.codecs,
+    });
+    this.#injector = this.#newInjector();
     this.#metadata = new MetadataWatch(this.#findings, (process) =>
       this.#injector.isImpostor(process),
     );
@@ -139,6 +143,7 @@ class Simulation {
     this.#schedule = scheduleOf(options, cluster.settings.graceMs);
     this.#ring = new RingOperator(this.#world, chanceOf(seed, 'ring'), {
       findings: this.#findings,
+      nodes: options.nodes,
       hasRot: this.#schedule.some(({ fault }) => fault.kind === 'rot'),
     });
     const { follow } = options;
@@ -183,7 +188,7 @@ class Simulation {
     this.#monitor.start(this.#schedule);
     // The operator drops voters, and the drill leaves none to spare.
     if (!hasDrill) this.#operator.start();
-    if (this.#options.ringChanges === true) this.#ring.start(nodes, this.#options.mode);
+    if (this.#options.ringChanges === true) this.#ring.start(this.#options.mode);
     await this.#work(minutes * MINUTE_MS);
     this.#operator.stop();
     this.#ring.stop();
@@ -205,6 +210,16 @@ class Simulation {
     for (const name of this.#operator.forgottenBy())
       this.#findings.add('waits-for-ever', `${name} never responded to a metadata change`);
     this.#monitor.stop();
+  }
+
+  #newInjector(): FaultInjector {
+    const { seed } = this.#options;
+    const disk = chanceOf(seed, 'disk');
+    return new FaultInjector(this.#world, chanceOf(seed, 'faults'), {
+      diskMs: () => diskMs(disk),
+      join: () => this.#ring.joinNow(),
+      status: () => this.#views.read(),
+    });
   }
 
   async #work(durationMs: number): Promise<void> {
@@ -254,8 +269,9 @@ class Simulation {
         this.#chronicle.add(run.machine.name, 'starts');
         const voting = this.#metadata.watchVotes(run, env.transport);
         const transport = this.#repairs.watch(this.#lateCopies.watch(run, voting));
-        // Use a new release on each start, so that the node has a metadata change to propose.
-        const release = `0.0.0-start${this.#world.supervisor.starts()}`;
+        // Use a new release on each restart, so that the node has a metadata change to propose.
+        const starts = this.#world.supervisor.starts();
+        const release = starts === 0 ? env.facts.release : `0.0.0-start${starts}`;
         const told = { ...env, transport, facts: { ...env.facts, release } };
         const watched = this.#floors.watch(run, this.#hints.watch(run, told));
         return this.#keyWatch?.watch(run, watched) ?? watched;
@@ -280,11 +296,12 @@ class Simulation {
   }
 
   #report(linearized: SimReport['linearized']): SimReport {
-    const { seed, nodes, clients, minutes } = this.#options;
+    const { seed, nodes, racks, clients, minutes } = this.#options;
     const history = this.#recorder.operations();
     return {
       seed,
       nodes,
+      racks,
       clients,
       minutes,
       graceMs: this.#cluster.settings.graceMs,
@@ -301,11 +318,23 @@ class Simulation {
       linearized,
       ringChanges: this.#ring.changes(),
       forgotten: this.#floors.forgotten(),
+      viewBytes: this.#views.bytes(),
       violations: this.#findings.all(),
       history,
       chronicle: this.#chronicle.lines(),
     };
   }
+}
+
+function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster {
+  const { seed, graceMs, racks } = options;
+  const cluster = new SimCluster(scheduler, chanceOf(seed, 'cluster').nextU32());
+  cluster.hasRecordLog = true;
+  cluster.startOptions = { cacheBytes: options.cacheBytes ?? cacheBytesOf(seed) };
+  cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
+  cluster.network.options = networkOf(chanceOf(seed, 'network'));
+  cluster.locationOf = (name) => ({ host: name, rack: `rack${rackOf(name, racks)}`, dc: 'dc1' });
+  return cluster;
 }
 
 function scheduleOf(

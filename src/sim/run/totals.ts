@@ -1,6 +1,7 @@
 import type { Fault } from '../faults/fault.js';
 import type { SimReport } from './report.js';
 import type { RingChanges } from './ring-operator.js';
+import type { ViewBytes } from './view-reader.js';
 import type { Forgotten } from './watermark-watch.js';
 
 /** Statistics summed over several runs. */
@@ -27,6 +28,7 @@ export interface Totals {
   };
   readonly ringChanges: RingChanges;
   readonly forgotten: Forgotten;
+  readonly viewBytes: ViewBytes;
 }
 
 export const NO_TOTALS: Totals = {
@@ -42,6 +44,7 @@ export const NO_TOTALS: Totals = {
   linearized: { keys: 0, operations: 0, undecided: 0 },
   ringChanges: {},
   forgotten: { rises: 0, purged: 0, dropped: 0, swept: 0, cleared: 0 },
+  viewBytes: { status: 0, dashboard: 0 },
 };
 
 /** Adds one run to the totals. */
@@ -59,6 +62,10 @@ export function withRun(totals: Totals, report: SimReport): Totals {
     linearized: summed(totals.linearized, report.linearized),
     ringChanges: summed(totals.ringChanges, report.ringChanges),
     forgotten: summed({ ...totals.forgotten }, { ...report.forgotten }),
+    viewBytes: {
+      status: Math.max(totals.viewBytes.status, report.viewBytes.status),
+      dashboard: Math.max(totals.viewBytes.dashboard, report.viewBytes.dashboard),
+    },
   };
 }
 

@@ -104,11 +104,16 @@ export function watchClocks(
     lonely: () =>
       cluster
         .running()
-        .flatMap(({ node, machine }) => (node.hasComparedClock() ? [] : machine.clock.wallMs())),
-    medians: () =>
-      cluster.running().flatMap(({ node, machine }) => {
+        .filter(({ node }) => !node.hasComparedClock())
+        .map(({ machine }) => machine.clock.wallMs()),
+    medians: () => {
+      const medians: number[] = [];
+      for (const { node, machine } of cluster.running()) {
         const medianMs = node.commonWallMs() ?? Infinity;
-        return machine.clock.wallMs() - medianMs > cluster.settings.clockSkewWarnMs ? medianMs : [];
-      }),
+        if (machine.clock.wallMs() - medianMs > cluster.settings.clockSkewWarnMs)
+          medians.push(medianMs);
+      }
+      return medians;
+    },
   });
 }

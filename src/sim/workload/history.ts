@@ -98,6 +98,7 @@ export type RuleName =
   /** A node still holds unowned data long after a ring change. */
   | 'left-over'
   | 'false-death'
+  | 'status-unreadable'
   | 'queue-over-bound'
   | 'waits-for-ever'
   | 'works-for-ever'

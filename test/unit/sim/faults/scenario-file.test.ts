@@ -66,8 +66,11 @@ describe('a scenario file', () => {
   it.each([
     ['\n\nnoise 5', 'line 3: "noise" is not valid: expected a setting (name, about, nodes,'],
     ['nodes 5\nnodes 6', 'line 2: nodes is already set: remove one of the lines'],
-    ['nodes five', 'line 1: "five" is not valid: expected a number from 1 to 100'],
-    ['nodes 0', 'line 1: "0" is not valid: expected a number from 1 to 100'],
+    ['nodes five', 'line 1: "five" is not valid: expected a number from 1 to 500'],
+    ['nodes 0', 'line 1: "0" is not valid: expected a number from 1 to 500'],
+    ['racks 0', 'line 1: "0" is not valid: expected a number from 1 to 100'],
+    ['racks 2\nat 1s rot r3', 'line 2: "r3" is not valid: expected a rack up to r2'],
+    ['at 1s join n6', 'line 1: "n6"'],
     ['clients 101', 'line 1: "101" is not valid: expected a number from 0 to 100'],
     ['minutes 0', 'line 1: "0" is not valid: expected minutes, more than 0 and at most 1440,'],
     ['grace 0s', 'line 1: "0s" is not valid: expected at least 16s'],
