@@ -119,7 +119,9 @@ export class EndpointPoll {
  * data does not outvote one with data.
  */
 export function majorityOf(votes: readonly Vote[]): Vote | undefined {
-  const most = votes.filter(({ clusterId }) => nodesIn(votes, clusterId) * 2 > nodesIn(votes));
+  const ids = [...new Set(votes.map(({ clusterId }) => clusterId))];
+  const leaders = ids.filter((id) => nodesIn(votes, id) * 2 > nodesIn(votes));
+  const most = votes.filter(({ clusterId }) => leaders.includes(clusterId));
   const [first] = most;
   return (
     most.find(({ opened }) => opened) ?? (votes.some(({ opened }) => opened) ? undefined : first)
