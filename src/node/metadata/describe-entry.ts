@@ -52,11 +52,8 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
       return `namespace ${change.id} is dropped`;
     case 'set-restore':
       return `the restore of ${change.namespaceIds.map(namespaceOf).join(', ')} is ${change.restore === undefined ? 'abandoned' : restoreText(change.restore)}`;
-    case 'stage-join': {
-      const instead =
-        change.replaces === undefined ? '' : ` in place of ${nameOf(change.replaces)}`;
-      return `${change.member.name} is staged to join${instead} with ${change.tokens.length} vnodes`;
-    }
+    case 'stage-join':
+      return describeStagedJoin(change, nameOf);
     case 'stage-leave':
       return `${nameOf(change.nodeId)} is staged to ${change.isForgotten === true ? 'be forgotten' : change.isDead ? 'be removed' : 'leave'}`;
     case 'stage-replication':
@@ -94,6 +91,14 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
     default:
       return unreachable(change);
   }
+}
+
+function describeStagedJoin(
+  { member, tokens, replaces }: ChangeOf<'stage-join'>,
+  nameOf: (nodeId: string) => string,
+): string {
+  const instead = replaces === undefined ? '' : ` in place of ${nameOf(replaces)}`;
+  return `${member.name} is staged to join${instead} with ${tokens.length} vnodes`;
 }
 
 function describePlanChange(
