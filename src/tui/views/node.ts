@@ -1,4 +1,5 @@
 import type { NodeView } from '../../core/views/node-views.js';
+import { pasted } from '../advice-line.js';
 import { formatAge, formatLatency, UNKNOWN } from '../format.js';
 import { trendOf } from '../history.js';
 import { bodyArea, ROOMY_COLUMNS } from '../layout.js';
@@ -95,7 +96,7 @@ function draw(state: State, theme: Theme): Drawn {
   const title: Line = [span(`how peers see ${clean(node.name)}`, 'bold')];
   const isBrief = shownFacts(state).tick?.gossip.groups !== undefined;
   const note = isBrief
-    ? [span(`details: kv node show ${clean(node.name)} -o wide`, 'dim')]
+    ? [span(`try: ${pasted(`kv node show ${node.name} -o wide`, state)}`, 'dim')]
     : undefined;
   return {
     lines: [
