@@ -190,8 +190,6 @@ export interface StorageOptions {
   readonly cacheBytes: number;
   readonly writeBufferBytes: number;
   readonly maxFileBytes: number;
-  /** The most descriptors that the map's tables may keep open. */
-  readonly openFiles?: number | undefined;
   /** How many `getMany` calls the store may run at once. Each uses a pool thread. */
   readonly readBatches?: number | undefined;
   /** Free space that background work must not use up. */

@@ -5,8 +5,16 @@ import { Store } from '../../src/node/store/store.js';
 import { LogRecorder, MetricsRecorder } from '../../src/sim/recorders.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
 
-/** Small buffers, so that logs are switched and tables written within a test. */
-const SMALL = { cacheBytes: 1 << 20, writeBufferBytes: 128 * 1024, maxFileBytes: 1 << 20 };
+/**
+ * Small buffers, so that logs are switched and tables written within a test. On a plain `LevelDisk`
+ * the values exist only in the tables, as in format 1.
+ */
+const SMALL = {
+  cacheBytes: 1 << 20,
+  writeBufferBytes: 128 * 1024,
+  maxFileBytes: 1 << 20,
+  usesDamagedBlocks: () => true,
+};
 
 /** Each open gets a different seed, as a new process would. */
 let seed = 1;

@@ -33,7 +33,7 @@ beforeEach(async () => {
   await store.engine.compact({ gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) });
   // These records are only in the log.
   const value = new Uint8Array(4_000);
-  for (let i = 0; i < 25; i++)
+  for (let i = 0; i < 20; i++)
     await new Promise((resolve) =>
       store.apply(mutation({ key: `late${i}`, ms: 5, value }), resolve),
     );

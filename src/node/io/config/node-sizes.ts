@@ -55,7 +55,9 @@ export interface NodeSizes {
   readonly cacheBytes: number;
   readonly treeCacheBytes: number;
   readonly openSegments: number;
-  readonly storage: StorageOptions & { readonly openFiles: number; readonly readBatches: number };
+  /** Set aside for tables, all of which stay open. */
+  readonly openTables: number;
+  readonly storage: StorageOptions & { readonly readBatches: number };
 }
 
 /** Shares out a node's memory, threads and descriptors. Every cache fills only as it is used. */
@@ -75,7 +77,7 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
     memoryBytes - RUNTIME_BYTES - 2 * writeBufferBytes - cacheBytes - treeCacheBytes;
   const indexBytes = Math.max(machine.indexBytes, machine.volumeBytes * INDEX_SHARE);
   const tableBytes = tableBytesFor(indexBytes);
-  const { openFiles, openSegments } = shareDescriptors(
+  const { openTables, openSegments } = shareDescriptors(
     machine.descriptors,
     indexBytes / tableBytes,
   );
@@ -87,12 +89,12 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
     cacheBytes,
     treeCacheBytes,
     openSegments,
+    openTables,
     storage: {
       // The other half is for requests, their queues and garbage on the heap.
       cacheBytes: Math.max(share(16, Infinity), Math.floor(leftBytes / 2)),
       writeBufferBytes,
       maxFileBytes: Math.max(MIB, Math.min(tableBytes, Math.ceil(defaultBytes / RESERVE_TABLES))),
-      openFiles,
       readBatches: Math.max(2, machine.threads - OTHER_THREADS),
     },
   };
@@ -117,10 +119,10 @@ export function descriptorsFor(
   load: { readonly segments: number; readonly tables: number; readonly members: number },
   limit: number,
 ): number {
-  const { sockets, openFiles, openSegments } = shareDescriptors(limit, load.tables);
+  const { sockets, openTables, openSegments } = shareDescriptors(limit, load.tables);
   const isEnough =
     sockets >= Math.min(SOCKETS_MAX, SOCKETS_PER_MEMBER * load.members + OTHER_SOCKETS) &&
-    openFiles >= load.tables &&
+    openTables >= load.tables &&
     openSegments >= load.segments;
   return isEnough ? limit : descriptorsFor(load, 2 * limit);
 }
@@ -128,10 +130,10 @@ export function descriptorsFor(
 function shareDescriptors(
   limit: number,
   tables: number,
-): { readonly sockets: number; readonly openFiles: number; readonly openSegments: number } {
+): { readonly sockets: number; readonly openTables: number; readonly openSegments: number } {
   const sockets = Math.min(SOCKETS_MAX, Math.ceil(limit / 2));
-  const openFiles = Math.ceil(Math.min((limit - sockets) / 4, 2 * Math.max(TABLES, tables)));
-  return { sockets, openFiles, openSegments: limit - sockets - openFiles };
+  const openTables = Math.ceil(Math.min((limit - sockets) / 4, 2 * Math.max(TABLES, tables)));
+  return { sockets, openTables, openSegments: limit - sockets - openTables };
 }
 
 /** Returns the share of the usual reserve that a volume gets. */

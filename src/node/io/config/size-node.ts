@@ -61,7 +61,7 @@ export function describeSizes({ machine, sizes }: SizedNode): readonly Described
     { name: 'hash tree cache', value: formatSize(sizes.treeCacheBytes), from: 'memory' },
     { name: 'write buffer', value: formatSize(storage.writeBufferBytes), from: 'memory' },
     { name: 'table size', value: formatSize(storage.maxFileBytes), from: 'the volume and index' },
-    { name: 'open tables', value: String(storage.openFiles), from: limit },
+    { name: 'open tables', value: String(sizes.openTables), from: limit },
     { name: 'open segments', value: String(sizes.openSegments), from: limit },
     { name: 'I/O threads', value: String(machine.threads), from: 'cores or UV_THREADPOOL_SIZE' },
     { name: 'read batches', value: String(storage.readBatches), from: 'I/O threads' },

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { crc32c } from '../../../../stdx/crc32c.js';
 import { transientBytes } from '../../../../stdx/transient-bytes.js';
+import { withDescriptor } from '../../files/descriptors.js';
 import type { Found } from '../cursor.js';
 import { BlockReader } from './block-reader.js';
 import { mayContain, type SoughtKey } from './bloom-filter.js';
@@ -65,7 +66,7 @@ export class Table {
   static async open(parts: TableParts, listed: ListedTable): Promise<Table | undefined> {
     const path = join(parts.path, tableName(listed.number));
     try {
-      return new Table(parts, listed, await openFile(path, 'r'));
+      return new Table(parts, listed, await withDescriptor('change', () => openFile(path, 'r')));
     } catch (error) {
       if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
       throw tableFailure(path, error);

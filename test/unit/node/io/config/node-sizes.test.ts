@@ -26,7 +26,7 @@ function sizes(flags: Record<string, string>, machine: Partial<Machine> = {}): N
 
 it('keeps the filters, tables and segments of a billion records at hand', () => {
   const { storage, openSegments, cacheBytes } = sizes({});
-  expect(storage).toMatchObject({ maxFileBytes: 16 * MIB, openFiles: 8192, readBatches: 60 });
+  expect(storage).toMatchObject({ maxFileBytes: 16 * MIB, readBatches: 60 });
   expect(storage.cacheBytes).toBeGreaterThan(2.2e9);
   expect(openSegments).toBe(40_960);
   expect(cacheBytes).toBe(2 * GIB);
@@ -58,8 +58,8 @@ it('stays within any memory and any descriptor limit', () => {
       const { storage, ...node } = sizes({}, { memoryBytes, descriptors });
       const caches = node.cacheBytes + node.treeCacheBytes + storage.cacheBytes;
       expect(caches + 2 * storage.writeBufferBytes + 160 * MIB).toBeLessThan(node.memoryBytes);
-      expect(node.openSegments + storage.openFiles).toBeLessThan(descriptors - 31);
-      expect(Math.min(node.openSegments, storage.openFiles)).toBeGreaterThan(0);
+      expect(node.openSegments + node.openTables).toBeLessThan(descriptors - 31);
+      expect(Math.min(node.openSegments, node.openTables)).toBeGreaterThan(0);
     }
 });
 
