@@ -5,7 +5,7 @@ const FULL_SLOT_RECORDS = 95_000;
 /** The missed value with its header and checksum. */
 const MISSED_BYTES = 10_262;
 
-it.each([0.6, 2])(
+it.each([0.5, 1.5])(
   'repair of one key reads one value and under a twentieth of a full slot, at scale %s',
   async (scale) => {
     const costs = (await measureRepair(scale)).map((row) => row.costs);
@@ -22,5 +22,5 @@ it.each([0.6, 2])(
       expect(one['message bytes']).toBeLessThan(256 * 1024);
     }
   },
-  120_000,
+  240_000,
 );

@@ -110,10 +110,9 @@ export class SpanSplitter {
     const hadSpans = table.of(slot) !== undefined;
     const state = await this.#scan(dataOfSlot(slot), (scan) =>
       withLeaf(pages, slot, (leaf): SlotState => {
-        const { records, hash } = scan.spans.total();
         if (scan.doubt !== undefined) return scan.doubt;
-        if (!sameHash(hash, leaf)) return 'differs';
-        table.replace(slot, records > table.limits.slotRecords ? scan.spans.slice() : []);
+        if (!sameHash(scan.spans.total().hash, leaf)) return 'differs';
+        table.set(slot, scan.spans);
         return 'intact';
       }),
     );

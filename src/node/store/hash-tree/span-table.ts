@@ -5,6 +5,7 @@ import { DATA_KEY_HEADER, DATA_KEYS } from '../../../core/version/data-key.js';
 import type { BatchOperation, Storage } from '../../../env/storage.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import { concatBytes, equalBytes, readU32be, writeU32be } from '../../../stdx/bytes.js';
+import type { Hash64 } from '../../../stdx/hash64.js';
 import { seal, unseal } from '../system-keys.js';
 import type { LeafChange, Watch } from './page-watch.js';
 import { SlotSpans } from './slot-spans.js';
@@ -19,6 +20,8 @@ export interface SpanLimits {
 }
 
 const BODY_BYTES = 12;
+/** Small slots whose record count is remembered. */
+const COUNTED_SLOTS = 2 ** 18;
 
 /**
  * Keeps the spans of all large slots in memory, and stores each changed span in the batch that
@@ -33,6 +36,8 @@ export class SpanTable implements Watch {
   /** Receives the slots that may need splitting. */
   onGrown: (slot: SlotId) => void = () => undefined;
   readonly #slots = new Map<SlotId, SlotSpans>();
+  /** Records in the small slots that have been counted since startup. */
+  readonly #counted = new Map<SlotId, number>();
   /** Changes for the next batch, by start. Those without a hash are deletions. */
   readonly #unwritten = new Map<string, Span | Pick<Span, 'start'>>();
   #count = 0;
@@ -89,8 +94,7 @@ export class SpanTable implements Watch {
     const slot = slotIdOfData(dataKey);
     const spans = this.#slots.get(slot);
     if (spans === undefined) {
-      // Small slots have no record count, so a sample of the new records prompts counting.
-      if (records > 0 && hash.lo % this.limits.spanRecords === 0) this.onGrown(slot);
+      if (records !== 0) this.#seeSmall(slot, hash, records);
       return;
     }
     const index = spans.indexOf(dataKey);
@@ -98,6 +102,15 @@ export class SpanTable implements Watch {
     this.#note(spans.at(index));
     if (isBlind || spans.recordsAt(index) > this.limits.spanRecords) this.onGrown(slot);
     else if (records < 0) this.#mergeAround(slot, spans, index);
+  }
+
+  /** Sets all spans of a slot, which keeps only its record count if it is small. */
+  set(slot: SlotId, spans: SlotSpans): void {
+    const { records } = spans.total();
+    const isLarge = records > this.limits.slotRecords;
+    this.replace(slot, isLarge ? spans.slice() : []);
+    this.#counted.delete(slot);
+    if (!isLarge && this.#counted.size < COUNTED_SLOTS) this.#counted.set(slot, records);
   }
 
   /** Replaces the spans of a slot in [from, to), by default all of them. */
@@ -118,6 +131,19 @@ export class SpanTable implements Watch {
     const operations = [...this.#unwritten.values()].map(operationOf);
     this.#unwritten.clear();
     return operations;
+  }
+
+  /** No count is stored for a small slot, so a sample of its new records prompts counting it. */
+  #seeSmall(slot: SlotId, hash: Hash64, records: number): void {
+    const { slotRecords, spanRecords } = this.limits;
+    const before = this.#counted.get(slot);
+    if (before === undefined) {
+      if (records > 0 && hash.lo % spanRecords === 0) this.onGrown(slot);
+    } else if (before + records <= 0) this.#counted.delete(slot);
+    else {
+      this.#counted.set(slot, before + records);
+      if (before + records > slotRecords) this.onGrown(slot);
+    }
   }
 
   #note(change: Span | Pick<Span, 'start'>): void {

@@ -62,8 +62,9 @@ async function restart(under: TreeUnderTest, whileDown = async () => {}): Promis
 }
 
 describe('the spans of a large slot', () => {
-  it('do not exist for a small slot', async () => {
+  it('exist from the record that makes the slot large', async () => {
     expect(storedSpans(await filled(NAMES.slice(0, LIMITS.slotRecords)))).toEqual([]);
+    expect(storedSpans(await filled(NAMES.slice(0, LIMITS.slotRecords + 1)))).not.toEqual([]);
   });
 
   it.each([1, 2])('stay exact through writes, removals and crashes (seed %i)', async (seed) => {
