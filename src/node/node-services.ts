@@ -13,11 +13,9 @@ import { wireBackup } from './backup/wire-backup.js';
 import { wireCluster, type ClusterServices } from './cluster-services.js';
 import { wireData, type DataServices } from './data-services.js';
 import { Dispatch } from './dispatch.js';
-import type { HintService } from './hints/hint-service.js';
 import type { NodeFoundation } from './node-foundation.js';
 import { wireTopology, type TopologyServices } from './rebalance/wire-topology.js';
-import type { HintTraffic } from './repair/hint-wait.js';
-import { wireRepair, type RepairServices } from './repair/wire-repair.js';
+import { wireRepair, type RepairFoundation, type RepairServices } from './repair/wire-repair.js';
 import { ScanCoordinator } from './scan/scan-coordinator.js';
 import { ScanReplica } from './scan/scan-replica.js';
 import { wireStorage, type StorageServices } from './storage-services.js';
@@ -46,10 +44,19 @@ function budgetOf({ env }: NodeFoundation): ByteBudget {
   return budget;
 }
 
-function hintTrafficOf({ hints, replica }: DataServices): HintTraffic {
+/** Returns what repair needs from the services that handle data. */
+function repairingOf({
+  hints,
+  replica,
+  serial,
+}: DataServices): Pick<RepairFoundation, 'marks' | 'handover' | 'hintTraffic'> {
   return {
-    isDraining: (target) => hints.isDraining(target),
-    receivedMs: () => replica.hintReceivedMs(),
+    marks: () => hints.marks,
+    handover: serial.handover,
+    hintTraffic: {
+      isDraining: (target) => hints.isDraining(target),
+      receivedMs: () => replica.hintReceivedMs(),
+    },
   };
 }
 
@@ -66,13 +73,9 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const { replica, coordinator, hints, serial, heal } = data;
   const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
   const clients = (): ClientLoad => watch.load();
-  const repairing = {
-    marks: (): HintService['marks'] => hints.marks,
-    handover: serial.handover,
-    hintTraffic: hintTrafficOf(data),
-  };
   const common = { ...parts, ...foundation, serial, recovery, heal, clients };
-  const repair = wireRepair({ ...common, ...repairing, ...boot, scans: new ScanReplica(common) });
+  const scans = new ScanReplica(common);
+  const repair = wireRepair({ ...common, ...repairingOf(data), ...boot, scans });
   const report = reporter({
     ...common,
     nodeId,

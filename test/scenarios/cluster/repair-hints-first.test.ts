@@ -64,10 +64,8 @@ it('repair does not wait for hints that are paused', async () => {
 it('repair takes a record from another owner if the value that it fetches is corrupt', async () => {
   for (const damaged of ['n1', 'n2']) {
     const cluster = await withoutReplay(1);
-    const [dataKey] = cluster.machine(damaged).disk.keys(SHARD_FOLDER, DATA_KEYS);
-    cluster
-      .machine(damaged)
-      .disk.damage(SHARD_FOLDER, dataKey!, (value) => value.fill(0, 500, 600));
+    const dataKey = cluster.machine(damaged).disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!;
+    cluster.machine(damaged).disk.damage(SHARD_FOLDER, dataKey, (value) => value.fill(0, 500, 600));
     await cluster.start('n3');
     await cluster.until(() => recordsOf(cluster, 'n3') === 1, 12_000);
   }

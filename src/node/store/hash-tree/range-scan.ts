@@ -77,7 +77,8 @@ export class RangeScan implements Watch {
     if (heads.some(({ record }) => typeof record === 'string')) this.doubt ??= 'corrupt';
     const spans = [...cutSpans(this.#cursor, heads, spanRecords)];
     // The last span of a full page may continue, so the next step reads it again.
-    this.#cursor = heads.length > slotRecords ? spans.pop()!.start : range.lt;
+    const unfinished = heads.length > slotRecords ? spans.pop() : undefined;
+    this.#cursor = unfinished?.start ?? range.lt;
     this.spans.splice(this.spans.length, this.spans.length, spans);
     this.#missed = undefined;
     for (const change of missed) this.see(change);

@@ -21,7 +21,10 @@ beforeEach(() => {
 });
 
 function read(cost: ReadCost, deadlineMs = Infinity): Promise<string> {
-  const work = async (spent: ReadCost): Promise<string> => Object.assign(spent, cost) && 'read';
+  const work = async (spent: ReadCost): Promise<string> => {
+    Object.assign(spent, cost);
+    return 'read';
+  };
   return limit.read(deadlineMs, work).catch((error: unknown) => expected(error).code);
 }
 

@@ -94,10 +94,10 @@ describe('the spans of a large slot', () => {
     under.spanLimits = LIMITS;
     await restart(under);
     under.gate.shut('read');
-    let isSplit = false;
-    const split = under.hashTree.spans.spans(SLOT, 1e9).finally(() => (isSplit = true));
+    const progress = { isSplit: false };
+    const split = under.hashTree.spans.spans(SLOT, 1e9).finally(() => (progress.isSplit = true));
     const writes: Promise<unknown>[] = [];
-    for (let i = 0; i < 2_000 && !isSplit; i++) {
+    for (let i = 0; i < 2_000 && !progress.isSplit; i++) {
       writes.push(under.apply({ key: `{t}${(i * 37) % 330}`, ms: 10 + i }));
       await under.gate.release();
       await under.gate.release();
@@ -135,7 +135,8 @@ describe('the spans of a large slot', () => {
   ])('are built again if one is %s', async (_, replacement) => {
     const under = await filled();
     const key = storedSpans(under)[0]!;
-    const old = under.disk.valueOf(SHARD_FOLDER, key)!;
+    const old = under.disk.valueOf(SHARD_FOLDER, key);
+    assert(old !== undefined, 'the key was just listed');
     await under.apply({ key: NAMES[0]!, ms: 6 });
     await restart(under, async () => under.disk.damage(SHARD_FOLDER, key, () => replacement(old)));
     await under.split();
