@@ -78,6 +78,7 @@ interface OpenedShard {
   readonly derivations: readonly Derivation[];
   readonly watermarks: PurgeWatermarks;
   readonly size: RecordBytes;
+  readonly counts: KeyCounts;
 }
 
 /** Bytes charged per queued record, in addition to its size. */
@@ -116,7 +117,7 @@ export class Store {
     this.#options = parts.options ?? STORE_OPTIONS;
     this.watermarks = watermarks;
     this.#size = size;
-    this.counts = new KeyCounts(storage);
+    this.counts = opened.counts;
     this.rotten = new CorruptRecords(clock);
     this.siblings = new ShardSiblings(parts.env.random, recovered.siblings);
     const metrics = storeMetrics(parts.env.metrics, {
@@ -180,13 +181,14 @@ export class Store {
     try {
       const { last } = recovered.markers;
       const size = await RecordBytes.open(storage, last);
+      const counts = await KeyCounts.open(storage, last);
       const derivations = (await parts.derivations?.(storage, last)) ?? [];
       const watermarks = await PurgeWatermarks.read(storage, (namespace) => {
         parts.env.log.warn('the purge watermarks of a namespace are damaged; resetting them to 0', {
           namespace,
         });
       });
-      const store = new Store(parts, storage, { recovered, derivations, watermarks, size });
+      const store = new Store(parts, storage, { recovered, derivations, watermarks, size, counts });
       await store.#measureLoad();
       return store;
     } catch (error) {

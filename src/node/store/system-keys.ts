@@ -50,6 +50,19 @@ export const REPAIR_TIMES = {
   lt: Uint8Array.of(PREFIX, REPAIRED + 1),
 } as const;
 
+const KEY_COUNT = 0x6b;
+
+/** The key range of key counts. Its first key holds the position of the walk that finds them. */
+export const KEY_COUNTS = {
+  gte: Uint8Array.of(PREFIX, KEY_COUNT),
+  lt: Uint8Array.of(PREFIX, KEY_COUNT + 1),
+} as const;
+
+/** The key of a namespace's key count: `m | k | namespace u32be`. */
+export function keyCountKey(namespace: number): Uint8Array {
+  return keyOfNumber(KEY_COUNTS.gte, namespace);
+}
+
 const REPAIR_JOB = 0x6a;
 
 /** The key range of manual repair jobs. */
@@ -90,7 +103,7 @@ function keyOfNumber(prefix: Uint8Array, number: number): Uint8Array {
   return key;
 }
 
-/** Reverses `watermarkKey` or `repairTimesKey`. */
+/** Reverses `keyCountKey`, `watermarkKey` or `repairTimesKey`. */
 export function namespaceOfKey(key: Uint8Array): number {
   return readU32be(key, 2);
 }

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import type { NamespaceUsage } from '../../../src/core/views/usage-views.js';
+import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { keysOf, ScanCluster } from './scan-cluster.js';
 
 const counting = (size: number): Promise<ScanCluster> =>
@@ -29,11 +30,29 @@ it('the status estimates one copy of each namespace, also with a node down', asy
   expect(Math.abs(((await usageOf(cluster))?.[0]?.keys ?? 0) - 300)).toBeLessThan(20);
 });
 
-it('a restarted node counts exactly, although keys change while it counts', async () => {
-  const cluster = await counting(1);
-  const keys = keysOf(800);
+it('a killed node knows its counts at once, also after it has rebuilt its index', async () => {
+  const cluster = await ScanCluster.of(1, 1, (one) => {
+    one.hasRecordLog = true;
+    one.startOptions = { ...one.startOptions, countsKeys: true };
+  });
+  await cluster.fill(keysOf(50));
+  const usage = await usageOf(cluster);
+  expect(usage).toMatchObject([{ keys: 50 }]);
+  cluster.startOptions = { ...cluster.startOptions, countsKeys: false };
+  for (const losesIndex of [false, true]) {
+    cluster.kill('n1');
+    if (losesIndex) cluster.machine('n1').disk.loseFolder(SHARD_FOLDER);
+    await cluster.start('n1');
+    expect(await usageOf(cluster)).toEqual(usage);
+  }
+});
+
+it('a node counts old data exactly, although keys change while it counts', async () => {
+  const cluster = await ScanCluster.of(1, 1);
+  const keys = keysOf(1_100);
   await cluster.fill(keys);
   cluster.kill('n1');
+  cluster.startOptions = { ...cluster.startOptions, countsKeys: true };
   cluster.diskDelayMs = (_machine, step) => (step === 'read' ? 3 : 1);
   await cluster.start('n1');
   expect(await usageOf(cluster)).toBeUndefined();
@@ -46,6 +65,6 @@ it('a restarted node counts exactly, although keys change while it counts', asyn
   await cluster.run(Promise.all(deletes));
   await cluster.scheduler.advance(2_000);
   const { metrics } = cluster.at('n1');
-  expect(metrics.value('kv_namespace_keys', { namespace: 'default' })).toBe(500);
-  expect(metrics.value('kv_namespace_bytes', { namespace: 'default' })).toBe(2_500);
+  expect(metrics.value('kv_namespace_keys', { namespace: 'default' })).toBe(800);
+  expect(metrics.value('kv_namespace_bytes', { namespace: 'default' })).toBe(4_100);
 });
