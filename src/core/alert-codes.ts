@@ -85,6 +85,11 @@ export const ALERTS = {
       'A node cannot reclaim a damaged segment of its record log; it keeps serving, but the space stays in use.',
     next: 'Check the disk (`smartctl`) and plan to replace it; the space is freed once the damaged records are healed or overwritten.',
   },
+  KV_SCRUB_LATE: {
+    means:
+      "A node's check of all records for corruption has overrun its --scrub-interval by a quarter.",
+    next: 'Keep the node running; if it does not catch up, check its disk and load, or raise --scrub-interval.',
+  },
   KV_REPAIR_LATE: {
     means:
       'A range is overdue for a repair across all its owners: by default, after a day and a half.',

@@ -45,17 +45,24 @@ export const STORE_LIMITS = {
    */
   scrubCycleMs: 7 * 24 * 3_600_000,
   scrubFirstMs: 10 * 60_000,
-  /** Scrub throttle: minimum idle ratio, bytes per page and bytes per second. */
-  scrubRestsPerWork: 9,
+  /** The bounds of `--scrub-interval`. */
+  scrubCycleMinMs: 60_000,
+  scrubCycleMaxMs: 365 * 24 * 3_600_000,
+  /**
+   * Scrub throttle: the idle ratio on schedule and far behind it, bytes per page, and the rate limit
+   * of a small store. A large one may read twice as fast as its cycle needs.
+   */
+  scrubRestsPerWork: { most: 9, least: 1 / 4 },
   scrubPageBytes: 256 * 1024,
   scrubBytesPerSecond: 8 * 1024 * 1024,
   /**
-   * Interval, idle ratio and rate limit for checking all tables on a running node. A store too
-   * large for these is checked less often. The first check is delayed like the first scrub.
+   * Interval, idle ratios and rate limits for checking all tables on a running node. The rate aims
+   * at half the interval; an index too large for that is checked less often. The first check is
+   * delayed like the first scrub.
    */
   tableCheckEveryMs: 3_600_000,
-  tableCheckRestsPerWork: 9,
-  tableCheckBytesPerSecond: 16 * 1024 * 1024,
+  tableCheckRestsPerWork: { most: 9, least: 2 },
+  tableCheckBytesPerSecond: { least: 16 * 1024 * 1024, most: 64 * 1024 * 1024 },
   /** The table check at startup ends at the first of these. Reads verify their blocks anyway. */
   tableCheckAtStartBytes: 512 * 1024 * 1024,
   tableCheckAtStartMs: 10_000,

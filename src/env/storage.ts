@@ -105,6 +105,16 @@ export interface SealedLog extends SegmentHold {
   readonly segments: readonly BackupSegment[];
 }
 
+/** A part of a segment that has been read and verified. */
+export interface CheckedPart {
+  /** Bytes read for this part. */
+  readonly sizeBytes: number;
+  /** Where in the segment it ends. */
+  readonly position: number;
+  /** Data keys whose values may be corrupt. They may also have been overwritten since. */
+  readonly suspects: readonly Uint8Array[];
+}
+
 /** Maintenance operations on a record log. */
 export interface LogUpkeep {
   /**
@@ -125,6 +135,10 @@ export interface LogUpkeep {
   persistedHold(): SegmentHold | undefined;
   /** Bytes of collected segments that stay until a running backup has stored them. */
   heldBytes(): number;
+  /** The segments, in log order. */
+  segments(): readonly BackupSegment[];
+  /** Reads a segment sequentially and verifies its values. Yields nothing once it is collected. */
+  checkSegment(number: number): AsyncIterable<CheckedPart>;
   /** Whether the index can be rebuilt from the log without loss. */
   isRebuildable(): boolean;
   /** Sets the listener for corrupt records that keep garbage collection from deleting a segment. */

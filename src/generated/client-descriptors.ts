@@ -1145,6 +1145,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"usage","number":42,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Usage","oneofIndex":15,"jsonName":"usage","proto3Optional":true},
             {"name":"disk_reserve_bytes","number":45,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":16,"jsonName":"diskReserveBytes","proto3Optional":true},
             {"name":"pinned","number":46,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PinnedSpace","jsonName":"pinned"},
+            {"name":"scrub_age_ms","number":60,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":17,"jsonName":"scrubAgeMs","proto3Optional":true},
+            {"name":"scrub_overdue_ms","number":61,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":18,"jsonName":"scrubOverdueMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
@@ -1164,6 +1166,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_audit_problem"},
             {"name":"_usage"},
             {"name":"_disk_reserve_bytes"},
+            {"name":"_scrub_age_ms"},
+            {"name":"_scrub_overdue_ms"},
           ],
         },
         {

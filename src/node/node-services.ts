@@ -83,6 +83,7 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
     hints,
     repairs: () => repair.cycle.report(),
     damage: () => keeping.damage(),
+    scrub: () => keeping.scrubber.report(),
     pinned: () => keeping.pinned.all(),
     plan: () => topology.report(),
     stats: () => coordinator.stats(),

@@ -17,6 +17,7 @@ import type { HashTree } from './store/hash-tree/hash-tree.js';
 import { Scrubber, type ScrubberParts } from './store/scrub/scrubber.js';
 import { TableWatch } from './store/scrub/table-watch.js';
 import { SHARD_FOLDER, type Store } from './store/store.js';
+import { tableBytes } from './store/upkeep/compaction.js';
 import { StorageJobs } from './store/upkeep/storage-jobs.js';
 
 export interface StorageServiceParts {
@@ -59,11 +60,15 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
   const namespaces = (): readonly number[] =>
     metadata.current()?.metadata.namespaces.map(({ id }) => id) ?? [];
   usageMetrics(env.metrics, () => localUsage(metadata.current(), store.counts));
+  const cycleMs = parts.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs;
   const scrubber = new Scrubber({
     ...parts,
     env: { ...env, log: env.log.child('scrub') },
     namespaces,
-    cycleMs: parts.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs,
+    cycleMs,
+    log: store.engine.logUpkeep(),
+    sizeBytes: () => Math.max(store.diskBytes(), store.engine.logFigures()?.bytes ?? 0),
+    keysOf: (namespace) => store.counts.of(namespace)?.keys,
   });
   store.engine.logUpkeep()?.onCorruptRecord((dataKey) => {
     scrubber.suspect(decodeDataKey(dataKey));
@@ -72,6 +77,9 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
     ...parts,
     env: { ...env, log: env.log.child('tables') },
     folder: SHARD_FOLDER,
+    tableBytes: async () => tableBytes(await store.engine.figures()),
+    // A longer scrub interval slows this check in proportion.
+    everyMs: STORE_LIMITS.tableCheckEveryMs * Math.max(1, cycleMs / STORE_LIMITS.scrubCycleMs),
     isRestorable: () => store.engine.logUpkeep()?.isRebuildable() === true,
     onDamage: (detail) => {
       store.reportIndexDamage(detail);

@@ -70,6 +70,8 @@ it('the scrub finds corrupt records in a table, and repairing them restores the 
     store,
     events: { emit: () => undefined },
     cycleMs: 200,
+    log: store.engine.logUpkeep(),
+    sizeBytes: () => store.diskBytes(),
     namespaces: () => [1],
     heal: ({ key }) => {
       const name = utf8Decode(key);

@@ -130,6 +130,7 @@ function reportSections(
           ? ''
           : `keys with siblings ${report.keysWithSiblings}`,
         `sequence ${report.sequence}`,
+        report.scrubAgeMs === undefined ? '' : `scrubbed ${formatDuration(report.scrubAgeMs)} ago`,
         disk === undefined ? '' : `disk free ${formatSize(disk)}`,
         ...pinnedTexts(report.pinned).map(cleanText),
       ],

@@ -119,6 +119,10 @@ export interface NodeReport extends RepairReport {
   readonly security?: SecurityReport | undefined;
   /** Why audit records are late or lost. */
   readonly auditProblem?: string | undefined;
+  /** Time since the last full scrub ended. Undefined before the first, and from older nodes. */
+  readonly scrubAgeMs?: number | undefined;
+  /** How long ago the current scrub should have ended. Undefined unless it is late. */
+  readonly scrubOverdueMs?: number | undefined;
   /** Damage found in the node's store. */
   readonly damage: DamageReport;
   /** Record log statistics; undefined if not reported. */

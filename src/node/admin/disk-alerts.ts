@@ -3,20 +3,27 @@ import { migrationText } from '../../core/views/log-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
+import { formatDuration } from '../../stdx/duration.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 
 /** The share of a node's usable space from which live data raises an alert. */
 const LOW_SHARE = 0.75;
 
-/** Alerts on a disk that is full or filling up, and on a blocked migration. */
+/** Alerts on a disk that is full or filling up, a late scrub and a blocked migration. */
 export function diskAlerts(report: NodeReport): readonly AlertView[] {
-  const { name: node, log } = report;
-  const alerts = spaceAlerts(report);
-  if (log?.migration === undefined || log.migration.waitsFor === '') return alerts;
-  const message = `${migrationText(log.migration)}; until it has finished, backups leave it out`;
+  const { name: node, log, scrubOverdueMs } = report;
+  const alerts = [...spaceAlerts(report)];
   const hints = [`kv storage show --node ${node}`];
-  return [...alerts, { severity: 'warn', code: 'KV_MIGRATION_BLOCKED', node, message, hints }];
+  if (scrubOverdueMs !== undefined) {
+    const message = `its scrub is ${formatDuration(scrubOverdueMs)} overdue, so corruption may go unnoticed: if it does not catch up, check the disk and the load, or raise --scrub-interval`;
+    alerts.push({ severity: 'warn', code: 'KV_SCRUB_LATE', node, message, hints });
+  }
+  if (log?.migration !== undefined && log.migration.waitsFor !== '') {
+    const message = `${migrationText(log.migration)}; until it has finished, backups leave it out`;
+    alerts.push({ severity: 'warn', code: 'KV_MIGRATION_BLOCKED', node, message, hints });
+  }
+  return alerts;
 }
 
 function spaceAlerts(report: NodeReport): readonly AlertView[] {

@@ -37,6 +37,7 @@ export interface ReportParts {
   /** Progress of automatic repairs. */
   readonly repairs: () => RepairReport;
   readonly damage: () => DamageReport;
+  readonly scrub: () => Pick<NodeReport, 'scrubAgeMs' | 'scrubOverdueMs'>;
   /** This node's progress on the running plan. */
   readonly plan: () => {
     readonly report: PlanReport | undefined;
@@ -98,6 +99,7 @@ export function reporter(parts: ReportParts): (sighted?: readonly string[]) => N
       hintsRecovered: parts.hints.recovered,
       repairMarkedSlots: parts.hints.marks.count,
       damage: parts.damage(),
+      ...parts.scrub(),
       log: store.engine.logFigures(),
       security: parts.securityReport(),
       auditProblem: parts.audit?.problem(),

@@ -62,6 +62,7 @@ const REMARKS = [
   'KV_PLAN_PAUSED',
   'KV_RESTORE_UNFINISHED',
   'KV_MIXED_RELEASES',
+  'KV_SCRUB_LATE',
 ];
 
 /** At severity `warn`, these alerts report disk damage that left all data readable. */

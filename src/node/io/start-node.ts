@@ -163,14 +163,14 @@ async function withSizes(config: NodeConfig, log: PinoLogger): Promise<NodeConfi
   return { ...config, ...sized.sizes };
 }
 
-type Tuning = Pick<NodeConfig, 'initialNodes' | 'vnodes' | 'gossipIntervalMs'> &
+type Tuning = Pick<NodeConfig, 'initialNodes' | 'vnodes' | 'gossipIntervalMs' | 'scrubCycleMs'> &
   Pick<NodeSizes, 'diskReserveBytes' | 'cacheBytes' | 'treeCacheBytes' | 'storage'>;
 
 function tuningOf(config: Tuning): Tuning {
-  const { initialNodes, vnodes, gossipIntervalMs } = config;
+  const { initialNodes, vnodes, gossipIntervalMs, scrubCycleMs } = config;
   const { diskReserveBytes, cacheBytes, treeCacheBytes, storage } = config;
   const sizes = { diskReserveBytes, cacheBytes, treeCacheBytes, storage };
-  return { initialNodes, vnodes, gossipIntervalMs, ...sizes };
+  return { initialNodes, vnodes, gossipIntervalMs, scrubCycleMs, ...sizes };
 }
 
 function serve(parts: {

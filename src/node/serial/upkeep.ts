@@ -102,7 +102,7 @@ export class Upkeep {
   #sweepHeads(): Promise<boolean> {
     const range = { gte: STATE_KEYS.gte, lt: RECEIPT_KEYS.gte };
     return this.#sweep(range, {
-      restsPerWork: STORE_LIMITS.scrubRestsPerWork,
+      restsPerWork: STORE_LIMITS.scrubRestsPerWork.most,
       pages: () => 1,
       step: (entries) => Promise.all(entries.map((entry) => this.#sweepHead(entry))),
     });

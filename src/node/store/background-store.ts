@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
-import type { BatchOperation, StorageEntry, KeyRange } from '../../env/storage.js';
+import type { BatchOperation, HeadEntry, StorageEntry, KeyRange } from '../../env/storage.js';
 import type {
   ApplyOutcome,
   ReadOutcome,
@@ -18,6 +18,7 @@ const RETRY_MS = 100;
 /** The store operations that background tasks use. */
 export interface BackgroundStore {
   scan(range: KeyRange): AsyncIterable<StorageEntry>;
+  scanHeads(range: KeyRange): AsyncIterable<HeadEntry>;
   read(query: RecordQuery, done: (outcome: ReadOutcome) => void): void;
   swap(change: Swap, done: (outcome: ApplyOutcome) => void): void;
   writeSystem(write: SystemWrite, done: (outcome: ApplyOutcome) => void): void;

@@ -15,11 +15,12 @@ export interface PaceBounds {
 /** Throttles background work by duty cycle and by bytes per second. */
 export class Pace {
   readonly #clock: Clock;
-  readonly #bounds: PaceBounds;
+  readonly #bounds: () => PaceBounds;
 
-  constructor(clock: Clock, bounds: PaceBounds) {
+  /** Bounds that are given as a function are read again after each step. */
+  constructor(clock: Clock, bounds: PaceBounds | (() => PaceBounds)) {
     this.#clock = clock;
-    this.#bounds = bounds;
+    this.#bounds = typeof bounds === 'function' ? bounds : (): PaceBounds => bounds;
   }
 
   /**
@@ -33,7 +34,7 @@ export class Pace {
     const startMs = this.#clock.monotonicMs();
     const result = await piece();
     const workMs = this.#clock.monotonicMs() - startMs;
-    const { restsPerWork, bytesPerSecond, clients } = this.#bounds;
+    const { restsPerWork, bytesPerSecond, clients } = this.#bounds();
     const shareMs = (result.sizeBytes / bytesPerSecond) * 1000 - workMs;
     const restMs = Math.max(workMs * restsPerWork, shareMs, LEAST_MS);
     const load = result.sizeBytes > 0 ? clients?.() : undefined;
@@ -41,6 +42,14 @@ export class Pace {
     await pause(this.#clock, restMs * times, signal);
     return result;
   }
+}
+
+/** Returns an idle ratio that falls from `most` to `least` as `lateness` grows from 0 to 1. */
+export function restsWhenLate(
+  { most, least }: { readonly most: number; readonly least: number },
+  lateness: number,
+): number {
+  return most * (least / most) ** Math.max(0, Math.min(1, lateness));
 }
 
 /** The minimum pause, so that cheap work cannot starve the event loop. */

@@ -18,6 +18,8 @@ export const CEILING_KEY = Uint8Array.of(PREFIX, 0x63);
 export const EXPIRED_KEY = Uint8Array.of(PREFIX, 0x65);
 export const INDEXED_KEY = Uint8Array.of(PREFIX, 0x69);
 export const SCRUB_KEY = Uint8Array.of(PREFIX, 0x73);
+/** The scrub's position in the record log. */
+export const SCRUB_LOG_KEY = Uint8Array.of(PREFIX, 0x73, 0x6c);
 /** The salts of the writer ids in dots, and the number of keys with siblings. */
 export const DOT_SALTS_KEY = Uint8Array.of(PREFIX, 0x64);
 export const SIBLING_COUNT_KEY = Uint8Array.of(PREFIX, 0x6e);

@@ -172,3 +172,35 @@ it('a node that lost its store is refilled without pausing between ranges', asyn
   expect(disk.keys(SHARD_FOLDER, DATA_KEYS)).toEqual(held);
   expect(disk.valueOf(SHARD_FOLDER, LOSS_KEY)).toBeUndefined();
 });
+
+describe('the scrub of a record log', () => {
+  it('heals a value that nobody reads, and alerts while it is late', async () => {
+    const cluster = new BootedCluster(new Scheduler(eachTurn), 83);
+    cluster.hasRecordLog = true;
+    cluster.startOptions = { scrubCycleMs: 20_000 };
+    await cluster.boot(3);
+    const value = 'v'.repeat(100_000);
+    for (let i = 0; i < 10; i++)
+      await cluster.execute('n1', { kind: 'put', key: `k${i}`, value, level: 'all' });
+    const { disk } = cluster.machine('n2');
+    disk.damage(SHARD_FOLDER, disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!, (held) =>
+      held.fill(0, 99, 100),
+    );
+    await cluster.scheduler.advance(42_000);
+    expect(cluster.at('n2').metrics.value('kv_store_scrub_rotten_total')).toBe(1);
+    expect(cluster.at('n2').metrics.value('kv_store_unhealed_copies')).toBe(0);
+
+    const lateOn = async (): Promise<readonly (string | undefined)[]> => {
+      const { alerts } = await cluster.run(cluster.at('n2').node.admin.status());
+      return alerts.filter(({ code }) => code === 'KV_SCRUB_LATE').map(({ node }) => node);
+    };
+    expect(await lateOn()).toEqual([]);
+    await cluster.run(cluster.at('n2').node.stop());
+    await cluster.scheduler.advance(30_000);
+    await cluster.start('n2');
+    await cluster.scheduler.advance(100);
+    expect(await lateOn()).toEqual(['n2']);
+    await cluster.scheduler.advance(5_000);
+    expect(await lateOn()).toEqual([]);
+  });
+});

@@ -370,6 +370,12 @@ export interface NodeReport {
   /** The free space below which the node rejects writes. Absent from older nodes. */
   readonly diskReserveBytes?: number | undefined;
   readonly pinned: readonly PinnedSpace[];
+  /** Time since the last full scrub ended. Absent before the first, and from older nodes. */
+  readonly scrubAgeMs?:
+    | number
+    | undefined;
+  /** How long ago the current scrub should have ended. Absent unless it is late. */
+  readonly scrubOverdueMs?: number | undefined;
 }
 
 /** The hints that a brief report does not list. */
@@ -3410,6 +3416,8 @@ function createBaseNodeReport(): NodeReport {
     usage: undefined,
     diskReserveBytes: undefined,
     pinned: [],
+    scrubAgeMs: undefined,
+    scrubOverdueMs: undefined,
   };
 }
 
@@ -3549,6 +3557,12 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     for (const v of message.pinned) {
       PinnedSpace.encode(v!, writer.uint32(370).fork()).join();
+    }
+    if (message.scrubAgeMs !== undefined) {
+      writer.uint32(481).double(message.scrubAgeMs);
+    }
+    if (message.scrubOverdueMs !== undefined) {
+      writer.uint32(489).double(message.scrubOverdueMs);
     }
     return writer;
   },
@@ -3924,6 +3938,22 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.pinned.push(PinnedSpace.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 60: {
+            if (tag !== 481) {
+              break;
+            }
+
+            message.scrubAgeMs = reader.double();
+            continue;
+          }
+          case 61: {
+            if (tag !== 489) {
+              break;
+            }
+
+            message.scrubOverdueMs = reader.double();
             continue;
           }
         }

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { formatAddress } from '../../../stdx/address.js';
+import { formatDuration } from '../../../stdx/duration.js';
 import { formatSize } from '../../../stdx/size.js';
 import { readIdentity } from '../../identity/identity-file.js';
 import { LevelDisk } from '../level/level-disk.js';
@@ -48,6 +49,7 @@ export async function describeSettings(raw: RawSettings): Promise<{
     'disk-reserve': formatSize(sized.sizes.diskReserveBytes),
     memory: formatSize(sized.sizes.memoryBytes),
     'cache-size': formatSize(sized.sizes.cacheBytes),
+    'scrub-interval': formatDuration(config.scrubCycleMs),
     'gossip-interval': `${config.gossipIntervalMs / 1000}s`,
     'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),
     'log-level': config.logLevel,

@@ -44,6 +44,7 @@ export interface NodeConfig {
   readonly memory: SettingValue<'memory'> | undefined;
   /** The record cache. If undefined, it follows the memory. */
   readonly cacheBytes: number | undefined;
+  readonly scrubCycleMs: number;
   readonly gossipIntervalMs: number;
   readonly readyFile: string | undefined;
   readonly logLevel: LogLevel;
@@ -83,6 +84,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     isDiskReserveSet: raw['disk-reserve'] !== undefined,
     memory: raw.memory?.value,
     cacheBytes: raw['cache-size']?.value,
+    scrubCycleMs: raw['scrub-interval']?.value ?? STORE_LIMITS.scrubCycleMs,
     gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,
     readyFile: raw['ready-file']?.value,
     logLevel: raw['log-level']?.value ?? 'info',

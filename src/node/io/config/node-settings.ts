@@ -142,6 +142,13 @@ export const NODE_SETTINGS = [
     help: 'memory for frequently read records, up to 32GiB; 0 disables',
   },
   {
+    name: 'scrub-interval',
+    value: 'text',
+    helpValue: 'DURATION',
+    fallback: '7d',
+    help: 'time in which all records are checked for corruption, 1m to 365d; a longer one reads more slowly',
+  },
+  {
     name: 'gossip-interval',
     value: 'text',
     helpValue: 'DURATION',

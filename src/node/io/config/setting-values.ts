@@ -1,7 +1,7 @@
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { LIMITS } from '../../../core/limits.js';
-import { parseDuration } from '../../../stdx/duration.js';
+import { formatDuration, parseDuration } from '../../../stdx/duration.js';
 import { formatSize, parseSize } from '../../../stdx/size.js';
 import { isWildcard, parseAddress, splitList, type HostPort } from './host-port.js';
 import type { NodeSettingName } from './node-settings.js';
@@ -109,6 +109,7 @@ const PARSERS = {
   'disk-reserve': parseBytes,
   memory: parseMemory,
   'cache-size': parseCacheSize,
+  'scrub-interval': parseScrubInterval,
   'gossip-interval': parseGossipInterval,
   'ready-file': parsePath,
   'log-level': oneOf(LOG_LEVELS),
@@ -148,6 +149,13 @@ function parseCacheSize(text: string): ReturnType<typeof parseBytes> {
   const { recordCacheBytesMax: mostBytes } = STORE_LIMITS;
   if ((parseSize(text) ?? 0) > mostBytes) return { wanted: `use at most ${formatSize(mostBytes)}` };
   return parseBytes(text);
+}
+
+function parseScrubInterval(text: string): number | Wrong {
+  const { scrubCycleMinMs: leastMs, scrubCycleMaxMs: mostMs } = STORE_LIMITS;
+  const ms = parseDuration(text) ?? 0;
+  if (ms >= leastMs && ms <= mostMs) return Math.round(ms);
+  return { wanted: `use a duration from ${formatDuration(leastMs)} to ${formatDuration(mostMs)}` };
 }
 
 function parseGossipInterval(text: string): number | Wrong {

@@ -5,6 +5,7 @@ import type { LogFigures } from '../../../core/views/log-views.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type {
   BatchOperation,
+  CheckedPart,
   HeadEntry,
   KeyRange,
   LogFolder,
@@ -24,6 +25,7 @@ import { sizeOf } from '../store-writer.js';
 import { seal, sealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
 import type { CarriedKeys } from './carried-keys.js';
+import { checkSegment } from './check-segment.js';
 import { Collector } from './collector.js';
 import type { BackgroundWrite } from './evacuation.js';
 import { logBytesOf, NOTHING_REPLACED, type FrameOperation, type Replaced } from './frame.js';
@@ -47,7 +49,7 @@ import { ProposalEntries } from './proposal-entries.js';
 import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 import type { RecordLog } from './record-log.js';
 import { SegmentHolds, type PersistedHold } from './segment-holds.js';
-import type { SegmentTable } from './segment-table.js';
+import type { Segment, SegmentTable } from './segment-table.js';
 import { headOf, headsIn, isWholeInLog, lengthOf, ValueReader } from './value-reader.js';
 
 /** Maximum entries and value bytes per page of an iteration. */
@@ -311,6 +313,14 @@ export class LogStorage implements Storage, LogUpkeep {
 
   heldBytes(): number {
     return this.#holds.droppedBytes;
+  }
+
+  segments(): readonly Segment[] {
+    return this.#parts.table.all();
+  }
+
+  checkSegment(number: number): AsyncIterable<CheckedPart> {
+    return checkSegment(this.#parts, number);
   }
 
   isRebuildable(): boolean {

@@ -7,31 +7,33 @@ import {
   decodeDataKey,
   type DataKey,
 } from '../../../core/version/data-key.js';
-import { decodeRecord } from '../../../core/version/record-codec.js';
+import type { NodeReport } from '../../../core/views/node-views.js';
 import type { ScrubView } from '../../../core/views/storage-views.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
 import { pause } from '../../../env/pause.js';
-import type { BatchOperation } from '../../../env/storage.js';
+import type { LogUpkeep } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { concatBytes, readU48be, toHex, writeU48be } from '../../../stdx/bytes.js';
+import { toHex } from '../../../stdx/bytes.js';
 import { midSentence } from '../../../stdx/wording.js';
 import type { EventSink } from '../../services.js';
-import {
-  keyAfter,
-  readCopy,
-  takeEntries,
-  writeBeside,
-  type BackgroundStore,
-} from '../background-store.js';
-import { Pace } from '../pace.js';
+import { keyAfter, readCopy, writeBeside, type BackgroundStore } from '../background-store.js';
+import { Pace, restsWhenLate, type PaceBounds } from '../pace.js';
 import type { PurgeWatermarks } from '../purge-watermarks.js';
-import { SCRUB_KEY, seal, unseal } from '../system-keys.js';
+import { decodeHead } from '../read-many.js';
+import { LogPass, type ScrubbedLog } from './log-pass.js';
+import { placeAtStart, placeOperations, readPlaces, type ScrubPlace } from './scrub-place.js';
 import { unreadablePart } from './unreadable-part.js';
 
 export interface ScrubberParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
   readonly store: BackgroundStore & { readonly watermarks: Pick<PurgeWatermarks, 'resetRun'> };
+  /** The store's record log, if it has one. */
+  readonly log?: (ScrubbedLog & Pick<LogUpkeep, 'isRebuildable' | 'reportIndexDamage'>) | undefined;
+  /** Returns the approximate bytes that one pass reads. */
+  readonly sizeBytes: () => number;
+  /** Returns a namespace's keys on this node, if they are counted. */
+  readonly keysOf?: ((namespace: number) => number | undefined) | undefined;
   readonly events: EventSink;
   /** Target duration of one pass over all records. */
   readonly cycleMs: number;
@@ -43,11 +45,20 @@ export interface ScrubberParts {
 
 /** Delay between heal requests, each of which reads from the other replicas. */
 const HEAL_STEP_MS = 100;
+/**
+ * Shares of the cycle: when a pass should end, how far behind it rests least, and when it is late.
+ */
+const SCHEDULE = { end: 0.95, urgent: 0.02, late: 1.25 };
+/** The rate limit, as a multiple of the rate that the cycle needs. */
+const CATCH_UP = 2;
 
 /**
  * Slowly reads every record and heals corrupt ones before too many replicas of a record are
- * affected. Corruption in rarely read records would otherwise go unnoticed. The scrub is throttled
- * by time and bytes, spreads its work over a cycle, and resumes after a restart.
+ * affected. Corruption in rarely read records would otherwise go unnoticed.
+ *
+ * A pass reads the index in key order and the log in segment order, side by side, so all its reads
+ * are sequential. It spreads them over a cycle, rests less when it falls behind, and resumes after
+ * a restart.
  */
 export class Scrubber {
   readonly #parts: ScrubberParts;
@@ -57,6 +68,8 @@ export class Scrubber {
   readonly #owed = new Map<string, DataKey>();
   readonly #found = { records: 0, rotten: 0, unreadable: 0 };
   #place: ScrubPlace;
+  #logPass: LogPass;
+  #isPlaced = false;
   /** Records in the next page. It shrinks after an unreadable page, to locate the damage. */
   #limit = PAGE_RECORDS;
   #notedMs = 0;
@@ -69,10 +82,8 @@ export class Scrubber {
     this.#parts = parts;
     this.#place = placeAtStart(clock.wallMs());
     this.#metrics = scrubMetrics(metrics, () => this.#ageSeconds());
-    this.#pace = new Pace(clock, {
-      restsPerWork: STORE_LIMITS.scrubRestsPerWork,
-      bytesPerSecond: STORE_LIMITS.scrubBytesPerSecond,
-    });
+    this.#logPass = new LogPass(parts.log);
+    this.#pace = new Pace(clock, () => this.#bounds());
   }
 
   start(): void {
@@ -102,25 +113,46 @@ export class Scrubber {
     };
   }
 
+  /** The age of the last full pass, and how long the current one is overdue if it is late. */
+  report(): Pick<NodeReport, 'scrubAgeMs' | 'scrubOverdueMs'> {
+    const { env, cycleMs } = this.#parts;
+    const sinceMs = env.clock.wallMs() - this.#place.beganAtMs;
+    const isLate = !this.#isDone() && sinceMs > cycleMs * SCHEDULE.late;
+    return {
+      scrubAgeMs: this.#place.endedAtMs === 0 ? undefined : this.#ageSeconds() * 1000,
+      scrubOverdueMs: isLate ? sinceMs - cycleMs : undefined,
+    };
+  }
+
   async #run(): Promise<void> {
-    const { env, store, cycleMs } = this.#parts;
+    const { env, cycleMs } = this.#parts;
     const { signal } = this.#abort;
+    // Load the positions at once too, so that the status shows them during the delay.
+    await this.#attempt(() => this.#resume());
     await pause(env.clock, Math.min(STORE_LIMITS.scrubFirstMs, cycleMs / 100), signal);
-    let isPlaced = false;
     while (!signal.aborted) {
-      let restMs: number = STORE_LIMITS.scrubAgainMs;
-      try {
-        if (!isPlaced) this.#place = (await readPlace(store)) ?? this.#place;
-        isPlaced = true;
-        restMs = await this.#turn();
-      } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        if (!this.#abort.signal.aborted)
-          env.log.warn('the scrub was interrupted; will retry', { error });
-      }
-      await pause(env.clock, restMs, signal);
+      const restMs = await this.#attempt(() => this.#turn());
+      await pause(env.clock, restMs ?? STORE_LIMITS.scrubAgainMs, signal);
     }
-    if (isPlaced) await this.#end();
+    if (this.#isPlaced) await this.#end();
+  }
+
+  async #attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await work();
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      if (!this.#abort.signal.aborted)
+        this.#parts.env.log.warn('the scrub was interrupted; will retry', { error });
+      return undefined;
+    }
+  }
+
+  /** Loads the positions of an earlier run. */
+  async #resume(): Promise<void> {
+    const saved = await readPlaces(this.#parts.store);
+    this.#place = saved?.place ?? this.#place;
+    this.#logPass = new LogPass(this.#parts.log, saved?.log);
   }
 
   /**
@@ -141,20 +173,47 @@ export class Scrubber {
    * step, in ms.
    */
   async #turn(): Promise<number> {
-    const { clock } = this.#parts.env;
+    const { env, log, cycleMs } = this.#parts;
+    if (!this.#isPlaced) await this.#resume();
+    this.#isPlaced = true;
     await this.#lookAgain();
-    const { next } = this.#place;
-    if (next !== undefined) {
-      if (this.#aheadMs() <= 0) await this.#read(next);
-    } else if (clock.wallMs() - this.#place.beganAtMs >= this.#parts.cycleMs) {
-      this.#place = placeAtStart(clock.wallMs(), this.#place);
+    const { beganAtMs, endedAtMs } = this.#place;
+    const nowMs = env.clock.wallMs();
+    if (!this.#isDone()) {
+      if (this.#aheadMs() <= 0) await this.#read();
+    } else if (nowMs - beganAtMs >= cycleMs) {
+      // A pass that fell due while the node was down starts behind its schedule.
+      const dueMs = Math.max(beganAtMs + cycleMs, endedAtMs, nowMs - cycleMs);
+      this.#place = placeAtStart(Math.min(nowMs, dueMs), this.#place);
+      this.#logPass = new LogPass(log);
     }
-    if (this.#place.next === undefined || this.#isNoteDue()) await this.#note();
-    return Math.min(Math.max(1, this.#aheadMs()), STORE_LIMITS.scrubAgainMs);
+    if (this.#isDone() || this.#isNoteDue()) await this.#note();
+    const restMs = this.#isDone() ? beganAtMs + cycleMs - nowMs : this.#aheadMs();
+    return Math.min(Math.max(1, restMs), STORE_LIMITS.scrubAgainMs);
   }
 
-  async #read(from: Uint8Array): Promise<void> {
-    const { env, store } = this.#parts;
+  /** Reads a page of the index or of the log, whichever is behind. */
+  async #read(): Promise<void> {
+    const { next } = this.#place;
+    const pass = this.#logPass;
+    const isIndexDue =
+      next !== undefined && (pass.isDone || this.#indexProgress() <= pass.progress);
+    const suspects = await (isIndexDue ? this.#readIndex(next) : this.#readLog());
+    const end = { endedAtMs: this.#parts.env.clock.wallMs(), endedRecords: this.#place.records };
+    // A new object also marks the position in the log as unsaved.
+    this.#place = { ...this.#place, ...(this.#isDone() ? end : {}) };
+    for (const key of suspects)
+      if (!this.#abort.signal.aborted) await this.#heal(decodeDataKey(key), true);
+  }
+
+  async #readLog(): Promise<readonly Uint8Array[]> {
+    const page = await this.#pace.work(this.#abort.signal, () => this.#logPass.read());
+    this.#metrics.bytes.inc(page.sizeBytes);
+    return page.suspects;
+  }
+
+  async #readIndex(from: Uint8Array): Promise<readonly Uint8Array[]> {
+    const { store, log } = this.#parts;
     const { signal } = this.#abort;
     try {
       const page = await this.#pace.work(signal, () => scrubPage(store, from, this.#limit));
@@ -163,15 +222,28 @@ export class Scrubber {
       this.#metrics.bytes.inc(page.sizeBytes);
       this.#found.records += page.records;
       const records = this.#place.records + page.records;
-      const ended = { endedAtMs: env.clock.wallMs(), endedRecords: records };
-      const end = page.next === undefined ? ended : {};
-      this.#place = { ...this.#place, ...end, records, next: page.next };
-      for (const copy of page.rotten) await this.#heal(copy, true);
+      this.#place = { ...this.#place, records, next: page.next };
+      return page.rotten;
     } catch (error) {
       if (!(error instanceof StoreDamage)) throw error;
+      if (log?.isRebuildable() === true) {
+        log.reportIndexDamage(error.message);
+        throw error;
+      }
       if (this.#limit === 1) await this.#skip(from, error);
       this.#limit = this.#limit === 1 ? PAGE_RECORDS : Math.ceil(this.#limit / 8);
+      return [];
     }
+  }
+
+  #bounds(): PaceBounds {
+    const { cycleMs, sizeBytes } = this.#parts;
+    const needed = sizeBytes() / (cycleMs / 1000);
+    const lateness = -this.#aheadMs() / (cycleMs * SCHEDULE.urgent);
+    return {
+      restsPerWork: restsWhenLate(STORE_LIMITS.scrubRestsPerWork, lateness),
+      bytesPerSecond: Math.max(STORE_LIMITS.scrubBytesPerSecond, CATCH_UP * needed),
+    };
   }
 
   /** Heals a record only if it is still corrupt, because it may have been overwritten. */
@@ -215,21 +287,35 @@ export class Scrubber {
       message: `part of the store is unreadable (${midSentence(error.message)}): replace this node, or restart it with --accept-loss`,
     });
     for (const { namespace, ...run } of slots) await store.watermarks.resetRun(namespace, run);
-    const endedAtMs = this.#parts.env.clock.wallMs();
-    const end = next === undefined ? { endedAtMs, endedRecords: this.#place.records } : {};
-    this.#place = { ...this.#place, ...end, next };
+    this.#place = { ...this.#place, next };
   }
 
-  /** The fraction of the pass that is done. Each namespace is an equal part of it. */
+  #isDone(): boolean {
+    return this.#place.next === undefined && this.#logPass.isDone;
+  }
+
+  /** The fraction of the pass that is done. */
   #progress(): number {
+    return Math.min(this.#indexProgress(), this.#logPass.progress);
+  }
+
+  /** Each namespace is a part of the index in proportion to its keys, or an equal part until all are counted. */
+  #indexProgress(): number {
     const { next } = this.#place;
     if (next === undefined) return 1;
     if (next.length < DATA_KEY_HEADER) return 0;
     const { namespace, token } = decodeDataKey(next);
     // The position may be in a dropped namespace, which is no longer listed.
-    const others = this.#parts.namespaces().filter((id) => id !== namespace);
-    const done = others.filter((id) => id < namespace).length;
-    return (done + token / RING_SIZE) / (others.length + 1);
+    const ids = [namespace, ...this.#parts.namespaces().filter((id) => id !== namespace)];
+    const keys = ids.map((id) => this.#parts.keysOf?.(id));
+    const isCounted = !keys.includes(undefined);
+    let [done, total] = [0, 0];
+    for (const [at, id] of ids.entries()) {
+      const weight = 1 + (isCounted ? (keys[at] ?? 0) : 0);
+      total += weight;
+      if (id <= namespace) done += weight * (id < namespace ? 1 : token / RING_SIZE);
+    }
+    return done / total;
   }
 
   /** How far the scrub is ahead of the schedule that spreads it over the cycle. */
@@ -238,7 +324,7 @@ export class Scrubber {
     const sinceMs = this.#parts.env.clock.wallMs() - beganAtMs;
     // Do not wait for a clock that was set back to catch up.
     if (sinceMs < 0) this.#place = { ...this.#place, beganAtMs: beganAtMs + sinceMs };
-    return this.#progress() * this.#parts.cycleMs - Math.max(0, sinceMs);
+    return this.#progress() * this.#parts.cycleMs * SCHEDULE.end - Math.max(0, sinceMs);
   }
 
   #isNoteDue(): boolean {
@@ -250,7 +336,7 @@ export class Scrubber {
     if (this.#notedPlace === this.#place) return;
     this.#notedMs = env.clock.monotonicMs();
     const deadlineMs = this.#notedMs + STORE_LIMITS.backgroundSwapMs;
-    const operations = [placeOperation(this.#place)];
+    const operations = placeOperations(this.#place, this.#logPass.place);
     const place = this.#place;
     const outcome = await writeBeside(store, { operations, priority: 'background', deadlineMs });
     if (outcome.kind === 'failed') throw outcome.error;
@@ -309,79 +395,32 @@ const PAGE_RECORDS = 512;
 interface ScrubbedPage {
   readonly records: number;
   readonly sizeBytes: number;
-  /** Records that failed their checksum. */
-  readonly rotten: readonly DataKey[];
+  /** The data keys of records that failed their checksum. */
+  readonly rotten: readonly Uint8Array[];
   /** The start of the next page, or undefined after the last record. */
   readonly next: Uint8Array | undefined;
 }
 
 /**
- * Reads up to `limit` records starting at `from`, and lists the corrupt ones.
+ * Reads up to `limit` index entries starting at `from`, and lists the corrupt ones.
  * @throws KvError, or StoreDamage when part of the range is unreadable
  */
 async function scrubPage(
-  store: Pick<BackgroundStore, 'scan'>,
+  store: Pick<BackgroundStore, 'scanHeads'>,
   from: Uint8Array,
   limit: number,
 ): Promise<ScrubbedPage> {
-  const rotten: DataKey[] = [];
+  const rotten: Uint8Array[] = [];
   let records = 0;
   let sizeBytes = 0;
   let last: Uint8Array | undefined;
-  for await (const { key, value } of store.scan({ ...DATA_KEYS, gte: from, limit })) {
+  for await (const { key, head } of store.scanHeads({ ...DATA_KEYS, gte: from, limit })) {
     last = key;
     records += 1;
-    sizeBytes += key.length + value.length;
-    if (decodeRecord(key, value) === 'corrupt') rotten.push(decodeDataKey(key));
+    sizeBytes += key.length + head.bytes.length;
+    if (decodeHead(key, head) === 'corrupt') rotten.push(key);
     if (sizeBytes >= STORE_LIMITS.scrubPageBytes) break;
   }
   const isFull = records === limit || sizeBytes >= STORE_LIMITS.scrubPageBytes;
   return { records, sizeBytes, rotten, next: isFull && last ? keyAfter(last) : undefined };
-}
-
-/** The scrub's position in its pass over all records. */
-interface ScrubPlace {
-  /** The next key to read, or undefined when the pass is complete. */
-  readonly next: Uint8Array | undefined;
-  readonly beganAtMs: number;
-  readonly records: number;
-  /** The end time and record count of the last full pass. Both are 0 until one finishes. */
-  readonly endedAtMs: number;
-  readonly endedRecords: number;
-}
-
-const FIGURES = ['beganAtMs', 'records', 'endedAtMs', 'endedRecords'] as const;
-const HEADER = FIGURES.length * 6;
-
-/** Returns the starting position of a pass, keeping the results of the previous one. */
-function placeAtStart(
-  beganAtMs: number,
-  last: Pick<ScrubPlace, 'endedAtMs' | 'endedRecords'> = { endedAtMs: 0, endedRecords: 0 },
-): ScrubPlace {
-  const { endedAtMs, endedRecords } = last;
-  return { next: DATA_KEYS.gte, beganAtMs, records: 0, endedAtMs, endedRecords };
-}
-
-/**
- * Returns the operation that stores a position: four u48be, then the next key, which is empty at
- * the end of a pass.
- */
-function placeOperation(place: ScrubPlace): BatchOperation {
-  const header = new Uint8Array(HEADER);
-  for (const [i, figure] of FIGURES.entries()) writeU48be(header, 6 * i, place[figure]);
-  const body = concatBytes(header, place.next ?? new Uint8Array(0));
-  return { type: 'put', key: SCRUB_KEY, value: seal(SCRUB_KEY, body) };
-}
-
-/** Reads the position saved by an earlier run. Returns undefined if it is missing or damaged. */
-async function readPlace(store: Pick<BackgroundStore, 'scan'>): Promise<ScrubPlace | undefined> {
-  const range = { gte: SCRUB_KEY, lt: keyAfter(SCRUB_KEY), limit: 1 };
-  const [entry] = await takeEntries(store, range);
-  const body = entry && unseal(SCRUB_KEY, entry.value);
-  if (body === undefined || body.length < HEADER) return undefined;
-  const [beganAtMs = 0, records = 0, endedAtMs = 0, endedRecords = 0] = FIGURES.map((_, i) =>
-    readU48be(body, 6 * i),
-  );
-  const next = body.length === HEADER ? undefined : body.slice(HEADER);
-  return { next, beganAtMs, records, endedAtMs, endedRecords };
 }

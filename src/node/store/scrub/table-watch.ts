@@ -3,11 +3,15 @@ import { STORE_LIMITS } from '../../../core/store-limits.js';
 import type { NodeEnv } from '../../../env/env.js';
 import { pause } from '../../../env/pause.js';
 import { damageText } from '../loss/check-tables.js';
-import { Pace } from '../pace.js';
+import { Pace, restsWhenLate, type PaceBounds } from '../pace.js';
 
 export interface TableWatchParts {
   readonly env: Pick<NodeEnv, 'clock' | 'disk' | 'log' | 'metrics'>;
   readonly folder: string;
+  /** Returns the size of all tables. @throws KvError */
+  readonly tableBytes: () => Promise<number>;
+  /** The time from the start of one check to the next. */
+  readonly everyMs: number;
   readonly onDamage: (detail: string) => void;
   /**
    * Whether the index can be rebuilt from the log. If so, even minor damage triggers a rebuild at
@@ -16,26 +20,23 @@ export interface TableWatchParts {
   readonly isRestorable: () => boolean;
 }
 
+/** A check rests least once it is this share of its interval behind. */
+const URGENT_SHARE = 1 / 8;
+
 /**
- * Checks the tables of an open store every hour. On a damaged block, LevelDB either skips it
+ * Checks the tables of an open store periodically. On a damaged block, LevelDB either skips it
  * silently or aborts the process, and a compaction then hides the loss permanently. The scrub
  * cannot detect this, because it sees only the records that LevelDB returns.
  */
 export class TableWatch {
   readonly #parts: TableWatchParts;
-  readonly #pace: Pace;
   readonly #abort = new AbortController();
   readonly #damaged = new Set<string>();
   #running: Promise<void> | undefined;
 
   constructor(parts: TableWatchParts) {
     this.#parts = parts;
-    const { clock, metrics } = parts.env;
-    this.#pace = new Pace(clock, {
-      restsPerWork: STORE_LIMITS.tableCheckRestsPerWork,
-      bytesPerSecond: STORE_LIMITS.tableCheckBytesPerSecond,
-    });
-    metrics.gaugeFrom(
+    parts.env.metrics.gaugeFrom(
       {
         name: 'kv_store_damaged_tables',
         help: 'Storage engine files found damaged since startup.',
@@ -59,7 +60,7 @@ export class TableWatch {
     const { signal } = this.#abort;
     await pause(clock, STORE_LIMITS.scrubFirstMs, signal);
     while (!signal.aborted) {
-      const dueMs = clock.monotonicMs() + STORE_LIMITS.tableCheckEveryMs;
+      const dueMs = clock.monotonicMs() + this.#parts.everyMs;
       try {
         await this.#walk(signal);
       } catch (error) {
@@ -71,16 +72,30 @@ export class TableWatch {
   }
 
   async #walk(signal: AbortSignal): Promise<void> {
-    const { env, folder } = this.#parts;
+    const { env, folder, everyMs } = this.#parts;
+    const { least, most } = STORE_LIMITS.tableCheckBytesPerSecond;
+    const wanted = (await this.#parts.tableBytes()) / (everyMs / 2 / 1000);
+    const bytesPerSecond = Math.max(least, Math.min(most, wanted));
+    const startMs = env.clock.monotonicMs();
+    let doneBytes = 0;
+    const pace = new Pace(env.clock, (): PaceBounds => {
+      const behindMs = env.clock.monotonicMs() - startMs - (1000 * doneBytes) / bytesPerSecond;
+      const lateness = behindMs / (everyMs * URGENT_SHARE);
+      return {
+        bytesPerSecond,
+        restsPerWork: restsWhenLate(STORE_LIMITS.tableCheckRestsPerWork, lateness),
+      };
+    });
     const tables = env.disk.checkTables(folder)[Symbol.asyncIterator]();
     while (!signal.aborted) {
-      const { table } = await this.#pace.work(signal, async () => {
+      const { table } = await pace.work(signal, async () => {
         const next = await tables.next();
         return next.done === true
           ? { table: undefined, sizeBytes: 0 }
           : { table: next.value, sizeBytes: next.value.bytes };
       });
       if (table === undefined) return;
+      doneBytes += table.bytes;
       // If no rebuild is possible, the scrub finds and heals corrupt values in a readable table.
       if (!table.isReadable || (table.damage !== undefined && this.#parts.isRestorable())) {
         this.#damaged.add(table.name);

@@ -60,7 +60,8 @@ async function storeBytes(engine: StoreEngine): Promise<number> {
   return tableBytes(await engine.figures()) + (engine.logFigures()?.bytes ?? 0);
 }
 
-function tableBytes({ levels }: StorageFigures): number {
+/** The size of all tables. */
+export function tableBytes({ levels }: StorageFigures): number {
   return levels.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 

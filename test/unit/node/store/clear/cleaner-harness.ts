@@ -47,6 +47,7 @@ export class CleanerUnderTest extends ClearUnderTest {
           this.scans += 1;
           return scan === undefined ? store.scan(range) : scan(range);
         },
+        scanHeads: (range) => store.scanHeads(range),
         read: store.read.bind(store),
         swap: store.swap.bind(store),
         writeSystem: store.writeSystem.bind(store),

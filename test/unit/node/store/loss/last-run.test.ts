@@ -62,6 +62,8 @@ describe('a partly unreadable index', () => {
     const watch = new TableWatch({
       env: { clock, disk, metrics, log: under.log.logger('tables') },
       folder: SHARD_FOLDER,
+      tableBytes: () => Promise.resolve(0),
+      everyMs: STORE_LIMITS.tableCheckEveryMs,
       onDamage: (detail) => told.push(detail),
       isRestorable: () => true,
     });

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
 import { encodeDataKey, type DataKey } from '../../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../../src/core/version/record-codec.js';
-import type { KeyRange, StorageEntry } from '../../../../../src/env/storage.js';
+import type { KeyRange } from '../../../../../src/env/storage.js';
 import { StoreDamage } from '../../../../../src/env/store-damage.js';
 import type { BackgroundStore } from '../../../../../src/node/store/background-store.js';
 import { dataBound } from '../../../../../src/node/store/data-range.js';
@@ -41,6 +41,7 @@ function scrubberOf(store: BackgroundStore): Scrubber {
     store: {
       watermarks: kept.watermarks,
       scan: (range) => store.scan(range),
+      scanHeads: (range) => store.scanHeads(range),
       read: (query, done) => {
         kept.read(query, done);
       },
@@ -53,6 +54,7 @@ function scrubberOf(store: BackgroundStore): Scrubber {
     },
     events: { emit: ({ message }) => told.push(message) },
     cycleMs: CYCLE_MS,
+    sizeBytes: () => 0,
     namespaces: () => namespaces,
     heal: ({ key }: DataKey) => healed.push(utf8Decode(key)),
   });
@@ -163,10 +165,10 @@ describe('a scrub of several namespaces', () => {
   });
 
   it('gives each its share of the cycle', async () => {
-    await under.scheduler.advance(CYCLE_MS / 2);
+    await under.scheduler.advance(0.46 * CYCLE_MS);
     expect(scrubber.view().records / (3 * RECORDS)).toBeCloseTo(0.5, 1);
     expect(scrubber.view().progress).toBeCloseTo(0.5, 1);
-    await under.scheduler.advance(CYCLE_MS / 2);
+    await under.scheduler.advance(0.53 * CYCLE_MS);
     expect(scrubber.view().endedRecords).toBe(3 * RECORDS);
   });
 
@@ -186,15 +188,18 @@ function withBadBlock(
   store: BackgroundStore,
   { gte, lt }: Pick<KeyRange, 'gte' | 'lt'>,
 ): BackgroundStore {
-  async function* scan(range: KeyRange): AsyncGenerator<StorageEntry> {
-    for await (const entry of store.scan(range)) {
+  async function* upToDamage<T extends { key: Uint8Array }>(
+    entries: AsyncIterable<T>,
+  ): AsyncGenerator<T> {
+    for await (const entry of entries) {
       if (compareBytes(entry.key, gte) >= 0 && compareBytes(entry.key, lt) < 0)
         throw new StoreDamage('a bad block');
       yield entry;
     }
   }
   return {
-    scan,
+    scan: (range) => upToDamage(store.scan(range)),
+    scanHeads: (range) => upToDamage(store.scanHeads(range)),
     read: store.read.bind(store),
     swap: store.swap.bind(store),
     writeSystem: store.writeSystem.bind(store),

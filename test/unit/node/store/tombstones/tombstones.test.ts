@@ -64,6 +64,7 @@ describe('a purge', () => {
     let changes = 0;
     const late: BackgroundStore = {
       scan: (range) => store.scan(range),
+      scanHeads: (range) => store.scanHeads(range),
       read: (query, done) => store.read(query, done),
       swap: (change, done) => {
         changes += 1;
