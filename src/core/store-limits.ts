@@ -22,17 +22,23 @@ export const STORE_LIMITS = {
   sweepEveryMs: 1_000,
   sweepAgainMs: 60_000,
   sweepAfterFailureMs: 60_000,
-  /** The sweeper takes larger steps once it is this far behind. */
+  /** The sweeper speeds up once it is this far behind, and reaches its full speed at the second. */
   sweepBehindMs: 15 * 60_000,
+  sweepUrgentMs: 60 * 60_000,
   sweepRestsPerWork: 3,
   /**
    * Expired values are swept slowly: millions may expire in one second, and their space is not
-   * urgent. Halving this affects the p99 latency of other requests.
+   * urgent. Halving the pauses affects the p99 latency of other requests, so they shrink only once
+   * the sweeper is far behind.
    */
-  expiredRestsPerWork: 12,
+  expiredRestsPerWork: { most: 12, least: 1 },
   sweepBytesPerSecond: 16 * 1024 * 1024,
-  /** Interval between checks for records of dropped namespaces. */
+  /**
+   * Interval between checks for records of dropped namespaces, and their idle ratio. A check steps
+   * over every deleted entry that is not compacted yet.
+   */
   droppedEveryMs: 15_000,
+  droppedRestsPerLook: 100,
   /**
    * When to clean up unowned ranges: after an ownership change, periodically, and after a failure.
    */

@@ -9,7 +9,7 @@ import { sealU48 } from '../store/system-keys.js';
 import type { SystemStore } from './system-store.js';
 
 export interface DirtySlotsParts {
-  readonly store: SystemStore;
+  readonly store: Pick<SystemStore, 'writeSystem' | 'scan'>;
   readonly clock: Clock;
   /** Wall-clock time stored in each marker. */
   readonly nowMs: () => number;

@@ -84,11 +84,11 @@ export class HintStore {
   /** Scans and counts the hints from earlier boots. Safe to retry after a failure. */
   async recover(): Promise<void> {
     const found = new HintTallies();
-    for await (const { key, value } of this.#parts.store.scan(HINT_KEYS)) {
+    for await (const { key, head } of this.#parts.store.scanHeads(HINT_KEYS)) {
       const { target, storedMs, sequence } = decodeHintKey(key);
       // Hints from this boot were counted when they were stored.
       if (bootOf(sequence) === this.#parts.boot % COUNTERS) continue;
-      found.add(target, { count: 1, bytes: sizeOf(key, value), oldestMs: storedMs });
+      found.add(target, { count: 1, bytes: sizeOf(key, head), oldestMs: storedMs });
     }
     for (const [target, tally] of found.all()) this.#tallies.add(target, tally);
     this.#recovered = true;
@@ -200,7 +200,7 @@ function markOf({ namespace, token }: HintId): MarkedSlot {
   return { namespace, slot: slotOf(token) };
 }
 
-function sizeOf(key: Uint8Array, value: Uint8Array): number {
+function sizeOf(key: Uint8Array, value: { readonly length: number }): number {
   return key.length + value.length + OVERHEAD_BYTES;
 }
 

@@ -1,4 +1,4 @@
-import type { KeyRange, StorageEntry } from '../../env/storage.js';
+import type { HeadEntry, KeyRange, StorageEntry } from '../../env/storage.js';
 import type { ApplyOutcome, SystemWrite } from '../store/mutation.js';
 
 /** The store operations needed to persist hints and dirty slots alongside records. */
@@ -6,4 +6,5 @@ export interface SystemStore {
   /** Calls `done` exactly once. `written` means durable. */
   writeSystem(write: SystemWrite, done: (outcome: ApplyOutcome) => void): void;
   scan(range: KeyRange): AsyncIterable<StorageEntry>;
+  scanHeads(range: KeyRange): AsyncIterable<HeadEntry>;
 }

@@ -104,6 +104,16 @@ export async function takeEntries(
   return entries;
 }
 
+/** Like `takeEntries`, but reads no large values. */
+export async function takeHeads(
+  store: Pick<BackgroundStore, 'scanHeads'>,
+  range: KeyRange & { readonly limit: number },
+): Promise<readonly HeadEntry[]> {
+  const entries: HeadEntry[] = [];
+  for await (const entry of store.scanHeads(range)) entries.push(entry);
+  return entries;
+}
+
 /** Returns the smallest key greater than `key`. */
 export function keyAfter(key: Uint8Array): Uint8Array {
   const after = new Uint8Array(key.length + 1);

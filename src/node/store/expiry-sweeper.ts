@@ -25,7 +25,7 @@ import { buildIndexes } from './indexes/index-builder.js';
 import { expiryBound, readExpiryKey } from './indexes/index-keys.js';
 import { valueExpiresAtMs } from './indexes/record-indexes.js';
 import type { ApplyOutcome } from './mutation.js';
-import { Pace } from './pace.js';
+import { Pace, restsWhenLate } from './pace.js';
 
 export interface SweeperParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
@@ -54,15 +54,22 @@ export class Sweeper {
   /** Where the scan resumes. LevelDB is slow to skip deleted entries until it compacts them. */
   #cursor = START;
   #begunMs = Number.NEGATIVE_INFINITY;
+  /** How long the oldest value of the last page had been due. */
+  #behindMs = 0;
   #running: Promise<void> | undefined;
 
   constructor(parts: SweeperParts) {
     this.#parts = parts;
     this.#metrics = sweepMetrics(parts.env.metrics);
-    this.#pace = new Pace(parts.env.clock, {
-      restsPerWork: STORE_LIMITS.expiredRestsPerWork,
-      bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
-    });
+    const { sweepBehindMs, sweepUrgentMs, expiredRestsPerWork } = STORE_LIMITS;
+    this.#pace = new Pace(parts.env.clock, () => ({
+      restsPerWork: restsWhenLate(
+        expiredRestsPerWork,
+        (this.#behindMs - sweepBehindMs) / (sweepUrgentMs - sweepBehindMs),
+      ),
+      // A page counts the values that it drops, although it reads only their heads.
+      bytesPerSecond: this.#behindMs > sweepBehindMs ? Infinity : STORE_LIMITS.sweepBytesPerSecond,
+    }));
   }
 
   start(): void {
@@ -96,7 +103,11 @@ export class Sweeper {
 
   async #index(): Promise<void> {
     const { store, env } = this.#parts;
-    await buildIndexes({ store, clock: env.clock, pace: this.#pace }, this.#abort.signal);
+    const pace = new Pace(env.clock, {
+      restsPerWork: STORE_LIMITS.sweepRestsPerWork,
+      bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
+    });
+    await buildIndexes({ store, clock: env.clock, pace }, this.#abort.signal);
   }
 
   async #walk(): Promise<void> {
@@ -104,16 +115,15 @@ export class Sweeper {
     const { signal } = this.#abort;
     const parts = { store, clock: env.clock, metrics: this.#metrics };
     const dueMs = this.#dueMs();
-    let entries = PAGE_ENTRIES;
+    let entries = entriesWhenBehind(0);
     this.#begin();
     while (!signal.aborted && dueMs >= 0) {
       const page = await this.#pace.work(signal, () =>
         sweepPage(parts, { from: this.#cursor, dueMs, entries }),
       );
-      const behindMs = page.oldestMs === undefined ? 0 : this.#dueMs() - page.oldestMs;
-      this.#metrics.lag.set(behindMs / 1000);
-      // Small pages delay other writes less. Large pages catch up faster when syncs are slow.
-      entries = behindMs > STORE_LIMITS.sweepBehindMs ? BEHIND_ENTRIES : PAGE_ENTRIES;
+      this.#behindMs = page.oldestMs === undefined ? 0 : this.#dueMs() - page.oldestMs;
+      this.#metrics.lag.set(this.#behindMs / 1000);
+      entries = entriesWhenBehind(this.#behindMs);
       if (page.next === undefined) return;
       this.#cursor = page.next;
       if (page.isHeldUp) return;
@@ -149,9 +159,12 @@ export class Sweeper {
 }
 
 const START = expiryBound(0);
-/** Expired records per page, normally and when the sweeper is far behind. */
-const PAGE_ENTRIES = 16;
-const BEHIND_ENTRIES = 64;
+
+/** Small pages delay other writes less. Large pages catch up faster when syncs are slow. */
+function entriesWhenBehind(behindMs: number): number {
+  if (behindMs > STORE_LIMITS.sweepUrgentMs) return 256;
+  return behindMs > STORE_LIMITS.sweepBehindMs ? 64 : 16;
+}
 
 interface SweepMetrics {
   readonly swept: Counter;

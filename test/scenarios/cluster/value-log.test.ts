@@ -196,6 +196,7 @@ describe('the scrub of a record log', () => {
     };
     expect(await lateOn()).toEqual([]);
     await cluster.run(cluster.at('n2').node.stop());
+    cluster.kill('n2');
     await cluster.scheduler.advance(30_000);
     await cluster.start('n2');
     await cluster.scheduler.advance(100);

@@ -6,7 +6,7 @@ import type { NodeEnv } from '../../../env/env.js';
 import type { Counter } from '../../../env/metrics.js';
 import { pause } from '../../../env/pause.js';
 import type { ClusterView } from '../../services.js';
-import { takeEntries, type BackgroundStore } from '../background-store.js';
+import { takeHeads, type BackgroundStore } from '../background-store.js';
 import { removeData } from './remove-data.js';
 import { dataBound } from '../data-range.js';
 import { Pace, type PaceBounds } from '../pace.js';
@@ -64,8 +64,9 @@ export class DroppedCleaner {
     const { clock, log } = this.#parts.env;
     const { signal } = this.#abort;
     while (!signal.aborted) {
+      let lookMs = 0;
       try {
-        await this.#look();
+        lookMs = await this.#look();
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
         if (!this.#abort.signal.aborted)
@@ -73,16 +74,21 @@ export class DroppedCleaner {
             error,
           });
       }
-      await pause(clock, STORE_LIMITS.droppedEveryMs, signal);
+      const { droppedEveryMs, droppedRestsPerLook } = STORE_LIMITS;
+      await pause(clock, Math.max(droppedEveryMs, lookMs * droppedRestsPerLook), signal);
     }
   }
 
-  async #look(): Promise<void> {
-    const { store } = this.#parts;
+  /** Returns how long the search took, in ms. */
+  async #look(): Promise<number> {
+    const { store, env } = this.#parts;
+    const startMs = env.clock.monotonicMs();
     // Scan before reading the metadata, so that a namespace created in between is not mistaken for
     // a dropped one.
     const found = await namespacesOnDisk(store);
+    const lookMs = env.clock.monotonicMs() - startMs;
     for (const namespace of found) if (this.#isDropped(namespace)) await this.#remove(namespace);
+    return lookMs;
   }
 
   #isDropped(id: number): boolean {
@@ -106,11 +112,13 @@ export class DroppedCleaner {
  * Lists the namespaces that have stored records, in ascending order, with one disk lookup each.
  * @throws KvError when the store fails
  */
-async function namespacesOnDisk(store: Pick<BackgroundStore, 'scan'>): Promise<readonly number[]> {
+async function namespacesOnDisk(
+  store: Pick<BackgroundStore, 'scanHeads'>,
+): Promise<readonly number[]> {
   const found: number[] = [];
   let gte: Uint8Array = DATA_KEYS.gte;
   for (;;) {
-    const [entry] = await takeEntries(store, { ...DATA_KEYS, gte, limit: 1 });
+    const [entry] = await takeHeads(store, { ...DATA_KEYS, gte, limit: 1 });
     if (entry === undefined) return found;
     const { namespace } = decodeDataKey(entry.key);
     found.push(namespace);

@@ -9,7 +9,7 @@ import {
   dropEntry,
   keyAfter,
   swapCopy,
-  takeEntries,
+  takeHeads,
   writeBeside,
   type BackgroundStore,
 } from '../background-store.js';
@@ -20,7 +20,7 @@ import type { Pace } from '../pace.js';
 import { endWhenCutOff } from './cut-off.js';
 import { decodeStateKey, STATE_KIND, stateOfSlots } from '../../../core/serial/state-format.js';
 
-/** Maximum records (or index entries) and bytes removed per page. */
+/** Maximum records (or index entries) and index bytes per page. */
 const PAGE_ENTRIES = 64;
 const PAGE_BYTES = 256 * 1024;
 
@@ -151,7 +151,7 @@ async function removeEach(
   for (const removal of removals) {
     endWhenCutOff(signal);
     // Most ranges are empty and a lookup is cheap, so throttle only actual removals.
-    const [first] = await takeEntries(parts.store, { ...removal.range, limit: 1 });
+    const [first] = await takeHeads(parts.store, { ...removal.range, limit: 1 });
     if (first !== undefined) removed += await removeAll(parts, removal, signal);
   }
   return removed;
@@ -192,9 +192,9 @@ async function removePage(
 ): Promise<RemovedPage> {
   const keys: Uint8Array[] = [];
   let sizeBytes = 0;
-  for await (const { key, value } of store.scan(range)) {
+  for await (const { key, head } of store.scanHeads(range)) {
     keys.push(key);
-    sizeBytes += key.length + value.length;
+    sizeBytes += key.length + head.bytes.length;
     if (sizeBytes >= PAGE_BYTES) break;
   }
   const deadlineMs = clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;

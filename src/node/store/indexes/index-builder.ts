@@ -1,19 +1,21 @@
 import { KvError } from '../../../core/errors.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey } from '../../../core/version/data-key.js';
-import { decodeRecord } from '../../../core/version/record-codec.js';
 import type { Clock } from '../../../env/clock.js';
-import type { StorageEntry } from '../../../env/storage.js';
+import type { HeadEntry } from '../../../env/storage.js';
 import {
   keyAfter,
   swapCopy,
   takeEntries,
+  takeHeads,
   writeBeside,
   type BackgroundStore,
 } from '../background-store.js';
 import type { ApplyOutcome } from '../mutation.js';
 import type { Pace } from '../pace.js';
+import { decodeHead } from '../read-many.js';
 import { INDEXED_KEY, sealU48 } from '../system-keys.js';
+import { entriesOfRecord } from './record-indexes.js';
 
 /**
  * The version of the secondary indexes. It is stored when a store is created with them or finishes
@@ -31,9 +33,12 @@ export interface IndexBuilderParts {
 }
 
 /**
- * Builds the expiry and tombstone indexes, unless the store marks them as complete. Each record
+ * Builds the expiry and tombstone indexes, unless the store marks them as complete. A small record
  * that needs an entry is swapped for itself, which makes the writer index it. A record that changed
  * in the meantime was indexed by that change. An interrupted build restarts at the next startup.
+ *
+ * A large value is neither read nor rewritten. Its entry is written alone, and the sweeper removes
+ * it if the record has changed.
  * @throws KvError KV_STORE_FAILED
  */
 export async function buildIndexes(parts: IndexBuilderParts, signal: AbortSignal): Promise<void> {
@@ -56,11 +61,11 @@ interface Page {
 
 async function enterPage(parts: IndexBuilderParts, from: Uint8Array): Promise<Page> {
   const range = { gte: from, lt: DATA_KEYS.lt, limit: PAGE_RECORDS };
-  const page = await takeEntries(parts.store, range);
+  const page = await takeHeads(parts.store, range);
   await Promise.all(page.map((entry) => enter(parts, entry)));
   const last = page.at(-1);
   return {
-    sizeBytes: page.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0),
+    sizeBytes: page.reduce((bytes, { key, head }) => bytes + key.length + head.bytes.length, 0),
     next: last === undefined ? undefined : keyAfter(last.key),
   };
 }
@@ -70,16 +75,18 @@ async function isBuilt(store: BackgroundStore): Promise<boolean> {
   return (await takeEntries(store, range)).length > 0;
 }
 
-async function enter(
-  { store, clock }: IndexBuilderParts,
-  { key, value }: StorageEntry,
-): Promise<void> {
-  const copy = decodeRecord(key, value);
+async function enter({ store, clock }: IndexBuilderParts, { key, head }: HeadEntry): Promise<void> {
+  const copy = decodeHead(key, head);
   if (typeof copy !== 'object') return;
   if (!copy.tombstone && copy.expiresAtMs === undefined) return;
   const deadlineMs = clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
-  const change = { expected: copy, by: copy.encoded, deadlineMs, ...decodeDataKey(key) };
-  check(await swapCopy(store, change));
+  if ('encoded' in copy) {
+    const change = { expected: copy, by: copy.encoded, deadlineMs, ...decodeDataKey(key) };
+    check(await swapCopy(store, change));
+  } else {
+    const operations = entriesOfRecord({ dataKey: key, before: undefined, after: copy });
+    check(await writeBeside(store, { operations, priority: 'background', deadlineMs }));
+  }
 }
 
 /** @throws KvError when the record may not have been indexed */

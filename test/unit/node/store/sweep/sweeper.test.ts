@@ -171,7 +171,7 @@ describe('the sweeper', () => {
 
   it('takes larger steps once it is far behind', async () => {
     const largestStep = async (expiredMs: number): Promise<number> => {
-      const keys = Array.from({ length: 100 }, (_, i) => `${expiredMs} ${i}`);
+      const keys = Array.from({ length: 300 }, (_, i) => `${expiredMs} ${i}`);
       const expiresAtMs = store.nowMs() - MARGIN_MS - expiredMs;
       await Promise.all(keys.map((key) => under.apply({ key, ms: 1, expiresAtMs })));
       const wanted = store.swept() + keys.length;
@@ -185,6 +185,7 @@ describe('the sweeper', () => {
     };
     expect(await largestStep(1_000)).toBe(16);
     expect(await largestStep(STORE_LIMITS.sweepBehindMs + 60_000)).toBe(64);
+    expect(await largestStep(STORE_LIMITS.sweepUrgentMs + 60_000)).toBe(256);
   });
 
   it('stops immediately and sweeps nothing more', async () => {
