@@ -88,7 +88,10 @@ export function progressText({ id, parts, order, tookMs, waitingFor }: BackupJob
   const waits = waitingFor.length === 0 ? '' : `waiting for ${firstFew(waitingFor, ' ')}; `;
   if (copied === 0)
     return `backup ${id}: ${waits}${sum(({ bytes }) => bytes) === 0 ? 'sealing the logs' : 'linking'}`;
-  const leftBytes = sum((part) => bytesLeft(part, order));
+  // The driver may not know how far a silent node has come.
+  const silent = new Set(waitingFor);
+  const leftBytes = sum((part) => (silent.has(part.node) ? 0 : bytesLeft(part, order)));
+  if (leftBytes === 0 && waits !== '') return `backup ${id}: ${waits}the others have finished`;
   const left = formatLasting((leftBytes / copied) * tookMs);
   const rate = formatSize(Math.round((copied / Math.max(1, tookMs)) * 1000));
   return `backup ${id}: ${waits}copied ${formatSize(copied)} of ${formatSize(copied + leftBytes)}, ${rate}/s, ${left} left`;

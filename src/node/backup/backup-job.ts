@@ -24,7 +24,7 @@ import { Participant } from './participant.js';
 
 const NODES_AT_ONCE = 32;
 /** The longest wait grows with the nodes, so the driver sends about 100 polls a second at most. */
-const POLL_MS = { first: 20, most: 500, perNode: 10, ceiling: 20_000 };
+const POLL_MS = { firstShare: 0.04, most: 500, perNode: 10, ceiling: 20_000 };
 /**
  * Once the others have finished, a silent node is left out after a share of the time that the backup
  * had run. If the backup needs the node, it waits for all that time again.
@@ -289,7 +289,11 @@ export class BackupJob {
 
   async #storeAndCommit(): Promise<void> {
     const { signal } = this.#stopped;
-    for (let waitMs = POLL_MS.first; ; waitMs = Math.min(2 * waitMs, this.#pollMs())) {
+    for (
+      let waitMs = this.#pollMs() * POLL_MS.firstShare;
+      ;
+      waitMs = Math.min(2 * waitMs, this.#pollMs())
+    ) {
       const before = this.#absent.length;
       this.#leaveOutRemoved();
       const own = this.#participants.get(this.#env.ownId);

@@ -26,10 +26,30 @@ const offline = (...args: string[]): Promise<CommandEnd> => stage.command(['back
 const online = (...args: string[]): Promise<CommandEnd> =>
   offline(...args, '-e', cluster.endpoints());
 
-it('cancels a slow copy, which leaves no backup', async () => {
-  await online('create', links, '--to', copies, '--rate', '64KiB', '--detach');
+const jobOf = async (): Promise<BackupJobView | undefined> =>
+  (JSON.parse((await online('status', '--json')).stdout) as { result: { job?: BackupJobView } })
+    .result.job;
+
+it('continues a slow copy after every node is killed, and keeps it when it is cancelled', async () => {
+  const copied = async (): Promise<number> =>
+    Math.min(...((await jobOf())?.parts.map(({ copiedBytes }) => copiedBytes) ?? [0]));
+  const slow = join(stage.dir, 'slow');
+  const client = cluster.client();
+  for (const key of ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'])
+    await client.put(key, randomBytes(VALUE_BYTES), { level: 'all' });
+  client.close();
+  await online('create', links, '--to', slow, '--rate', '64KiB', '--detach');
+  await expect.poll(copied, { timeout: 30_000 }).toBeGreaterThan(0);
+  const before = await copied();
+  for (const name of ['n1', 'n2', 'n3']) {
+    await cluster.node(name).process.kill();
+    await cluster.startNode(name);
+    await cluster.settled();
+  }
+  await expect.poll(copied, { timeout: 60_000 }).toBeGreaterThan(before);
   expect((await online('cancel')).stdout).toMatch(/^cancelled backup /);
-  expect([...(await readBackups(links)), ...(await readBackups(copies))]).toEqual([]);
+  await expect.poll(() => readBackups(links)).toEqual([]);
+  expect(await readBackups(slow)).toMatchObject([{ state: 'unfinished' }]);
 });
 
 it('copies each segment once', async () => {
