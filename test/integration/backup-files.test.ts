@@ -313,10 +313,10 @@ it('counts the bytes that each backup adds to the one before it, whichever that 
   for (const [at, numbers] of lists.entries()) await backUp(manifestOf(at + 1, numbers));
   const added = async () =>
     (await backupRows(await readBackups(place.dir))).map((row) => row.addedBytes);
-  const [a, b, c] = segments.map(({ bytes }) => bytes);
+  const [a, b = 0, c = 0] = segments.map(({ bytes }) => bytes);
   expect(await added()).toEqual([a, b, 0, 0, c]);
   await deleteParts(folder, [2, 3, 4].map(idOf));
-  expect(await added()).toEqual([a, b! + c!]);
+  expect(await added()).toEqual([a, b + c]);
 });
 
 it('names only the first of many missing segments', async () => {

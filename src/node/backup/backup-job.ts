@@ -276,7 +276,10 @@ export class BackupJob {
       if (isLast && silent.length > 0)
         await pause(this.#env.clock, SECOND_TRY_MS, this.#stopped.signal);
       await eachAtOnce(silent, NODES_AT_ONCE, async (one) => {
-        if (one.isDown && !isLast) return this.#leaveOut(one, 'is down');
+        if (one.isDown && !isLast) {
+          this.#leaveOut(one, 'is down');
+          return;
+        }
         const hasReplied = await this.#sendOrLose(one, request);
         const unfit = hasReplied ? one.reply.unfit : isLast ? 'does not respond' : undefined;
         if (unfit !== undefined) this.#leaveOut(one, unfit);

@@ -105,7 +105,10 @@ export class BackupScheduler {
       return;
     }
     const job = jobOf(running.id);
-    if (job !== undefined) return await this.#record(job, metadata.backup);
+    if (job !== undefined) {
+      await this.#record(job, metadata.backup);
+      return;
+    }
     const driver = metadata.members.find(({ nodeId }) => nodeId === running.nodeId);
     const isGone = driver?.state === 'removed' || !this.#isAlive(running.nodeId);
     // This loop waits for its own runs, so a claim of this node is left from a crash or an error.

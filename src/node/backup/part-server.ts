@@ -169,9 +169,9 @@ export class PartServer {
 
   /** A driver of release 0.2.0 takes any reply as the end of the step. */
   async #wait(part: BackupPart, step: Promise<void>): Promise<void> {
-    if (part.lead === undefined) return await step;
     const ended = new AbortController();
-    await Promise.race([step, pause(this.#env.clock, REPLY_MS, ended.signal)]);
+    const limit = part.lead === undefined ? [] : [pause(this.#env.clock, REPLY_MS, ended.signal)];
+    await Promise.race([step, ...limit]);
     ended.abort();
   }
 

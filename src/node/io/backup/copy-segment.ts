@@ -31,9 +31,11 @@ export async function copySegment(copy: Copy, transfer: Transfer): Promise<void>
     await rm(temporary, { force: true });
     isEqual = await copyFrom(0, draft, transfer);
   }
-  if (isEqual) return await rename(temporary, copy.target);
-  await rm(temporary);
-  throw new KvError('KV_IO_FAILED', `${temporary} differs from its original: check that disk`);
+  if (!isEqual) {
+    await rm(temporary);
+    throw new KvError('KV_IO_FAILED', `${temporary} differs from its original: check that disk`);
+  }
+  await rename(temporary, copy.target);
 }
 
 /** Returns the whole chunks that an interrupted copy left in a file with no other name. */
