@@ -42,7 +42,7 @@ const SEGMENT_BYTES = 256 * 1024 ** 2;
 const BACKUPS = 7;
 /** The share of a log that is replaced between two backups. */
 const CHANGED = 0.01;
-const COPY_MS = 120_000;
+const COPY_MS_PER_MEMBER = 100;
 
 type Costs = SizeRow['costs'];
 
@@ -118,12 +118,13 @@ export function measureIncremental(members: number, segments: number): Promise<C
   });
 }
 
-/** Drives a backup whose members reply at once, and copy for two virtual minutes. */
+/** Drives a backup whose members reply at once, and copy for about ten rounds of polls. */
 export async function measureMessages(members: number): Promise<Costs> {
   const view = clusterViewOf(largeCluster(members));
   const { nodeId: ownId, name } = view.metadata.members[0]!;
   const scheduler = new Scheduler(eachTurn);
   const clock = new SimProcess(name, scheduler);
+  const copyMs = members * COPY_MS_PER_MEMBER;
   const lead = { driver: ownId, term: 1 };
   const stages = new Map<string, PartState['stage']>();
   const costs = { 'largest request bytes': 0, 'largest reply bytes': 0, polls: 0 };
@@ -144,7 +145,7 @@ export async function measureMessages(members: number): Promise<Costs> {
       const { epoch } = view.metadata;
       const state = { stage, lead, isLed: true, isWorking: false, ticks: 1, epoch, absent: [] };
       const sizes = { sealedAtMs: clock.wallMs(), segments: 37_000, bytes: 1e13 };
-      const reply = { ...NOTHING_YET, ...sizes, isStored: scheduler.nowMs() > COPY_MS, state };
+      const reply = { ...NOTHING_YET, ...sizes, isStored: scheduler.nowMs() > copyMs, state };
       for (const [cost, message] of [
         ['largest request bytes', request],
         ['largest reply bytes', reply],
@@ -155,7 +156,7 @@ export async function measureMessages(members: number): Promise<Costs> {
   };
   const order = { dir: '/backups', namespaces: [], bytesPerSecond: SEGMENT_BYTES };
   const job = new BackupJob(env, { id: idOf(1), order, lead, from: { isScheduled: false, view } });
-  await scheduler.advance(2 * COPY_MS);
+  await scheduler.advance(2 * copyMs);
   const { state, tookMs } = job.view();
   assert(state === 'done', 'the backup is made');
   const { polls, ...sizes } = costs;

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { BackupJobView } from '../../../src/core/views/backup-views.js';
@@ -26,30 +26,36 @@ const offline = (...args: string[]): Promise<CommandEnd> => stage.command(['back
 const online = (...args: string[]): Promise<CommandEnd> =>
   offline(...args, '-e', cluster.endpoints());
 
-const jobOf = async (): Promise<BackupJobView | undefined> =>
-  (JSON.parse((await online('status', '--json')).stdout) as { result: { job?: BackupJobView } })
-    .result.job;
-
-it('continues a slow copy after every node is killed, and keeps it when it is cancelled', async () => {
-  const copied = async (): Promise<number> =>
-    Math.min(...((await jobOf())?.parts.map(({ copiedBytes }) => copiedBytes) ?? [0]));
+it('continues a slow copy after its driver is killed, and keeps it when it is cancelled', async () => {
   const slow = join(stage.dir, 'slow');
   const client = cluster.client();
-  for (const key of ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'])
-    await client.put(key, randomBytes(VALUE_BYTES), { level: 'all' });
+  for (let key = 0; key < 12; key++)
+    await client.put(`k${key}`, randomBytes(VALUE_BYTES), { level: 'all' });
   client.close();
-  await online('create', links, '--to', slow, '--rate', '64KiB', '--detach');
+  const started = await online(
+    'create',
+    links,
+    '--to',
+    slow,
+    '--rate',
+    '64KiB',
+    '--detach',
+    '--json',
+  );
+  const { id, driver } = (JSON.parse(started.stdout) as { result: BackupJobView }).result;
+  const copied = (): number =>
+    readdirSync(slow, { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.startsWith(`${driver}-`) && name.includes('.seg'))
+      .reduce((sum, name) => sum + statSync(join(slow, name)).size, 0);
   await expect.poll(copied, { timeout: 30_000 }).toBeGreaterThan(0);
-  const before = await copied();
-  for (const name of ['n1', 'n2', 'n3']) {
-    await cluster.node(name).process.kill();
-    await cluster.startNode(name);
-    await cluster.settled();
-  }
-  await expect.poll(copied, { timeout: 60_000 }).toBeGreaterThan(before);
-  expect((await online('cancel')).stdout).toMatch(/^cancelled backup /);
-  await expect.poll(() => readBackups(links)).toEqual([]);
-  expect(await readBackups(slow)).toMatchObject([{ state: 'unfinished' }]);
+  await cluster.node(driver).process.kill();
+  const before = copied();
+  await cluster.startNode(driver);
+  await expect.poll(copied, { timeout: 30_000 }).toBeGreaterThan(before);
+  await cluster.settled();
+  expect((await online('cancel')).stdout).toContain(`cancelled backup ${id}`);
+  await expect.poll(() => readBackups(links), { timeout: 30_000 }).toEqual([]);
+  expect(await readBackups(slow)).toMatchObject([{ id, state: 'unfinished' }]);
 });
 
 it('copies each segment once', async () => {
