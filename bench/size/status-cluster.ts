@@ -22,6 +22,7 @@ import {
 } from '../../src/rpc/wire/meta-message.js';
 import { reportFromMessage } from '../../src/rpc/wire/report-message.js';
 import { LogRecorder } from '../../src/sim/recorders.js';
+import { assert } from '../../src/stdx/assert.js';
 
 /** The shape of a `StatusCluster`. */
 export interface ClusterShape {
@@ -81,9 +82,9 @@ export class StatusCluster {
 
   #node(at: number) {
     const { members } = this.view.metadata;
-    const stateOf = (id: string): LivenessState => this.#sees(at, this.#positions.get(id)!);
+    const stateOf = (id: string): LivenessState => this.#sees(at, this.#positionOf(id));
     const sightingOf = (id: string): SightingView =>
-      sighting(members[this.#positions.get(id)!]!, stateOf(id));
+      sighting(members[this.#positionOf(id)]!, stateOf(id));
     return {
       metadata: { current: () => this.view },
       liveness: {
@@ -103,6 +104,12 @@ export class StatusCluster {
     };
   }
 
+  #positionOf(id: string): number {
+    const at = this.#positions.get(id);
+    assert(at !== undefined, 'only members are asked about');
+    return at;
+  }
+
   #sees(observer: number, member: number): LivenessState {
     return observer === member ? 'up' : (this.#shape.sees?.(observer, member) ?? 'up');
   }
@@ -119,7 +126,7 @@ export class StatusCluster {
   }
 
   async #answer(id: string, request: MetaRequest): Promise<MetaReply> {
-    const at = this.#positions.get(id)!;
+    const at = this.#positionOf(id);
     this.traffic.requests += 1;
     if (this.#sees(0, at) === 'down') throw new KvError('KV_UNREACHABLE', 'connection refused');
     const sent = Request.encode({

@@ -15,7 +15,7 @@ export interface ServedCluster {
 export async function serve({ admin, events, view }: StatusCluster): Promise<ServedCluster> {
   const { clock } = systemEnv();
   const starting = (): KvError => new KvError('KV_NOT_READY', 'this server has no store');
-  const node = { admin, events } as KvNode;
+  const node = { admin, events } as unknown as KvNode;
   const server: GrpcClientServer = new GrpcClientServer({
     clock,
     log: new LogRecorder().logger('node'),

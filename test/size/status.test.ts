@@ -21,6 +21,7 @@ import {
   gossipToMessage,
   tickToMessage,
 } from '../../src/rpc/wire/gossip-message.js';
+import { assert } from '../../src/stdx/assert.js';
 
 /** A clock that stands still until the test moves it, and that calls back before each timer runs. */
 class TurnClock implements Clock {
@@ -162,7 +163,7 @@ describe('the answering node', () => {
     const view = clusterOf({ members: 60, vnodes: 128 }).admin.describe();
     const known = new KnownTokens();
     const sizes: number[] = [];
-    const describe = (epoch: number): Promise<DescribeResponse> =>
+    const describeAt = (epoch: number): Promise<DescribeResponse> =>
       known.describe((request) => {
         const bytes = DescribeResponse.encode(
           withoutKnownTokens({ ...view, epoch }, request),
@@ -170,8 +171,8 @@ describe('the answering node', () => {
         sizes.push(bytes.length);
         return Promise.resolve(DescribeResponse.decode(bytes));
       });
-    expect(await describe(1)).toEqual(await describe(1));
-    await describe(2);
+    expect(await describeAt(1)).toEqual(await describeAt(1));
+    await describeAt(2);
     expect(sizes[1]).toBeLessThan(sizes[0]! / 5);
     expect(sizes[2]).toBe(sizes[0]);
   });
@@ -201,13 +202,17 @@ describe('the liveness views of a large cluster', () => {
   it('list every peer that is not up for a node that has other members', async () => {
     const { admin, view } = clusterOf({ members: 60, sees: deadRack() });
     const { report } = (await admin.node('n2')).node;
-    const sightingOf = new Map(report?.sightings.map((one) => [one.nodeId, one]));
+    assert(report !== undefined, 'n2 is up');
+    const sightingOf = new Map(report.sightings.map((one) => [one.nodeId, one]));
     expect(sightingOf.size).toBe(60);
     const reply = reportReply(
       {
         metadata: { current: () => view },
-        liveness: { stateOf: (id) => sightingOf.get(id)!.liveness },
-        report: (ids = []) => ({ ...report!, sightings: ids.map((id) => sightingOf.get(id)!) }),
+        liveness: { stateOf: (id) => sightingOf.get(id)?.liveness ?? 'down' },
+        report: (ids = []) => ({
+          ...report,
+          sightings: ids.flatMap((id) => sightingOf.get(id) ?? []),
+        }),
       },
       { membersHash: 0, about: [] },
     );

@@ -92,7 +92,7 @@ function* computeShares(ring: Ring, placement: Placement): Steps<Shares> {
 /** Numbers the members' racks, or their hosts. */
 function placesOf(members: readonly RingMember[], by: 'rack' | 'host'): readonly number[] {
   const numbers = new Map(members.map((member, at) => [`${member.dc}/${member[by]}`, at]));
-  return members.map((member) => numbers.get(`${member.dc}/${member[by]}`)!);
+  return members.map((member) => numbers.get(`${member.dc}/${member[by]}`) ?? 0);
 }
 
 /** Whether no two of the replicas share a place. */
