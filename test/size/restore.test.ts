@@ -12,6 +12,8 @@ it('the bytes that a worker reads and its temporary files fall with the number o
     [12, twelve],
   ] as const)
     for (const unit of ['keys', 'bytes read', 'temporary bytes written', 'temporary bytes read'])
-      expect(costs?.[unit], `${unit} of ${workers}`).toBeLessThan((1.5 * one![unit]!) / workers);
+      expect(costs?.[unit], `${unit} of ${workers}`).toBeLessThan(
+        (1.5 * (one?.[unit] ?? 0)) / workers,
+      );
   expect(listing?.['manifests read']).toBeLessThanOrEqual(3);
 });

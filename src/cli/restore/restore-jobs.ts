@@ -40,8 +40,8 @@ export class RestoreJobs implements OtherJobs {
 
   /** Resolves when no job can write to the temporary files any more. */
   async stop(): Promise<void> {
-    const running = [...this.#running];
-    await Promise.all(running.map((child) => child.kill('SIGKILL') && once(child, 'exit')));
+    const running = [...this.#running].filter((child) => child.kill('SIGKILL'));
+    await Promise.all(running.map((child) => once(child, 'exit')));
   }
 
   #watch(child: ChildProcess): void {

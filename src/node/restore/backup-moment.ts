@@ -15,6 +15,7 @@ interface MomentOrder {
   readonly onProgress: OnProgress;
   /** Advice for a moment that is refused. */
   readonly hints: readonly string[];
+  readonly timeText: (ms: number) => string;
 }
 
 type Span = readonly [fromMs: number, toMs: number];
@@ -96,7 +97,7 @@ function isSpan([fromMs, toMs]: Span): boolean {
 }
 
 async function refusal(order: MomentOrder): Promise<KvError> {
-  const { series, backup, atMs, hints } = order;
+  const { series, backup, atMs, hints, timeText: text } = order;
   const index = series.indexOf(backup);
   const first = Math.max(0, index - NEARBY_BACKUPS);
   const spans: Span[] = [];
@@ -108,7 +109,6 @@ async function refusal(order: MomentOrder): Promise<KvError> {
     if (last !== undefined && fromMs <= last[1]) last[1] = Math.max(last[1], toMs);
     else windows.push([fromMs, toMs]);
   }
-  const text = (ms: number): string => new Date(ms).toISOString();
   const listed = windows.map((window) => [...new Set(window)].map(text).join(' to ')).join(', ');
   const problem = atMs > backup.upToMs ? 'was taken before' : 'does not hold the full history of';
   return new KvError(

@@ -36,8 +36,9 @@ export class TaskRunner {
   /** Returns the numbers of this worker's tasks. */
   ofWorker(tasks: number): readonly number[] {
     const { worker, workers } = this.#share;
-    const [from, to] = [worker - 1, worker].map((one) => Math.floor((one * tasks) / workers));
-    return Array.from({ length: to! - from! }, (_, at) => from! + at);
+    const from = Math.floor(((worker - 1) * tasks) / workers);
+    const to = Math.floor((worker * tasks) / workers);
+    return Array.from({ length: to - from }, (_, at) => from + at);
   }
 
   /** Returns the numbers of the tasks that this process runs. */

@@ -1,4 +1,12 @@
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
@@ -218,9 +226,13 @@ export class BackupDir {
     });
   }
 
-  /** Merges in many pieces, so that each segment is read without the ones before it. */
+  /** Merges in a few pieces, so that some segments are read without the ones before them. */
   async content(request: Partial<BackupRequest> = {}): Promise<Content> {
-    const { namespaces } = await (await this.open({ pieceBytes: 16_384, ...request })).read(READ);
+    const sizes = [...this.#latest.values()]
+      .flat()
+      .map((path) => statSync(path, { throwIfNoEntry: false })?.size ?? 0);
+    const pieceBytes = sizes.reduce((sum, size) => sum + size, 1) / 4.5;
+    const { namespaces } = await (await this.open({ pieceBytes, ...request })).read(READ);
     const content: Content = {};
     for (const { namespace, read } of namespaces)
       for await (const { key, values } of read(RING))

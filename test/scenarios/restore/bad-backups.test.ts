@@ -105,17 +105,17 @@ describe('the temporary files', () => {
     const backups = await backedUp();
     const older = (await backups.open()).id;
     backups.take();
-    const join = (worker: number, workers: number, id?: string): Promise<string> => {
+    const enter = (worker: number, workers: number, id?: string): Promise<string> => {
       const share = { worker, workers, job: 0, jobs: 1 };
       return withBackup(backups.request({ share, id, dryRun: true }), (source) =>
         source.prepare([]),
       );
     };
-    await join(1, 2);
-    await expect(join(2, 3)).rejects.toThrow('a restore with 2 workers, not 3 workers');
-    await expect(join(2, 2, older)).rejects.toThrow(`, not backup ${older}`);
+    await enter(1, 2);
+    await expect(enter(2, 3)).rejects.toThrow('a restore with 2 workers, not 3 workers');
+    await expect(enter(2, 2, older)).rejects.toThrow(`, not backup ${older}`);
     expect(left(backups)).toEqual(['kv-restore-workers']);
-    await join(2, 2);
+    await enter(2, 2);
     expect(left(backups)).toEqual([]);
   });
 });

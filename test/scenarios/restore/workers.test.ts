@@ -10,6 +10,7 @@ import { RestoreFiles } from '../../../src/node/io/restore/restore-files.js';
 import type { BackupLog, BackupLogs } from '../../../src/node/restore/backup-log.js';
 import { mergeLogs } from '../../../src/node/restore/merge-logs.js';
 import { TaskRunner } from '../../../src/node/restore/task-runner.js';
+import { assert } from '../../../src/stdx/assert.js';
 import type { ChangingCluster } from '../cluster/changing-cluster.js';
 import { olderNodes } from '../cluster/older-node.js';
 import { addNamespace, BackupDir, loggedCluster } from './backup-dir.js';
@@ -44,11 +45,12 @@ async function backUp(): Promise<BackupLogs> {
       ...log,
       segments: async () => segments,
       read: async ({ number }, at, length) =>
-        new Uint8Array(files.get(number)!.subarray(at, at + length)),
+        new Uint8Array(files.get(number)?.subarray(at, at + length) ?? []),
       checkSizes: async () => undefined,
     });
   }
-  return { id, upToMs: summary!.upToMs, metadata: summary!.metadata, logs };
+  assert(summary !== undefined, 'the backup is readable');
+  return { id, upToMs: summary.upToMs, metadata: summary.metadata, logs };
 }
 
 /** The workers of one restore, with their shared files. */
@@ -136,7 +138,9 @@ describe('the workers of a restore', () => {
     );
     expect([sumOf(reports, 'keys'), sumOf(reports, 'verified')]).toEqual([120, 120]);
     expect(reports.reduce((sum, { written }) => sum + written, 0)).toBe(120);
-    expect(reports.map(({ missing }) => missing.length).sort()).toEqual([0, 1, 2, 3, 4]);
+    expect(reports.map(({ missing }) => missing.length).sort((a, b) => a - b)).toEqual([
+      0, 1, 2, 3, 4,
+    ]);
     await workers.expectRestored();
     expect(await workers.target.run(workers.start(2, 5))).toMatchObject({ files: undefined });
   });
@@ -195,7 +199,9 @@ describe('the workers of a restore', () => {
     await expect(target.run(other)).rejects.toThrow(/uses backup .*, not 20260101-999999-abcd/);
     const { namespaces, epoch } = target.view('n1').metadata;
     const namespaceIds = namespaces.map(({ id }) => id);
-    const abandon = { step: 'abandon', namespaceIds, worker: 1, epoch, ...namespaces[0]!.restore! };
+    const { restore } = namespaces[0]!;
+    assert(restore !== undefined, 'the restore is recorded');
+    const abandon = { step: 'abandon', namespaceIds, worker: 1, epoch, ...restore };
     await target.run(target.at('n1').node.restore.change(abandon, 5_000));
     expect(await workers.alerts()).toEqual([]);
     workers.files.clear();
@@ -225,7 +231,8 @@ describe('the workers of a restore', () => {
       ['keys-3', (bytes: Uint8Array) => bytes.subarray(0, -16)],
       ['merge-1', (bytes: Uint8Array) => bytes.subarray(0, 0)],
     ] as const) {
-      const intact = workers.files.get(name)!;
+      const intact = workers.files.get(name);
+      assert(intact !== undefined, `${name} was written`);
       workers.files.set(name, damage(intact));
       await expect(workers.target.run(workers.start(1, 1))).rejects.toThrow(
         'temporary file is damaged',

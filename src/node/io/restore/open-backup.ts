@@ -101,7 +101,7 @@ async function openBackup(
   const options = [
     `backup ${chosen.id}`,
     countOf(workers, 'worker'),
-    `the moment ${new Date(atMs ?? chosen.upToMs).toISOString()}`,
+    `the moment ${timeText(atMs ?? chosen.upToMs)}`,
     `the namespaces ${namespaces.map(({ name }) => name).join()}`,
     without.length === 0 ? 'all nodes' : `--without ${[...new Set(without)].sort().join()}`,
     request.dryRun ? '--dry-run' : 'no --dry-run',
@@ -121,13 +121,17 @@ async function openBackup(
       const backup =
         earlierMs === undefined
           ? chosen
-          : await logsAt({ series, backup: chosen, atMs: earlierMs, hints, ...parts });
+          : await logsAt({ series, backup: chosen, atMs: earlierMs, hints, timeText, ...parts });
       const order = { backup, namespaces, atMs: earlierMs, pieces, nowMs, folder, ...parts };
       const merged = await mergeLogs(order);
       return { ...merged, namespaces: existing(merged.namespaces, backup, request) };
     },
     complete,
   };
+}
+
+function timeText(ms: number): string {
+  return new Date(ms).toISOString();
 }
 
 /** Returns warnings about absent nodes. @throws KvError if they may have had the only copies */
