@@ -78,9 +78,7 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const repair = wireRepair({ ...common, ...repairingOf(data), ...boot, scans });
   const report = reporter({
     ...common,
-    nodeId,
-    boot: boot.boot,
-    hints,
+    ...{ nodeId, boot: boot.boot, hints },
     repairs: () => repair.cycle.report(),
     damage: () => keeping.damage(),
     scrub: () => keeping.scrubber.report(),

@@ -49,7 +49,8 @@ export function restsWhenLate(
   { most, least }: { readonly most: number; readonly least: number },
   lateness: number,
 ): number {
-  return most * (least / most) ** Math.max(0, Math.min(1, lateness));
+  const slack = 1 - Math.max(0, Math.min(1, lateness));
+  return least + (most - least) * slack * slack * slack;
 }
 
 /** The minimum pause, so that cheap work cannot starve the event loop. */

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import type { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { slotOf } from '../../core/ring/token.js';
 import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../core/version/data-key.js';

@@ -44,7 +44,7 @@ export class WriteThrottle {
     this.#creditBytes = Math.max(-this.#mostBytes, this.#creditBytes) - bytes * cost;
     if (this.#creditBytes >= 0) return undefined;
     const waiting = (this.#waiting ??= new Deferred());
-    const waitMs = WAIT_MS.least * (WAIT_MS.most / WAIT_MS.least) ** shortage;
+    const waitMs = WAIT_MS.least + (WAIT_MS.most - WAIT_MS.least) * shortage * shortage;
     const timer = this.#clock.after(waitMs, () => {
       if (shortage > 0) this.#batchBytes = Math.max(1, Math.min(this.#batchBytes, bytes) / 2);
       this.release();

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { DATA_KEYS, encodeDataKey } from '../../../../src/core/version/data-key.js';
+import { encodeDataKey } from '../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import { STORE_OPTIONS } from '../../../../src/node/store/store-options.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
@@ -38,7 +38,7 @@ function putInto(namespace: number): Promise<unknown> {
   });
 }
 
-async function storedKeys(range: typeof DATA_KEYS): Promise<number> {
+async function storedKeys(range: typeof KEY_COUNTS): Promise<number> {
   const keys: Uint8Array[] = [];
   for await (const { key } of under.store.scan(range)) keys.push(key);
   return keys.length;

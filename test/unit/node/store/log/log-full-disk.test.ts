@@ -13,6 +13,7 @@ import { LogRecorder, MetricsRecorder } from '../../../../../src/sim/recorders.j
 import { Scheduler } from '../../../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../../../src/sim/sim-process.js';
+import { assert } from '../../../../../src/stdx/assert.js';
 import { Prng } from '../../../../../src/stdx/prng.js';
 import { mutation, type Shape } from '../store-harness.js';
 
@@ -43,7 +44,9 @@ class SmallDisk {
   #version = 0;
 
   get log(): LogFigures {
-    return this.store.engine.logFigures()!;
+    const figures = this.store.engine.logFigures();
+    assert(figures !== undefined, 'the store has a record log');
+    return figures;
   }
 
   async fill(liveShare: number): Promise<this> {
