@@ -91,7 +91,7 @@ export abstract class HintsCommand extends ClientCommand {
     name: string,
     holder: string | undefined,
   ): Promise<Pick<TargetHints, 'count' | 'bytes'>> {
-    const view = await client.status({ about: name });
+    const view = await client.status({ about: name, complete: false });
     const holders = holdersOf(view, holder).map((node) => node.name);
     const kept = (hintsOf(view, name)?.holders ?? []).filter(({ node }) => holders.includes(node));
     return {

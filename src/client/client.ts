@@ -349,7 +349,8 @@ export class KvClient {
 
   async status(query: StatusQuery = {}): Promise<StatusView> {
     this.#check(query, { complete: FLAG, about: TEXT });
-    const view = await this.#askOwn((node, ms) => node.status(ms, query));
+    const { complete = true, about } = query;
+    const view = await this.#askOwn((node, ms) => node.status(ms, { complete, about }));
     this.#nodes.learn(view.nodes);
     return view;
   }

@@ -19,7 +19,7 @@ export interface AlertView {
 
 /** How much the reports of a large cluster's status must list. */
 export interface StatusQuery {
-  /** Every peer and hint target, if the cluster has at most 192 members. */
+  /** Every peer and hint target, if the cluster has at most 192 members. A client's default. */
   readonly complete?: boolean | undefined;
   /** Name or id of a node whose sightings and hints every report lists. */
   readonly about?: string | undefined;
