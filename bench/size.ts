@@ -1,9 +1,11 @@
 import { parseArgs } from 'node:util';
 import { numberOf } from './flags.js';
+import { measureBackup } from './size/backup.js';
 import { measureIndexRewrites } from './size/index-rewrites.js';
 import { measurePlan } from './size/plan.js';
 import { measureRepair } from './size/repair.js';
 import { measureRequests } from './size/requests.js';
+import { measureRestore } from './size/restore.js';
 import type { SizeRow } from './size/size-row.js';
 import { measureStart } from './size/start.js';
 import { measureStatus } from './size/status.js';
@@ -21,6 +23,8 @@ const PARTS: Readonly<Record<string, (scale: number) => Promise<SizeRow[]>>> = {
   start: measureStart,
   status: measureStatus,
   plan: measurePlan,
+  backup: measureBackup,
+  restore: measureRestore,
 };
 
 const { values: flags } = parseArgs({

@@ -27,11 +27,12 @@ describe('the progress of an upgrade', () => {
       'n2,n3',
       'n2,n3',
       'n2,n3',
+      'n2,n3',
     ]);
   });
 
   it('rules out going back once any node has a newer metadata entry', () => {
-    const view = viewOf(NEW, { ...NEW, metadataInUse: 6 }, DOWN);
+    const view = viewOf(NEW, { ...NEW, metadataInUse: 7 }, DOWN);
     expect(view.downgrades.map(({ possible }) => possible)).toEqual(['no', 'no']);
     expect(view.features.flatMap(({ unconfirmed }) => unconfirmed)).toEqual([]);
   });
