@@ -34,7 +34,7 @@ const allowed = {
   sim: ['procedures', 'client', 'env', 'core', 'stdx'],
   generated: [],
   tui: ['client', 'clientGrpc', 'core', 'stdx'],
-  cli: ['client', 'clientGrpc', 'tui', 'io', 'sim', 'core', 'stdx'],
+  cli: ['client', 'clientGrpc', 'tui', 'io', 'sim', 'env', 'core', 'stdx'],
   commands: ['cli', 'client', 'clientGrpc', 'tui', 'io', 'sim', 'core', 'stdx'],
 };
 

@@ -39,7 +39,7 @@ function adaptMoves(
 }
 
 /** Returns the state after the running plan and the plan that it interrupted. */
-export function afterPlans(state: ClusterMetadata): ClusterMetadata {
+function afterPlans(state: ClusterMetadata): ClusterMetadata {
   const { plan } = state;
   if (plan === undefined) return state;
   const after = stateAfter(state, plan.changes);

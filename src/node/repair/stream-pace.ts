@@ -12,7 +12,7 @@ import type { RepairPartner } from './repair-partner.js';
 const MIB = 1024 * 1024;
 
 /** Limits for the streams of a plan. Rates are in bytes per second. */
-export const STREAM_LIMITS = {
+const STREAM_LIMITS = {
   /** The rate between a receiver and one peer: fully throttled, and at most. */
   peer: { min: 2 * MIB, max: 256 * MIB },
   /**
