@@ -3,7 +3,7 @@ import { tokenOf } from '../../src/core/ring/token.js';
 import { encodeDataKey, type DataKey } from '../../src/core/version/data-key.js';
 import { encodeRecord } from '../../src/core/version/record-codec.js';
 import type { StorageOptions } from '../../src/env/storage.js';
-import { LevelDisk } from '../../src/node/io/level/level-disk.js';
+import type { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { loadNativeChecksum } from '../../src/node/io/process/native-checksum.js';
 import { loadNativeSnappy } from '../../src/node/io/process/native-snappy.js';
 import { openStore, type OpenedStore } from '../../src/node/store/open-store.js';

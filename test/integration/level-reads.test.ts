@@ -9,7 +9,7 @@ import { LevelStorage } from '../../src/node/io/level/level-storage.js';
 import { useNativeSnappy } from '../../src/node/io/level/tables/snappy.js';
 import { loadNativeSnappy } from '../../src/node/io/process/native-snappy.js';
 import { LogRecorder } from '../../src/sim/recorders.js';
-import { fromHex, utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
+import { utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
 import { Prng } from '../../src/stdx/prng.js';
 
 const KIB = 1024;
@@ -58,7 +58,7 @@ function expectedIn(model: ReadonlyMap<string, string>, range: KeyRange): string
   const [gte, lt] = [toHex(range.gte), toHex(range.lt)];
   const keys = [...model.keys()].filter((key) => key >= gte && key < lt).sort();
   if (range.reverse === true) keys.reverse();
-  return keys.slice(0, range.limit).map((key) => `${key} ${model.get(key)!}`);
+  return keys.slice(0, range.limit).map((key) => `${key} ${String(model.get(key))}`);
 }
 
 /** Keys of all lengths that are often prefixes of each other. */
@@ -118,7 +118,7 @@ it.each([
       );
     }
     await storage.warmed();
-    const values = await storage.getMany([...model.keys()].map((key) => fromHex(key)!));
+    const values = await storage.getMany([...model.keys()].map((key) => Buffer.from(key, 'hex')));
     expect(values.map((value) => value && toHex(value))).toEqual([...model.values()]);
     expect((await storage.figures()).levels.length).toBeGreaterThan(1);
   },
@@ -174,7 +174,7 @@ describe('damage to a table of an open map', () => {
     await putAll(KEYS, 'old');
     await putAll(KEYS, 'new');
     await storage.warmed();
-    return join(path, tables().sort().pop()!);
+    return join(path, tables().sort().pop() ?? '');
   }
 
   function flip(file: string, at: number): void {

@@ -9,7 +9,8 @@ it('a hit, a miss, a put and a scan page read a few index blocks, whatever the s
     );
 
     expect(blocks.miss).toBe(0);
-    expect(Math.max(blocks.hit!, blocks.put!)).toBeLessThanOrEqual(1);
+    expect(blocks.hit).toBeLessThanOrEqual(1);
+    expect(blocks.put).toBeLessThanOrEqual(1);
     expect(blocks['scan page']).toBeLessThan(8);
   }
 });

@@ -84,11 +84,13 @@ function keysIn(
   reader.reset(index, 0, index.length);
   let lost: KeyBounds | undefined;
   let before = firstKey;
-  for (reader.first(); reader.isValid; reader.next()) {
+  reader.first();
+  while (reader.isValid) {
     // The index key of the last block can lie far beyond the table.
     const last = reader.compare(lastKey) > 0 ? lastKey : reader.key.slice(0, reader.keyEnd);
     if (offsets.has(reader.handle().offset)) lost = { gte: lost?.gte ?? before, lt: after(last) };
     before = last;
+    reader.next();
   }
   return lost;
 }

@@ -94,10 +94,17 @@ export class LevelReader {
     this.#iterations.add(iteration);
     const pages = mergeCursors(cursors, range, this.#parts.onDeletions);
     const entries = eachOfPages(this.#pages(iteration, pages));
-    // A generator that has not started runs no `finally`.
-    const end = entries.return!.bind(entries);
-    entries.return = () => end().finally(() => this.#end(iteration));
-    return entries;
+    const ending: AsyncIterableIterator<StorageEntry> = {
+      [Symbol.asyncIterator]: () => ending,
+      next: () => entries.next(),
+      return: async () => {
+        await entries.return?.();
+        // A generator that has not started runs no `finally`.
+        this.#end(iteration);
+        return { done: true, value: undefined };
+      },
+    };
+    return ending;
   }
 
   /** Ends the iterations that their callers have left open. */

@@ -193,7 +193,7 @@ export class LiveTables {
     for (const { listed } of dropped) this.#tables.delete(listed.number);
     this.#dropped = [
       ...this.#dropped,
-      ...dropped.map((table) => ({ table, first: this.#firsts.get(table)!, last })),
+      ...dropped.map((table) => ({ table, first: this.#firsts.get(table) ?? 0, last })),
     ];
     this.#closeUnread();
   }
