@@ -22,7 +22,7 @@ import { DiskBackupFiles } from './backup/disk-backup-files.js';
 import type { HostPort } from './config/host-port.js';
 import { tlsDirOf, type NodeConfig } from './config/node-config.js';
 import type { NodeSizes } from './config/node-sizes.js';
-import { memoryWarning, sizeNode, sizesText } from './config/size-node.js';
+import { memoryWarning, sizeNode, sizesText, type SizedNode } from './config/size-node.js';
 import { watchDescriptors } from './descriptor-watch.js';
 import { Ballast } from './files/ballast.js';
 import { PinnedFiles } from './files/pinned-files.js';
@@ -85,7 +85,8 @@ const CLIENT_DRAIN_MS = 10_000;
  * left open
  */
 export async function startNode(given: NodeConfig, context: StartContext): Promise<RunningNode> {
-  const config = await withSizes(given, context.log);
+  const sized = await sizeNode(given);
+  const config = { ...given, ...sized.sizes };
   const metrics = new PrometheusMetrics();
   collectDefaultMetrics({ register: metrics.registry });
   const { log } = context;
@@ -100,11 +101,8 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
     node: () => node,
     starting: () => starting,
   });
-  const disk = new LogDisk({
-    ...base,
-    tellStarting,
-    disk: new LevelDisk(config.dataDir, config.openSegments),
-  });
+  const files = new LevelDisk(config.dataDir, config.openSegments);
+  const disk = new LogDisk({ ...base, tellStarting, disk: files });
   const ballast = new Ballast({ ...base, disk }, config);
   try {
     clearReadyFile(config.readyFile);
@@ -143,6 +141,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
     throw withAdvice(error, context.startAgain);
   }
   try {
+    logSizes(given, sized, log);
     const finder = new PeerFinder({ env: seedEnv(base, listeners.tls), node, join: config.join });
     const running = serve({ config, log, listeners, node, failed: fatal.promise, finder, ballast });
     finder.start();
@@ -154,13 +153,11 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   }
 }
 
-/** @throws KvError KV_CONFIG_INVALID */
-async function withSizes(config: NodeConfig, log: PinoLogger): Promise<NodeConfig & NodeSizes> {
-  const sized = await sizeNode(config);
+/** Call it once the node runs, because a start that is refused prints only its error. */
+function logSizes(config: NodeConfig, sized: SizedNode, log: PinoLogger): void {
   log.info(sizesText(sized));
   const warning = memoryWarning(config, sized);
   if (warning !== undefined) log.warn(warning);
-  return { ...config, ...sized.sizes };
 }
 
 type Tuning = Pick<NodeConfig, 'initialNodes' | 'vnodes' | 'gossipIntervalMs' | 'scrubCycleMs'> &
