@@ -10,7 +10,7 @@ export const FEATURES = {
   scan: { format: 6, title: 'scans' },
   backup: { format: 6, title: 'backups' },
   security: { format: 6, title: 'security' },
-  restoreShares: { format: 7, title: 'a restore with several workers' },
+  restoreShares: { format: 7, title: 'restore workers' },
 } as const;
 
 export type Feature = keyof typeof FEATURES;

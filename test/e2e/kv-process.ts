@@ -104,7 +104,7 @@ export class TestNodes {
   async #startOne(name: string, how: readonly string[]): Promise<NodeProcess> {
     const dataDir = join(this.#folder ?? '', name);
     const child = startKv([
-      ...['node', 'start', '--name', name, '--data-dir', dataDir],
+      ...['node', 'start', '--name', name, '--host', name, '--data-dir', dataDir],
       ...['--listen', '127.0.0.1:0', '--log-format', 'json', ...this.#flags, ...how],
     ]);
     const [said, notes]: [string[], string[]] = [[], []];

@@ -119,7 +119,7 @@ describe('a rolling upgrade from the first release under load', () => {
     await start('n1');
     for (const view of await Promise.all([progress('n1'), progress('n2')])) {
       expect(formats(view)).toEqual(['7/2', '4/1', '4/1']);
-      expect(view.features.map(({ waitsFor }) => waitsFor.join())).toEqual(Array(4).fill('n2,n3'));
+      expect(view.features.map(({ waitsFor }) => waitsFor.join())).toEqual(Array(5).fill('n2,n3'));
       expect(view.downgrades.map(({ possible }) => possible)).toEqual(['yes', 'no']);
       expect(view.code).toBe(5);
     }
