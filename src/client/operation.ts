@@ -9,6 +9,7 @@ import {
   type ClientResult,
   type WriteRequest,
 } from '../core/operations.js';
+import type { RetryBudget } from '../core/retry-budget.js';
 import { formatVersion, type Version } from '../core/version/version.js';
 import type { TraceStep } from '../core/views/trace-views.js';
 import type { Clock, Timer } from '../env/clock.js';
@@ -20,7 +21,6 @@ import { WindowPlace, type OperationWindow, type Sendable } from './operation-wi
 import type { Persistence } from './persistence.js';
 import { decideRetry, type Patience } from './policies/retry-policy.js';
 import { allRoutes, firstRoute, isLocal, type RouteSources } from './policies/route-policy.js';
-import type { RetryBudget } from './retry-budget.js';
 import { QueueFull, type ClientConnection } from './transport.js';
 
 /** State shared by all operations of a client. */
