@@ -6,6 +6,12 @@ export function numberOf(name: string, text: string): number {
   throw new Error(`${name} must be a number, not "${text}"`);
 }
 
+export function positiveOf(name: string, text: string): number {
+  const value = numberOf(name, text);
+  if (value > 0) return value;
+  throw new Error(`${name} must be above 0`);
+}
+
 export function sizeOf(name: string, text: string): number {
   const bytes = parseSize(text);
   if (bytes !== undefined && bytes > 0) return bytes;

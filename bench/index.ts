@@ -22,6 +22,7 @@ const ALL = [
   'join',
   'clients',
   'mission',
+  'node-share',
   'space',
   'refill',
   'scale',

@@ -12,6 +12,14 @@ export function cpuSeconds(pids: readonly number[]): number {
   }, 0);
 }
 
+/** Total seconds for which the main threads of the processes could run, but waited for a core. */
+export function coreWaitSeconds(pids: readonly number[]): number {
+  return pids.reduce((sum, pid) => {
+    const [, waitedNs] = readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8').split(' ');
+    return sum + Number(waitedNs) / 1e9;
+  }, 0);
+}
+
 /** Returns a function that reports the share of CPU time the hypervisor withheld since its last call. */
 export function stealMeter(): () => number {
   const read = (): { total: number; stolen: number } => {

@@ -21,8 +21,8 @@ export interface LoopParts {
   /** No operations are scheduled from this time on. */
   readonly endMs: number;
   /** Called for each operation with its scheduled start and latency. */
-  readonly onLatency: (dueMs: number, latencyMs: number) => void;
-  readonly onStall: (endedMs: number, ms: number) => void;
+  readonly onLatency?: (dueMs: number, latencyMs: number) => void;
+  readonly onStall?: (endedMs: number, ms: number) => void;
 }
 
 /**
@@ -44,7 +44,7 @@ export class OpenLoop {
     this.#parts = parts;
     this.#stalls = new StallMeter((ms) => {
       this.#stretch.figures.stalled(ms);
-      parts.onStall(performance.now(), ms);
+      parts.onStall?.(performance.now(), ms);
     });
   }
 
@@ -72,7 +72,7 @@ export class OpenLoop {
     if (this.#rate === 0) this.#nextMs = nowMs;
     for (; this.#nextMs < Math.min(nowMs, this.#parts.endMs); this.#nextMs += 1000 / this.#rate) {
       this.#stretch.figures.latencies.record(nowMs - this.#nextMs);
-      this.#parts.onLatency(this.#nextMs, nowMs - this.#nextMs);
+      this.#parts.onLatency?.(this.#nextMs, nowMs - this.#nextMs);
     }
   }
 
@@ -111,7 +111,7 @@ export class OpenLoop {
       this.#failure ??= error;
       this.#stalls.acknowledged(nowMs);
       stretch.figures.latencies.record(nowMs - dueMs);
-      this.#parts.onLatency(dueMs, nowMs - dueMs);
+      this.#parts.onLatency?.(dueMs, nowMs - dueMs);
       stretch.answered += 1;
       if (stretch.answered === stretch.due) stretch.closed?.resolve();
     });

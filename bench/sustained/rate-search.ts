@@ -26,11 +26,15 @@ const FAILURES = 2;
  * bisects, then holds the highest passing rate. Backs off if that rate fails later.
  */
 export class RateSearch {
-  #rate = FIRST_RATE;
+  #rate: number;
   #good = 0;
   #bad = Infinity;
   #failures = 0;
   #holding = false;
+
+  constructor(firstRate = FIRST_RATE) {
+    this.#rate = firstRate;
+  }
 
   get rate(): number {
     return this.#rate;
