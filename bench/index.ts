@@ -30,6 +30,7 @@ const ALL = [
   'puts',
   'peers',
   'hot-key',
+  'paused',
   'serial',
   'import',
   'backup',

@@ -1,0 +1,152 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import type { KvClient } from '../src/client/client.js';
+import { KvError } from '../src/core/errors.js';
+import { defaultLevelOf, parseMode } from '../src/core/mode-rules.js';
+import { parseDuration } from '../src/stdx/duration.js';
+import { Histogram } from '../src/stdx/histogram.js';
+import { medianOf } from '../src/stdx/median.js';
+import { numberOf, sizeOf } from './flags.js';
+import { startRealCluster } from './real-cluster.js';
+import { printReport } from './report.js';
+import { DataSet } from './steady-load.js';
+
+/**
+ * Measures gets and puts at a steady rate while one of three nodes is paused with SIGSTOP. Healthy
+ * rounds alternate with paused ones of the same length, and the nodes take turns. A paused round
+ * includes the time after the node wakes up. Each p99 is the median of the rounds.
+ *
+ * Options: `--pause 200ms,1s,10s`, `--mode lww`, `--rate 500` (operations a second, half of them
+ * puts), `--size 1KiB`, `--rounds N` (for each pause), `--warm-up 10` (seconds), `--json`.
+ */
+const { values: flags } = parseArgs({
+  options: {
+    pause: { type: 'string', default: '200ms,1s,10s' },
+    mode: { type: 'string', default: 'lww' },
+    rate: { type: 'string', default: '500' },
+    size: { type: 'string', default: '1KiB' },
+    rounds: { type: 'string' },
+    'warm-up': { type: 'string', default: '10' },
+    json: { type: 'boolean', default: false },
+  },
+});
+const MODE = parseMode(flags.mode);
+const PAUSES_MS = flags.pause.split(',').map((text) => {
+  const ms = parseDuration(text);
+  if (ms !== undefined && ms > 0) return ms;
+  throw new Error(`--pause must list durations such as 200ms,1s, not "${text}"`);
+});
+const RATE = countOf('--rate', flags.rate);
+const ROUNDS = flags.rounds === undefined ? undefined : countOf('--rounds', flags.rounds);
+const WARM_UP_MS = 1_000 * numberOf('--warm-up', flags['warm-up']);
+const IN_NAMESPACE = { namespace: 'paused' };
+const KINDS = ['get', 'put'] as const;
+
+const data = new DataSet('user', 2_000, sizeOf('--size', flags.size));
+let operations = 0;
+
+interface Round extends Readonly<Record<(typeof KINDS)[number], Histogram>> {
+  failed: number;
+}
+
+function countOf(name: string, text: string): number {
+  const count = numberOf(name, text);
+  if (count >= 1) return count;
+  throw new Error(`${name} must be at least 1, not "${text}"`);
+}
+
+/** Starts operations on schedule, and measures each from its scheduled start. */
+async function round(client: KvClient, durationMs: number): Promise<Round> {
+  const result = { get: new Histogram(), put: new Histogram(), failed: 0 };
+  const operate = async (n: number, dueMs: number): Promise<void> => {
+    const kind = KINDS[n % 2]!;
+    const key = data.key((n >> 1) * 7_919 + (n % 2) * (data.keys / 2));
+    try {
+      if (kind === 'get') await client.get(key, IN_NAMESPACE);
+      // Each put to a stored key would add a sibling.
+      else await client.put(MODE === 'siblings' ? `new:${n}` : key, data.value(n), IN_NAMESPACE);
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      result.failed += 1;
+    }
+    result[kind].record(performance.now() - dueMs);
+  };
+  const startMs = performance.now();
+  const started: Promise<void>[] = [];
+  for (let dueMs = startMs; dueMs < startMs + durationMs; dueMs += 1_000 / RATE) {
+    while (performance.now() < dueMs) await sleep(dueMs - performance.now());
+    started.push(operate(operations++, dueMs));
+  }
+  await Promise.all(started);
+  return result;
+}
+
+async function pause(pid: number, forMs: number): Promise<void> {
+  process.kill(pid, 'SIGSTOP');
+  await sleep(forMs);
+  process.kill(pid, 'SIGCONT');
+}
+
+async function measure(
+  client: KvClient,
+  pids: readonly number[],
+  pauseMs: number,
+): Promise<object[]> {
+  const awakeMs = Math.min(3_000, Math.max(800, pauseMs));
+  const roundMs = pauseMs + awakeMs;
+  const healthy: Round[] = [];
+  const paused: Round[] = [];
+  for (let i = 0; i < (ROUNDS ?? (pauseMs > 2_000 ? 3 : 9)); i++) {
+    healthy.push(await round(client, roundMs));
+    const pausing = pause(pids[i % pids.length]!, pauseMs);
+    paused.push(await round(client, roundMs));
+    await pausing;
+    // The rest of the recovery must not raise the healthy figure.
+    await round(client, awakeMs);
+  }
+  return KINDS.map((kind) => {
+    const p99Ms = (rounds: readonly Round[]): number =>
+      medianOf(rounds.map((one) => one[kind].percentile(99)));
+    const maxMs = (rounds: readonly Round[]): number =>
+      Math.max(...rounds.map((one) => one[kind].percentile(100)));
+    return {
+      pauseMs,
+      operation: kind,
+      healthyP99Ms: rounded(p99Ms(healthy)),
+      healthyMaxMs: rounded(maxMs(healthy)),
+      pausedP99Ms: rounded(p99Ms(paused)),
+      pausedMaxMs: rounded(maxMs(paused)),
+      ratio: rounded(p99Ms(paused) / p99Ms(healthy)),
+      failed: [...healthy, ...paused].reduce((sum, one) => sum + one.failed, 0),
+    };
+  });
+}
+
+function rounded(value: number): number {
+  return Math.round(value * 10) / 10;
+}
+
+const cluster = await startRealCluster(3);
+const client = cluster.client();
+try {
+  const namespace = {
+    name: IN_NAMESPACE.namespace,
+    mode: MODE,
+    replication: undefined,
+    defaultTtlMs: undefined,
+    defaultLevel: defaultLevelOf(MODE),
+  } as const;
+  await client.askAny((node, ms) => node.changeNamespace({ action: 'create', namespace }, ms));
+  const entries = Array.from(
+    { length: data.keys },
+    (_, n) => [data.key(n), data.value(n)] as const,
+  );
+  await client.putMany(entries, IN_NAMESPACE);
+  await round(client, WARM_UP_MS);
+  const rows = [];
+  for (const pauseMs of PAUSES_MS) rows.push(...(await measure(client, cluster.pids, pauseMs)));
+  printReport(`${MODE}, ${RATE} operations a second, one of three nodes paused`, rows, flags);
+} finally {
+  await client.close();
+  await cluster.stop();
+}
