@@ -38,7 +38,7 @@ import type { Merge } from './merges.js';
 import { NodeCalls, type NodeEndpoint, type NodeRequest } from './node-calls.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
 import { OperationWindow } from './operation-window.js';
-import { runOperation, type OperationContext } from './operation.js';
+import { runOperation, type ClientStats, type OperationContext } from './operation.js';
 import {
   CLIENT_OPTIONS,
   ENDPOINT,
@@ -59,6 +59,7 @@ import { repairCall, type RepairOrder } from './repair-order.js';
 import { requestRefusal, transactRequest, writeRequest } from './requests.js';
 import { RingCopy } from './ring-copy.js';
 import { Scan, type ScanOptions } from './scan.js';
+import { StallDetector } from './stall-detector.js';
 import { transactionOf, type TransactionInput } from './transaction-input.js';
 import { runTransaction, type TransactionParts, type TransactionScope } from './transaction.js';
 import type { Endpoint } from './transport.js';
@@ -103,6 +104,7 @@ export class KvClient {
     const shut = (): void => {
       persistence.close();
       this.#context.window.close(clientClosed());
+      this.#context.stalls.close();
       this.#connections.close();
     };
     this.#calls = new OpenCalls({ clock: options.clock, timeoutMs: this.#timeoutMs, shut });
@@ -132,6 +134,9 @@ export class KvClient {
       clock: options.clock,
       random: options.random,
       budget: new RetryBudget(),
+      hedgeBudget: options.hedge === false ? undefined : new RetryBudget(LIMITS.clientHedgeBurst),
+      stalls: new StallDetector(options.clock, this.#connections),
+      stats: { hedges: 0, hedgesWon: 0 },
       window: new OperationWindow(options.clock),
       persistence,
       sources: this.#sources(),
@@ -312,6 +317,11 @@ export class KvClient {
     const { sources, observe, persistence } = this.#context;
     const parts = { options: this.#options, ring: this.#ring, pin: this.#pin, order: this.#order };
     return new Scan({ sources, observe, persistence, ...parts }, options);
+  }
+
+  /** Returns this client's counters since its creation. */
+  stats(): ClientStats {
+    return { ...this.#context.stats };
   }
 
   /** Resolves once an endpoint replies, as `connect` does. @throws KvError */

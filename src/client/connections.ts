@@ -15,7 +15,7 @@ export class Connections {
    * Endpoint objects live as long as their token map, so most lookups avoid formatting an address.
    */
   #byObject = new WeakMap<Endpoint, ClientConnection>();
-  readonly #watches = new WeakMap<ClientConnection, NodeHealth>();
+  readonly #health = new WeakMap<ClientConnection, NodeHealth>();
   /** When each unresponsive node was last probed. */
   readonly #askedMs = new WeakMap<ClientConnection, number>();
   #closed = false;
@@ -49,33 +49,42 @@ export class Connections {
   }
 
   /** Returns the health tracker for a connection. */
-  watchOf(connection: ClientConnection): NodeHealth {
-    let watch = this.#watches.get(connection);
-    if (watch === undefined) {
-      watch = new NodeHealth();
-      this.#watches.set(connection, watch);
+  healthOf(connection: ClientConnection): NodeHealth {
+    let health = this.#health.get(connection);
+    if (health === undefined) {
+      health = new NodeHealth();
+      this.#health.set(connection, health);
     }
-    return watch;
+    return health;
   }
 
   /**
-   * Whether the connection is usable and its node appears to serve clients. Probes the node if it
-   * is unresponsive.
+   * Whether the connection is usable and its node appears to serve clients. A short stall does not
+   * count.
    */
   works(connection: ClientConnection): boolean {
     if (connection.state() === 'broken') return false;
-    const watch = this.#watches.get(connection);
+    const health = this.#health.get(connection);
     const nowMs = this.#clock.monotonicMs();
-    if (watch === undefined) return true;
-    if (watch.rests(nowMs)) return false;
-    if (!watch.silent(nowMs)) return true;
-    this.#ask(connection, watch);
+    if (health === undefined) return true;
+    if (health.rests(nowMs)) return false;
+    if (nowMs - health.stalledSinceMs <= LIMITS.stallFailoverMs) return true;
+    this.#probeIfDue(connection, health);
     return false;
   }
 
   /** Like `works`, but also requires an established connection. */
   isReady(connection: ClientConnection): boolean {
     return connection.state() === 'ready' && this.works(connection);
+  }
+
+  /** Like `isReady`, but also false during a short stall, and while the node catches up. */
+  isPrompt(connection: ClientConnection): boolean {
+    if (connection.state() !== 'ready') return false;
+    const health = this.healthOf(connection);
+    if (!health.isStalled) return health.isSettled(this.#clock.monotonicMs());
+    this.#probeIfDue(connection, health);
+    return false;
   }
 
   /** Closes the connections to all endpoints not in `wanted`. */
@@ -96,16 +105,17 @@ export class Connections {
   }
 
   /**
-   * Probes an unresponsive node, so that detecting its recovery does not put an operation at risk.
+   * Probes a node during a long stall, so that detecting its recovery puts no operation at risk.
    */
-  #ask(connection: ClientConnection, watch: NodeHealth): void {
+  #probeIfDue(connection: ClientConnection, health: NodeHealth): void {
     const nowMs = this.#clock.monotonicMs();
+    if (nowMs - health.stalledSinceMs <= LIMITS.stallFailoverMs) return;
     const askedMs = this.#askedMs.get(connection) ?? Number.NEGATIVE_INFINITY;
     if (nowMs - askedMs < LIMITS.silentNodeAskMs) return;
     this.#askedMs.set(connection, nowMs);
     connection.describe(LIMITS.silentNodeAskMs).then(
       () => {
-        watch.heard(this.#clock.monotonicMs());
+        health.heard(this.#clock.monotonicMs());
       },
       () => {
         // Still unresponsive. A later call probes it again.

@@ -1,35 +1,44 @@
 import { LIMITS } from '../core/limits.js';
 
 /**
- * Detects a node that accepts requests but does not reply. A paused process keeps its connections
- * open, so every operation sent to it would wait until its deadline.
+ * What a client knows about one node's responsiveness. A paused process keeps its connections open,
+ * so only its silence shows that it is stalled.
  */
 export class NodeHealth {
-  /** When the wait for a reply started. Only a reply resets it; a timeout does not. */
-  #owedSinceMs: number | undefined;
-  #waiting = 0;
+  /** When the node last replied. */
+  #heardMs = Number.NEGATIVE_INFINITY;
+  #stalledSinceMs = Infinity;
+  #catchesUpUntilMs = Number.NEGATIVE_INFINITY;
   #restsUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** Records a sent request. Follow it with `answered` or `expired`. */
-  sent(nowMs: number): void {
-    this.#waiting += 1;
-    this.#owedSinceMs ??= nowMs;
+  get heardMs(): number {
+    return this.#heardMs;
   }
 
-  /** Records a reply, which may be an error. */
-  answered(nowMs: number): void {
-    this.#waiting -= 1;
-    this.heard(nowMs);
+  /** When the current stall began, or Infinity. Only a reply ends a stall; a timeout does not. */
+  get stalledSinceMs(): number {
+    return this.#stalledSinceMs;
   }
 
-  /** Records a request that timed out. */
-  expired(): void {
-    this.#waiting -= 1;
+  get isStalled(): boolean {
+    return this.#stalledSinceMs !== Infinity;
   }
 
-  /** Records a reply to an untracked request, such as a probe. */
+  /** Records a reply, which may be an error or answer a probe. */
   heard(nowMs: number): void {
-    this.#owedSinceMs = this.#waiting > 0 ? nowMs : undefined;
+    this.#heardMs = nowMs;
+    if (!this.isStalled) return;
+    // A node that wakes up first works through what has queued for it.
+    this.#catchesUpUntilMs = Math.max(
+      this.#catchesUpUntilMs,
+      nowMs + Math.min(nowMs - this.#stalledSinceMs, LIMITS.catchUpMaxMs),
+    );
+    this.#stalledSinceMs = Infinity;
+  }
+
+  /** Records that the node has owed a reply since `sinceMs`, unless it has replied since then. */
+  stalled(sinceMs: number): void {
+    if (sinceMs >= this.#heardMs) this.#stalledSinceMs = Math.min(this.#stalledSinceMs, sinceMs);
   }
 
   /**
@@ -45,8 +54,8 @@ export class NodeHealth {
     return nowMs < this.#restsUntilMs;
   }
 
-  /** True while a reply is overdue. */
-  silent(nowMs: number): boolean {
-    return this.#owedSinceMs !== undefined && nowMs - this.#owedSinceMs > LIMITS.silentNodeMs;
+  /** True unless the node rests, or is still catching up after a stall. */
+  isSettled(nowMs: number): boolean {
+    return nowMs >= this.#catchesUpUntilMs && !this.rests(nowMs);
   }
 }

@@ -14,20 +14,42 @@ import { formatVersion, type Version } from '../core/version/version.js';
 import type { TraceStep } from '../core/views/trace-views.js';
 import type { Clock, Timer } from '../env/clock.js';
 import type { Random } from '../env/random.js';
+import { formatAddress } from '../stdx/address.js';
+import { formatDuration } from '../stdx/duration.js';
 import { onAbort } from '../stdx/on-abort.js';
 import { mergeErrors } from './merge-errors.js';
 import { clientClosed } from './open-calls.js';
 import { WindowPlace, type OperationWindow, type Sendable } from './operation-window.js';
 import type { Persistence } from './persistence.js';
+import { mayHedge } from './policies/hedge-policy.js';
 import { decideRetry, type Patience } from './policies/retry-policy.js';
-import { allRoutes, firstRoute, isLocal, type RouteSources } from './policies/route-policy.js';
+import {
+  allRoutes,
+  firstRoute,
+  hedgeRoute,
+  isLocal,
+  type RouteSources,
+} from './policies/route-policy.js';
+import type { Attempt, AttemptOwner, StallDetector } from './stall-detector.js';
 import { QueueFull, type ClientConnection } from './transport.js';
+
+/** A client's counters. */
+export interface ClientStats {
+  /** Operations that were also sent to a second node, because the first had stalled. */
+  hedges: number;
+  /** Those of them that succeeded on the second node first. */
+  hedgesWon: number;
+}
 
 /** State shared by all operations of a client. */
 export interface OperationContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly budget: RetryBudget;
+  /** Undefined if hedging is off. */
+  readonly hedgeBudget: RetryBudget | undefined;
+  readonly stalls: StallDetector;
+  readonly stats: ClientStats;
   readonly window: OperationWindow;
   readonly persistence: Persistence;
   readonly sources: RouteSources;
@@ -63,8 +85,12 @@ const UNTIL_ALLOWED: Patience = { atOnce: 0, mostMs: 400 };
 const ATTEMPTS_MAX = 16;
 
 /**
- * Runs one operation to completion once the window has room. Attempts are sequential, each goes to
- * a different node, and all share one deadline. `done` is called exactly once.
+ * Runs one operation to completion once the window has room. Each attempt goes to a different node,
+ * and all share one deadline. `done` is called exactly once.
+ *
+ * Attempts are sequential, except for one hedge: if a node stalls, its request also goes to another
+ * node. Either success ends the operation. A failure waits for the other attempt, which may still
+ * apply. If both fail, the operation continues as if the hedge had been a retry of the first.
  *
  * Only the client restamps a superseded write, because only the client knows whether the operation
  * is still active. A paused node may start an attempt long after the operation has finished. If it
@@ -84,7 +110,7 @@ export function runOperation(
   new Operation(context, call, done).enter();
 }
 
-class Operation implements Sendable {
+class Operation implements Sendable, AttemptOwner {
   readonly #context: OperationContext;
   readonly #call: OperationCall;
   readonly #done: (result: ClientResult | KvError) => void;
@@ -100,16 +126,20 @@ class Operation implements Sendable {
   #attempts = 0;
   /** Number of backoffs so far. */
   #waits = 0;
-  /** The superseding version for each restamp. */
-  readonly #beaten: Version[] = [];
+  #restamps = 0;
+  /** The client's own steps of a traced operation. */
+  #steps: TraceStep[] | undefined;
   /** An attempt with an unknown outcome: it may still be running, or may have been acknowledged. */
   #unknown: KvError | undefined;
   /** A superseded attempt that some replica has stored or may still store. */
   #leftBehind: KvError | undefined;
   /** The latest error for each unreachable node. Created on first use. */
   #unreached: Map<ClientConnection, KvError> | undefined;
-  /** The connection with the in-flight attempt. */
-  #asked: ClientConnection | undefined;
+  /** Attempts that await a reply: two while a hedge runs. */
+  #inFlight = 0;
+  #hedge: Attempt | undefined;
+  /** The hedge's error, until the attempt beside it has ended too. */
+  #hedgeError: KvError | undefined;
   #timer: Timer | undefined;
   #stopListening: (() => void) | undefined;
   #isOver = false;
@@ -161,9 +191,29 @@ class Operation implements Sendable {
     this.#end(error);
   }
 
+  /** Hedges the attempt if that is safe. Waits for a better node and for the budget. */
+  onStall({ connection, health }: Attempt): boolean {
+    const { clock, hedgeBudget, isClosed, sources, stats } = this.#context;
+    const nowMs = clock.monotonicMs();
+    if (this.#isOver || this.#hedge !== undefined || hedgeBudget === undefined) return false;
+    if (isClosed() || nowMs >= this.#deadlineMs) return false;
+    if (!mayHedge(this.#request, sources.map)) return false;
+    const other = hedgeRoute(this.#request, sources, this.#call.start);
+    if (other === undefined || !hedgeBudget.take(nowMs)) return true;
+    stats.hedges += 1;
+    const silence = formatDuration(nowMs - health.stalledSinceMs);
+    const [from, to] = [formatAddress(connection.endpoint), formatAddress(other.endpoint)];
+    this.#trace('hedge', `to ${to}, because ${from} was silent for ${silence}`);
+    this.#markAsRetry();
+    this.#tried.push(other);
+    this.#hedge = this.#watch(other);
+    this.#send(this.#hedge);
+    return false;
+  }
+
   /** Reports `not_applied` only when that is certain. */
   #cancel(signal: AbortSignal): void {
-    const isUnderWay = this.#asked !== undefined && isWrite(this.#request);
+    const isUnderWay = this.#inFlight > 0 && isWrite(this.#request);
     const error = new KvError('KV_CANCELLED', 'the operation was cancelled', {
       cause: signal.reason,
       outcome:
@@ -195,78 +245,121 @@ class Operation implements Sendable {
     }
     this.#attempts += 1;
     this.#tried.push(connection);
-    this.#send(connection);
+    this.#send(this.#watch(connection));
   }
 
-  #send(connection: ClientConnection): void {
-    const leftMs = this.#deadlineMs - this.#context.clock.monotonicMs();
+  #watch(connection: ClientConnection): Attempt {
+    return this.#context.stalls.watch(connection, this.#request, this);
+  }
+
+  #send(attempt: Attempt): void {
+    const { connection, health, request, sentMs } = attempt;
+    const { clock, stalls, window } = this.#context;
+    const leftMs = this.#deadlineMs - sentMs;
     // Do not let one unresponsive node use the whole timeout when another could still reply.
     const mostMs = connection.endsSilence === true ? leftMs : Math.min(leftMs, LIMITS.requestMs);
-    const watch = this.#context.sources.connections.watchOf(connection);
-    watch.sent(this.#context.clock.monotonicMs());
-    this.#asked = connection;
-    connection.operate(this.#request, Math.max(1, mostMs), (result) => {
-      const nowMs = this.#context.clock.monotonicMs();
+    this.#inFlight += 1;
+    connection.operate(request, Math.max(1, mostMs), (result) => {
+      const nowMs = clock.monotonicMs();
+      stalls.ended(attempt);
       if (isAnswer(result)) {
-        watch.answered(nowMs);
-        this.#context.window.heard(
-          result instanceof KvError ? undefined : resultValueBytes(result),
-        );
+        health.heard(nowMs);
+        window.heard(result instanceof KvError ? undefined : resultValueBytes(result));
       } else {
-        watch.expired();
+        health.stalled(sentMs);
       }
       if (this.#isOver) return;
-      this.#asked = undefined;
-      this.#answered(connection, result);
+      this.#inFlight -= 1;
+      if (result instanceof KvError) this.#onError(attempt, result);
+      else this.#onSuccess(attempt, result, nowMs);
     });
   }
 
-  #answered(connection: ClientConnection, result: ClientResult | KvError): void {
-    if (!(result instanceof KvError)) {
-      this.#context.budget.refill();
-      this.#end(withRestamps(withoutOwnRepeat(result), this.#beaten));
-    } else if (result.code === 'KV_SUPERSEDED') {
-      this.#superseded(connection, result);
-    } else {
-      // A failed store rejects everything until a restart, so trying it first would drain the retry
-      // budget.
-      if (result.code === 'KV_NOT_READY' || result.code === 'KV_STORE_FAILED')
-        this.#declined(connection);
-      this.#failed(connection, result);
-    }
+  #onSuccess(attempt: Attempt, result: ClientResult, nowMs: number): void {
+    const { budget, hedgeBudget, stats } = this.#context;
+    budget.refill();
+    hedgeBudget?.refill();
+    attempt.replyTime.add(nowMs - attempt.sentMs);
+    if (attempt === this.#hedge) stats.hedgesWon += 1;
+    this.#end(withSteps(withoutOwnRepeat(result), this.#steps));
   }
 
-  #declined(connection: ClientConnection): void {
-    const { clock, sources } = this.#context;
-    sources.connections.watchOf(connection).declined(clock.monotonicMs());
+  #onError(attempt: Attempt, error: KvError): void {
+    this.#record(attempt, error);
+    if (isStoredRefusal(attempt.request, error) && this.#leftBehind === undefined) {
+      this.#end(error);
+      return;
+    }
+    const hedge = this.#hedge;
+    if (attempt === hedge) this.#hedgeError = error;
+    if (this.#inFlight > 0) return;
+    // The hedge's error decides. A refusal of the first attempt does not rule out the hedge.
+    const hedgeError = this.#hedgeError;
+    this.#hedgeError = undefined;
+    if (hedge === undefined || hedgeError === undefined) this.#continueAfter(attempt, error);
+    else this.#continueAfter(hedge, hedgeError);
+  }
+
+  /** Records what an error says about the node, and about the outcome of the operation. */
+  #record({ connection, health }: Attempt, error: KvError): void {
+    const { clock, observe, refresh, window } = this.#context;
+    const { code, outcome } = error;
+    const newer = this.#newerVersionIn(error);
+    if (newer !== undefined) {
+      observe(newer);
+      if (outcome !== 'not_applied') this.#leftBehind = error;
+    } else if (outcome === 'unknown') {
+      this.#unknown = error;
+      this.#markAsRetry();
+    }
+    // A failed store rejects everything until a restart, so trying it first would drain the retry
+    // budget.
+    if (code === 'KV_NOT_READY' || code === 'KV_STORE_FAILED') health.declined(clock.monotonicMs());
+    if (code === 'KV_UNREACHABLE') (this.#unreached ??= new Map()).set(connection, error);
+    if (code === 'KV_UNREACHABLE' || code === 'KV_EPOCH_CHANGED') refresh();
+    if (code === 'KV_OVERLOADED') window.overloaded(this.#place);
+  }
+
+  /** Returns the version that superseded a write, if the error is such a reply. */
+  #newerVersionIn({ code, supersededBy }: KvError): Version | undefined {
+    return code === 'KV_SUPERSEDED' && isWrite(this.#request) ? supersededBy : undefined;
+  }
+
+  /** Makes nodes store even a refusal, so that no other attempt can apply after it. */
+  #markAsRetry(): void {
+    if (this.#request.kind === 'transact') this.#request = { ...this.#request, isRetry: true };
+  }
+
+  #trace(what: string, note: string): void {
+    if (this.#request.trace)
+      (this.#steps ??= []).push({ node: 'client', what, startMs: 0, tookMs: undefined, note });
   }
 
   /**
-   * Restamps the write above the superseding version and resends it to the same node, or fails with
-   * the reason it cannot.
+   * Restamps a superseded write above the newer version and resends it to the same node, or fails
+   * with the reason it cannot. Leaves other errors to the retry policy.
    */
-  #superseded(connection: ClientConnection, answer: KvError): void {
-    const { supersededBy } = answer;
-    const request = this.#request;
-    if (supersededBy === undefined || !isWrite(request)) {
-      this.#failed(connection, answer);
+  #continueAfter({ connection, request }: Attempt, error: KvError): void {
+    const newer = this.#newerVersionIn(error);
+    if (newer === undefined || !isWrite(request)) {
+      this.#failed(error);
       return;
     }
-    if (answer.outcome !== 'not_applied') this.#leftBehind = answer;
-    this.#context.observe(supersededBy);
     const why = this.#whyNotAgain();
     if (why !== undefined) {
-      this.#end(this.#giveIn(answer, why));
+      this.#end(this.#giveIn(error, why));
       return;
     }
-    this.#beaten.push(supersededBy);
+    this.#restamps += 1;
+    // The bound is a version of the key, or a time if the timestamp was too old.
+    this.#trace('restamp', `above ${formatVersion(newer)}`);
     this.#request = stamped(request, this.#context.issue());
-    this.#send(connection);
+    this.#send(this.#watch(connection));
   }
 
   #whyNotAgain(): string | undefined {
     if (this.#unknown !== undefined) return 'an earlier attempt may have been acknowledged';
-    if (this.#beaten.length === LIMITS.restamps)
+    if (this.#restamps === LIMITS.restamps)
       return `the limit of ${LIMITS.restamps} restamps was reached`;
     const timeLeft = this.#context.clock.monotonicMs() < this.#deadlineMs;
     return timeLeft ? undefined : 'the operation timed out';
@@ -283,14 +376,7 @@ class Operation implements Sendable {
     );
   }
 
-  #failed(connection: ClientConnection, error: KvError): void {
-    if (error.outcome === 'unknown') this.#unknown = error;
-    if (error.outcome === 'unknown' && this.#request.kind === 'transact')
-      this.#request = { ...this.#request, isRetry: true };
-    if (error.code === 'KV_UNREACHABLE') (this.#unreached ??= new Map()).set(connection, error);
-    const { refresh, window } = this.#context;
-    if (error.code === 'KV_UNREACHABLE' || error.code === 'KV_EPOCH_CHANGED') refresh();
-    if (error.code === 'KV_OVERLOADED') window.overloaded(this.#place);
+  #failed(error: KvError): void {
     const decision = decideRetry(error, this.#attempts);
     if (decision.kind === 'give-up' || this.#context.isClosed() || this.#nobodyThere(error)) {
       this.#giveUp(error);
@@ -371,7 +457,7 @@ class Operation implements Sendable {
   #verdict(error: KvError): KvError {
     const last = this.#explained(error);
     const earlier = this.#unknown ?? this.#leftBehind;
-    if (earlier === undefined || last.outcome === 'unknown' || FINAL.has(last.code)) return last;
+    if (earlier === undefined || last.outcome === 'unknown') return last;
     return new KvError('KV_WRITE_TIMEOUT', `${earlier.message}; then ${last.message}`, {
       outcome: 'unknown',
       replicas: earlier.replicas,
@@ -422,16 +508,15 @@ function withoutOwnRepeat(result: ClientResult): ClientResult {
   return isOwn ? { ...result, repeated: false } : result;
 }
 
-/**
- * Prepends one trace step per restamp. Each shows the bound that the new version had to exceed: a
- * version of the key, or a time if the timestamp was too old.
- */
-function withRestamps(result: ClientResult, beaten: readonly Version[]): ClientResult {
-  const { kind, trace } = result;
-  if (kind !== 'written' || trace === undefined || beaten.length === 0) return result;
-  const notes = beaten.map((version): TraceStep => {
-    const note = `above ${formatVersion(version)}`;
-    return { node: 'client', what: 'restamp', startMs: 0, tookMs: undefined, note };
-  });
-  return { ...result, trace: { ...trace, steps: [...notes, ...trace.steps] } };
+/** Whether the error is a refusal that the partition has stored, so that no attempt can apply. */
+function isStoredRefusal(request: ClientRequest, { code }: KvError): boolean {
+  if (request.kind !== 'transact' || !FINAL.has(code)) return false;
+  return request.isRetry === true || request.id !== undefined;
+}
+
+/** Prepends the client's own steps to the coordinator's trace. */
+function withSteps(result: ClientResult, steps: readonly TraceStep[] | undefined): ClientResult {
+  const { trace } = result;
+  if (trace === undefined || steps === undefined) return result;
+  return { ...result, trace: { ...trace, steps: [...steps, ...trace.steps] } };
 }

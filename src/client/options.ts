@@ -58,6 +58,11 @@ export interface ClientOptions {
    * suits a command line.
    */
   readonly failFast?: boolean | undefined;
+  /**
+   * Send an operation to a second node if the first one stalls. On by default. New operations avoid
+   * a stalled node either way.
+   */
+  readonly hedge?: boolean | undefined;
   /** Reject unknown options, as clients from `connect()` do. By default they are ignored. */
   readonly strict?: boolean | undefined;
 }
@@ -157,6 +162,7 @@ export const CLIENT_OPTIONS = {
   clusterChoice: oneOf('majority', 'majority-or-first', 'first'),
   onWarning: FUNCTION,
   failFast: FLAG,
+  hedge: FLAG,
   strict: FLAG,
 };
 

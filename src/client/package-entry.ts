@@ -17,6 +17,7 @@ export { KvManyError } from './many-keys.js';
 export type { KeyFailure } from './many-keys.js';
 export { mergeCounters, mergeMax, mergeUnion, sumCounters } from './merges.js';
 export type { Merge } from './merges.js';
+export type { ClientStats } from './operation.js';
 export type { ConsistencyLevel, DeleteOptions, PutOptions, TransactOptions } from './options.js';
 export type { ScanEntry } from './scan-entry.js';
 export type { Scan, ScanOptions, ScanPage } from './scan.js';

@@ -26,6 +26,7 @@ export class TokenMap {
   /** The home data centre, if any, of each namespace in serial mode. */
   readonly serialHomes: ReadonlyMap<string, string | undefined>;
   readonly #clusterId: string;
+  readonly #modes: ReadonlyMap<string, string>;
   readonly #byId: ReadonlyMap<string, RoutedNode>;
   readonly #dcByAddress: ReadonlyMap<string, string>;
   readonly #ring: Ring | undefined;
@@ -47,6 +48,7 @@ export class TokenMap {
     this.#clusterId = view.clusterId;
     const serial = view.namespaces.filter(({ mode }) => mode === 'serial');
     this.serialHomes = new Map(serial.map(({ name, home }) => [name, home]));
+    this.#modes = new Map(view.namespaces.map(({ name, mode = 'lww' }) => [name, mode]));
     const serving = view.nodes.filter((node) => node.membership !== 'removed');
     this.nodes = serving.map(routed);
     this.#byId = new Map(this.nodes.map((node) => [node.nodeId, node]));
@@ -77,6 +79,11 @@ export class TokenMap {
    */
   dcOf(endpoint: Endpoint): string | undefined {
     return this.#dcByAddress.get(formatAddress(endpoint));
+  }
+
+  /** Returns the mode of a namespace, or undefined if this map does not know the namespace. */
+  modeOf(namespace: string): string | undefined {
+    return this.#modes.get(namespace);
   }
 
   /** Returns a key's replicas in preference order; empty if no node owns tokens yet. */

@@ -32,6 +32,8 @@ export interface ClientConnection extends AdminCalls {
   readonly endsSilence?: boolean;
   /** Returns the number of operations that are about to leave in one message. */
   gathered?(): number;
+  /** Returns when the node last sent anything in the session, such as part of a large value. */
+  heardMs?(): number;
   /** `done` is called exactly once. */
   operate(
     request: ClientRequest,

@@ -127,11 +127,23 @@ export const LIMITS = {
   /** A silent replica is tried last for this long, or until it replies. */
   silentPenaltyMs: 1_000,
   /**
-   * A client stops preferring a node whose reply is outstanding for this long, and probes it every
-   * `silentNodeAskMs` until it responds.
+   * The least silence after which a client treats a node as stalled, and the silence that it takes
+   * for a kind of operation whose reply time it has not measured yet.
    */
-  silentNodeMs: 250,
+  stallMinMs: 5,
+  stallUnmeasuredMs: 250,
+  /**
+   * After a stall this long, a client also uses other data centres and nodes that it must dial. It
+   * probes the stalled node every `silentNodeAskMs` until it responds.
+   */
+  stallFailoverMs: 250,
   silentNodeAskMs: 1_000,
+  /** After a stall, a client prefers other nodes for as long again, up to this limit. */
+  catchUpMaxMs: 1_000,
+  /** The largest value or transaction that a client hedges. */
+  hedgeBytesMax: 64 * 1024,
+  /** Hedges that a client may send at once, before successes have to pay for more. */
+  clientHedgeBurst: 256,
   /** How long a client stops preferring a node that is not ready. */
   notReadyRestMs: 1_000,
   /**

@@ -14,7 +14,6 @@ export class QuorumLoad {
   readonly #milestones: { readonly at: number; readonly reached: () => void }[] = [];
   readonly #perLoop: number[];
   #operations = 0;
-  #slowestMs = 0;
   #stopped = false;
 
   constructor(client: KvClient, inFlight: number) {
@@ -44,12 +43,6 @@ export class QuorumLoad {
     while (this.#perLoop.some((done, i) => done < goal[i]!)) await this.more(1);
   }
 
-  /** Resolves when a later operation has succeeded after `leastMs` or longer. */
-  async delayed(leastMs: number): Promise<void> {
-    this.#slowestMs = 0;
-    while (this.#slowestMs < leastMs) await this.more(1);
-  }
-
   /** Stops the load. Rejects if any operation failed. */
   async stop(): Promise<void> {
     this.#stopped = true;
@@ -73,20 +66,17 @@ export class QuorumLoad {
   async #loop(index: number): Promise<void> {
     for (let i = 0; !this.#stopped; i++) {
       const key = `load-${index}-${i % KEYS_PER_LOOP}`;
-      const putMs = performance.now();
       await this.#client.put(utf8Encode(key), utf8Encode(`${i}`), { level: 'quorum' });
       this.#acknowledged.set(key, i);
-      this.#count(index, putMs);
-      const getMs = performance.now();
+      this.#count(index);
       const { value } = await this.#client.get(utf8Encode(key), { level: 'quorum' });
       if (value === undefined || utf8Decode(value) !== `${i}`)
         throw new Error(`${key} was acknowledged with ${i}, but a read returned ${String(value)}`);
-      this.#count(index, getMs);
+      this.#count(index);
     }
   }
 
-  #count(loop: number, startMs: number): void {
-    this.#slowestMs = Math.max(this.#slowestMs, performance.now() - startMs);
+  #count(loop: number): void {
     this.#perLoop[loop]! += 1;
     this.#operations += 1;
     while (this.#milestones[0] !== undefined && this.#milestones[0].at <= this.#operations)

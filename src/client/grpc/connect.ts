@@ -19,7 +19,10 @@ export type Endpoints = string | readonly (string | Endpoint)[];
 export interface ConnectOptions
   extends
     SecurityOptions,
-    Pick<ClientOptions, 'timeoutMs' | 'dc' | 'level' | 'namespace' | 'onWarning' | 'failFast'> {
+    Pick<
+      ClientOptions,
+      'timeoutMs' | 'dc' | 'level' | 'namespace' | 'onWarning' | 'failFast' | 'hedge'
+    > {
   /** Initial nodes to contact. The client discovers the rest from them. */
   readonly endpoints?: Endpoints | undefined;
 }
@@ -36,7 +39,7 @@ const ADDRESSES = arrayOf((name, given) => {
 const ENDPOINTS: Check = (name, given) => {
   (Array.isArray(given) ? ADDRESSES : ADDRESS)(name, given);
 };
-const { timeoutMs, dc, level, namespace, onWarning, failFast } = CLIENT_OPTIONS;
+const { timeoutMs, dc, level, namespace, onWarning, failFast, hedge } = CLIENT_OPTIONS;
 const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
   endpoints: ENDPOINTS,
   timeoutMs,
@@ -45,6 +48,7 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
   namespace,
   onWarning,
   failFast,
+  hedge,
   ...SECURITY_OPTIONS,
 };
 

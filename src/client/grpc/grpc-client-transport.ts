@@ -119,6 +119,10 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     return this.#session.gathered();
   }
 
+  heardMs(): number {
+    return this.#session.heardMs;
+  }
+
   connect(): void {
     this.#session.connect();
   }

@@ -40,6 +40,8 @@ export function isLocal(level: string): boolean {
  *
  * - a live replica in the client's data centre,
  * - then any live node there,
+ * - then one there that has only just stalled, because other data centres are slower still, and
+ *   would count other replicas for a namespace's `local-` level,
  * - then a configured endpoint, which may lead to a node whose advertised address is unreachable.
  *
  * `start` rotates the choice to spread load. An operation waits for a connection only if there is
@@ -59,9 +61,22 @@ export function firstRoute(
       : gatheringRoute(replicas, sources)) ??
     nodeInTurn(replicas, sources, start) ??
     nodeInTurn(map.nodes, sources, start) ??
+    leastStalled(nearConnections(map, sources), sources) ??
     givenInTurn(place, sources, start) ??
     allRoutes(place, sources)[0]
   );
+}
+
+/** Picks the connection for a hedge: that of a new operation, unless its node is no better. */
+export function hedgeRoute(
+  place: RoutedKey,
+  sources: RouteSources,
+  start: number,
+): ClientConnection | undefined {
+  const { connections } = sources;
+  const route = firstRoute(place, sources, start);
+  if (route === undefined || connections.healthOf(route).isStalled) return undefined;
+  return connections.works(route) ? route : undefined;
 }
 
 /** Operations that follow the first one to its node. Further ones go to another replica. */
@@ -79,7 +94,7 @@ function gatheringRoute(
     if (node.dc !== dc || !node.alive) continue;
     const connection = connections.to(node.endpoint);
     const gathered = connection.gathered?.() ?? 0;
-    if (gathered > 0 && gathered < GATHERED_MAX && connections.isReady(connection))
+    if (gathered > 0 && gathered < GATHERED_MAX && connections.isPrompt(connection))
       return connection;
   }
   return undefined;
@@ -145,7 +160,7 @@ function nodeInTurn(
     const node = near[(start + i) % near.length]!;
     if (!node.alive) continue;
     const connection = connections.to(node.endpoint);
-    if (connections.isReady(connection)) return connection;
+    if (connections.isPrompt(connection)) return connection;
     if (dials++ < LIMITS.clientDials) connection.connect?.();
   }
   return undefined;
@@ -160,7 +175,30 @@ function givenInTurn(
   const ready = endpoints
     .map((endpoint) => connections.to(endpoint))
     .filter((given) => connections.isReady(given) && (!isLocal(level) || isNear(given)));
-  return ready[start % Math.max(1, ready.length)];
+  const prompt = ready.filter((given) => connections.isPrompt(given));
+  return prompt[start % Math.max(1, prompt.length)] ?? leastStalled(ready, { connections });
+}
+
+function nearConnections(
+  { nodes }: TokenMap,
+  { connections, dc }: RouteSources,
+): readonly ClientConnection[] {
+  return nodes
+    .filter((node) => node.dc === dc && node.alive)
+    .map((node) => connections.to(node.endpoint));
+}
+
+/** Picks a ready connection whose node has replied again, or else the one that stalled last. */
+function leastStalled(
+  candidates: readonly ClientConnection[],
+  { connections }: Pick<RouteSources, 'connections'>,
+): ClientConnection | undefined {
+  const sinceMs = (one: ClientConnection): number => connections.healthOf(one).stalledSinceMs;
+  let best: ClientConnection | undefined;
+  for (const one of candidates)
+    if (connections.isReady(one) && (best === undefined || sinceMs(one) > sinceMs(best)))
+      best = one;
+  return best;
 }
 
 function endpointsOf(nodes: readonly RoutedNode[]): readonly Endpoint[] {

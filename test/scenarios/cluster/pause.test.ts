@@ -20,8 +20,8 @@ describe('a node that pauses under load', () => {
       await cluster.scheduler.advance(20);
     }
     process.resume();
-    // The first operations sent to the paused node time out. Later ones go to other nodes.
-    expect(operations).toBeGreaterThan(75);
+    // No operation waits for a timeout, which would take 2 s of the 4.9.
+    expect(operations).toBeGreaterThan(150);
     await cluster.scheduler.advance(10_000);
     for (const { node } of cluster.running()) {
       const said = node.events.after(0, 1_000).map((event) => event.message);

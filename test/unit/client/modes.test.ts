@@ -13,7 +13,8 @@ it('retries an addition under one request id, and calls a new call safe only wit
   });
   const ids = nodes.asked.map(({ request }) => 'version' in request && request.version);
   expect(ids[0]).toHaveProperty('ms');
-  expect(ids).toEqual([ids[0], ids[0], ids[0]]);
+  // Three attempts and a hedge.
+  expect(ids).toEqual(Array(4).fill(ids[0]));
   expect(await nodes.end(nodes.client.add('k', 1, { id: 'a' }))).toMatchObject({
     outcome: 'unknown',
     row: { retryable: true },

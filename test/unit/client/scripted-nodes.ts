@@ -1,7 +1,7 @@
 import { KvClient, type ClientOptions } from '../../../src/client/client.js';
 import type { ClientConnection, ClientTransport, Endpoint } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
-import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
+import { isWrite, type ClientRequest, type ClientResult } from '../../../src/core/operations.js';
 import type { Version } from '../../../src/core/version/version.js';
 import type { DescribeView } from '../../../src/core/views/describe-views.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
@@ -23,7 +23,7 @@ export type Script = (asked: Asked, number: number) => ClientResult | KvError | 
 const ANSWER_MS = 1;
 
 export interface ScriptedOptions extends Partial<
-  Pick<ClientOptions, 'endpoints' | 'routing' | 'dc' | 'strict'>
+  Pick<ClientOptions, 'endpoints' | 'routing' | 'dc' | 'strict' | 'hedge'>
 > {
   /** Returns a node's description of its cluster, or undefined if the node is unreachable. */
   readonly describe?: (node: string) => DescribeView | undefined;
@@ -34,6 +34,10 @@ export interface ScriptedOptions extends Partial<
    * ms, as errors always do.
    */
   readonly serveMs?: number;
+  /** Overrides the time that a response takes. */
+  readonly answerMs?: (asked: Asked) => number | undefined;
+  /** When a node last sent part of a response. */
+  readonly heardMs?: () => number;
   /** If set, the requests sent to a node at one moment count as one message. */
   readonly gathers?: boolean;
 }
@@ -50,6 +54,7 @@ export class ScriptedNodes {
   readonly #serveMs: number | undefined;
   readonly #state: NonNullable<ScriptedOptions['state']>;
   readonly #gathered: Map<string, number> | undefined;
+  readonly #timing: Pick<ScriptedOptions, 'answerMs' | 'heardMs'>;
   #servedMs = 0;
 
   constructor(
@@ -58,6 +63,7 @@ export class ScriptedNodes {
   ) {
     this.#script = script;
     this.#serveMs = serveMs;
+    this.#timing = options;
     if (gathers === true) this.#gathered = new Map();
     this.#state = state ?? ((): 'ready' => 'ready');
     this.client = new KvClient({
@@ -95,6 +101,7 @@ export class ScriptedNodes {
         endpoint,
         state: () => this.#state(endpoint.host),
         gathered: () => this.#gathered?.get(`${endpoint.host} ${this.scheduler.nowMs()}`) ?? 0,
+        heardMs: () => this.#timing.heardMs?.() ?? -Infinity,
         close: () => undefined,
         operate: (request, remainingMs, done) => {
           this.#operate(endpoint, { request, remainingMs, done });
@@ -138,7 +145,8 @@ export class ScriptedNodes {
     this.asked.push(asked);
     const message = `${host} ${this.scheduler.nowMs()}`;
     this.#gathered?.set(message, (this.#gathered.get(message) ?? 0) + 1);
-    const answerMs = answer instanceof KvError ? ANSWER_MS : this.#answerMs();
+    const answerMs =
+      this.#timing.answerMs?.(asked) ?? (answer instanceof KvError ? ANSWER_MS : this.#answerMs());
     if (answer !== undefined && answerMs <= call.remainingMs)
       this.process.after(answerMs, () => call.done(answer));
     else this.process.after(call.remainingMs, () => call.done(silence()));
@@ -195,7 +203,7 @@ const TRACE = {
 } as const;
 
 export function versionOf(request: ClientRequest): Version {
-  assert(request.kind === 'put' || request.kind === 'delete', 'only writes have a version');
+  assert(isWrite(request), 'only writes have a version');
   assert(request.version !== undefined, 'the client stamps every write');
   return request.version;
 }

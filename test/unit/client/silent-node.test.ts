@@ -13,7 +13,7 @@ it('the client soon stops preferring a paused node whose queue is full', async (
     return number === 0 ? undefined : new QueueFull();
   });
   const waiting = nodes.client.put(KEY, KEY);
-  const endMs = nodes.scheduler.nowMs() + 4 * LIMITS.silentNodeMs;
+  const endMs = nodes.scheduler.nowMs() + 4 * LIMITS.stallFailoverMs;
   while (nodes.scheduler.nowMs() < endMs) await nodes.end(nodes.client.put(KEY, KEY));
   const before = nodes.asked.length;
   for (let i = 0; i < 20; i++) await nodes.end(nodes.client.put(KEY, KEY));
