@@ -137,10 +137,10 @@ export const STORE_LIMITS = {
   memoryBytesMin: 256 * 1024 * 1024,
   recordCacheBytesMax: 32 * 1024 * 1024 * 1024,
   diskLookMs: 2_000,
-  /** Reads gathered into one `getMany`. */
+  /** Reads of serial state gathered into one `getMany`. */
   readBatchKeys: 512,
   /** Reads waiting for the store before `overloaded`. */
   readQueueKeys: 65_536,
-  /** Concurrent `getMany` calls for reads, unless the storage options say otherwise. */
-  readBatches: 3,
+  /** Reads that may wait for the disk at once, unless the storage options say otherwise. */
+  diskReads: 64,
 } as const;

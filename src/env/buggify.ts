@@ -6,7 +6,6 @@
 export const BUGGIFY_POINTS = {
   'store.short-batch': 'the writer batches one mutation although more are queued',
   'store.delayed-flush': 'the writer waits before it writes and syncs a batch',
-  'store.short-read': 'the reader fetches one key although more are queued',
   'grid.early-page': 'a batch writes a hash tree page before it is due',
   'grid.forgotten-page': 'hash tree pages are evicted although the cache has room',
   'clock.early-reserve': 'the clock ceiling is raised early',

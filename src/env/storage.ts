@@ -1,5 +1,6 @@
 import type { BackupSegment } from '../core/backup/manifest.js';
 import type { LogFigures } from '../core/views/log-views.js';
+import type { Eventually } from '../stdx/eventually.js';
 
 /** One operation in a batch. */
 export type BatchOperation =
@@ -49,16 +50,14 @@ export interface ValueHead {
  * damage throws StoreDamage, so a key that it does not return is really absent.
  */
 export interface Storage {
-  get(key: Uint8Array): Promise<Uint8Array | undefined>;
+  get(key: Uint8Array): Eventually<Uint8Array | undefined>;
+  /** Reads all keys from one snapshot, taken at the call. */
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
   /**
-   * Returns the heads that identify records, without reading their values. Small values are
-   * returned whole. `forWrite` signals that these keys are about to be written.
+   * Returns the head that identifies a record, without reading its value. A small value is returned
+   * whole. `forWrite` signals that the key is about to be written.
    */
-  getHeads(
-    keys: readonly Uint8Array[],
-    forWrite?: boolean,
-  ): Promise<readonly (ValueHead | undefined)[]>;
+  getHead(key: Uint8Array, forWrite?: boolean): Eventually<ValueHead | undefined>;
   write(batch: readonly BatchOperation[], options: { readonly sync: boolean }): Promise<void>;
   /** Iterates in key order over a snapshot taken at the call. Reads in pages to bound memory. */
   iterate(range: KeyRange): AsyncIterable<StorageEntry>;
@@ -159,8 +158,8 @@ export interface LogFile {
 
 /**
  * A folder of append-only files with random reads. A change is durable once its call resolves,
- * including file names. A crash may leave any part of a change in flight. After a change fails,
- * every later change fails until the folder is reopened.
+ * including file names. Changes to one file must not overlap, and a crash may leave any part of one
+ * in flight. After a change fails, every later change fails until the folder is reopened.
  */
 export interface LogFolder {
   list(): Promise<readonly LogFile[]>;
@@ -171,7 +170,7 @@ export interface LogFolder {
    * Reads up to `length` bytes, stopping at the end of the file.
    * @throws StoreDamage if the file is missing or partly unreadable
    */
-  read(name: string, position: number, length: number): Promise<Uint8Array>;
+  read(name: string, position: number, length: number): Eventually<Uint8Array>;
   /** Whether the file has another name, as in a backup, so that deleting it frees nothing. */
   isLinked(name: string): Promise<boolean>;
   /** Truncates a file. */
@@ -204,8 +203,8 @@ export interface StorageOptions {
   readonly cacheBytes: number;
   readonly writeBufferBytes: number;
   readonly maxFileBytes: number;
-  /** How many `getMany` calls the store may run at once. Each uses a pool thread. */
-  readonly readBatches?: number | undefined;
+  /** How many of the store's reads may wait for the disk at once. */
+  readonly diskReads?: number | undefined;
   /** Free space that background work must not use up. */
   readonly reserveBytes?: number | undefined;
   /** Treats a missing map as damage instead of creating it. */

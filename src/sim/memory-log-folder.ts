@@ -1,5 +1,7 @@
 import { KvError } from '../core/errors.js';
 import type { LogFile, LogFolder } from '../env/storage.js';
+import { assert } from '../stdx/assert.js';
+import type { Eventually } from '../stdx/eventually.js';
 import type { FileChange, MemoryFiles } from './memory-files.js';
 import { silence, type DiskHold, type DiskStep, type FolderFaults } from './memory-storage.js';
 
@@ -15,7 +17,7 @@ export interface MemoryLogFolderParts {
 /** One process's handle on an in-memory log folder. */
 export class MemoryLogFolder implements LogFolder {
   readonly #parts: MemoryLogFolderParts;
-  /** Per file, a promise that settles with its last queued change. */
+  /** The change in flight to each file. */
   readonly #changing = new Map<string, Promise<void>>();
   readonly #underWay = new Set<FileChange>();
   #failed: KvError | undefined;
@@ -39,12 +41,15 @@ export class MemoryLogFolder implements LogFolder {
     await this.#change({ kind: 'write', name, position, content });
   }
 
-  async read(name: string, position: number, length: number): Promise<Uint8Array> {
-    if (this.#state !== 'open') return await this.#refuse();
+  read(name: string, position: number, length: number): Eventually<Uint8Array> {
+    if (this.#state !== 'open') return this.#refuse();
     const content = this.#parts.files.read({ name, position, length });
-    await this.#step('read');
-    if (content instanceof KvError) throw content;
-    return content;
+    const held = this.#parts.hold('read');
+    if (held === undefined && !(content instanceof KvError)) return content;
+    return this.#after(held).then(() => {
+      if (content instanceof KvError) throw content;
+      return content;
+    });
   }
 
   async isLinked(name: string): Promise<boolean> {
@@ -62,7 +67,7 @@ export class MemoryLogFolder implements LogFolder {
   async close(): Promise<void> {
     if (this.#state !== 'open') return;
     this.#state = 'closed';
-    await Promise.all(this.#changing.values());
+    await Promise.allSettled(this.#changing.values());
     this.#parts.closed();
   }
 
@@ -75,22 +80,20 @@ export class MemoryLogFolder implements LogFolder {
     for (const change of this.#underWay) this.#parts.files.apply(change, false);
   }
 
-  /** Changes to one file run sequentially. After a failure, all later changes fail. */
+  /** After a failure, all later changes fail. */
   async #change(change: FileChange): Promise<void> {
     if (this.#state !== 'open') return await this.#refuse();
-    const changed = this.#changeAfter(this.#changing.get(change.name), change);
-    // The caller gets the error below. The queue continues regardless.
-    const settled = changed.catch(() => undefined);
-    this.#changing.set(change.name, settled);
+    assert(!this.#changing.has(change.name), 'changes to one file do not overlap');
+    const changed = this.#apply(change);
+    this.#changing.set(change.name, changed);
     try {
       await changed;
     } finally {
-      if (this.#changing.get(change.name) === settled) this.#changing.delete(change.name);
+      this.#changing.delete(change.name);
     }
   }
 
-  async #changeAfter(before: Promise<void> | undefined, change: FileChange): Promise<void> {
-    await before;
+  async #apply(change: FileChange): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;
     const { files, faults } = this.#parts;
     const refusal = files.refusal(change);
@@ -117,8 +120,12 @@ export class MemoryLogFolder implements LogFolder {
     return this.#failed;
   }
 
-  async #step(step: DiskStep): Promise<void> {
-    await this.#parts.hold(step);
+  #step(step: DiskStep): Promise<void> {
+    return this.#after(this.#parts.hold(step));
+  }
+
+  async #after(held: Promise<void> | undefined): Promise<void> {
+    await held;
     if (this.#state === 'crashed') await silence();
   }
 

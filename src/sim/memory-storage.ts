@@ -11,6 +11,7 @@ import type {
 import { StoreDamage } from '../env/store-damage.js';
 import { wholeHead, wholeHeads } from '../env/whole-head.js';
 import { byteText } from '../stdx/byte-text.js';
+import { whenReady, type Eventually } from '../stdx/eventually.js';
 import type { MemoryTable } from './memory-table.js';
 
 /** A kind of disk operation. `file` replaces a whole file. */
@@ -56,23 +57,30 @@ export class MemoryStorage implements Storage {
     this.#parts = parts;
   }
 
-  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return (await this.getMany([key]))[0];
+  get(key: Uint8Array): Eventually<Uint8Array | undefined> {
+    return whenReady(this.#read([key]), ([value]) => value);
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
-    if (this.#state !== 'open') return await this.#refuse();
-    const { table, faults } = this.#parts;
+    return await this.#read(keys);
+  }
+
+  getHead(key: Uint8Array): Eventually<ValueHead | undefined> {
+    return whenReady(this.get(key), wholeHead);
+  }
+
+  #read(keys: readonly Uint8Array[]): Eventually<readonly (Uint8Array | undefined)[]> {
+    if (this.#state !== 'open') return this.#refuse();
+    const { table, faults, hold } = this.#parts;
     const found = keys.map((key) => table.get(key)?.slice());
     const { unreadable } = faults;
     const fails = unreadable.size > 0 && keys.some((key) => unreadable.has(byteText(key)));
-    await this.#step('read');
-    if (fails) throw new StoreDamage('The storage cannot read a block of this key.');
-    return found;
-  }
-
-  async getHeads(keys: readonly Uint8Array[]): Promise<readonly (ValueHead | undefined)[]> {
-    return (await this.getMany(keys)).map(wholeHead);
+    const held = hold('read');
+    if (held === undefined && !fails) return found;
+    return this.#after(held).then(() => {
+      if (fails) throw new StoreDamage('The storage cannot read a block of this key.');
+      return found;
+    });
   }
 
   async write(
@@ -176,8 +184,12 @@ export class MemoryStorage implements Storage {
     }
   }
 
-  async #step(step: DiskStep): Promise<void> {
-    await this.#parts.hold(step);
+  #step(step: DiskStep): Promise<void> {
+    return this.#after(this.#parts.hold(step));
+  }
+
+  async #after(held: Promise<void> | undefined): Promise<void> {
+    await held;
     if (this.#state === 'crashed') await silence();
   }
 

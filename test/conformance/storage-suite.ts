@@ -186,7 +186,7 @@ function storageRules(disk: () => Disk): void {
     }
     storage.iterate(ALL);
     await storage.close();
-    expect(await codeOf(storage.get(key('a')))).toBe('KV_STORE_FAILED');
+    expect(await codeOf(Promise.resolve(storage.get(key('a'))))).toBe('KV_STORE_FAILED');
     expect(await codeOf(storage.write([put('z')], { sync: true }))).toBe('KV_STORE_FAILED');
     storage = await disk().openStorage('map', OPTIONS);
     expect(await namesIn(storage)).toEqual(['a', 'b']);

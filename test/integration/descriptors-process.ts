@@ -62,13 +62,13 @@ const changes = [
   log.remove('d'),
   disk.replaceFile('note', BYTE),
 ].map(outcome);
-const starved = await outcome(log.read('b', 0, 1));
+const starved = await outcome(Promise.resolve(log.read('b', 0, 1)));
 release();
 const changed = await Promise.all(changes);
 
-await outcome(log.read('b', 0, 1));
+await outcome(Promise.resolve(log.read('b', 0, 1)));
 takeAll();
-const afterEviction = await outcome(log.read('c', 0, 1));
+const afterEviction = await outcome(Promise.resolve(log.read('c', 0, 1)));
 release(8);
 const nearLimit = await connection();
 release();

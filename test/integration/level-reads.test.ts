@@ -195,7 +195,10 @@ describe('damage to a table of an open map', () => {
     for (let at = 0; at < readFileSync(file).length; at += 127) {
       flip(file, at);
       for (let n = at % 20; n < KEYS; n += 20) {
-        const text = await storage.get(keyOf(n)).then((v) => v && utf8Decode(v), damaged);
+        const text = await Promise.resolve(storage.get(keyOf(n))).then(
+          (v) => v && utf8Decode(v),
+          damaged,
+        );
         if (text === 'damaged') refused += 1;
         else expect(text).toBe(`new${n}`);
       }

@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -36,6 +36,19 @@ describe('an unsynced write to LevelDB', () => {
     for await (const { value } of snapshot) values.push(value[0]);
 
     expect(values).toEqual([1]);
+  });
+
+  it('reaches LevelDB only as the last of several changes to its key', async () => {
+    for (let value = 2; value <= 200; value++) await put(value);
+    await storage.close();
+    const logs = (await readdir(folder)).filter((name) => name.endsWith('.log'));
+    const sizes = await Promise.all(
+      logs.map(async (name) => (await stat(join(folder, name))).size),
+    );
+    expect(Math.max(...sizes)).toBeLessThan(200);
+    storage = await LevelStorage.open(folder, STORE_OPTIONS);
+
+    expect(await storage.get(key)).toEqual(Uint8Array.of(200));
   });
 
   it('survives a clean close', async () => {

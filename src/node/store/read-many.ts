@@ -20,40 +20,22 @@ export async function readMany(
   storage: Pick<Storage, 'getMany'>,
   keys: readonly Uint8Array[],
 ): Promise<readonly Raw<Uint8Array>[]> {
-  return await readEach((some) => storage.getMany(some), keys);
-}
-
-/** Like `readMany`, for heads. `forWrite` means that the keys are about to be written. */
-export async function readHeads(
-  storage: Pick<Storage, 'getHeads'>,
-  keys: readonly Uint8Array[],
-  forWrite: boolean,
-): Promise<readonly Raw<ValueHead>[]> {
-  return await readEach((some) => storage.getHeads(some, forWrite), keys);
-}
-
-async function readEach<T>(
-  read: (keys: readonly Uint8Array[]) => Promise<readonly (T | undefined)[]>,
-  keys: readonly Uint8Array[],
-): Promise<readonly Raw<T>[]> {
   try {
-    return await read(keys);
+    return await storage.getMany(keys);
   } catch (error) {
-    if (!(error instanceof StoreDamage)) throw error;
+    unreadable(error);
     // The error does not identify the key, so read them one by one to get the rest.
-    const copies: Raw<T>[] = [];
+    const copies: Raw<Uint8Array>[] = [];
     for (const key of keys)
-      copies.push(
-        await read([key]).then(
-          ([copy]) => copy,
-          (cause: unknown) => {
-            if (!(cause instanceof StoreDamage)) throw cause;
-            return 'unreadable' as const;
-          },
-        ),
-      );
+      copies.push(await storage.getMany([key]).then(([copy]) => copy, unreadable));
     return copies;
   }
+}
+
+/** Turns the damage that a read met into its result, and rethrows any other error. */
+export function unreadable(error: unknown): 'unreadable' {
+  if (error instanceof StoreDamage) return 'unreadable';
+  throw error;
 }
 
 /**

@@ -2,21 +2,17 @@ import { expected, KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { RecordHead } from '../../core/version/record.js';
-import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
-import type { Storage } from '../../env/storage.js';
+import type { Storage, ValueHead } from '../../env/storage.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 import type { ReadOutcome } from './mutation.js';
-import { decodeHead, readHeads, readMany, type Raw } from './read-many.js';
-import type { StoreMetrics } from './store-metrics.js';
+import { decodeHead, unreadable, type Raw } from './read-many.js';
 import { newerFormat } from './store-refusals.js';
 import type { BatchRules } from './write-batch.js';
 
 export interface ReaderParts {
   readonly storage: Storage;
   readonly clock: Clock;
-  readonly buggify: Buggify;
-  readonly metrics: StoreMetrics;
   readonly rules: BatchRules;
 }
 
@@ -40,42 +36,27 @@ interface PendingHead extends Omit<PendingRead, 'done' | 'headOnly'> {
 type Pending = PendingRead | PendingHead;
 
 /**
- * A batch with fewer keys is not split across threads, because the extra call costs more than it
- * saves.
- */
-const KEYS_WORTH_A_CALL = 32;
-
-/**
- * Serves reads in batches, using few storage calls. It groups the reads of one event-loop turn, and
- * those that queue up while all calls are busy. The storage exposes a write only after it is
- * synced, so a read never sees data that a crash could undo.
+ * Serves each read on its own: at once from memory, or else when the disk answers, so that no read
+ * waits for a slower one. The storage exposes a write only after it is synced, so a read never sees
+ * data that a crash could undo.
  */
 export class StoreReader {
   readonly #parts: ReaderParts;
   readonly #queue = new FifoQueue<Pending>();
-  readonly #batchesMax: number;
-  #underWay = 0;
-  #scheduled = false;
+  /** How many more reads may wait for the disk before the next ones queue. */
+  #freeReads: number;
 
-  constructor(parts: ReaderParts, batchesMax: number = STORE_LIMITS.readBatches) {
-    this.#batchesMax = batchesMax;
+  constructor(parts: ReaderParts, diskReads: number = STORE_LIMITS.diskReads) {
     this.#parts = parts;
+    this.#freeReads = diskReads;
   }
 
-  /** Queues a read. Calls `done` exactly once, immediately on a cache hit or a full queue. */
-  enqueue(pending: Pending, skipsCache = false): void {
+  /** Calls `done` exactly once, possibly before it returns. */
+  read(pending: Pending, skipsCache = false): void {
     if (!skipsCache && this.#answerFromCache(pending)) return;
-    if (this.#queue.size >= STORE_LIMITS.readQueueKeys) {
-      pending.done({ kind: 'overloaded' });
-      return;
-    }
-    this.#queue.push(pending);
-    if (this.#scheduled || this.#underWay >= this.#batchesMax) return;
-    this.#scheduled = true;
-    queueMicrotask(() => {
-      this.#scheduled = false;
-      this.#advance();
-    });
+    if (this.#freeReads > 0) this.#start(pending);
+    else if (this.#queue.size < STORE_LIMITS.readQueueKeys) this.#queue.push(pending);
+    else pending.done({ kind: 'overloaded' });
   }
 
   #answerFromCache(pending: Pending): boolean {
@@ -91,80 +72,62 @@ export class StoreReader {
     return record !== undefined;
   }
 
-  #advance(): void {
-    while (this.#queue.size > 0 && this.#underWay < this.#batchesMax) {
-      const free = this.#batchesMax - this.#underWay;
-      const even = Math.max(KEYS_WORTH_A_CALL, Math.ceil(this.#queue.size / free));
-      const most = this.#parts.buggify('store.short-read') ? 1 : STORE_LIMITS.readBatchKeys;
-      this.#read(this.#take(Math.min(even, most)));
-    }
-  }
-
-  #take(count: number): Pending[] {
-    const taken: Pending[] = [];
-    const nowMs = this.#parts.clock.monotonicMs();
-    while (taken.length < count) {
-      const pending = this.#queue.shift();
-      if (pending === undefined) break;
-      if (pending.deadlineMs !== undefined && nowMs > pending.deadlineMs) pending.done(late());
-      else taken.push(pending);
-    }
-    return taken;
-  }
-
-  #read(reads: readonly Pending[]): void {
-    const values: PendingRead[] = [];
-    const heads: PendingHead[] = [];
-    for (const read of reads) {
-      if (read.headOnly === true) heads.push(read);
-      else values.push(read);
-    }
+  #start(pending: Pending): void {
     const { storage, rules } = this.#parts;
-    const { cache } = rules;
-    const batches = cache?.batches ?? 0;
-    if (values.length > 0)
-      this.#answer(values, readMany(storage, keysOf(values)), (dataKey, copy) => {
-        const record = copy === 'unreadable' ? 'corrupt' : decodeRecord(dataKey, copy);
-        if (typeof record === 'object') cache?.offerRecord(dataKey, record, batches);
-        return this.#outcome(dataKey, record);
-      });
-    if (heads.length > 0)
-      this.#answer(heads, readHeads(storage, keysOf(heads), false), (dataKey, copy) => {
-        const head = copy === 'unreadable' ? 'corrupt' : decodeHead(dataKey, copy);
-        if (typeof head === 'object') cache?.offerHead(dataKey, head, batches);
-        return this.#outcome(dataKey, head);
-      });
+    const batches = rules.cache?.batches ?? 0;
+    if (pending.headOnly === true) {
+      const head = storage.getHead(pending.dataKey);
+      if (!(head instanceof Promise)) this.#answerHead(pending, head, batches);
+      else this.#wait(pending, head, (later) => this.#answerHead(pending, later, batches));
+    } else {
+      const value = storage.get(pending.dataKey);
+      if (!(value instanceof Promise)) this.#answerRecord(pending, value, batches);
+      else this.#wait(pending, value, (later) => this.#answerRecord(pending, later, batches));
+    }
   }
 
-  #answer<T, R extends RecordHead>(
-    reads: readonly {
-      readonly dataKey: Uint8Array;
-      readonly done: (outcome: ReadOutcome<R>) => void;
-    }[],
-    copies: Promise<readonly Raw<T>[]>,
-    outcomeOf: (dataKey: Uint8Array, copy: T | 'unreadable') => ReadOutcome<R>,
-  ): void {
-    this.#underWay += 1;
-    const end = (found: readonly Raw<T>[] | KvError): void => {
-      this.#underWay -= 1;
-      this.#advance();
-      for (const [index, { dataKey, done }] of reads.entries()) {
-        if (found instanceof KvError) done({ kind: 'failed', error: found });
-        else {
-          const copy = found[index];
-          done(copy === undefined ? { kind: 'missing' } : outcomeOf(dataKey, copy));
-        }
-      }
-    };
-    void copies.then(end, (error: unknown) => {
-      end(expected(error));
-    });
+  #wait<T>({ done }: Pending, reading: Promise<T>, answer: (copy: T | 'unreadable') => void): void {
+    this.#freeReads -= 1;
+    void reading.catch(unreadable).then(
+      (copy) => {
+        this.#startQueued();
+        answer(copy);
+      },
+      (error: unknown) => {
+        this.#startQueued();
+        done({ kind: 'failed', error: expected(error) });
+      },
+    );
+  }
+
+  /** Hands the place of a finished read to the queue. */
+  #startQueued(): void {
+    this.#freeReads += 1;
+    while (this.#freeReads > 0) {
+      const pending = this.#queue.shift();
+      if (pending === undefined) return;
+      if (this.#parts.clock.monotonicMs() > (pending.deadlineMs ?? Infinity)) pending.done(late());
+      else this.#start(pending);
+    }
+  }
+
+  #answerRecord({ dataKey, done }: PendingRead, copy: Raw<Uint8Array>, batches: number): void {
+    const record = copy === 'unreadable' ? 'corrupt' : copy && decodeRecord(dataKey, copy);
+    if (typeof record === 'object') this.#parts.rules.cache?.offerRecord(dataKey, record, batches);
+    done(this.#outcome(dataKey, record));
+  }
+
+  #answerHead({ dataKey, done }: PendingHead, copy: Raw<ValueHead>, batches: number): void {
+    const head = copy === 'unreadable' ? 'corrupt' : copy && decodeHead(dataKey, copy);
+    if (typeof head === 'object') this.#parts.rules.cache?.offerHead(dataKey, head, batches);
+    done(this.#outcome(dataKey, head));
   }
 
   #outcome<R extends RecordHead>(
     dataKey: Uint8Array,
-    record: R | 'corrupt' | 'unknown-format',
+    record: R | 'corrupt' | 'unknown-format' | undefined,
   ): ReadOutcome<R> {
+    if (record === undefined) return { kind: 'missing' };
     if (record === 'unknown-format') return { kind: 'failed', error: newerFormat() };
     const { rules } = this.#parts;
     if (record === 'corrupt') {
@@ -176,10 +139,6 @@ export class StoreReader {
       return { kind: 'missing' };
     return { kind: 'found', record };
   }
-}
-
-function keysOf(reads: readonly Pick<Pending, 'dataKey'>[]): readonly Uint8Array[] {
-  return reads.map(({ dataKey }) => dataKey);
 }
 
 function late(): Extract<ReadOutcome, { readonly kind: 'failed' }> {

@@ -5,9 +5,10 @@ import type { BatchOperation, Storage, ValueHead } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { wholeHead } from '../../env/whole-head.js';
 import { Deferred } from '../../stdx/deferred.js';
+import { whenReady, type Eventually } from '../../stdx/eventually.js';
 import { MutationQueue } from './mutation-queue.js';
 import type { Mutation, PendingMutation } from './mutation.js';
-import { readHeads, readMany, type Raw } from './read-many.js';
+import { unreadable } from './read-many.js';
 import type { Derivation } from './record-change.js';
 import type { SequenceMarkers } from './sequence-markers.js';
 import type { StoreMetrics } from './store-metrics.js';
@@ -29,11 +30,10 @@ export interface WriterParts {
 /** The flush delay that buggify injects. It is longer than a read waits for a replica. */
 const DELAYED_FLUSH_MS = 100;
 
-/**
- * Maximum records per storage read, and the bytes read after which a batch stops growing. Even a
- * small delete may read a large value.
- */
+/** Records read together, and how many of those reads may share the thread pool with clients' reads. */
 const READ_KEYS = 128;
+const DISK_READS = 16;
+/** The bytes read after which a batch stops growing. Even a small delete may read a large value. */
 const HELD_BYTES = 32 * 1024 * 1024;
 
 interface Ceiling {
@@ -138,12 +138,18 @@ export class StoreWriter {
 
   #advance(): void {
     if (this.#failed !== undefined || this.#reading) return;
-    this.#gather();
-    const unread = this.#gathering.takeUnread();
-    if (unread.length > 0) {
-      this.#read(unread);
-      return;
+    for (let unread = this.#gather(); unread.length > 0; unread = this.#gather()) {
+      const reading = this.#read(unread);
+      if (reading !== undefined) {
+        this.#resumeAfter(reading);
+        return;
+      }
+      this.#gathering.decide();
     }
+    this.#commit();
+  }
+
+  #commit(): void {
     this.#gathering.decide();
     if (this.#syncing === undefined) this.#write();
     if (!this.#busy()) this.#idle?.resolve();
@@ -154,15 +160,17 @@ export class StoreWriter {
     return this.#syncing !== undefined || this.#queue.size + gathered > 0;
   }
 
-  #gather(): void {
+  /** Moves mutations from the queue into the batch, and returns the keys that must be read. */
+  #gather(): readonly Slot[] {
+    const batch = this.#gathering;
     const mostBytes = this.#parts.storage.logUpkeep()?.batchBytes();
-    while (!this.#isShort || this.#gathering.mutations === 0) {
-      const { unread, heldBytes } = this.#gathering;
-      if (unread >= READ_KEYS || heldBytes >= HELD_BYTES) return;
-      const next = this.#queue.next(this.#gathering, mostBytes);
-      if (next === undefined) return;
-      if (!this.#expired(next.pending)) this.#gathering.add(next, this.#syncing);
+    while (batch.unread < READ_KEYS && batch.heldBytes < HELD_BYTES) {
+      if (this.#isShort && batch.mutations > 0) break;
+      const next = this.#queue.next(batch, mostBytes);
+      if (next === undefined) break;
+      if (!this.#expired(next.pending)) batch.add(next, this.#syncing);
     }
+    return batch.takeUnread();
   }
 
   #expired({ deadlineMs, done }: PendingMutation): boolean {
@@ -172,15 +180,30 @@ export class StoreWriter {
     return true;
   }
 
-  #read(slots: ReturnType<WriteBatch['takeUnread']>): void {
+  /** Reads the records of the slots from `first` on. Returns a promise if it must wait for the disk. */
+  #read(slots: readonly Slot[], first = 0): Promise<void> | undefined {
+    const batch = this.#gathering;
+    const waiting: Promise<void>[] = [];
+    let next = first;
+    while (next < slots.length && waiting.length < DISK_READS) {
+      const slot = slots[next++]!;
+      const copy = readSlot(this.#parts.storage, slot);
+      if (!(copy instanceof Promise)) batch.fill(slot, copy);
+      else waiting.push(copy.catch(unreadable).then((later) => batch.fill(slot, later)));
+    }
+    if (waiting.length === 0) return undefined;
+    return Promise.all(waiting).then(() => this.#read(slots, next));
+  }
+
+  #resumeAfter(reading: Promise<void>): void {
     const batch = this.#gathering;
     this.#reading = true;
-    void readSlots(this.#parts.storage, slots).then(
-      (copies) => {
+    void reading.then(
+      () => {
         this.#reading = false;
         if (this.#failed !== undefined) return;
-        batch.fill(slots, copies);
-        batch.decide();
+        // Gathering first would make these mutations wait for the reads of every later one.
+        this.#commit();
         this.#advance();
       },
       (error: unknown) => {
@@ -301,25 +324,10 @@ export class StoreWriter {
   }
 }
 
-/** Reads the head of each record, or the full value where it is needed. */
-async function readSlots(
-  storage: Storage,
-  slots: readonly Slot[],
-): Promise<readonly Raw<ValueHead>[]> {
-  const keysOf = (needsValue: boolean): readonly Uint8Array[] =>
-    slots.filter((slot) => slot.needsValue === needsValue).map(({ dataKey }) => dataKey);
-  const [withValue, withHead] = [keysOf(true), keysOf(false)];
-  if (withValue.length === 0) return await readHeads(storage, withHead, true);
-  const [values, heads] = await Promise.all([
-    readMany(storage, withValue),
-    withHead.length === 0 ? [] : readHeads(storage, withHead, true),
-  ]);
-  let [nextValue, nextHead] = [0, 0];
-  return slots.map(({ needsValue }) => {
-    if (!needsValue) return heads[nextHead++];
-    const value = values[nextValue++];
-    return typeof value === 'string' ? value : wholeHead(value);
-  });
+/** Reads the head of a record, or the full value where it is needed. */
+function readSlot(storage: Storage, slot: Slot): Eventually<ValueHead | undefined> {
+  const { dataKey, needsValue } = slot;
+  return needsValue ? whenReady(storage.get(dataKey), wholeHead) : storage.getHead(dataKey, true);
 }
 
 /** Bytes of keys and values. */

@@ -165,8 +165,7 @@ export class Store {
         this.#failed(error);
       },
     });
-    const { readBatches } = this.#options;
-    this.#reader = new StoreReader({ storage, clock, buggify, metrics, rules }, readBatches);
+    this.#reader = new StoreReader({ storage, clock, rules }, this.#options.diskReads);
     watermarks.writeWith((operations) => writePatiently(this, operations, clock));
   }
 
@@ -219,7 +218,7 @@ export class Store {
         const sizeBytes = record.encodedBytes;
         this.update({ update, sizeBytes, heldBytes, use: 'delete', ...mutation }, done);
       };
-      this.#reader.enqueue({
+      this.#reader.read({
         dataKey,
         deadlineMs: mutation.deadlineMs,
         headOnly: true,
@@ -314,7 +313,7 @@ export class Store {
     const error = this.#refusal();
     if (error !== undefined) done({ kind: 'failed', error });
     else
-      this.#reader.enqueue(
+      this.#reader.read(
         {
           dataKey: encodeDataKey(query),
           deadlineMs: query.deadlineMs,
@@ -333,7 +332,7 @@ export class Store {
     if (error !== undefined) done({ kind: 'failed', error });
     else {
       const { deadlineMs } = query;
-      this.#reader.enqueue(
+      this.#reader.read(
         {
           dataKey: encodeDataKey(query),
           deadlineMs,

@@ -182,15 +182,12 @@ export class WriteBatch implements BatchLoad {
     return unread;
   }
 
-  /** Supplies the read results for the keys from `takeUnread`. */
-  fill(slots: readonly Slot[], copies: readonly Raw<ValueHead>[]): void {
-    for (const [index, slot] of slots.entries()) {
-      const copy = copies[index];
-      if (typeof copy === 'object') this.#heldBytes += copy.bytes.length;
-      slot.held = copyOf(slot.dataKey, copy);
-      slot.before = slot.held;
-      if (slot.held === 'corrupt') this.#rules.onCorrupt(slot.dataKey);
-    }
+  /** Supplies the read result for a key from `takeUnread`. */
+  fill(slot: Slot, copy: Raw<ValueHead>): void {
+    if (typeof copy === 'object') this.#heldBytes += copy.bytes.length;
+    slot.held = copyOf(slot.dataKey, copy);
+    slot.before = slot.held;
+    if (slot.held === 'corrupt') this.#rules.onCorrupt(slot.dataKey);
   }
 
   /** Decides the mutations added since the last call. All their keys must have been read. */

@@ -4,6 +4,7 @@ import { LOG_FOLDER } from '../../node/store/log/log-disk.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import type { MemoryDisk } from '../memory-disk.js';
+import type { DiskStep } from '../memory-storage.js';
 import type { NodeRun } from '../node-run.js';
 import type { World } from '../run/world.js';
 import type { SimProcess } from '../sim-process.js';
@@ -38,7 +39,7 @@ export interface DiskFaultParts {
   readonly world: World;
   readonly random: Random;
   /** Duration of one operation on a healthy disk. */
-  readonly stepMs: () => number;
+  readonly stepMs: (step: DiskStep) => number;
   readonly kill: Kill;
 }
 
@@ -57,8 +58,8 @@ export class DiskFaults {
   constructor(parts: DiskFaultParts) {
     this.#world = parts.world;
     this.#parts = parts;
-    parts.world.cluster.diskDelayMs = (machine) =>
-      parts.stepMs() + (this.#slowMs.get(machine) ?? 0);
+    parts.world.cluster.diskDelayMs = (machine, step) =>
+      parts.stepMs(step) + (this.#slowMs.get(machine) ?? 0);
   }
 
   /** True if the process runs from a stale or cloned disk. */

@@ -1,5 +1,6 @@
 import type { Random } from '../../env/random.js';
 import type { MemoryDisk } from '../memory-disk.js';
+import type { DiskStep } from '../memory-storage.js';
 import type { World } from '../run/world.js';
 import type { SimProcess } from '../sim-process.js';
 import { drawnSurvivors } from '../survivors.js';
@@ -11,7 +12,7 @@ import { NetworkFaults } from './network-faults.js';
 
 export interface InjectorParts {
   /** Returns the duration of one operation on a healthy disk. */
-  readonly diskMs: () => number;
+  readonly diskMs: (step: DiskStep) => number;
   /** What the operator does on schedule. Each returns whether a node was running. */
   readonly join: () => boolean;
   readonly status: () => boolean;

@@ -64,7 +64,7 @@ export class HintWatch {
     return {
       get: (key) => storage.get(key),
       getMany: (keys) => storage.getMany(keys),
-      getHeads: (keys, forWrite) => storage.getHeads(keys, forWrite),
+      getHead: (key, forWrite) => storage.getHead(key, forWrite),
       iterate: (range) => storage.iterate(range),
       iterateHeads: (range) => storage.iterateHeads(range),
       approximateSize: (range) => storage.approximateSize(range),

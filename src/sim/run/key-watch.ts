@@ -59,10 +59,13 @@ export class KeyWatch {
 
   #watchStorage(name: string, storage: Storage): Storage {
     return replacing(storage, {
-      getMany: (keys) =>
-        observed(storage.getMany(keys), (values) => {
-          for (const [i, key] of keys.entries()) this.#tellRead(name, key, values[i]);
-        }),
+      get: (key) => {
+        const value = storage.get(key);
+        const see = (found: Uint8Array | undefined): void => this.#tellRead(name, key, found);
+        if (value instanceof Promise) return observed(value, see);
+        see(value);
+        return value;
+      },
       write: (batch, options) =>
         observed(storage.write(batch, options), () => {
           for (const operation of batch) this.#tellWrite(name, operation);

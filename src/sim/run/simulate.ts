@@ -5,6 +5,7 @@ import type { ScheduledFault } from '../faults/fault.js';
 import { FaultInjector } from '../faults/injector.js';
 import { rackOf } from '../faults/machine-list.js';
 import { randomSchedule } from '../faults/random-schedule.js';
+import type { DiskStep } from '../memory-storage.js';
 import type { NetworkOptions } from '../network.js';
 import { Scheduler } from '../scheduler.js';
 import { SimCluster } from '../sim-cluster.js';
@@ -216,7 +217,7 @@ class Simulation {
     const { seed } = this.#options;
     const disk = chanceOf(seed, 'disk');
     return new FaultInjector(this.#world, chanceOf(seed, 'faults'), {
-      diskMs: () => diskMs(disk),
+      diskMs: (step) => diskMs(disk, step),
       join: () => this.#ring.joinNow(),
       status: () => this.#views.read(),
     });
@@ -405,8 +406,12 @@ function networkOf(random: Random): NetworkOptions {
   };
 }
 
-/** A disk operation takes under a millisecond, except that one in two hundred takes up to 30 ms. */
-function diskMs(random: Random): number {
+/**
+ * A disk operation takes under a millisecond, except that one in two hundred takes up to 30 ms. Half
+ * of the reads find their bytes in memory, and return without waiting.
+ */
+function diskMs(random: Random, step: DiskStep): number {
   const lot = random.nextFloat();
+  if (step === 'read' && lot < 0.5) return 0;
   return lot > 0.995 ? random.nextFloat() * 30 : 0.05 + lot * 0.5;
 }

@@ -113,7 +113,7 @@ describe('a crash', () => {
     const count = (): void => void (answers += 1);
     const ask = (): void => {
       put(map, 'a').then(count, count);
-      map.get(utf8Encode('a')).then(count, count);
+      Promise.resolve(map.get(utf8Encode('a'))).then(count, count);
       map.approximateSize(ALL).then(count, count);
       disk.replaceFile('boot', utf8Encode('2')).then(count, count);
     };
@@ -123,7 +123,7 @@ describe('a crash', () => {
     disk.crash();
     await gate.open();
     put(map, 'a').then(count, count);
-    map.get(utf8Encode('a')).then(count, count);
+    Promise.resolve(map.get(utf8Encode('a'))).then(count, count);
     await turn();
     expect(answers).toBe(before);
     expect(await disk.readFile('boot')).toBeUndefined();

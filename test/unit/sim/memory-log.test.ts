@@ -93,14 +93,6 @@ describe('a crash during a write to a log file', () => {
     log = await disk.openLog('log');
     expect(utf8Decode(await log.read('a', 2 * PAGE, 9))).toBe('old\0\0\0');
   });
-
-  it('leaves nothing of a write that had not started', async () => {
-    await crashDuring(async () => {
-      void log.write('a', 0, pages('x'));
-      await log.write('a', PAGE, pages('y'));
-    }, only('page'));
-    expect(await pagesAfterReopen()).toBe('xb');
-  });
 });
 
 it("a killed process's unsynced write is visible after a restart, but a crash can still lose it", async () => {

@@ -22,6 +22,8 @@ const TABLES = 4096;
 const TABLE_BYTES_MAX = 32 * MIB;
 /** Threads that reads leave to log writes, index writes, flushes and password hashing. */
 const OTHER_THREADS = 4;
+/** A short queue keeps each thread busy. A long one would hold up log writes, which share it. */
+const READS_PER_THREAD = 4;
 /** Up to half of the descriptors are left to connections, but no more than this. */
 const SOCKETS_MAX = 16_384;
 const SOCKETS_PER_MEMBER = 8;
@@ -57,7 +59,7 @@ export interface NodeSizes {
   readonly openSegments: number;
   /** Set aside for tables, all of which stay open. */
   readonly openTables: number;
-  readonly storage: StorageOptions & { readonly readBatches: number };
+  readonly storage: StorageOptions & { readonly diskReads: number };
 }
 
 /** Shares out a node's memory, threads and descriptors. Every cache fills only as it is used. */
@@ -95,7 +97,7 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
       cacheBytes: Math.max(share(16, Infinity), Math.floor(leftBytes / 2)),
       writeBufferBytes,
       maxFileBytes: Math.max(MIB, Math.min(tableBytes, Math.ceil(defaultBytes / RESERVE_TABLES))),
-      readBatches: Math.max(2, machine.threads - OTHER_THREADS),
+      diskReads: READS_PER_THREAD * Math.max(2, machine.threads - OTHER_THREADS),
     },
   };
 }

@@ -64,7 +64,7 @@ export function describeSizes({ machine, sizes }: SizedNode): readonly Described
     { name: 'open tables', value: String(sizes.openTables), from: limit },
     { name: 'open segments', value: String(sizes.openSegments), from: limit },
     { name: 'I/O threads', value: String(machine.threads), from: 'cores or UV_THREADPOOL_SIZE' },
-    { name: 'read batches', value: String(storage.readBatches), from: 'I/O threads' },
+    { name: 'disk reads', value: String(storage.diskReads), from: 'I/O threads' },
   ];
 }
 

@@ -6,6 +6,8 @@ import { promisify } from 'node:util';
 import { KvError } from '../../../core/errors.js';
 import type { LogFile, LogFolder } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
+import { Deferred } from '../../../stdx/deferred.js';
+import type { Eventually } from '../../../stdx/eventually.js';
 import { withDescriptor } from './descriptors.js';
 import { makeDirectory, syncDirectory } from './directories.js';
 import { withLimitAdvice } from './full-disk.js';
@@ -30,8 +32,8 @@ export class FileLogFolder implements LogFolder {
    */
   #failed: KvError | undefined;
   #open = true;
-  /** The last requested change to each file. */
-  readonly #changing = new Map<string, Promise<void>>();
+  #changing = 0;
+  #idle: Deferred<void> | undefined;
 
   private constructor(path: string, closed: () => void, readFiles: number) {
     this.#path = path;
@@ -86,36 +88,29 @@ export class FileLogFolder implements LogFolder {
     });
   }
 
-  write(name: string, position: number, content: Uint8Array): Promise<void> {
-    return this.#change('write', name, () =>
-      this.#files.use(name, 'write', async (descriptor) => {
-        for (let written = 0; written < content.length;)
-          written += await writeSome(descriptor, content.subarray(written), position + written);
-        if (!WRITES_ARE_SYNCED) await syncData(descriptor);
-      }),
-    );
+  /** Every client write waits for this, so it does without the promises of `#change`. */
+  async write(name: string, position: number, content: Uint8Array): Promise<void> {
+    this.#beginChange();
+    const file = this.#files.take(name, 'write');
+    try {
+      const descriptor = file.opened ?? (await file.descriptor);
+      for (let written = 0; written < content.length;)
+        written += await writeSome(descriptor, content.subarray(written), position + written);
+      if (!WRITES_ARE_SYNCED) await syncData(descriptor);
+    } catch (error) {
+      throw this.#fail(`write ${name}`, error);
+    } finally {
+      this.#files.release(file, 'write');
+      this.#endChange();
+    }
   }
 
-  async read(name: string, position: number, length: number): Promise<Uint8Array> {
-    this.#check();
+  read(name: string, position: number, length: number): Eventually<Uint8Array> {
     // Unpooled, so that one value does not pin the memory of others. Also skips zero-filling.
     const content = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
-    try {
-      if (length <= INLINE_BYTES && this.#readInline(name, position, content)) return content;
-      return await this.#files.use(name, 'read', async (descriptor) => {
-        for (let found = 0; found < length;) {
-          const some = await readSome(descriptor, content.subarray(found), position + found);
-          if (some === 0) return content.slice(0, found);
-          found += some;
-        }
-        return content;
-      });
-    } catch (error) {
-      const what = `${join(this.#path, name)} cannot be read`;
-      throw isDamage(error)
-        ? new StoreDamage(`${what}: ${textOf(error)}`, error)
-        : failure(what, error);
-    }
+    const isRead =
+      length <= INLINE_BYTES && this.#open && this.#readInline(name, position, content);
+    return isRead ? content : this.#readInPool(name, position, content);
   }
 
   #readInline(name: string, position: number, content: Uint8Array): boolean {
@@ -123,8 +118,32 @@ export class FileLogFolder implements LogFolder {
     if (descriptor === undefined || !this.#inline.begin()) return false;
     try {
       return readSync(descriptor, content, 0, content.length, position) === content.length;
+    } catch {
+      // The second attempt reports the error.
+      return false;
     } finally {
       this.#inline.end();
+    }
+  }
+
+  async #readInPool(name: string, position: number, content: Uint8Array): Promise<Uint8Array> {
+    this.#check();
+    const file = this.#files.take(name, 'read');
+    try {
+      const descriptor = file.opened ?? (await file.descriptor);
+      for (let found = 0; found < content.length;) {
+        const some = await readSome(descriptor, content.subarray(found), position + found);
+        if (some === 0) return content.slice(0, found);
+        found += some;
+      }
+      return content;
+    } catch (error) {
+      const what = `${join(this.#path, name)} cannot be read`;
+      throw isDamage(error)
+        ? new StoreDamage(`${what}: ${textOf(error)}`, error)
+        : failure(what, error);
+    } finally {
+      this.#files.release(file, 'read');
     }
   }
 
@@ -166,36 +185,35 @@ export class FileLogFolder implements LogFolder {
   async close(): Promise<void> {
     if (!this.#open) return;
     this.#open = false;
-    await Promise.all(this.#changing.values());
+    if (this.#changing > 0) await (this.#idle = new Deferred()).promise;
     await this.#files.close();
     await this.#removed.close();
     this.#closed();
   }
 
-  /** Serialises changes to each file, and rejects all changes after a failure. */
   async #change(what: string, name: string, change: () => Promise<void>): Promise<void> {
-    this.#check();
-    const changed = this.#changeAfter(this.#changing.get(name), change);
-    // The caller gets the error below. The chain itself must not reject.
-    const settled = changed.catch(() => undefined);
-    this.#changing.set(name, settled);
+    this.#beginChange();
     try {
-      await changed;
+      await change();
     } catch (error) {
-      this.#failed ??= failure(`The log folder ${this.#path} cannot ${what} ${name}`, error);
-      throw this.#failed;
+      throw this.#fail(`${what} ${name}`, error);
     } finally {
-      if (this.#changing.get(name) === settled) this.#changing.delete(name);
+      this.#endChange();
     }
   }
 
-  async #changeAfter(
-    before: Promise<void> | undefined,
-    change: () => Promise<void>,
-  ): Promise<void> {
-    await before;
+  #beginChange(): void {
+    this.#check();
     if (this.#failed !== undefined) throw this.#failed;
-    await change();
+    this.#changing += 1;
+  }
+
+  #endChange(): void {
+    if (--this.#changing === 0) this.#idle?.resolve();
+  }
+
+  #fail(what: string, cause: unknown): KvError {
+    return (this.#failed ??= failure(`The log folder ${this.#path} cannot ${what}`, cause));
   }
 
   #check(): void {

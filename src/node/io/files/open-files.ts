@@ -56,17 +56,27 @@ export class OpenFiles {
 
   /** Runs `work` with a descriptor that stays open until it finishes. */
   async use<T>(name: string, use: Use, work: (descriptor: number) => Promise<T>): Promise<T> {
-    const file = this.#kept[use].get(name) ?? this.#open(name, use);
-    this.#touch(file, use);
-    file.users += 1;
+    const file = this.take(name, use);
     try {
       return await work(file.opened ?? (await file.descriptor));
     } finally {
-      file.users -= 1;
-      if (file.closed !== undefined) closeUnused(file);
-      else if (use === 'read' && isSpare(file.opened ?? 0)) void retire(this.#kept.read, file);
-      else this.#trim(use, this.#most[use]);
+      this.release(file, use);
     }
+  }
+
+  /** Returns a file whose descriptor stays open until `release`. */
+  take(name: string, use: Use): OpenFile {
+    const file = this.#kept[use].get(name) ?? this.#open(name, use);
+    this.#touch(file, use);
+    file.users += 1;
+    return file;
+  }
+
+  release(file: OpenFile, use: Use): void {
+    file.users -= 1;
+    if (file.closed !== undefined) closeUnused(file);
+    else if (use === 'read' && isSpare(file.opened ?? 0)) void retire(this.#kept.read, file);
+    else this.#trim(use, this.#most[use]);
   }
 
   /** Returns the descriptor of a file that is open for reading. It is valid until the next await. */

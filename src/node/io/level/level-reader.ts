@@ -1,5 +1,7 @@
 import type { KeyRange, StorageEntry } from '../../../env/storage.js';
 import { eachOfPages } from '../../../stdx/each-of-pages.js';
+import { asError } from '../../../stdx/as-error.js';
+import type { Eventually } from '../../../stdx/eventually.js';
 import { nextTurn } from '../turn.js';
 import type { Found } from './cursor.js';
 import type { Memtable, Visible } from './memtable.js';
@@ -20,7 +22,7 @@ export interface LevelReaderParts {
   readonly tables: LiveTables;
   readonly cache: TableCache;
   readonly onDeletions: OnDeletions;
-  /** The error that an iteration meets after `stop`. */
+  /** The error that a read meets after `stop`. */
   readonly closed: () => Error;
 }
 
@@ -36,15 +38,49 @@ interface Iteration {
 }
 
 /**
- * Reads a LevelDB without calling it, from our own memtables and its table files. Every call sees
- * one snapshot, taken when it is made. Reads throw StoreDamage or KvError KV_STORE_FAILED.
+ * Reads a LevelDB without calling it, from our own memtables and its table files. A call for several
+ * keys sees one snapshot, taken when it is made. Reads throw StoreDamage or KvError KV_STORE_FAILED.
  */
 export class LevelReader {
   readonly #parts: LevelReaderParts;
   readonly #iterations = new Set<Iteration>();
+  /** Blocks that `get` has decoded since it last yielded. */
+  #blocks = 0;
+  #yielding: Promise<void> | undefined;
+  #isStopped = false;
 
   constructor(parts: LevelReaderParts) {
     this.#parts = parts;
+  }
+
+  get(key: Uint8Array): Eventually<Uint8Array | undefined> {
+    const sought = { key, hash: bloomHash(key) };
+    for (const memtable of this.#parts.memtables()) {
+      const found = memtable.find(sought, memtable.visible);
+      if (found !== undefined) return found.value;
+    }
+    if (this.#blocks < WORK_AT_ONCE.blocks) return this.#getFromTables(sought);
+    this.#yielding ??= nextTurn().then(() => {
+      this.#blocks = 0;
+      this.#yielding = undefined;
+    });
+    return this.#yielding.then(() => {
+      if (this.#isStopped) throw this.#parts.closed();
+      return this.get(key);
+    });
+  }
+
+  #getFromTables(sought: SoughtKey): Eventually<Uint8Array | undefined> {
+    const { tables, cache } = this.#parts;
+    const { blocks } = cache.counts;
+    try {
+      const found = tables.current.find(sought);
+      this.#blocks += cache.counts.blocks - blocks;
+      if (!(found instanceof Promise)) return found?.value;
+      return found.then((later) => later?.value).finally(tables.hold().release);
+    } catch (error) {
+      return Promise.reject(asError(error));
+    }
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
@@ -109,6 +145,7 @@ export class LevelReader {
 
   /** Ends the iterations that their callers have left open. */
   async stop(): Promise<void> {
+    this.#isStopped = true;
     const open = [...this.#iterations];
     this.#iterations.clear();
     await Promise.allSettled(open.map(({ reading }) => reading));

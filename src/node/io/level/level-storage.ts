@@ -13,6 +13,7 @@ import type {
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
+import { whenReady, type Eventually } from '../../../stdx/eventually.js';
 import { noteDamage, refuseNotedDamage } from './damage-note.js';
 import { flushLog } from './flush-log.js';
 import { failed, openError } from './level-errors.js';
@@ -80,7 +81,11 @@ export class LevelStorage implements Storage {
     this.#tables = tables;
     this.#cache = cache;
     this.#flushBytes = options.writeBufferBytes * FLUSH_SHARE;
-    this.#writes = new WriteBuffer(level, (cause) => failed('write a batch', cause));
+    this.#writes = new WriteBuffer({
+      level,
+      memtable: () => this.#memtables[0]!,
+      describe: (cause) => failed('write a batch', cause),
+    });
     this.#reader = new LevelReader({
       memtables: () => this.#memtables,
       tables,
@@ -114,16 +119,16 @@ export class LevelStorage implements Storage {
     }
   }
 
-  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return (await this.getMany([key]))[0];
+  get(key: Uint8Array): Eventually<Uint8Array | undefined> {
+    return this.#stopped === undefined ? this.#reader.get(key) : Promise.reject(this.#stopped);
   }
 
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
     return this.#stopped === undefined ? this.#reader.getMany(keys) : Promise.reject(this.#stopped);
   }
 
-  async getHeads(keys: readonly Uint8Array[]): Promise<readonly (ValueHead | undefined)[]> {
-    return (await this.getMany(keys)).map(wholeHead);
+  getHead(key: Uint8Array): Eventually<ValueHead | undefined> {
+    return whenReady(this.get(key), wholeHead);
   }
 
   async write(
@@ -135,13 +140,13 @@ export class LevelStorage implements Storage {
     const memtable = this.#memtables[0]!;
     // No read may see a synced write before it is durable.
     const batch = memtable.add(operations, { isHidden: options.sync });
-    const written = this.#writes.write(operations, options);
+    const written = options.sync ? this.#writes.submit(options) : this.#writes.changed();
     const earlierFlush = memtable.sizeBytes < this.#flushBytes ? undefined : this.#flushed;
     if (earlierFlush !== undefined)
       this.flush().catch((error: unknown) => {
         this.#failure ??= error instanceof KvError ? error : failed('flush its memtable', error);
       });
-    await written;
+    if (written !== undefined) await written;
     if (options.sync) memtable.reveal(batch);
     // This bounds the number of memtables.
     if (earlierFlush !== undefined) await earlierFlush;
@@ -232,8 +237,8 @@ export class LevelStorage implements Storage {
   async flush(): Promise<void> {
     if (this.#stopped !== undefined) throw this.#stopped;
     const frozen = this.#memtables;
-    this.#memtables = [new Memtable(), ...frozen];
     const submitted = this.#writes.submit();
+    this.#memtables = [new Memtable(), ...frozen];
     const flushed = this.#flushed.then(async () => {
       await submitted;
       await flushLog(this.#path, {

@@ -32,7 +32,7 @@ export interface Visible {
 
 /**
  * The writes that are not yet in LevelDB's tables, as a skip list that keeps every version. A hash
- * table over its nodes serves lookups and overwrites.
+ * table over its nodes serves lookups and overwrites, so new nodes join the list later, in bulk.
  *
  * It lives in typed arrays, so its size does not lengthen garbage collections.
  */
@@ -44,6 +44,11 @@ export class Memtable {
   /** Pairs of a hash and a node, with linear probing. It is at most half full. */
   #table = new Int32Array(2 * 1024);
   #nodes = 0;
+  #unlinked: number[] = [];
+  /** The nodes that changed after batch `#taken`. */
+  #changed: number[] = [];
+  #taken = 0;
+  #takenBytes = 0;
   #usedWords = CHUNK_WORDS;
   #height = 1;
   #heightSeed = 1;
@@ -56,6 +61,22 @@ export class Memtable {
 
   get sizeBytes(): number {
     return this.#sizeBytes;
+  }
+
+  /** The part of `sizeBytes` that was added since the last `takeChanges`. */
+  get changedBytes(): number {
+    return this.#sizeBytes - this.#takenBytes;
+  }
+
+  /** Visits each key that changed since the last call, with its newest value, even if hidden. */
+  takeChanges(visit: (key: Uint8Array, value: Uint8Array | undefined) => void): void {
+    const changed = this.#changed;
+    this.#changed = [];
+    this.#taken = this.#visible.last;
+    this.#takenBytes = this.#sizeBytes;
+    this.#link();
+    for (const node of changed)
+      visit(this.#keyOf(node), this.#valueOf(this.#word(node, NEWEST), viewOf));
   }
 
   /** What a reader sees now. Later changes do not alter the result. */
@@ -88,6 +109,7 @@ export class Memtable {
 
   /** Returns a cursor over the newest visible version of each key. `rank` becomes its `sequence`. */
   cursor(options: Visible & { readonly reverse: boolean; readonly rank: number }): Cursor {
+    this.#link();
     let node = HEAD;
     let version = HEAD;
     const before = (key: Uint8Array): number => (this.#seek(key), this.#before[0]!);
@@ -126,14 +148,16 @@ export class Memtable {
     let node = this.#table[pair + 1]!;
     if (node === HEAD) {
       this.#table[pair] = hash;
-      this.#table[pair + 1] = node = this.#insert(key);
+      this.#table[pair + 1] = node = this.#newNode(key);
       if (4 * ++this.#nodes > this.#table.length) this.#growTable();
     }
+    const older = this.#word(node, NEWEST);
+    if (older === HEAD || this.#word(older, BATCH) <= this.#taken) this.#changed.push(node);
     const version = this.#allocate(VALUE + wordsFor(length));
     const words = this.#words[version >>> OFFSET_BITS]!;
     const at = version & OFFSET_MASK;
     words[at + BATCH] = batch;
-    words[at + OLDER] = this.#word(node, NEWEST);
+    words[at + OLDER] = older;
     words[at + LENGTH] = value === undefined ? DELETED : length;
     if (value !== undefined) this.#bytes[version >>> OFFSET_BITS]!.set(value, 4 * (at + VALUE));
     this.#setWord(node, NEWEST, version);
@@ -161,19 +185,27 @@ export class Memtable {
     }
   }
 
-  #insert(key: Uint8Array): number {
-    this.#seek(key);
+  #newNode(key: Uint8Array): number {
     const height = this.#nextHeight();
-    for (; this.#height < height; this.#height++) this.#before[this.#height] = HEAD;
     const node = this.#allocate(LINKS + height + wordsFor(key.length));
     this.#setWord(node, SHAPE, (key.length << 4) | height);
     this.#bytes[node >>> OFFSET_BITS]!.set(key, this.#keyAt(node));
-    for (let level = 0; level < height; level++) {
-      const before = this.#before[level]!;
-      this.#setWord(node, LINKS + level, this.#word(before, LINKS + level));
-      this.#setWord(before, LINKS + level, node);
-    }
+    this.#unlinked.push(node);
     return node;
+  }
+
+  #link(): void {
+    for (const node of this.#unlinked) {
+      this.#seek(this.#keyOf(node));
+      const height = this.#word(node, SHAPE) & 15;
+      for (; this.#height < height; this.#height++) this.#before[this.#height] = HEAD;
+      for (let level = 0; level < height; level++) {
+        const before = this.#before[level]!;
+        this.#setWord(node, LINKS + level, this.#word(before, LINKS + level));
+        this.#setWord(before, LINKS + level, node);
+      }
+    }
+    this.#unlinked = [];
   }
 
   /** Each level has a quarter of the nodes of the one below, chosen by a xorshift sequence. */
@@ -215,6 +247,11 @@ export class Memtable {
     return 4 * ((node & OFFSET_MASK) + LINKS + (this.#word(node, SHAPE) & 15));
   }
 
+  #keyOf(node: number): Uint8Array {
+    const at = this.#keyAt(node);
+    return this.#bytes[node >>> OFFSET_BITS]!.subarray(at, at + (this.#word(node, SHAPE) >>> 4));
+  }
+
   #versionOf(node: number, { last, hidden }: Visible): number {
     let version = this.#word(node, NEWEST);
     while (version !== HEAD) {
@@ -225,11 +262,11 @@ export class Memtable {
     return version;
   }
 
-  #valueOf(version: number): Uint8Array | undefined {
+  #valueOf(version: number, take = copyOf): Uint8Array | undefined {
     const length = this.#word(version, LENGTH);
     if (length === DELETED) return undefined;
     const at = 4 * ((version & OFFSET_MASK) + VALUE);
-    return copyOf(this.#bytes[version >>> OFFSET_BITS]!, at, at + length);
+    return take(this.#bytes[version >>> OFFSET_BITS]!, at, at + length);
   }
 
   #word(address: number, field: number): number {
@@ -251,6 +288,10 @@ export class Memtable {
     this.#usedWords += words;
     return ((this.#words.length - 1) << OFFSET_BITS) | (this.#usedWords - words);
   }
+}
+
+function viewOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  return bytes.subarray(start, end);
 }
 
 function wordsFor(bytes: number): number {

@@ -1,83 +1,75 @@
-import type { ChainedBatch, ClassicLevel } from 'classic-level';
+import type { ClassicLevel } from 'classic-level';
 import type { KvError } from '../../../core/errors.js';
-import type { BatchOperation } from '../../../env/storage.js';
-import { transientBytes } from '../../../stdx/transient-bytes.js';
+import type { Memtable } from './memtable.js';
 
 export type Level = ClassicLevel<Uint8Array, Uint8Array>;
 
-interface Buffered {
-  readonly batch: ChainedBatch<Level, Uint8Array, Uint8Array>;
-  readonly timer: NodeJS.Timeout;
-  sizeBytes: number;
-}
-
-/** Buffered writes are submitted at this size or age. */
+/** Unsynced changes are submitted at this size or age. */
 const BUFFER = { bytes: 128 * 1024, ms: 50 };
 
+export interface WriteBufferParts {
+  readonly level: Level;
+  /** The memtable that takes the writes. */
+  readonly memtable: () => Memtable;
+  readonly describe: (cause: unknown) => KvError;
+}
+
 /**
- * Orders the writes to one LevelDB. Unsynced writes resolve when they are buffered and reach LevelDB
- * together, which saves a thread hop for each.
+ * Passes the memtable's changes to one LevelDB, in order. Unsynced changes go in bulk, and only the
+ * last change to each key.
  */
 export class WriteBuffer {
-  readonly #level: Level;
-  readonly #describe: (cause: unknown) => KvError;
-  #buffered: Buffered | undefined;
+  readonly #parts: WriteBufferParts;
+  #timer: NodeJS.Timeout | undefined;
   /** Resolves when the last queued step has finished or failed. */
   #turn: Promise<unknown> = Promise.resolve();
   #lastBatch: Promise<void> = Promise.resolve();
-  /** Batch numbers: the last one submitted, and the last one applied by LevelDB. */
-  #submitted = 0;
-  #applied = 0;
+  /** Batches that are submitted but not yet applied by LevelDB. */
+  #unapplied = 0;
   /**
    * The first write failure. LevelDB remembers a failed sync but not every failure, so a later
    * write could land after a gap.
    */
   #failed: KvError | undefined;
 
-  constructor(level: Level, describe: (cause: unknown) => KvError) {
-    this.#level = level;
-    this.#describe = describe;
+  constructor(parts: WriteBufferParts) {
+    this.#parts = parts;
   }
 
   get failure(): KvError | undefined {
     return this.#failed;
   }
 
-  async write(
-    operations: readonly BatchOperation[],
-    options: { readonly sync: boolean },
-  ): Promise<void> {
-    if (this.#failed !== undefined) throw this.#failed;
-    const { sizeBytes } = this.#buffer(operations);
-    if (options.sync) {
-      await this.submit(options);
-      return;
+  /** Call it after an unsynced change. Returns a promise if the writer must wait for LevelDB. */
+  changed(): Promise<void> | undefined {
+    if (this.#parts.memtable().changedBytes < BUFFER.bytes && this.#unapplied <= 1) {
+      this.#timer ??= setTimeout(() => void this.submit(), BUFFER.ms);
+      return undefined;
     }
-    if (sizeBytes < BUFFER.bytes && this.#submitted <= this.#applied + 1) return;
     // Waiting only for earlier batches bounds memory, and lets this one overlap the next write.
     const earlier = this.#lastBatch;
     void this.submit();
-    await earlier;
+    return earlier;
   }
 
   /**
-   * Resolves when LevelDB has all writes so far. Callers may ignore the result, because a failure
+   * Resolves when LevelDB has all changes so far. Callers may ignore the result, because a failure
    * also fails every later write.
    */
   submit(options = { sync: false }): Promise<void> {
-    const buffered = this.#buffered;
-    if (buffered === undefined) return this.#lastBatch;
-    this.#buffered = undefined;
-    clearTimeout(buffered.timer);
-    this.#submitted += 1;
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    if (this.#parts.memtable().changedBytes === 0) return this.#lastBatch;
+    const batch = this.#takeBatch();
+    this.#unapplied += 1;
     this.#lastBatch = this.inTurn(async () => {
       if (this.#failed !== undefined) throw this.#failed;
       try {
-        await buffered.batch.write(options);
+        await batch?.write(options);
       } catch (error) {
-        throw this.#fail(error);
+        throw (this.#failed ??= this.#parts.describe(error));
       }
-      this.#applied += 1;
+      this.#unapplied -= 1;
     });
     return this.#lastBatch;
   }
@@ -96,38 +88,20 @@ export class WriteBuffer {
     await this.#turn;
   }
 
-  #buffer(operations: readonly BatchOperation[]): Buffered {
+  /** Returns undefined after it has set `#failed`. */
+  #takeBatch(): ReturnType<Level['batch']> | undefined {
     try {
       // A chained batch passes operations straight to LevelDB. An array batch clones them and looks
       // up their properties by name, which takes five times as long.
-      const buffered = (this.#buffered ??= {
-        batch: this.#level.batch(),
-        sizeBytes: 0,
-        timer: setTimeout(() => void this.submit(), BUFFER.ms),
+      const batch = this.#parts.level.batch();
+      this.#parts.memtable().takeChanges((key, value) => {
+        if (value === undefined) batch.del(key);
+        else batch.put(key, value);
       });
-      for (const operation of operations) {
-        const key = offHeap(operation.key);
-        if (operation.type === 'put') buffered.batch.put(key, offHeap(operation.value));
-        else buffered.batch.del(key);
-        buffered.sizeBytes += key.length + (operation.type === 'put' ? operation.value.length : 0);
-      }
-      return buffered;
+      return batch;
     } catch (error) {
-      throw this.#fail(error);
+      this.#failed ??= this.#parts.describe(error);
+      return undefined;
     }
   }
-
-  #fail(cause: unknown): KvError {
-    return (this.#failed ??= this.#describe(cause));
-  }
-}
-
-const ON_HEAP_BYTES = 64;
-
-/** V8 keeps short arrays on its heap, and would allocate a buffer for each one passed to LevelDB. */
-function offHeap(bytes: Uint8Array): Uint8Array {
-  if (bytes.length > ON_HEAP_BYTES || bytes.byteOffset > 0) return bytes;
-  const copy = transientBytes(bytes.length);
-  for (let i = 0; i < bytes.length; i++) copy[i] = bytes[i]!;
-  return copy;
 }

@@ -3,7 +3,7 @@ import type { BatchOperation, Storage } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { cacheHash } from '../../../stdx/byte-cache.js';
 import { byteText } from '../../../stdx/byte-text.js';
-import type { Move } from './evacuation.js';
+import type { BackgroundWrite, Move } from './evacuation.js';
 import type { FrameOperation } from './frame.js';
 import { decodeIndexEntry, isPlainValue, isSamePlace } from './index-entry.js';
 import type { KnownPlace, PlaceCache } from './place-cache.js';
@@ -34,6 +34,10 @@ export interface Located {
  * the index is current.
  */
 export class Locator {
+  /** The frame's operations. */
+  readonly operations: FrameOperation[] = [];
+  /** The key of each record operation, by position. Operations on the same key share it. */
+  readonly records: (Located | undefined)[] = [];
   readonly #parts: LocatorParts;
   readonly #located = new Map<string, Located>();
   #unknown: Located[] = [];
@@ -42,36 +46,46 @@ export class Locator {
     this.#parts = parts;
   }
 
+  /** Builds `operations` and `records`. Returns a promise if it must read the index. */
+  locate(writes: readonly BackgroundWrite[]): Promise<void> | undefined {
+    if (writes.every(({ moves }) => moves.length === 0)) return this.#add(writes);
+    return this.#addMoves(writes.flatMap(({ moves }) => moves)).then(() => this.#add(writes));
+  }
+
+  #add(writes: readonly BackgroundWrite[]): Promise<void> | undefined {
+    for (const { operations } of writes)
+      for (const operation of operations) {
+        this.operations.push(operation);
+        this.records.push(this.#recordOf(operation));
+      }
+    return this.#unknown.length > 0 ? this.#lookUp() : undefined;
+  }
+
+  #recordOf(operation: FrameOperation): Located | undefined {
+    if (operation.kind === 'remove') return this.#find(operation.key, undefined);
+    if (operation.kind !== 'put') return undefined;
+    return this.#find(operation.key, operation.isNew === true ? 'none' : undefined);
+  }
+
   /**
    * Converts moves to puts, skipping records whose location has changed. These puts must go first
    * in the frame, so that another write to the same key wins.
    */
-  async putsOf(moves: readonly Move[]): Promise<FrameOperation[]> {
+  async #addMoves(moves: readonly Move[]): Promise<void> {
     const records = moves.map((move) =>
       this.#find(move.key, move.isUnchanged?.(move.key) === true ? move.from : undefined),
     );
     await this.#lookUp();
-    const puts: FrameOperation[] = [];
     for (const [at, { key, value, from }] of moves.entries()) {
       const { place } = records[at]!;
       const isSame =
         typeof place === 'object' && typeof from === 'object'
           ? isSamePlace(place, from)
           : place === from;
-      if (isSame) puts.push({ kind: 'put', key, value });
+      if (!isSame) continue;
+      this.operations.push({ kind: 'put', key, value });
+      this.records.push(records[at]);
     }
-    return puts;
-  }
-
-  /** Returns the key of each record operation. Operations on the same key share it. */
-  async locate(operations: readonly FrameOperation[]): Promise<readonly (Located | undefined)[]> {
-    const records = operations.map((operation) => {
-      if (operation.kind === 'remove') return this.#find(operation.key, undefined);
-      if (operation.kind !== 'put') return undefined;
-      return this.#find(operation.key, operation.isNew === true ? 'none' : undefined);
-    });
-    if (this.#unknown.length > 0) await this.#lookUp();
-    return records;
   }
 
   /** Adds the records' changes to a batch for the index. Call it when the frame is durable. */

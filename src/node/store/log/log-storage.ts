@@ -21,6 +21,7 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { asError } from '../../../stdx/as-error.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import { eachOfPages } from '../../../stdx/each-of-pages.js';
+import { whenReady, type Eventually } from '../../../stdx/eventually.js';
 import { sizeOf } from '../store-writer.js';
 import { seal, sealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
@@ -29,6 +30,7 @@ import { checkSegment } from './check-segment.js';
 import { Collector } from './collector.js';
 import type { BackgroundWrite } from './evacuation.js';
 import { logBytesOf, NOTHING_REPLACED, type FrameOperation, type Replaced } from './frame.js';
+import type { Placed } from './frame-writer.js';
 import { decodeIndexEntry, type Place } from './index-entry.js';
 import type { KeyFiles } from './key-files.js';
 import { Locator, knownPlace, placeOf, type Located, type LocatorParts } from './locator.js';
@@ -50,7 +52,14 @@ import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 import type { RecordLog } from './record-log.js';
 import { SegmentHolds, type PersistedHold } from './segment-holds.js';
 import type { Segment, SegmentTable } from './segment-table.js';
-import { headOf, headsIn, isWholeInLog, lengthOf, ValueReader } from './value-reader.js';
+import {
+  headOf,
+  headsIn,
+  isWholeInLog,
+  lengthOf,
+  valueOrPlace,
+  ValueReader,
+} from './value-reader.js';
 
 /** Maximum entries and value bytes per page of an iteration. */
 const PAGE = { entries: 256, bytes: 256 * 1024 };
@@ -128,7 +137,7 @@ export class LogStorage implements Storage, LogUpkeep {
     this.#locating = { index, places, proposals, isRebuildable: () => this.isRebuildable() };
     this.#values = new ValueReader({
       files,
-      current: async (key) => (await proposals.getMany([key]))[0],
+      current: (key) => proposals.get(key),
     });
     this.#since.ms = parts.env.clock.monotonicMs();
     const write = (background: BackgroundWrite): Promise<void> => this.#enqueue(background);
@@ -156,52 +165,37 @@ export class LogStorage implements Storage, LogUpkeep {
     this.#migration.start();
   }
 
-  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return (await this.getMany([key]))[0];
-  }
-
-  async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
+  get(key: Uint8Array): Eventually<Uint8Array | undefined> {
+    const large = this.#largeAt(key);
+    if (large !== undefined) return this.#values.valueAt(key, large);
     const note = this.#places.reading();
-    const stored = await this.#lookUp(keys);
-    return await this.#values.values(keys, stored, (key, place) => {
+    return whenReady(this.#proposals.get(key), (held) => {
+      const stored = held && valueOrPlace(key, held);
+      if (stored === undefined || stored instanceof Uint8Array) return stored;
       this.#keysSinceLarge = 0;
-      note(key, place);
+      note(key, stored);
+      return this.#values.valueAt(key, stored);
     });
   }
 
-  async getHeads(
-    keys: readonly Uint8Array[],
-    forWrite = false,
-  ): Promise<readonly (ValueHead | undefined)[]> {
+  async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return await this.#values.values(keys, await this.#proposals.getMany(keys));
+  }
+
+  getHead(key: Uint8Array, forWrite = false): Eventually<ValueHead | undefined> {
+    const large = this.#largeAt(key);
+    if (large !== undefined) return { length: large.length, bytes: large.head };
     const note = this.#places.reading();
-    const stored = await this.#lookUp(keys);
-    return stored.map((held, at) => {
-      const key = keys[at]!;
-      if (held !== undefined && !(held instanceof Uint8Array))
-        return { length: held.length, bytes: held.head };
+    return whenReady(this.#proposals.get(key), (held) => {
       if (forWrite && isRecordKey(key)) note(key, placeOf(key, held));
       return held && headOf(key, held);
     });
   }
 
-  /** Returns each key's index entry, or the cached location of its large value. */
-  async #lookUp(
-    keys: readonly Uint8Array[],
-  ): Promise<readonly (Uint8Array | LargeValue | undefined)[]> {
-    const index = this.#proposals;
-    this.#keysSinceLarge += keys.length;
-    // The cache cannot help when all values are small.
-    if (this.#keysSinceLarge > KEYS_WITHOUT_LARGE) return await index.getMany(keys);
-    const known = keys.map((key) => this.#largeAt(key));
-    const unknown = keys.filter((_, at) => known[at] === undefined);
-    if (unknown.length === keys.length) return await index.getMany(keys);
-    const held = unknown.length === 0 ? [] : await index.getMany(unknown);
-    let next = 0;
-    return known.map((value) => value ?? held[next++]);
-  }
-
   /** Returns the cached location of a large value. */
   #largeAt(key: Uint8Array): LargeValue | undefined {
+    // The cache cannot help when all values are small.
+    if (++this.#keysSinceLarge > KEYS_WITHOUT_LARGE) return undefined;
     if (!isRecordKey(key) || isOpenKey(key)) return undefined;
     const value = this.#places.get(key);
     if (typeof value !== 'object' || value.head === undefined) return undefined;
@@ -210,10 +204,12 @@ export class LogStorage implements Storage, LogUpkeep {
   }
 
   /** Resolves when the write is durable, regardless of `sync`. */
-  async write(operations: readonly BatchOperation[]): Promise<void> {
+  write(operations: readonly BatchOperation[]): Promise<void> {
     const written = this.#enqueue({ moves: [], operations: operations.map(frameOperation) });
     const throttled = this.#collector.admit(sizeOf(operations));
-    await (throttled === undefined ? written : Promise.all([written, throttled]));
+    return throttled === undefined
+      ? written
+      : Promise.all([written, throttled]).then(() => undefined);
   }
 
   #enqueue({ moves, operations, atRest }: Omit<Write, 'done'>): Promise<void> {
@@ -435,25 +431,32 @@ export class LogStorage implements Storage, LogUpkeep {
     this.#checkpointed = { last: noted.segment, previous: this.#checkpointed.last };
   }
 
+  /**
+   * Commits one frame after another. A usual frame waits only for its write to the log, because each
+   * `await` costs more than the work around it.
+   */
   async #work(): Promise<void> {
+    const { index, log } = this.#parts;
     this.#isWorking = true;
     let writes: readonly Write[] = [];
     try {
       while (this.#queue.length > 0) {
-        if (this.#parts.log.isTurning) await this.#beginSegment();
+        if (log.isTurning) await this.#beginSegment();
         writes = this.#queue.splice(0);
-        await this.#commit(writes);
+        const locator = new Locator(this.#locating);
+        const locating = locator.locate(writes);
+        if (locating !== undefined) await locating;
+        if (locator.operations.length > 0) {
+          const entries: BatchOperation[] = [];
+          await log.append(locator.operations, this.#placing(locator, entries));
+          await index.write(this.#indexBatch(locator, entries), { sync: false });
+          locator.finish();
+          this.#collector.wake();
+        }
         if (this.#proposals.isFull || writes.some(({ atRest }) => atRest !== undefined))
           await this.#proposals.spill();
-        for (const { done, atRest } of writes) {
-          atRest?.();
-          done.resolve();
-        }
+        this.#acknowledge(writes);
         writes = [];
-        if (this.#queuedCheckpoints === 0 && this.#isCheckpointDue())
-          this.checkpoint().catch((error: unknown) => {
-            this.#fail(error, []);
-          });
       }
     } catch (error) {
       this.#fail(error, writes);
@@ -461,6 +464,17 @@ export class LogStorage implements Storage, LogUpkeep {
     this.#isWorking = false;
     this.#idle?.resolve();
     this.#idle = undefined;
+  }
+
+  #acknowledge(writes: readonly Write[]): void {
+    for (const { done, atRest } of writes) {
+      atRest?.();
+      done.resolve();
+    }
+    if (this.#queuedCheckpoints === 0 && this.#isCheckpointDue())
+      this.checkpoint().catch((error: unknown) => {
+        this.#fail(error, []);
+      });
   }
 
   /** Stops all writes, because it is unknown how much of a failed batch reached the log. */
@@ -476,18 +490,12 @@ export class LogStorage implements Storage, LogUpkeep {
     if (error instanceof StoreDamage && this.isRebuildable()) this.#fail(error, []);
   }
 
-  async #commit(writes: readonly Write[]): Promise<void> {
-    const { index, log, table, carried } = this.#parts;
-    const locator = new Locator(this.#locating);
-    const hasMoves = writes.some(({ moves }) => moves.length > 0);
-    const operations = hasMoves ? await locator.putsOf(writes.flatMap(({ moves }) => moves)) : [];
-    for (const write of writes) for (const one of write.operations) operations.push(one);
-    if (operations.length === 0) return;
-    const records = await locator.locate(operations);
-    const entries: BatchOperation[] = [];
+  /** Counts each operation as the frame is encoded, and adds the entries of raw keys to `entries`. */
+  #placing({ records }: Locator, entries: BatchOperation[]): Placed {
+    const { log, table, carried } = this.#parts;
     const { segment } = log.end;
     let next = 0;
-    await log.append(operations, (operation, place) => {
+    return (operation, place) => {
       const record = records[next++];
       const replaced = record === undefined ? NOTHING_REPLACED : this.#replace(record, place);
       const entry = applyOperation(table, segment, { operation, replaced, place });
@@ -495,15 +503,17 @@ export class LogStorage implements Storage, LogUpkeep {
       else if (entry !== undefined) entries.push(entry);
       carried.apply(operation);
       return replaced;
-    });
+    };
+  }
+
+  /** Completes the index's batch for the frame that has just become durable. */
+  #indexBatch(locator: Locator, entries: BatchOperation[]): readonly BatchOperation[] {
     locator.addEntries(entries);
-    const value = sealU48(APPLIED_KEY, log.end.number);
+    const value = sealU48(APPLIED_KEY, this.#parts.log.end.number);
     entries.push({ type: 'put', key: APPLIED_KEY, value });
-    await index.write(entries, { sync: false });
     this.#indexedBytes += sizeOf(entries);
-    locator.finish();
-    this.#since.operations += operations.length;
-    this.#collector.wake();
+    this.#since.operations += locator.operations.length;
+    return entries;
   }
 
   /** Notes a key's new location and returns the record that it replaces. */

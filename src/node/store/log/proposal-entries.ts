@@ -3,6 +3,7 @@ import type { BatchOperation, KeyRange, Storage, StorageEntry } from '../../../e
 import { byteText } from '../../../stdx/byte-text.js';
 import { compareBytes } from '../../../stdx/bytes.js';
 import { ChurnMap } from '../../../stdx/churn-map.js';
+import type { Eventually } from '../../../stdx/eventually.js';
 import type { KnownPlace } from './place-cache.js';
 
 /** More held entries than this are written to the index. */
@@ -73,6 +74,11 @@ export class ProposalEntries {
       this.#stored?.add(name);
       this.#held.delete(name);
     }
+  }
+
+  get(key: Uint8Array): Eventually<Uint8Array | undefined> {
+    const held = isOpenKey(key) ? this.#held.get(byteText(key)) : undefined;
+    return held?.entry.value ?? this.#index.get(key);
   }
 
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {

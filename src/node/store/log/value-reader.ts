@@ -1,5 +1,6 @@
 import type { HeadEntry, LogFolder, StorageEntry, ValueHead } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
+import { whenReady, type Eventually } from '../../../stdx/eventually.js';
 import {
   decodeIndexEntry,
   isInline,
@@ -16,19 +17,13 @@ const READS_AT_ONCE = 16;
 export interface ValueReaderParts {
   readonly files: Pick<LogFolder, 'read'>;
   /** Reads a key's current index entry. */
-  readonly current: (key: Uint8Array) => Promise<Uint8Array | undefined>;
+  readonly current: (key: Uint8Array) => Eventually<Uint8Array | undefined>;
 }
 
-/** A key's bytes in the index, or the cached location of its large value. */
-export type Stored = Uint8Array | Place | undefined;
-
-interface FarValue {
-  readonly index: number;
-  readonly key: Uint8Array;
-  readonly place: Place;
-}
-
-/** Resolves index entries to values. */
+/**
+ * Resolves index entries to values. An unreadable value is returned as an empty array. No record or
+ * hint is empty, so the caller sees it as corrupt and other replicas heal it.
+ */
 export class ValueReader {
   readonly #parts: ValueReaderParts;
 
@@ -36,31 +31,24 @@ export class ValueReader {
     this.#parts = parts;
   }
 
-  /**
-   * Returns the values of the keys in order. An unreadable value is returned as an empty array. No
-   * record or hint is empty, so the caller sees it as corrupt and other replicas heal it. Calls
-   * `met` for each index entry of a large value.
-   */
+  /** Returns the values of the keys in order, given their bytes in the index. */
   async values(
     keys: readonly Uint8Array[],
-    stored: readonly Stored[],
-    met?: (key: Uint8Array, place: Place) => void,
+    held: readonly (Uint8Array | undefined)[],
   ): Promise<(Uint8Array | undefined)[]> {
     const values: (Uint8Array | undefined)[] = [];
-    const far: FarValue[] = [];
-    for (const [index, key] of keys.entries()) {
-      const held = stored[index];
-      const entry = held instanceof Uint8Array ? entryOf(key, held) : held;
-      if (entry === undefined || entry instanceof Uint8Array) values.push(entry);
-      else if ('place' in entry && entry.value !== undefined) values.push(entry.value);
-      else {
-        values.push(undefined);
-        far.push({ index, key, place: 'place' in entry ? entry.place : entry });
-        if ('place' in entry) met?.(key, entry.place);
-      }
+    let waiting: Promise<void>[] = [];
+    for (const [at, key] of keys.entries()) {
+      const stored = held[at] && valueOrPlace(key, held[at]);
+      const isHere = stored === undefined || stored instanceof Uint8Array;
+      const value = isHere ? stored : this.valueAt(key, stored);
+      values.push(value instanceof Promise ? undefined : value);
+      if (value instanceof Promise) waiting.push(value.then((later) => void (values[at] = later)));
+      if (waiting.length < READS_AT_ONCE) continue;
+      await Promise.all(waiting);
+      waiting = [];
     }
-    if (far.length === 1) values[far[0]!.index] = await this.#read(far[0]!);
-    else if (far.length > 1) await this.#readAll(far, values);
+    if (waiting.length > 0) await Promise.all(waiting);
     return values;
   }
 
@@ -78,41 +66,37 @@ export class ValueReader {
     return resolved;
   }
 
-  async #readAll(far: readonly FarValue[], values: (Uint8Array | undefined)[]): Promise<void> {
-    for (let i = 0; i < far.length; i += READS_AT_ONCE) {
-      const part = far.slice(i, i + READS_AT_ONCE);
-      const read = await Promise.all(part.map((value) => this.#read(value)));
-      for (const [at, { index }] of part.entries()) values[index] = read[at];
-    }
-  }
-
   /**
    * Reads a large value. On failure it rereads the index once, because the collector may have moved
    * the value and deleted its segment.
    */
-  async #read({ key, place }: FarValue): Promise<Uint8Array | undefined> {
-    const { files } = this.#parts;
-    const value = await readAt(files, place);
-    if (value !== UNREADABLE) return value;
+  valueAt(key: Uint8Array, place: Place): Eventually<Uint8Array | undefined> {
+    return whenReady(readAt(this.#parts.files, place), (value) =>
+      value === UNREADABLE ? this.#readMoved(key, place) : value,
+    );
+  }
+
+  async #readMoved(key: Uint8Array, { segment }: Place): Promise<Uint8Array | undefined> {
     const held = await this.#parts.current(key);
-    const entry = held && entryOf(key, held);
-    if (entry === undefined || entry instanceof Uint8Array) return entry;
-    if (entry.value !== undefined) return entry.value;
-    return entry.place.segment === place.segment ? UNREADABLE : await readAt(files, entry.place);
+    const stored = held && valueOrPlace(key, held);
+    if (stored === undefined || stored instanceof Uint8Array) return stored;
+    return stored.segment === segment ? UNREADABLE : await readAt(this.#parts.files, stored);
   }
 }
 
-async function readAt(
+function readAt(
   files: ValueReaderParts['files'],
   { segment, position, length }: Place,
-): Promise<Uint8Array> {
-  try {
-    const value = await files.read(segmentName(segment), position, length);
-    return value.length === length ? value : UNREADABLE;
-  } catch (error) {
-    if (error instanceof StoreDamage) return UNREADABLE;
-    throw error;
-  }
+): Eventually<Uint8Array> {
+  const value = files.read(segmentName(segment), position, length);
+  if (!(value instanceof Promise)) return value.length === length ? value : UNREADABLE;
+  return value.then(
+    (later) => (later.length === length ? later : UNREADABLE),
+    (error: unknown) => {
+      if (error instanceof StoreDamage) return UNREADABLE;
+      throw error;
+    },
+  );
 }
 
 /** Whether the log holds a value with a valid checksum for this key at `place`. */
@@ -133,6 +117,12 @@ const UNREADABLE = new Uint8Array(0);
 function entryOf(key: Uint8Array, held: Uint8Array): IndexEntry | Uint8Array {
   if (!isRecordKey(key) || isPlainValue(held)) return held;
   return decodeIndexEntry(key, held) ?? UNREADABLE;
+}
+
+/** Returns the value that the index holds, or the location of a large one. */
+export function valueOrPlace(key: Uint8Array, held: Uint8Array): Uint8Array | Place {
+  const entry = entryOf(key, held);
+  return entry instanceof Uint8Array ? entry : (entry.value ?? entry.place);
 }
 
 /** Returns a value's head from its bytes in the index. */

@@ -98,20 +98,6 @@ describe('a writer that delays a flush', () => {
   });
 });
 
-describe('a reader that takes short batches', () => {
-  it('returns the same results', async () => {
-    await putAll();
-    const readsOf = async (): Promise<number> => {
-      const before = under.gate.steps.length;
-      expect(await Promise.all(KEYS.map((key) => under.textOf(key)))).toEqual(KEYS);
-      return under.gate.steps.length - before;
-    };
-    expect(await readsOf()).toBe(1);
-    unlikely.choose('store.short-read');
-    expect(await readsOf()).toBe(KEYS.length);
-  });
-});
-
 describe('a clock ceiling', () => {
   const start = async (): Promise<DurableHlc> => {
     const hlc = new DurableHlc({

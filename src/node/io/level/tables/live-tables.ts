@@ -87,6 +87,11 @@ export class LiveTables {
     return tables;
   }
 
+  /** Valid until the next await, unless it is held. */
+  get current(): TableSet {
+    return this.#current.set;
+  }
+
   hold(): HeldTables {
     const generation = this.#current;
     generation.readers += 1;

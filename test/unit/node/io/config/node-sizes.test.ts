@@ -26,7 +26,7 @@ function sizes(flags: Record<string, string>, machine: Partial<Machine> = {}): N
 
 it('keeps the filters, tables and segments of a billion records at hand', () => {
   const { storage, openSegments, cacheBytes } = sizes({});
-  expect(storage).toMatchObject({ maxFileBytes: 16 * MIB, readBatches: 60 });
+  expect(storage).toMatchObject({ maxFileBytes: 16 * MIB, diskReads: 240 });
   expect(storage.cacheBytes).toBeGreaterThan(2.2e9);
   expect(openSegments).toBe(40_960);
   expect(cacheBytes).toBe(2 * GIB);
