@@ -120,12 +120,24 @@ export const LIMITS = {
   /** Idle nodes that one operation dials while it looks for a connected one. */
   clientDials: 5,
   /**
-   * If the replica asked for the value is silent for this long, one full read goes to another
-   * replica.
+   * A replica is late after this many times the usual reply time. It always has `lateReplicaMinMs`,
+   * and the time that values of the usual size take at `lateReplicaBytesPerMs`.
+   */
+  lateReplicaFactor: 4,
+  lateReplicaMinMs: 2,
+  lateReplicaBytesPerMs: 32 * 1024,
+  /** The hedges that a coordinator can save up. */
+  replicaHedgeTokens: 100,
+  /**
+   * A replica that answers nothing for this long is silent, and is replaced without a hedge token.
+   * Also the wait for a replica before replies are measured.
    */
   silentReplicaMs: 50,
-  /** A silent replica is tried last for this long, or until it replies. */
-  silentPenaltyMs: 1_000,
+  /** The time between the trial reads of a late replica. It doubles with each. */
+  trialMinMs: 20,
+  trialMaxMs: 1_000,
+  /** A replica stops being late if nothing confirms it for this long. A trial read times out sooner. */
+  lateMemoryMs: 3_000,
   /**
    * The least silence after which a client treats a node as stalled, and the silence that it takes
    * for a kind of operation whose reply time it has not measured yet.
@@ -151,8 +163,8 @@ export const LIMITS = {
    * successes.
    */
   retriesPerSecond: 10,
-  /** Granularity of operation deadlines, which fire at most this late. */
-  timerStepMs: 5,
+  /** Granularity of a coordinator's hedges and deadlines, which fire at most this late. */
+  timerStepMs: 1,
   /** Maximum number of times a superseded write is restamped. */
   restamps: 32,
   /** Maximum number of times an operation is replanned after a placement change. */

@@ -16,6 +16,11 @@ export interface Clock {
    */
   after(delayMs: number, run: () => void): Timer;
   /**
+   * Called from a timer: calls `run` once the messages that have arrived are handled. Absent where
+   * messages and timers run in the order of their times.
+   */
+  afterReads?(run: () => void): void;
+  /**
    * Calls `run` as soon as the messages queued so far have been handed to the network. Absent where
    * sending takes no processor time.
    */

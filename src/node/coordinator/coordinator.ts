@@ -27,6 +27,7 @@ import { SiblingWriteOperation } from '../siblings/sibling-write.js';
 import type { ExpiryClock } from '../store/expiry-clock.js';
 import { CoordinatorMetrics, OperationStats } from './coordinator-metrics.js';
 import { CorruptHealer } from './corrupt-healer.js';
+import { Hedging } from './hedging.js';
 import { HintedHandoff } from './hinted-handoff.js';
 import { inspectCopies, type Inspection } from './inspect.js';
 import type { CorruptCopy, OperationContext } from './operation-context.js';
@@ -108,13 +109,15 @@ export class Coordinator {
     this.#writes = new OperationStats(clock);
     const timers = new OperationTimers(clock, LIMITS.timerStepMs);
     this.#missed = new HintedHandoff(parts.hints, timers);
+    const router = new ReplicaRouter(parts);
     this.#context = {
       clock,
       buggify,
       hlc,
       expiry,
       metadata,
-      router: new ReplicaRouter(parts),
+      router,
+      hedging: new Hedging(clock, router, parts.metrics),
       timers,
       metrics: this.#metrics,
       plans: () => this.#currentPlans(),
@@ -372,6 +375,7 @@ export class Coordinator {
     const tookMs = this.#tookMs(running);
     const outcome = result instanceof KvError ? result.code : 'ok';
     this.#metrics.ended(request, outcome, tookMs);
+    if (outcome === 'ok') this.#context.hedging.refill();
     const stats = isWrite(request) ? this.#writes : this.#reads;
     stats.record(running.startMs + tookMs, tookMs);
     done(result);

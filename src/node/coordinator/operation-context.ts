@@ -5,6 +5,7 @@ import type { Clock } from '../../env/clock.js';
 import type { HlcService, MetadataService } from '../services.js';
 import type { ExpiryClock } from '../store/expiry-clock.js';
 import type { CoordinatorMetrics } from './coordinator-metrics.js';
+import type { Hedging } from './hedging.js';
 import type { OperationTimers } from './operation-timers.js';
 import type { ReplicaOutcome } from './replica-outcome.js';
 import type { ReplicaPlanCache } from './replica-plan-cache.js';
@@ -27,6 +28,7 @@ export interface OperationContext {
   readonly expiry: ExpiryClock;
   readonly metadata: MetadataService;
   readonly router: ReplicaRouter;
+  readonly hedging: Hedging;
   readonly timers: OperationTimers;
   readonly metrics: CoordinatorMetrics;
   /** Replica plans for the latest epoch; undefined until the node joins a cluster. */

@@ -21,12 +21,20 @@ export class OperationTimer {
 
 /** A power of two, so that the low bits of a tick select its slot. */
 const SLOTS = 512;
+/** A wake-up that is late by more than this shows that the process stalled. */
+const STALLED_MS = 2;
+/** After a stall, the replicas get the lost time back, up to this much. */
+const GRACE_MS = 5;
 
 /**
  * Multiplexes all operation deadlines of a node onto one environment timer.
  *
  * This is a hashed timing wheel (Varghese and Lauck, 1987), so setting and cancelling cost O(1). A
- * timer fires up to one tick late, never early.
+ * timer fires up to one tick late, never early. The node wakes for the earliest timer only, not for
+ * every tick.
+ *
+ * A node must not blame its own stall on others. So replies that have arrived are handled before a
+ * timer fires, and after a stall the requests that could not leave get a moment too.
  */
 export class OperationTimers {
   readonly #clock: Clock;
@@ -37,6 +45,7 @@ export class OperationTimers {
   /** The last tick processed. */
   #cursor = 0;
   #armed: { readonly tick: number; readonly timer: Timer } | undefined;
+  #wasStalled = false;
 
   constructor(clock: Clock, stepMs: number) {
     this.#clock = clock;
@@ -60,7 +69,8 @@ export class OperationTimers {
     timer.tick = tick;
     this.#slotOf(tick).add(timer);
     this.#size += 1;
-    if (this.#armed === undefined || tick < this.#armed.tick) this.#arm(tick);
+    if (this.#armed === undefined || (tick < this.#armed.tick && !this.#wasStalled))
+      this.#arm(tick);
   }
 
   /** Cancels the timer if it is pending. */
@@ -74,22 +84,39 @@ export class OperationTimers {
   /** Cancels all timers. */
   close(): void {
     for (const slot of this.#slots) for (const timer of slot.toArray()) this.cancel(timer);
-    this.#armed?.timer.cancel();
-    this.#armed = undefined;
+    this.#disarm();
   }
 
   #arm(tick: number): void {
     this.#armed?.timer.cancel();
     const delayMs = Math.max(0, tick * this.#stepMs - this.#clock.monotonicMs());
     const timer = this.#clock.after(delayMs, () => {
-      this.#armed = undefined;
-      this.#run();
+      this.#wake(tick);
     });
     this.#armed = { tick, timer };
   }
 
-  #run(): void {
-    const now = this.#tickOf(this.#clock.monotonicMs());
+  #wake(tick: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    const now = this.#tickOf(nowMs);
+    const lostMs = nowMs - tick * this.#stepMs;
+    // Only once in a row, or a busy node would never fire a timer.
+    this.#wasStalled = lostMs > STALLED_MS && !this.#wasStalled && this.#size > 0;
+    if (this.#wasStalled) this.#arm(Math.ceil((nowMs + Math.min(lostMs, GRACE_MS)) / this.#stepMs));
+    else if (this.#size === 0 || this.#clock.afterReads === undefined) this.#run(now);
+    else
+      this.#clock.afterReads(() => {
+        this.#run(now);
+      });
+  }
+
+  #disarm(): void {
+    this.#armed?.timer.cancel();
+    this.#armed = undefined;
+  }
+
+  #run(now: number): void {
+    this.#disarm();
     // After a long stall, visit each slot once rather than once per revolution.
     const first = Math.max(this.#cursor + 1, now - SLOTS + 1);
     this.#cursor = Math.max(this.#cursor, now);
@@ -101,7 +128,9 @@ export class OperationTimers {
   }
 
   #runSlot(tick: number, now: number): void {
-    for (const timer of this.#slotOf(tick).toArray()) {
+    const slot = this.#slotOf(tick);
+    if (slot.first === undefined) return;
+    for (const timer of slot.toArray()) {
       // Skip timers of a later revolution. A timer that a callback resets is also due after `now`.
       if (timer.tick === undefined || timer.tick > now) continue;
       this.cancel(timer);

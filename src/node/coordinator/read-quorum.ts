@@ -109,11 +109,30 @@ export class ReadQuorum {
     state.answer = undefined;
   }
 
-  /** Marks replicas with outstanding requests as late, so that the next step queries others. */
-  silence(): void {
-    for (const state of this.#replicas) {
-      if (state.status === 'asked' || state.awaitsRecord) state.late = true;
-    }
+  /** Whether the replica owes a reply and is not yet late. */
+  isAwaited(replica: number): boolean {
+    const { status, awaitsRecord, late } = this.#replicas[replica]!;
+    return (status === 'asked' || awaitsRecord) && !late;
+  }
+
+  /** Marks an awaited replica as late, so that the next step queries another. */
+  markLate(replica: number): void {
+    if (this.isAwaited(replica)) this.#replicas[replica]!.late = true;
+  }
+
+  /** Whether a late replica has still not replied. */
+  hasLate(): boolean {
+    return this.#replicas.some(({ status, late }) => late && status !== 'lost');
+  }
+
+  /** Whether a replica that counts towards the level has not been queried. */
+  hasSpare(): boolean {
+    const { order, requirement } = this.#plan;
+    return order.some(
+      (replica) =>
+        this.#replicas[replica]!.status === 'unasked' &&
+        requirement.groups.some(({ members }) => members.includes(replica)),
+    );
   }
 
   /** Returns the next step. Any requests in it are assumed to be sent. */

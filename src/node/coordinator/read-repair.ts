@@ -2,6 +2,7 @@ import type { DataReply, DataRequest } from '../../core/messages.js';
 import { digestOf } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { Stamp } from '../../core/version/version.js';
+import type { Waiter } from './hedging.js';
 import {
   observeReply,
   outcomesOf,
@@ -9,6 +10,7 @@ import {
   type OperationContext,
   type Replied,
 } from './operation-context.js';
+import { OperationTimer, type Timed } from './operation-timers.js';
 import type { ReadQuorum } from './read-quorum.js';
 import type { ReplicaOutcome } from './replica-outcome.js';
 import type { Route } from './route.js';
@@ -26,7 +28,7 @@ export interface WriteBack extends WriteBackPlan {
   readonly confirms: (reply: DataReply) => boolean;
 }
 
-/** Delay that buggify injects before a write-back. Longer than a read waits for a slow replica. */
+/** Delay that buggify injects before a write-back. */
 const DELAYED_SPREAD_MS = 100;
 
 /** The result of a write-back. */
@@ -60,11 +62,14 @@ export interface ReadRepairTask {
  * It starts with the replicas known to be stale. If one of them fails or is slow, it also sends to
  * the rest of the plan.
  */
-export class ReadRepair {
+export class ReadRepair implements Timed, Waiter {
+  readonly requestKind = 'write';
   readonly #context: OperationContext;
   readonly #task: ReadRepairTask;
   readonly #askedAtMs: (number | undefined)[];
   readonly #replies: (Replied | undefined)[];
+  readonly #timer = new OperationTimer(this);
+  #isHedged = false;
   #ended = false;
 
   constructor(context: OperationContext, task: ReadRepairTask) {
@@ -93,16 +98,36 @@ export class ReadRepair {
   #begin(): void {
     for (const replica of this.#task.spread.targets) this.#send(replica);
     this.#judge();
+    const asked = { plan: this.#task.attempt.plan, askedAtMs: this.#askedAtMs };
+    this.#wakeAt(this.#context.hedging.lateAtMs(asked, this));
   }
 
-  /** Sends to the spare replicas too, because the first targets are slow. */
-  onSilence(): void {
-    this.#recruit();
+  /** Sends to the spare replicas too, if one of the first targets is late. */
+  onTimer(): void {
+    const { attempt, trace } = this.#task;
+    const asked = { plan: attempt.plan, askedAtMs: this.#askedAtMs };
+    const { late, isHedge, nextMs } = this.#context.hedging.judge(
+      asked,
+      this,
+      trace ? [trace] : [],
+    );
+    this.#isHedged = isHedge;
+    if (late.length > 0) this.#recruit();
+    else this.#wakeAt(nextMs);
+  }
+
+  isAwaited(replica: number): boolean {
+    return this.#replies[replica] === undefined;
+  }
+
+  hasSpare(): boolean {
+    return this.#spares().length > 0;
   }
 
   /** Stops sending. `onEnd` will not be called. */
   cancel(): void {
     this.#ended = true;
+    this.#context.timers.cancel(this.#timer);
   }
 
   /**
@@ -119,6 +144,11 @@ export class ReadRepair {
       askedAtMs: wasSent.map((sent, i) => (sent ? this.#askedAtMs[i] : attempt.askedAtMs[i])),
       replies: wasSent.map((sent, i) => (sent ? this.#replies[i] : attempt.replies[i])),
     });
+  }
+
+  #wakeAt(atMs: number): void {
+    if (!this.#ended && atMs < this.#task.deadlineMs && this.hasSpare())
+      this.#context.timers.set(this.#timer, atMs);
   }
 
   #send(replica: number): void {
@@ -178,7 +208,10 @@ export class ReadRepair {
   }
 
   #end(end: ReadRepairEnd): void {
-    this.#ended = true;
+    const { targets } = this.#task.spread;
+    if (this.#isHedged && end.kind === 'spread' && targets.some((one) => this.isAwaited(one)))
+      this.#context.hedging.won();
+    this.cancel();
     this.#task.onEnd(end);
   }
 }

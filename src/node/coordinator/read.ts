@@ -9,6 +9,7 @@ import { decodeRecord, digestOf, isSetRecord } from '../../core/version/record-c
 import type { StoredRecord } from '../../core/version/record.js';
 import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
+import { formatDuration } from '../../stdx/duration.js';
 import { filled } from '../../stdx/filled.js';
 import {
   lastExpiryMs,
@@ -16,6 +17,7 @@ import {
   unionOf,
   type SiblingView,
 } from '../siblings/sibling-read.js';
+import type { Waiter } from './hedging.js';
 import {
   observeReply,
   outcomesOf,
@@ -98,7 +100,9 @@ export interface ReadTask {
  * older version. For a moving key, the write-back must meet the level among both old and new
  * owners.
  */
-export class ReadOperation implements Timed {
+export class ReadOperation implements Timed, Waiter {
+  readonly requestKind = 'read';
+  readonly isImpatient: boolean;
   readonly #context: OperationContext;
   readonly #task: ReadTask;
   readonly #timer = new OperationTimer(this);
@@ -108,6 +112,7 @@ export class ReadOperation implements Timed {
   #advancing = false;
   /** Requests sent so far. */
   #asked = 0;
+  #isHedged = false;
   #replans = 0;
   #finished = false;
 
@@ -115,6 +120,7 @@ export class ReadOperation implements Timed {
     this.#context = context;
     this.#task = task;
     this.#token = tokenOf(task.question.key);
+    this.isImpatient = context.buggify('coordinator.early-silence');
   }
 
   start(): void {
@@ -124,15 +130,28 @@ export class ReadOperation implements Timed {
   /** Fires when a replica is slow or the deadline has passed. */
   onTimer(): void {
     const attempt = this.#attempt;
-    if (attempt === undefined || this.#remainingMs() <= 0) {
+    // A write-back has its own timer for slow replicas.
+    if (attempt === undefined || this.#spread !== undefined || this.#remainingMs() <= 0) {
       this.#fail();
       return;
     }
-    // Set the deadline first: querying a spare, which may also be slow, overrides it with a shorter
-    // timer.
-    this.#awaitDeadline();
-    if (this.#spread === undefined) this.#onSilence(attempt);
-    else this.#spread.onSilence();
+    const { hedging, metrics } = this.#context;
+    const { trace } = this.#task;
+    const { late, isHedge, nextMs } = hedging.judge(attempt, this, trace ? [trace] : []);
+    this.#isHedged ||= isHedge;
+    this.#wakeAt(nextMs);
+    const asked = this.#asked;
+    for (const replica of late) attempt.quorum.markLate(replica);
+    this.#advance(attempt);
+    if (this.#asked > asked) metrics.silentRetries.inc();
+  }
+
+  isAwaited(replica: number): boolean {
+    return this.#attempt?.quorum.isAwaited(replica) === true;
+  }
+
+  hasSpare(): boolean {
+    return this.#attempt?.quorum.hasSpare() === true;
   }
 
   #plan(): void {
@@ -152,14 +171,16 @@ export class ReadOperation implements Timed {
       alive: route.alive,
       what: 'read',
     });
+    if (this.#task.trace !== undefined) traceLate(this.#context, this.#task.trace, attempt);
     this.#advance(attempt);
+    this.#context.router.sendTrials(route, question.key);
   }
 
-  #orderOf({ plan, alive, preferred }: Route): readonly number[] {
-    const order = this.#context.router.orderOf(plan, alive, preferred);
+  #orderOf(route: Route): readonly number[] {
+    const order = this.#context.router.orderOf(route, 'read');
     const { exclude } = this.#task.question;
     if (exclude.length === 0) return order;
-    return order.filter((replica) => !exclude.includes(plan.replicas[replica]!.nodeId));
+    return order.filter((replica) => !exclude.includes(route.plan.replicas[replica]!.nodeId));
   }
 
   /**
@@ -169,8 +190,12 @@ export class ReadOperation implements Timed {
   #advance(attempt: ReadAttempt): void {
     if (this.#advancing) return;
     this.#advancing = true;
+    const asked = this.#asked;
     while (attempt === this.#attempt && this.#spread === undefined && this.#step(attempt));
     this.#advancing = false;
+    // A read that the local cache has answered needs no timer.
+    if (this.#asked > asked && attempt === this.#attempt && this.#spread === undefined)
+      this.#wakeAt(this.#context.hedging.lateAtMs(attempt, this));
   }
 
   /** Runs one step. Returns false if further progress needs a reply or a timer. */
@@ -180,7 +205,6 @@ export class ReadOperation implements Timed {
       case 'wait':
         return false;
       case 'ask':
-        this.#awaitSilence();
         for (const ask of step.asks) {
           if (attempt !== this.#attempt) break;
           this.#asked += 1;
@@ -188,9 +212,11 @@ export class ReadOperation implements Timed {
         }
         return true;
       case 'agreed':
+        this.#countWin(attempt);
         this.#judgeExpiry(attempt, agreementOf(attempt, step.from));
         return false;
       case 'differ':
+        this.#countWin(attempt);
         this.#reconcile(attempt, step.newest);
         return false;
       case 'impossible':
@@ -224,8 +250,6 @@ export class ReadOperation implements Timed {
     const step = trace?.begin(router.nameOf(nodeId), what);
     router.send(nodeId, { request, remainingMs: this.#remainingMs() }, (reply) => {
       observeReply(context, reply);
-      if (reply.kind !== 'failed') router.noteAnswer(nodeId);
-      else if (reply.code === 'KV_STORE_FAILED') router.noteSilence(nodeId);
       const verified = verifyReply(attempt.dataKey, reply);
       if (verified.reply.kind === 'corrupt')
         context.reportCorrupt({ namespace: route.namespace.name, key, nodeId });
@@ -251,16 +275,8 @@ export class ReadOperation implements Timed {
     this.#advance(attempt);
   }
 
-  #onSilence(attempt: ReadAttempt): void {
-    const { router, metrics } = this.#context;
-    for (const replica of attempt.order) {
-      const silent = attempt.askedAtMs[replica] !== undefined && !attempt.replies[replica];
-      if (silent) router.noteSilence(attempt.plan.replicas[replica]!.nodeId);
-    }
-    const asked = this.#asked;
-    attempt.quorum.silence();
-    this.#advance(attempt);
-    if (this.#asked > asked) metrics.silentRetries.inc();
+  #countWin({ quorum }: ReadAttempt): void {
+    if (this.#isHedged && quorum.hasLate()) this.#context.hedging.won();
   }
 
   #reconcile(attempt: ReadAttempt, newest: readonly number[]): void {
@@ -334,7 +350,7 @@ export class ReadOperation implements Timed {
         else this.#fail();
       },
     });
-    this.#awaitSilence();
+    this.#wakeAt(deadlineMs);
     this.#spread.start();
   }
 
@@ -354,10 +370,11 @@ export class ReadOperation implements Timed {
       return;
     }
     this.#attempt = undefined;
+    this.#spread?.cancel();
     this.#spread = undefined;
     this.#replans += 1;
     this.#context.metrics.replans.inc();
-    this.#awaitDeadline();
+    this.#wakeAt(this.#task.deadlineMs);
     void this.#context.metadata.catchUp(epoch, this.#remainingMs()).then(
       () => {
         if (!this.#finished) this.#plan();
@@ -399,20 +416,27 @@ export class ReadOperation implements Timed {
     this.#task.done(result);
   }
 
-  #awaitSilence(): void {
-    const { timers, clock, buggify } = this.#context;
-    const patienceMs = buggify('coordinator.early-silence') ? 0 : LIMITS.silentReplicaMs;
-    const silenceMs = clock.monotonicMs() + patienceMs;
-    timers.set(this.#timer, Math.min(this.#task.deadlineMs, silenceMs));
-  }
-
-  #awaitDeadline(): void {
-    this.#context.timers.set(this.#timer, this.#task.deadlineMs);
+  #wakeAt(atMs: number): void {
+    this.#context.timers.set(this.#timer, Math.min(this.#task.deadlineMs, atMs));
   }
 
   /** Negative after the deadline. */
   #remainingMs(): number {
     return this.#task.deadlineMs - this.#context.clock.monotonicMs();
+  }
+}
+
+/** Records in the trace which replicas rank last. */
+function traceLate(
+  { router, clock }: OperationContext,
+  trace: TraceRecorder,
+  { plan, order }: ReadAttempt,
+): void {
+  for (const replica of order) {
+    const { nodeId } = plan.replicas[replica]!;
+    const forMs = router.monitor.lateForMs(nodeId, 'read', clock.monotonicMs());
+    if (forMs !== undefined)
+      trace.note(router.nameOf(nodeId), 'ranks last', `late for ${formatDuration(forMs)}`);
   }
 }
 

@@ -2,39 +2,63 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
-import type { LivenessService, PeerDirectory, ReplicaService } from '../services.js';
+import type {
+  HlcService,
+  LivenessService,
+  MetadataService,
+  PeerDirectory,
+  ReplicaService,
+} from '../services.js';
 import { oversizedReply } from '../siblings/oversized-set.js';
+import { ReplicaMonitor, type RequestKind } from './replica-monitor.js';
 import type { ReplicaSighting } from './replica-outcome.js';
 import type { ReplicaPlan } from './replica-plan.js';
 
 export interface ReplicaRouterParts {
   readonly ownId: NodeId;
   readonly clock: Clock;
+  readonly hlc: Pick<HlcService, 'read'>;
+  readonly metadata: Pick<MetadataService, 'current'>;
   readonly liveness: LivenessService;
   readonly peers: PeerDirectory;
   readonly replica: ReplicaService;
 }
 
+/** The replicas to rank. */
+interface Candidates {
+  readonly plan: ReplicaPlan;
+  /** Indexed by plan position. */
+  readonly alive: readonly boolean[];
+  /** The replicas that count in both owner sets. */
+  readonly preferred: readonly number[] | undefined;
+}
+
 /** Ranking penalties, in milliseconds added to a replica's round-trip time. They are cumulative. */
 const PENALTY_MS = {
-  countsOnce: 5_000,
+  countsOnce: 4_000,
+  /** A brief delay is no reason to turn to another data centre, or to a suspect node. */
+  brieflyLate: 5_000,
   otherDc: 10_000,
   notReady: 100_000,
   suspect: 200_000,
-  silent: 400_000,
+  late: 400_000,
+  silent: 800_000,
 };
+
+/** Each unanswered read of a peer can add a millisecond, up to this many. */
+const SPREAD_MAX = 500;
 
 /**
  * Tracks which replicas are alive, ranks them, and sends them requests. Calls the local replica
  * directly.
  */
 export class ReplicaRouter {
+  readonly monitor: ReplicaMonitor;
   readonly #parts: ReplicaRouterParts;
-  /** For each slow replica, the time until which it ranks last. */
-  readonly #silentUntilMs = new Map<NodeId, number>();
 
   constructor(parts: ReplicaRouterParts) {
     this.#parts = parts;
+    this.monitor = new ReplicaMonitor(parts.clock, parts.metadata);
   }
 
   get ownId(): NodeId {
@@ -52,22 +76,24 @@ export class ReplicaRouter {
 
   /**
    * Ranks the live replicas: the local node first, then the nearest that is up, connected and not
-   * recently slow. Preferred replicas, which count in both owner sets, rank ahead of others in
-   * their data centre.
+   * late with requests of this kind. Preferred replicas rank ahead of others in their data centre.
    */
-  orderOf(
-    plan: ReplicaPlan,
-    alive: readonly boolean[],
-    preferred: readonly number[] | undefined,
-  ): readonly number[] {
+  orderOf({ plan, alive, preferred }: Candidates, kind: RequestKind): readonly number[] {
     const order: number[] = [];
     const costs: number[] = [];
-    const localDc = plan.replicas.find(({ nodeId }) => nodeId === this.ownId)?.dc;
+    const localDc = this.monitor.dcOf(this.ownId);
+    const nowMs = this.#parts.clock.monotonicMs();
+    // All its reads could overload the one peer that stands in for a late local replica.
+    const isSpread = this.monitor.lateForMs(this.ownId, kind, nowMs) !== undefined;
     for (let replica = 0; replica < alive.length; replica++) {
       const { nodeId, dc } = plan.replicas[replica]!;
       if (alive[replica] !== true) continue;
       const cost =
         this.#costOf(nodeId) +
+        (isSpread && nodeId !== this.ownId
+          ? Math.min(SPREAD_MAX, this.monitor.owedReads(nodeId))
+          : 0) +
+        this.#latePenaltyOf(nodeId, kind, nowMs) +
         (localDc === undefined || dc === localDc ? 0 : PENALTY_MS.otherDc) +
         (preferred === undefined || preferred.includes(replica) ? 0 : PENALTY_MS.countsOnce);
       let at = order.length;
@@ -96,33 +122,51 @@ export class ReplicaRouter {
     return { name, state, forMs };
   }
 
-  /** Sends a request to a replica. Calls `done` exactly once, possibly synchronously. */
+  /** Sends a request to a replica, and times it. Calls `done` exactly once, possibly synchronously. */
   send(
     nodeId: NodeId,
     envelope: { readonly request: DataRequest; readonly remainingMs: number },
     done: (reply: DataReply) => void,
   ): void {
     const { request, remainingMs } = envelope;
+    const kind = kindOf(request);
+    const timed = kind === undefined ? done : this.monitor.timed(nodeId, kind, done);
     if (nodeId === this.ownId) {
-      this.#parts.replica.handle(request, remainingMs, done);
+      this.#parts.replica.handle(request, remainingMs, timed);
       return;
     }
     const link = this.#parts.peers.linkTo(nodeId);
     const oversized = request.kind === 'write' ? oversizedReply(request.record) : undefined;
-    if (oversized !== undefined) done(oversized);
+    if (oversized !== undefined) timed(oversized);
     else if (link === undefined)
-      done({ kind: 'failed', code: 'KV_UNREACHABLE', message: 'no address is known' });
-    else link.data(request, remainingMs, done);
+      timed({ kind: 'failed', code: 'KV_UNREACHABLE', message: 'no address is known' });
+    else link.data(request, remainingMs, timed);
   }
 
-  /** Ranks a slow replica last for a while. */
-  noteSilence(nodeId: NodeId): void {
-    this.#silentUntilMs.set(nodeId, this.#parts.clock.monotonicMs() + LIMITS.silentPenaltyMs);
-  }
-
-  /** Clears the slowness penalty of a replica that replied. */
-  noteAnswer(nodeId: NodeId): void {
-    if (this.#silentUntilMs.size > 0) this.#silentUntilMs.delete(nodeId);
+  /**
+   * Reads a key from each late replica that is due for a trial. No operation waits for the reply,
+   * which only shows whether the replica has recovered.
+   */
+  sendTrials({ plan, alive }: Omit<Candidates, 'preferred'>, key: Uint8Array): void {
+    const { clock, hlc } = this.#parts;
+    const { epoch, namespace, replicas } = plan;
+    const nowMs = clock.monotonicMs();
+    for (let replica = 0; replica < replicas.length; replica++) {
+      const { nodeId } = replicas[replica]!;
+      if (alive[replica] !== true || !this.monitor.takeTrial(nodeId, nowMs)) continue;
+      const stamp = hlc.read();
+      // A cached record would hide a slow disk.
+      const request = {
+        kind: 'read',
+        epoch,
+        namespace,
+        key,
+        mode: 'value',
+        stamp,
+        skipsCache: true,
+      } as const;
+      this.send(nodeId, { request, remainingMs: LIMITS.requestMs }, () => undefined);
+    }
   }
 
   #isAlive(nodeId: NodeId): boolean {
@@ -135,18 +179,40 @@ export class ReplicaRouter {
     return state !== undefined && state !== 'broken';
   }
 
+  /** Replicas that are all late keep their usual order, so an overload does not herd the reads. */
+  #latePenaltyOf(nodeId: NodeId, kind: RequestKind, nowMs: number): number {
+    const lateForMs = this.monitor.lateForMs(nodeId, kind, nowMs);
+    if (lateForMs === undefined) return 0;
+    if (lateForMs < LIMITS.silentReplicaMs) return PENALTY_MS.brieflyLate;
+    return this.monitor.silentAtMs(nodeId) <= nowMs ? PENALTY_MS.silent : PENALTY_MS.late;
+  }
+
   #costOf(nodeId: NodeId): number {
-    const silent = this.#isSilent(nodeId) ? PENALTY_MS.silent : 0;
-    if (nodeId === this.ownId) return silent;
+    if (nodeId === this.ownId) return 0;
     const link = this.#parts.peers.linkTo(nodeId);
     const roundTripMs = link?.roundTripMs() ?? 1;
     const notReady = link?.state() === 'ready' ? 0 : PENALTY_MS.notReady;
     const suspect = this.#parts.liveness.stateOf(nodeId) === 'up' ? 0 : PENALTY_MS.suspect;
-    return roundTripMs + notReady + suspect + silent;
+    return roundTripMs + notReady + suspect;
   }
+}
 
-  #isSilent(nodeId: NodeId): boolean {
-    const untilMs = this.#silentUntilMs.get(nodeId);
-    return untilMs !== undefined && untilMs > this.#parts.clock.monotonicMs();
+/** Returns undefined for a request that no client waits for, whose time says little. */
+function kindOf(request: DataRequest): RequestKind | undefined {
+  switch (request.kind) {
+    case 'read':
+      // Raising the expiry watermark needs a sync.
+      return request.expiredMs === undefined ? 'read' : 'write';
+    case 'write':
+      return request.background === true ? undefined : 'write';
+    case 'assign':
+      return 'write';
+    case 'discard':
+      return undefined;
+    case 'serial': {
+      const { kind } = request.question;
+      if (kind === 'inspect' || kind === 'prepare') return 'read';
+      return kind === 'accept' || kind === 'forward' ? 'write' : undefined;
+    }
   }
 }

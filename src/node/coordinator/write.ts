@@ -12,6 +12,7 @@ import { compareVersions, formatVersion, type Version } from '../../core/version
 import { filled } from '../../stdx/filled.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
 import type { HlcService } from '../services.js';
+import type { Waiter } from './hedging.js';
 import type { HintedHandoff, SentWrite } from './hinted-handoff.js';
 import {
   observeReply,
@@ -65,7 +66,8 @@ export interface WriteTask {
  * an attempt looks fresh even if another node acknowledged the operation long ago. Restamping it
  * would resurrect a value that has since been overwritten.
  */
-export class WriteOperation implements Timed, AttemptOwner {
+export class WriteOperation implements Timed, AttemptOwner, Waiter {
+  readonly requestKind = 'write';
   readonly context: OperationContext;
   readonly trace: TraceRecorder | undefined;
   readonly #missed: HintedHandoff;
@@ -108,8 +110,25 @@ export class WriteOperation implements Timed, AttemptOwner {
     }
     this.context.timers.set(this.#timer, this.#task.deadlineMs);
     const verdict = attempt.quorum.verdictOfReplies();
-    if (verdict === 'superseded') this.#superseded(attempt);
+    if (verdict === 'superseded') this.#restampIfLate(attempt);
     else if (verdict === 'impossible' && takesHints(attempt)) this.#handOver(attempt);
+  }
+
+  isAwaited(replica: number): boolean {
+    return this.#attempt?.quorum.states[replica] === 'pending';
+  }
+
+  /** A restamp sends the write again. */
+  hasSpare(): boolean {
+    return true;
+  }
+
+  #restampIfLate(attempt: WriteAttempt): void {
+    const { context, trace } = this;
+    const { late, isHedge, nextMs } = context.hedging.judge(attempt, this, trace ? [trace] : []);
+    if (isHedge) context.hedging.won();
+    if (late.length > 0) this.#superseded(attempt);
+    else this.#wakeAt(nextMs);
   }
 
   #plan(): void {
@@ -171,7 +190,8 @@ export class WriteOperation implements Timed, AttemptOwner {
 
   #send(attempt: WriteAttempt): void {
     this.#attempt = attempt;
-    if (takesHints(attempt)) this.#expectSilence(this.remainingMs() / 2);
+    // A hint is more likely to succeed than replicas that are silent for this long.
+    if (takesHints(attempt)) this.#wakeAt(this.#task.deadlineMs - this.remainingMs() / 2);
     sendWrite(this, attempt);
     // With no live replica, no reply will arrive.
     if (attempt === this.#attempt && takesHints(attempt)) this.#judge(attempt);
@@ -187,21 +207,19 @@ export class WriteOperation implements Timed, AttemptOwner {
       return;
     }
     attempt.quorum.settle(replica, settlementOf(reply));
-    if (reply.kind === 'superseded') this.#expectSilence(LIMITS.silentReplicaMs);
     this.#judge(attempt);
+    // Pending replicas may still meet the level, but once they are late, a restamp is quicker.
+    if (attempt !== this.#attempt || !attempt.quorum.states.includes('superseded')) return;
+    if (attempt.quorum.verdictOfReplies() === 'superseded')
+      this.#wakeAt(this.context.hedging.lateAtMs(attempt, this));
   }
 
   onLateReply(attempt: WriteAttempt, replica: number, reply: DataReply): void {
     this.#missed.replied(attempt, replica, reply);
   }
 
-  /**
-   * Limits the wait for pending replicas. They may still meet the level, but if they are slow, a
-   * restamp or a hint is more likely to succeed.
-   */
-  #expectSilence(forMs: number): void {
-    const { timers, clock } = this.context;
-    timers.set(this.#timer, Math.min(this.#task.deadlineMs, clock.monotonicMs() + forMs));
+  #wakeAt(atMs: number): void {
+    this.context.timers.set(this.#timer, Math.min(this.#task.deadlineMs, atMs));
   }
 
   #judge(attempt: WriteAttempt): void {
@@ -429,7 +447,6 @@ function record(
   const { context, trace } = owner;
   const { nodeId } = attempt.plan.replicas[replica]!;
   observeReply(context, reply);
-  if (reply.kind !== 'failed') context.router.noteAnswer(nodeId);
   if (reply.kind === 'corrupt') {
     const { namespace } = attempt.route;
     context.reportCorrupt({ namespace: namespace.name, key: attempt.request.key, nodeId });

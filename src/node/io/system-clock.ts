@@ -20,6 +20,11 @@ export class SystemClock implements Clock {
     };
   }
 
+  afterReads(run: () => void): void {
+    // The event loop runs timers, then reads the sockets, then runs immediates.
+    setImmediate(run);
+  }
+
   afterSends(run: () => void): void {
     // Streams pack their frames at the end of this turn, and HTTP/2 writes them in the next.
     setImmediate(() => setImmediate(run));

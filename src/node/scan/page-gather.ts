@@ -38,11 +38,13 @@ interface Round extends PagePlan {
   readonly epoch: number;
 }
 
-/** Collects one page from enough replicas for its level, replacing those that fail. */
+/** Collects one page from enough replicas for its level, replacing those that fail or are late. */
 export class PageGather {
   readonly #parts: PageGatherParts;
   readonly #task: GatherTask;
   readonly #failed = new Map<NodeId, KvError>();
+  /** The requests without a reply. */
+  readonly #pending = new Set<{ readonly nodeId: NodeId; readonly askedMs: number }>();
 
   constructor(parts: PageGatherParts, task: GatherTask) {
     this.#parts = parts;
@@ -51,25 +53,67 @@ export class PageGather {
 
   /** @throws KvError */
   async run(): Promise<Page> {
-    const { router } = this.#parts.context;
-    const { level, question } = this.#task;
     // Each turn either rules out a node or uses up a replan.
     for (let replans = 0; replans <= LIMITS.replans;) {
-      const { plans, namespace } = this.#placement();
-      const { epoch } = plans.view.metadata;
-      const plan = planPage(
-        { plans, router, namespace, level, failed: this.#failed },
-        slotsOf(question),
-      );
+      const round = this.#plan(this.#failed);
       if (this.#remainingMs() <= 0)
         throw new KvError('KV_READ_TIMEOUT', 'the replicas did not deliver a page in time');
-      const gathered = await this.#gather({ epoch, ...plan });
-      if (this.#placement().plans.view.metadata.placementEpoch > epoch) {
+      const gathered = await this.#hedged(round);
+      if (this.#placement().plans.view.metadata.placementEpoch > round.epoch) {
         replans += 1;
         this.#failed.clear();
       } else if (gathered !== undefined) return gathered;
     }
     throw new KvError('KV_EPOCH_CHANGED', 'the placement kept changing during the scan; retry');
+  }
+
+  /** @throws KvError if the other nodes cannot meet the level */
+  #plan(failed: ReadonlyMap<NodeId, KvError>): Round {
+    const { router } = this.#parts.context;
+    const { level, question } = this.#task;
+    const { plans, namespace } = this.#placement();
+    const plan = planPage({ plans, router, namespace, level, failed }, slotsOf(question));
+    return { epoch: plans.view.metadata.epoch, ...plan };
+  }
+
+  /** Gathers the page a second time if a node is late, and returns the first that is complete. */
+  async #hedged(round: Round): Promise<Page | undefined> {
+    const { clock, hedging } = this.#parts.context;
+    const first = this.#gather(round);
+    const ending = first.then((page) => ({ page }));
+    const late = new Map<NodeId, KvError>();
+    while (late.size === 0) {
+      const ended = await within(clock, LIMITS.silentReplicaMs, ending);
+      if (ended !== undefined) return ended.page;
+      for (const nodeId of this.#markLate()) late.set(nodeId, noReply());
+    }
+    const spare = this.#planWithout(late);
+    if (spare === undefined || !hedging.take()) return await first;
+    const second = this.#gather(spare);
+    const page = await Promise.race([orElse(first, second), orElse(second, first)]);
+    if (page !== undefined && [...this.#pending].some(({ nodeId }) => late.has(nodeId)))
+      hedging.won();
+    return page;
+  }
+
+  #markLate(): readonly NodeId[] {
+    const { clock, router } = this.#parts.context;
+    const nowMs = clock.monotonicMs();
+    const late = [...this.#pending]
+      .filter(({ nodeId, askedMs }) => nowMs - askedMs >= router.monitor.delayMs(nodeId, 'page'))
+      .map(({ nodeId }) => nodeId);
+    for (const nodeId of late) router.monitor.markLate(nodeId, 'page');
+    return late;
+  }
+
+  /** Returns undefined if the page needs one of the late nodes. */
+  #planWithout(late: ReadonlyMap<NodeId, KvError>): Round | undefined {
+    try {
+      return this.#plan(new Map([...this.#failed, ...late]));
+    } catch (error) {
+      if (error instanceof KvError) return undefined;
+      throw error;
+    }
   }
 
   #placement(): { readonly plans: ReplicaPlanCache; readonly namespace: Namespace } {
@@ -118,18 +162,23 @@ export class PageGather {
     const { clock, router } = this.#parts.context;
     // Leave time to ask another replica.
     const timeoutMs = this.#remainingMs() / 2;
+    const asked = { nodeId, askedMs: clock.monotonicMs() };
+    this.#pending.add(asked);
     try {
       const reply = await within(clock, timeoutMs, this.#send(nodeId, request, timeoutMs));
-      if (reply === undefined) throw new KvError('KV_READ_TIMEOUT', 'no reply in time');
+      if (reply === undefined) throw noReply();
       if (reply.kind !== 'paged')
         throw new KvError('KV_INTERNAL', `unexpected reply: ${reply.kind}`);
+      router.monitor.recordPage(nodeId, clock.monotonicMs() - asked.askedMs);
       return reply;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       if (error.code === 'KV_READ_TIMEOUT' || error.code === 'KV_UNREACHABLE')
-        router.noteSilence(nodeId);
+        router.monitor.markLate(nodeId, 'page');
       this.#failed.set(nodeId, error);
       return undefined;
+    } finally {
+      this.#pending.delete(asked);
     }
   }
 
@@ -149,4 +198,15 @@ export class PageGather {
   #remainingMs(): number {
     return this.#task.deadlineMs - this.#parts.context.clock.monotonicMs();
   }
+}
+
+function noReply(): KvError {
+  return new KvError('KV_READ_TIMEOUT', 'no reply in time');
+}
+
+async function orElse(
+  one: Promise<Page | undefined>,
+  other: Promise<Page | undefined>,
+): Promise<Page | undefined> {
+  return (await one) ?? (await other);
 }

@@ -81,7 +81,7 @@ function chooseReplicas(order: PlanOrder, token: number): readonly NodeId[] | Kv
   const usable = plan.replicas.map(({ nodeId }, at) => alive[at]! && !failed.has(nodeId));
   const short = findUnavailable(requirement, usable);
   if (short !== undefined) return tooFewReplies(order, quorums, short);
-  const ranked = router.orderOf(plan, usable, preferred);
+  const ranked = router.orderOf({ plan, alive: usable, preferred }, 'page');
   const chosen = requirement.groups.flatMap(({ members, needed }) =>
     ranked.filter((replica) => members.includes(replica)).slice(0, needed),
   );

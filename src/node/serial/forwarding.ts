@@ -1,11 +1,22 @@
-import { KvError } from '../../core/errors.js';
+import { KvError, type ErrorCode } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
+import { OperationTimer } from '../coordinator/operation-timers.js';
 import { provesNotApplied } from '../coordinator/replica-outcome.js';
 import { withOutcome } from './round-failure.js';
 import { noteOf, type ProposerParts } from './round.js';
 import { votersOf } from './voters.js';
+
+type Done = (result: ClientResult | KvError) => void;
+
+/** Errors that follow from the partition's state, and are the same on every coordinator. */
+const REFUSALS: ReadonlySet<ErrorCode> = new Set([
+  'KV_CONDITION_FAILED',
+  'KV_NOT_A_COUNTER',
+  'KV_COUNTER_OVERFLOW',
+  'KV_ID_REUSED',
+]);
 
 /** A request that another owner should coordinate. */
 export interface Forwarding {
@@ -27,7 +38,7 @@ export function forwardingOf(
 ): Forwarding | undefined {
   const isContended = contended.has(address);
   if (home === undefined && !isContended) return undefined;
-  const { router, plans, metadata, hlc } = context;
+  const { router, plans, metadata, hlc, clock } = context;
   const { members = [], maintenance = [] } = metadata.current()?.metadata ?? {};
   const ownDc = members.find(({ nodeId }) => nodeId === router.ownId)?.dc;
   const isOptional = home === undefined || home === ownDc;
@@ -37,13 +48,66 @@ export function forwardingOf(
     ({ nodeId, dc }) =>
       dc === (home ?? ownDc) &&
       (nodeId === router.ownId ||
-        (!maintenance.includes(nodeId) && router.sightingOf(nodeId).state === 'up')),
+        (!maintenance.includes(nodeId) &&
+          router.sightingOf(nodeId).state === 'up' &&
+          router.monitor.silentAtMs(nodeId) > clock.monotonicMs())),
   )?.nodeId;
   if (first === undefined || first === router.ownId) return undefined;
   if (!isWrite(request)) return { nodeId: first, request, isOptional };
   const stamped = { ...request, version: request.version ?? hlc.issue() };
   const repeatable = stamped.kind === 'transact' ? { ...stamped, isRetry: true } : stamped;
   return { nodeId: first, request: repeatable, isOptional };
+}
+
+/** Whether another coordinator might succeed where one returned this. */
+export function isFailure(result: ClientResult | KvError): result is KvError {
+  return result instanceof KvError && !REFUSALS.has(result.code);
+}
+
+/**
+ * Runs a forwarded request, and runs it again if its coordinator falls silent. A failure waits for
+ * both attempts, because the other may still apply.
+ */
+export function hedgeForward(
+  { context: { router, timers, clock, hedging } }: ProposerParts,
+  {
+    nodeId,
+    first,
+    again,
+  }: {
+    readonly nodeId: NodeId;
+    readonly first: (done: Done) => void;
+    readonly again: (done: Done) => void;
+  },
+  done: Done,
+): void {
+  let pending = 1;
+  let failure: KvError | undefined;
+  const end: Done = (result) => {
+    if (pending === 0) return;
+    timers.cancel(timer);
+    pending = isFailure(result) ? pending - 1 : 0;
+    if (isFailure(result) && failure?.outcome !== 'unknown') failure = result;
+    if (pending === 0) done(isFailure(result) ? (failure ?? result) : result);
+  };
+  const watch = (): void => {
+    const atMs = router.monitor.silentAtMs(nodeId);
+    if (pending > 0 && atMs < Infinity) timers.set(timer, atMs);
+  };
+  const timer = new OperationTimer({
+    onTimer: () => {
+      if (router.monitor.silentAtMs(nodeId) > clock.monotonicMs()) watch();
+      else if (hedging.take()) {
+        pending += 1;
+        again((result) => {
+          if (pending === 2 && !isFailure(result)) hedging.won();
+          end(result);
+        });
+      }
+    },
+  });
+  first(end);
+  watch();
 }
 
 /** Sends a request to its coordinator. Calls `done` exactly once, by the deadline. */
@@ -55,7 +119,7 @@ export function forward(
     address,
     deadlineMs,
   }: Forwarding & { readonly address: PartitionAddress; readonly deadlineMs: number },
-  done: (result: ClientResult | KvError) => void,
+  done: Done,
 ): void {
   const message = {
     kind: 'serial',

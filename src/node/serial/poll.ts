@@ -1,13 +1,15 @@
-import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { SerialAnswer } from '../../core/serial/serial-messages.js';
+import type { Waiter } from '../coordinator/hedging.js';
 import type {
   AttemptProgress,
   OperationContext,
   Replied,
 } from '../coordinator/operation-context.js';
 import { OperationTimer, type Timed } from '../coordinator/operation-timers.js';
+import type { RequestKind } from '../coordinator/replica-monitor.js';
 import type { ReplicaPlan } from '../coordinator/replica-plan.js';
+import type { TraceRecorder } from '../coordinator/trace-recorder.js';
 import type { Voters } from './voters.js';
 
 /** The replicas that one ballot can use. */
@@ -19,6 +21,7 @@ export interface Electorate {
   readonly order: readonly number[];
   /** Monotonic time. */
   readonly deadlineMs: number;
+  readonly traces: readonly TraceRecorder[];
 }
 
 export interface PollTask {
@@ -30,7 +33,8 @@ export interface PollTask {
 }
 
 /** Collects the votes of one phase. It asks spare voters when one is slow or does not vote. */
-export class Poll implements Timed, AttemptProgress {
+export class Poll implements Timed, AttemptProgress, Waiter {
+  readonly requestKind: RequestKind;
   readonly plan: ReplicaPlan;
   readonly alive: readonly boolean[];
   readonly askedAtMs: (number | undefined)[];
@@ -42,12 +46,15 @@ export class Poll implements Timed, AttemptProgress {
   #asked = 0;
   #replied = 0;
   #isOverdue = false;
+  /** The late voters that a hedge replaced. */
+  #replaced: readonly number[] | undefined;
   #isRejected = false;
   #end: ((hasQuorum: boolean) => void) | undefined;
 
   constructor(electorate: Electorate, task: PollTask) {
     this.#electorate = electorate;
     this.#task = task;
+    this.requestKind = task.wanted === 'state' ? 'read' : 'write';
     this.plan = electorate.voters.plan;
     this.alive = electorate.alive;
     this.askedAtMs = this.alive.map(() => undefined);
@@ -56,19 +63,16 @@ export class Poll implements Timed, AttemptProgress {
 
   /** Resolves by the deadline, with whether a quorum voted. */
   run(): Promise<boolean> {
-    const { context, voters, order, deadlineMs } = this.#electorate;
+    const { voters, order } = this.#electorate;
     return new Promise((resolve) => {
       this.#end = resolve;
-      context.timers.set(
-        this.#timer,
-        Math.min(deadlineMs, context.clock.monotonicMs() + LIMITS.silentReplicaMs),
-      );
       const isAsked = (replica: number): boolean => this.askedAtMs[replica] !== undefined;
       while (
         this.#asked < order.length &&
         (this.#task.wanted === 'accepted' || !voters.isQuorum(isAsked))
       )
         this.#askNext();
+      this.#awaitLate();
     });
   }
 
@@ -85,19 +89,34 @@ export class Poll implements Timed, AttemptProgress {
     return this.askedAtMs[replica] !== undefined && this.replies[replica] === undefined;
   }
 
+  isAwaited(replica: number): boolean {
+    return this.isPending(replica);
+  }
+
+  hasSpare(): boolean {
+    return this.#asked < this.#electorate.order.length;
+  }
+
   onTimer(): void {
-    const { context, order, deadlineMs } = this.#electorate;
+    const { context, traces, deadlineMs } = this.#electorate;
     if (context.clock.monotonicMs() >= deadlineMs) {
       this.#finish();
       return;
     }
-    context.timers.set(this.#timer, deadlineMs);
-    this.#isOverdue = true;
-    if (this.#task.wanted === 'state')
-      for (const replica of order)
-        if (this.isPending(replica))
-          context.router.noteSilence(this.plan.replicas[replica]!.nodeId);
-    this.#judge(true);
+    const { late, isHedge, nextMs } = context.hedging.judge(this, this, traces);
+    if (isHedge) this.#replaced = late;
+    this.#isOverdue = late.length > 0;
+    context.timers.set(this.#timer, this.#isOverdue ? deadlineMs : Math.min(deadlineMs, nextMs));
+    if (this.#isOverdue) this.#judge(true);
+  }
+
+  /** All voters are asked to accept, so a late one matters only after a rejection. */
+  #awaitLate(): void {
+    if (this.#end === undefined) return;
+    const { context, deadlineMs } = this.#electorate;
+    const matters = !this.#isOverdue && (this.#task.wanted === 'state' || this.#isRejected);
+    const lateAtMs = matters ? context.hedging.lateAtMs(this, this) : Infinity;
+    context.timers.set(this.#timer, Math.min(deadlineMs, lateAtMs));
   }
 
   #askNext(): void {
@@ -110,9 +129,11 @@ export class Poll implements Timed, AttemptProgress {
     this.#task.ask(replica, (reply) => {
       this.replies[replica] = { reply, atMs: clock.monotonicMs() };
       this.#replied += 1;
-      this.#isRejected ||= this.answerOf(replica)?.kind === 'rejected';
+      const isRejection = this.answerOf(replica)?.kind === 'rejected';
+      this.#isRejected ||= isRejection;
       if (reply.kind === 'fenced') this.#finish();
       else if (this.#end !== undefined) this.#judge(!this.hasVoted(replica));
+      if (isRejection) this.#awaitLate();
     });
   }
 
@@ -135,8 +156,12 @@ export class Poll implements Timed, AttemptProgress {
   }
 
   #finish(): void {
-    this.#electorate.context.timers.cancel(this.#timer);
-    this.#end?.(this.#hasQuorum());
+    if (this.#end === undefined) return;
+    const { timers, hedging } = this.#electorate.context;
+    const hasQuorum = this.#hasQuorum();
+    timers.cancel(this.#timer);
+    if (hasQuorum && this.#replaced?.some((replica) => this.isPending(replica))) hedging.won();
+    this.#end(hasQuorum);
     this.#end = undefined;
   }
 }

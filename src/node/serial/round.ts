@@ -88,7 +88,12 @@ export class Round implements Electorate {
     const { plan, requirement, isVoter, preferred } = this.voters;
     const short = findUnavailable(requirement, this.alive);
     if (short !== undefined) throw unavailable(task.operation, short, router.sightingsOf(plan));
-    this.order = router.orderOf(plan, this.alive, preferred).filter((replica) => isVoter[replica]);
+    const ranked = router.orderOf({ plan, alive: this.alive, preferred }, 'read');
+    this.order = ranked.filter((replica) => isVoter[replica]);
+  }
+
+  get traces(): readonly TraceRecorder[] {
+    return this.#task.traces;
   }
 
   /** The latest phase. */
@@ -103,8 +108,7 @@ export class Round implements Electorate {
     range?: PartitionRange,
   ): Promise<DraftBasis | undefined> {
     const { order, voters } = this;
-    const hasQuorum = await this.#run({
-      wanted: 'state',
+    const hasQuorum = await this.#read(keys, {
       ask: (replica, done) => {
         // The nearest replica sends values. So does a spare, because the nearest may have failed.
         const wantsValues =
@@ -125,8 +129,7 @@ export class Round implements Electorate {
     question: Extract<PartitionQuestion, { kind: 'prepare' }>,
   ): Promise<DraftBasis | undefined> {
     this.#parts.counters.ballots.inc();
-    const hasQuorum = await this.#run({
-      wanted: 'state',
+    const hasQuorum = await this.#read(question.keys, {
       ask: (replica, done) => {
         this.#send(replica, question, done);
       },
@@ -204,6 +207,12 @@ export class Round implements Electorate {
         );
       }
     }
+  }
+
+  #read(keys: readonly Uint8Array[], task: Omit<PollTask, 'wanted'>): Promise<boolean> {
+    const reading = this.#run({ wanted: 'state', ...task });
+    if (keys[0] !== undefined) this.context.router.sendTrials(this.poll, keys[0]);
+    return reading;
   }
 
   #run(task: PollTask): Promise<boolean> {
@@ -307,7 +316,6 @@ export class Round implements Electorate {
     router.send(nodeId, { request, remainingMs }, (reply) => {
       if (reply.kind === 'serial') {
         hlc.observe(reply.stamp);
-        router.noteAnswer(nodeId);
         if (reply.answer.kind === 'accepted')
           this.#parts.noteSequence(nodeId, reply.answer.sequence);
       }

@@ -1,4 +1,4 @@
-import { expected, KvError, type ErrorCode } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import {
@@ -20,7 +20,7 @@ import type { ReplicaPlan } from '../coordinator/replica-plan.js';
 import { neededIn } from '../coordinator/requirement.js';
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
 import type { Command, Fallback } from './draft.js';
-import { forward, forwardingOf, type Forwarding } from './forwarding.js';
+import { forward, forwardingOf, hedgeForward, isFailure, type Forwarding } from './forwarding.js';
 import { nameOf } from './lanes.js';
 import { Proposer, type Completed, type Submission } from './proposer.js';
 import { encodeId, hashOf } from './receipts.js';
@@ -51,14 +51,6 @@ interface SnapshotQuery {
 
 type Done = (result: ClientResult | KvError) => void;
 
-/** Errors that follow from the partition's state, and are the same on every coordinator. */
-const REFUSALS: ReadonlySet<ErrorCode> = new Set([
-  'KV_CONDITION_FAILED',
-  'KV_NOT_A_COUNTER',
-  'KV_COUNTER_OVERFLOW',
-  'KV_ID_REUSED',
-]);
-
 /** Coordinates the operations of serial namespaces, with one proposer per busy partition. */
 export class SerialCoordinator {
   readonly #parts: ProposerParts;
@@ -82,16 +74,33 @@ export class SerialCoordinator {
       this.#coordinate(address, operation, done);
       return;
     }
-    const { request, isOptional } = route;
-    forward(this.#parts, { address, deadlineMs: operation.deadlineMs, ...route }, (result) => {
-      if (!isOptional || !(result instanceof KvError) || REFUSALS.has(result.code)) {
+    const forwarding = route;
+    const repeatable = { ...operation, request: route.request };
+    const first = (end: Done): void => {
+      this.#forward({ address, ...forwarding }, repeatable, end);
+    };
+    // The route avoids a silent owner.
+    const again = (end: Done): void => {
+      this.execute(namespace, repeatable, end);
+    };
+    hedgeForward(this.#parts, { nodeId: route.nodeId, first, again }, done);
+  }
+
+  #forward(
+    route: Forwarding & { readonly address: PartitionAddress },
+    operation: SerialOperation,
+    done: Done,
+  ): void {
+    const { address, isOptional } = route;
+    forward(this.#parts, { deadlineMs: operation.deadlineMs, ...route }, (result) => {
+      if (!isOptional || !isFailure(result)) {
         done(result);
         return;
       }
       // This node may succeed where that owner failed, for example because of its clock.
       this.#parts.contended.delete(address);
       if (result.outcome === 'unknown') done(result);
-      else this.#coordinate(address, { ...operation, request }, done);
+      else this.#coordinate(address, operation, done);
     });
   }
 

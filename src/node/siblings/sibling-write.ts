@@ -12,6 +12,7 @@ import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { hash64 } from '../../stdx/hash64.js';
 import { describeReports } from '../coordinator/explain.js';
+import type { Waiter } from '../coordinator/hedging.js';
 import type { HintedHandoff } from '../coordinator/hinted-handoff.js';
 import {
   observeReply,
@@ -31,7 +32,10 @@ import { findRoute, type Route } from '../coordinator/route.js';
 import { issue, WriteOperation, type WriteResult, type WriteTask } from '../coordinator/write.js';
 import { MERGE_ADVICE, SIBLING_LIMITS } from './set-changes.js';
 
-/** How long an owner may take to assign a dot before the next one is asked too. */
+/**
+ * How long an owner may take to assign a dot before the next one is asked too. This is far longer
+ * than a hedge waits, because the first owner's copy can return after the set has forgotten its id.
+ */
 const SLOW_OWNER_MS = 250;
 /** Refusals that concern the write itself, so asking another owner is pointless. */
 const FINAL = ['KV_TOO_MANY_SIBLINGS', 'KV_CONTEXT_INVALID', 'KV_VALUE_TOO_LARGE'] as const;
@@ -56,13 +60,16 @@ interface Attempt extends AttemptProgress {
  * write, with the same levels, fencing and hints. If the owner fails or is slow, the next one is
  * asked. Both may assign a dot, but readers recognise the request id and see the value once.
  */
-export class SiblingWriteOperation implements Timed {
+export class SiblingWriteOperation implements Timed, Waiter {
+  readonly requestKind = 'write';
   readonly #context: OperationContext;
   readonly #missed: HintedHandoff;
   readonly #task: WriteTask;
   readonly #timer = new OperationTimer(this);
   #id: Version | undefined;
   #attempt: Attempt | undefined;
+  /** When to ask the next owner, or to give up, in monotonic time. */
+  #nextOwnerAtMs = 0;
   #mayApply = false;
   #replans = 0;
   /** The write has failed, or has a dot and is being replicated. */
@@ -95,13 +102,24 @@ export class SiblingWriteOperation implements Timed {
       this.#fail(new KvError('KV_WRITE_TIMEOUT', message));
       return;
     }
-    for (const [replica, { nodeId }] of attempt.plan.replicas.entries())
-      if (isPending(attempt, replica)) this.#context.router.noteSilence(nodeId);
-    this.#askNext(attempt);
+    const { hedging, clock } = this.#context;
+    const { trace } = this.#task;
+    // This write keeps waiting for a late owner, but the next ones avoid it.
+    const { nextMs } = hedging.judge(attempt, this, trace ? [trace] : []);
+    if (clock.monotonicMs() >= this.#nextOwnerAtMs) this.#askNext(attempt);
+    else this.#context.timers.set(this.#timer, Math.min(this.#nextOwnerAtMs, nextMs));
+  }
+
+  isAwaited(replica: number): boolean {
+    return this.#attempt !== undefined && isPending(this.#attempt, replica);
+  }
+
+  hasSpare(): boolean {
+    return false;
   }
 
   #begin(route: Route): Attempt | KvError {
-    const { plan, alive, preferred } = route;
+    const { plan, alive } = route;
     const { epoch, namespace, replicas, move } = plan;
     const { key } = this.#task.request;
     if (route.namespace.mode !== 'siblings')
@@ -111,7 +129,7 @@ export class SiblingWriteOperation implements Timed {
     if (write instanceof KvError) return write;
     // An owner that is still receiving the range cannot enforce the limits, so it is asked only
     // if all complete owners are dead and forgotten.
-    const order = this.#context.router.orderOf(plan, alive, preferred);
+    const order = this.#context.router.orderOf(route, 'write');
     const complete = order.filter((replica) => move?.[move.reads].includes(replica) !== false);
     return {
       route,
@@ -156,16 +174,20 @@ export class SiblingWriteOperation implements Timed {
   }
 
   #askNext(attempt: Attempt): void {
-    const { timers, clock } = this.#context;
+    const { timers, clock, hedging } = this.#context;
     const { deadlineMs } = this.#task;
     const timedOut = this.#remainingMs() <= 0;
     const replica = timedOut ? undefined : attempt.unasked.shift();
     if (replica !== undefined) {
-      timers.set(this.#timer, Math.min(deadlineMs, clock.monotonicMs() + SLOW_OWNER_MS));
+      const nowMs = clock.monotonicMs();
+      this.#nextOwnerAtMs = Math.min(deadlineMs, nowMs + SLOW_OWNER_MS);
+      attempt.askedAtMs[replica] = nowMs;
+      timers.set(this.#timer, Math.min(this.#nextOwnerAtMs, hedging.lateAtMs(attempt, this)));
       this.#ask(attempt, replica);
-    } else if (!timedOut && attempt.replies.some((_, i) => isPending(attempt, i)))
+    } else if (!timedOut && attempt.replies.some((_, i) => isPending(attempt, i))) {
+      this.#nextOwnerAtMs = deadlineMs;
       timers.set(this.#timer, deadlineMs);
-    else this.#fail(noOwner(outcomesOf(this.#context, attempt), timedOut));
+    } else this.#fail(noOwner(outcomesOf(this.#context, attempt), timedOut));
   }
 
   #ask(attempt: Attempt, replica: number): void {
@@ -173,11 +195,9 @@ export class SiblingWriteOperation implements Timed {
     const { trace } = this.#task;
     const { request, route, dataKey } = attempt;
     const { nodeId } = attempt.plan.replicas[replica]!;
-    attempt.askedAtMs[replica] = clock.monotonicMs();
     const step = trace?.begin(router.nameOf(nodeId), 'assign dot');
     router.send(nodeId, { request, remainingMs: this.#remainingMs() }, (reply) => {
       observeReply(this.#context, reply);
-      if (reply.kind !== 'failed') router.noteAnswer(nodeId);
       if (reply.kind === 'corrupt')
         reportCorrupt({ namespace: route.namespace.name, key: request.key, nodeId });
       if (attempt !== this.#attempt) return;

@@ -97,8 +97,11 @@ function play(scene: Scene): Run {
     }
     if (step.kind !== 'wait') return { end: step, asks, said, lost, owing };
     if (silence) {
-      machine.silence();
-      for (const { replica } of open) if (said.has(replica)) owing.add(replica);
+      // Replicas become late together or one at a time.
+      for (const { replica } of pick % 2 === 0 ? open : open.slice(0, 1)) {
+        machine.markLate(replica);
+        if (said.has(replica)) owing.add(replica);
+      }
       continue;
     }
     expect(open.length, 'a waiting read has a pending request').toBeGreaterThan(0);

@@ -34,6 +34,16 @@ describe('a running scan', () => {
     expect(seen).toEqual(KEYS);
   });
 
+  it('waits only briefly, and once, for a replica that is paused', async () => {
+    const cluster = await filled(3);
+    await cluster.keys('n1');
+    cluster.at(cluster.sent.at(-1)?.by ?? '').process.pause();
+    const startMs = cluster.scheduler.nowMs();
+    expect(await cluster.keys('n1', { pageSize: 2 })).toEqual(KEYS);
+    expect(cluster.scheduler.nowMs() - startMs).toBeLessThan(150);
+    expect(cluster.at('n1').metrics.value('kv_coordinator_hedges_won_total')).toBe(1);
+  });
+
   it.each(['KV_UNAVAILABLE', 'KV_CANCELLED', 'KV_UNREACHABLE'])(
     'can be resumed after %s',
     async (code) => {

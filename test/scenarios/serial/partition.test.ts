@@ -232,6 +232,20 @@ describe('a coordinator that lost a ballot', () => {
     expect(await add(stage, B)).toMatchObject({ coordinator: A });
   });
 
+  it('coordinates an operation too if that owner falls silent, and it applies once', async () => {
+    const stage = await afterLoss();
+    const before = await stage.call(A, GET);
+    const count = Number('value' in before ? before.value : NaN);
+    const startMs = stage.scheduler.nowMs();
+    stage.at(A).process.pause();
+    expect(await add(stage, B)).toMatchObject({ coordinator: B });
+    expect(await add(stage, B)).toMatchObject({ coordinator: B });
+    expect(stage.scheduler.nowMs() - startMs).toBeLessThan(200);
+    stage.at(A).process.resume();
+    await stage.scheduler.advance(500);
+    expect(await stage.call(A, GET)).toMatchObject({ value: `${count + 2}` });
+  });
+
   it('coordinates an operation after all if that owner fails it', async () => {
     const stage = await afterLoss();
     await stage.scheduler.advance(50);

@@ -86,6 +86,38 @@ describe('operation timers', () => {
     expect(calls).toEqual(['a 10', 'b 200', 'a 510']);
   });
 
+  it('let the replies that arrived during a stall go first, but wait only once', async () => {
+    const { scheduler, clock } = newClock();
+    const timers = new OperationTimers(clock, 1);
+    const calls: string[] = [];
+    timers.set(new OperationTimer({ onTimer: () => void calls.push('timer') }), 10);
+    clock.after(20, () => calls.push('reply'));
+    for (const expected of [['reply'], ['reply', 'timer']]) {
+      clock.pause();
+      await scheduler.advance(100);
+      clock.resume();
+      await scheduler.advance(1);
+      expect(calls).toEqual(expected);
+    }
+  });
+
+  it('let the clock read the sockets before they fire', async () => {
+    const { scheduler, clock } = newClock();
+    const reads: (() => void)[] = [];
+    const afterReads = (run: () => void): void => void reads.push(run);
+    const timers = new OperationTimers(Object.assign(clock, { afterReads }), 1);
+    const calls: string[] = [];
+    const [answered, silent] = ['answered', 'silent'].map(
+      (name) => new OperationTimer({ onTimer: () => void calls.push(name) }),
+    );
+    timers.set(answered!, 10);
+    timers.set(silent!, 10);
+    await scheduler.advance(10);
+    timers.cancel(answered!);
+    for (const run of reads) run();
+    expect(calls).toEqual(['silent']);
+  });
+
   it('are all cancelled by close', async () => {
     const { scheduler, clock } = newClock();
     const timers = new OperationTimers(clock, STEP_MS);

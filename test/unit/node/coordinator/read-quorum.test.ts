@@ -27,11 +27,15 @@ beforeEach(() => {
   });
 });
 
+function markAllLate(): void {
+  for (const replica of [0, 1, 2]) quorum.markLate(replica);
+}
+
 describe('a read quorum', () => {
   it('requests the value from a spare when the replica asked for it is silent', () => {
     quorum.answer(0, { digest: digest(1), full: false });
     expect(quorum.next()).toEqual({ kind: 'wait' });
-    quorum.silence();
+    markAllLate();
     expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'value' }] });
     quorum.answer(1, { digest: digest(1), full: true });
     expect(quorum.next()).toEqual({ kind: 'agreed', from: 1 });
@@ -39,13 +43,13 @@ describe('a read quorum', () => {
 
   it('requests a digest from a spare when it has the value and another replica is silent', () => {
     quorum.answer(2, { digest: digest(1), full: true });
-    quorum.silence();
+    markAllLate();
     expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'digest' }] });
   });
 
   it('still accepts a late reply', () => {
     quorum.answer(0, { digest: digest(1), full: false });
-    quorum.silence();
+    markAllLate();
     quorum.next();
     quorum.answer(2, { digest: digest(1), full: true });
     expect(quorum.next()).toEqual({ kind: 'agreed', from: 2 });
@@ -78,7 +82,7 @@ describe('a read quorum', () => {
       quorum.answer(0, { digest: digest(2), full: false });
       expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 0, mode: 'value' }] });
       expect(quorum.next()).toEqual({ kind: 'wait' });
-      quorum.silence();
+      markAllLate();
       expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'value' }] });
       expect(quorum.next()).toEqual({ kind: 'wait' });
     });
@@ -113,7 +117,7 @@ describe('a read quorum', () => {
     quorum.answer(0, { digest: digest(2), full: false });
     quorum.answer(1, { digest: digest(2), full: false });
     expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 0, mode: 'value' }] });
-    quorum.silence();
+    markAllLate();
     expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'value' }] });
   });
 

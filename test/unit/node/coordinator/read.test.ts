@@ -70,7 +70,7 @@ describe('a read', () => {
     expect(servedSince([n2, n3])).toEqual({ value: 1, digest: 1 });
   });
 
-  it('queries another replica after 50 ms of silence, and avoids the slow one for a while', async () => {
+  it('queries another replica after 50 ms until it has measured replies, and avoids the slow one for a while', async () => {
     n1.intercept = () => true;
     const before = cluster.scheduler.nowMs();
     expect(text(read(await cluster.run('n1', get('k'))).value)).toBe('v');

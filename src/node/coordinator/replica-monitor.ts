@@ -1,0 +1,199 @@
+import { LIMITS } from '../../core/limits.js';
+import type { DataReply } from '../../core/messages.js';
+import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Clock } from '../../env/clock.js';
+import type { MetadataService } from '../services.js';
+import { HedgeDelay, REPLY_WEIGHT, ReplyTimes } from './reply-times.js';
+
+/** Requests whose times are comparable. A write waits for a sync, and a page of a scan is long. */
+export type RequestKind = 'read' | 'write' | 'page';
+
+type Delays = Readonly<Record<RequestKind, HedgeDelay>>;
+type Done = (reply: DataReply) => void;
+
+/** What this node has seen of one member. */
+interface Observed extends Readonly<Record<RequestKind, ReplyTimes>> {
+  readonly dc: string;
+  /** Since when it has owed a reply and sent none, in monotonic time. Infinity if it owes none. */
+  silentSinceMs: number;
+}
+
+const KINDS: readonly RequestKind[] = ['read', 'write', 'page'];
+
+/** Failures that concern the replica, and not just one request. */
+const FAILING: ReadonlySet<string> = new Set([
+  'KV_NOT_READY',
+  'KV_OVERLOADED',
+  'KV_STORE_FAILED',
+  'KV_UNREACHABLE',
+]);
+
+/** Measures the reply times of all members, including this node, and knows which of them are late. */
+export class ReplicaMonitor {
+  readonly #clock: Clock;
+  readonly #metadata: Pick<MetadataService, 'current'>;
+  #members: readonly Member[] | undefined;
+  #observed = new Map<NodeId, Observed>();
+  #delays = new Map<string, Delays>();
+  /** The moving average of the sizes of the records read. */
+  #recordBytes = 0;
+
+  constructor(clock: Clock, metadata: Pick<MetadataService, 'current'>) {
+    this.#clock = clock;
+    this.#metadata = metadata;
+  }
+
+  dcOf(nodeId: NodeId): string | undefined {
+    return this.#of(nodeId)?.dc;
+  }
+
+  /** Returns how long a request may take before the replica is late. */
+  delayMs(nodeId: NodeId, kind: RequestKind): number {
+    const delayMs = this.#of(nodeId)?.[kind].delay.ms ?? LIMITS.silentReplicaMs;
+    // Most replicas send only digests, so the median says little about large values.
+    return kind === 'read' ? Math.max(delayMs, transferMs(this.#recordBytes)) : delayMs;
+  }
+
+  /** Returns the delay of reads in each data centre. */
+  readDelaysMs(): ReadonlyMap<string, number> {
+    const leastMs = transferMs(this.#recordBytes);
+    return new Map([...this.#delays].map(([dc, { read }]) => [dc, Math.max(read.ms, leastMs)]));
+  }
+
+  /** Returns the number of reads that a replica has not answered yet. */
+  owedReads(nodeId: NodeId): number {
+    return this.#of(nodeId)?.read.owed ?? 0;
+  }
+
+  /** Starts timing a request. Returns the callback to use in place of `done`. */
+  timed(nodeId: NodeId, kind: RequestKind, done: Done): Done {
+    const observed = this.#of(nodeId);
+    if (observed === undefined) return done;
+    const times = observed[kind];
+    const askedMs = this.#clock.monotonicMs();
+    times.owed += 1;
+    observed.silentSinceMs = Math.min(observed.silentSinceMs, askedMs);
+    return (reply) => {
+      const nowMs = this.#clock.monotonicMs();
+      times.owed -= 1;
+      if (observed.read.owed + observed.write.owed === 0) observed.silentSinceMs = Infinity;
+      // A failure may come from the link, so it does not end a silence.
+      else if (reply.kind !== 'failed') observed.silentSinceMs = nowMs;
+      if (reply.kind === 'failed') {
+        if (FAILING.has(reply.code)) times.markLate(nowMs);
+      } else if (reply.kind !== 'fenced')
+        times.record(nowMs - askedMs, nowMs, kind === 'read' ? this.#weigh(reply) : 0);
+      done(reply);
+    };
+  }
+
+  /** Records the time of a page, which does not travel on the data stream. */
+  recordPage(nodeId: NodeId, tookMs: number): void {
+    this.#of(nodeId)?.page.record(tookMs, this.#clock.monotonicMs(), 0);
+  }
+
+  markLate(nodeId: NodeId, kind: RequestKind): void {
+    this.#of(nodeId)?.[kind].markLate(this.#clock.monotonicMs());
+  }
+
+  /** Returns whether a late replica is due for a trial read, which the caller must then send. */
+  takeTrial(nodeId: NodeId, nowMs: number): boolean {
+    return this.#of(nodeId)?.read.takeTrial(nowMs) === true;
+  }
+
+  /** Returns how long a replica has been silent, or late with reads or with `kind`, if it is. */
+  lateForMs(nodeId: NodeId, kind: RequestKind, nowMs: number): number | undefined {
+    const observed = this.#of(nodeId);
+    if (observed === undefined) return undefined;
+    if (silentAtMs(observed) <= nowMs) return nowMs - observed.silentSinceMs;
+    return observed.read.lateForMs(nowMs) ?? observed[kind].lateForMs(nowMs);
+  }
+
+  /**
+   * Returns the monotonic time from which a replica counts as silent, unless it replies to anything.
+   * Writes reveal a silence although no operation waits for them.
+   */
+  silentAtMs(nodeId: NodeId): number {
+    const observed = this.#of(nodeId);
+    return observed === undefined ? Infinity : silentAtMs(observed);
+  }
+
+  /** Returns the late replicas, and how long they have been late. */
+  lateReplicas(): ReadonlyMap<NodeId, number> {
+    const nowMs = this.#clock.monotonicMs();
+    const late = new Map<NodeId, number>();
+    for (const nodeId of this.#current().keys()) {
+      const forMs = this.lateForMs(nodeId, 'write', nowMs) ?? this.lateForMs(nodeId, 'page', nowMs);
+      if (forMs !== undefined) late.set(nodeId, forMs);
+    }
+    return late;
+  }
+
+  /** Counts the record in a reply, and returns the time that its size explains. */
+  #weigh(reply: DataReply): number {
+    const bytes = recordBytesOf(reply);
+    if (bytes > 0) this.#recordBytes += REPLY_WEIGHT * (bytes - this.#recordBytes);
+    return transferMs(bytes);
+  }
+
+  #of(nodeId: NodeId): Observed | undefined {
+    return this.#current().get(nodeId);
+  }
+
+  #current(): ReadonlyMap<NodeId, Observed> {
+    const members = this.#metadata.current()?.metadata.members;
+    if (members !== this.#members) this.#regroup(members);
+    return this.#observed;
+  }
+
+  /** Keeps the measurements of the members that remain. */
+  #regroup(members: readonly Member[] | undefined): void {
+    const [known, knownDelays] = [this.#observed, this.#delays];
+    this.#members = members;
+    this.#observed = new Map();
+    this.#delays = new Map();
+    for (const delays of knownDelays.values()) for (const kind of KINDS) delays[kind].replicas = [];
+    for (const { nodeId, dc } of members ?? []) {
+      const delays = this.#delays.get(dc) ?? knownDelays.get(dc) ?? newDelays();
+      const before = known.get(nodeId);
+      const observed = before?.dc === dc ? before : newObserved(dc, delays);
+      for (const kind of KINDS) delays[kind].replicas.push(observed[kind]);
+      this.#delays.set(dc, delays);
+      this.#observed.set(nodeId, observed);
+    }
+  }
+}
+
+function silentAtMs({ silentSinceMs, read, write }: Observed): number {
+  return silentSinceMs + Math.max(LIMITS.silentReplicaMs, (write.owed > 0 ? write : read).delay.ms);
+}
+
+function recordBytesOf(reply: DataReply): number {
+  if (reply.kind === 'value') return reply.record?.length ?? 0;
+  if (reply.kind !== 'serial' || reply.answer.kind !== 'state') return 0;
+  let bytes = 0;
+  for (const copy of reply.answer.copies) if (copy instanceof Uint8Array) bytes += copy.length;
+  return bytes;
+}
+
+function transferMs(bytes: number): number {
+  return bytes / LIMITS.lateReplicaBytesPerMs;
+}
+
+function newDelays(): Delays {
+  return {
+    read: new HedgeDelay(LIMITS.lateReplicaMinMs),
+    write: new HedgeDelay(LIMITS.lateReplicaMinMs),
+    page: new HedgeDelay(LIMITS.silentReplicaMs),
+  };
+}
+
+function newObserved(dc: string, { read, write, page }: Delays): Observed {
+  return {
+    dc,
+    silentSinceMs: Infinity,
+    read: new ReplyTimes(read),
+    write: new ReplyTimes(write),
+    page: new ReplyTimes(page),
+  };
+}
