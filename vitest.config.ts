@@ -23,7 +23,7 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
     SHARED,
     'sim/**/*',
     'scenarios/backup/{schedule,long-copy}',
-    'scenarios/cluster/{crash-moments,crashed-plans}',
+    'scenarios/cluster/{crash-moments,crashed-plans,slow-node}',
     'unit/node/store/log/log-crash',
     'unit/cli/run-seeds',
     'unit/sim/**/*',

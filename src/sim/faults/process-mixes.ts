@@ -7,6 +7,7 @@ import type { SchedulePlan } from './schedule-plan.js';
  * sooner.
  */
 const START_MS = 2_000;
+const SPLIT_PERIOD_MS = 100;
 
 /** Crashes one node and starts it again later. */
 export function crashOne(plan: SchedulePlan, atMs: number): boolean {
@@ -69,9 +70,9 @@ export function pauseLong(plan: SchedulePlan, atMs: number): boolean {
   });
 }
 
-/** Pauses a node briefly, like a long garbage collection. */
+/** Pauses a node briefly, like a long garbage collection, or many times, like a starved process. */
 export function pauseShort(plan: SchedulePlan, atMs: number): boolean {
-  return pause(plan, { among: plan.up(atMs), atMs, lengthMs: [100, 3_000] });
+  return pause(plan, { among: plan.up(atMs), atMs, lengthMs: [100, 3_000], maySplit: true });
 }
 
 /** Pauses a client, so that its deadlines pass while responses queue up. */
@@ -85,17 +86,23 @@ function pause(
     among,
     atMs,
     lengthMs,
+    maySplit = false,
   }: {
     readonly among: readonly string[];
     readonly atMs: number;
     readonly lengthMs: readonly [number, number];
+    readonly maySplit?: boolean;
   },
 ): boolean {
   const awake = among.filter((machine) => plan.free(`pause ${machine}`, atMs));
   if (awake.length === 0) return false;
   const machine = plan.pick(awake);
   const forMs = plan.span(atMs, lengthMs);
-  plan.add(atMs, { kind: 'pause', machine, forMs });
+  // Split pauses last 2 to 60 ms, around the delays after which requests are hedged.
+  const pauses = maySplit && forMs % 2 === 0 ? Math.floor(forMs / SPLIT_PERIOD_MS) : 0;
+  if (pauses === 0) plan.add(atMs, { kind: 'pause', machine, forMs });
+  for (let i = 0; i < pauses; i++)
+    plan.add(atMs + i * SPLIT_PERIOD_MS, { kind: 'pause', machine, forMs: 2 + (forMs % 60) });
   plan.hold(`pause ${machine}`, atMs + forMs);
   return true;
 }

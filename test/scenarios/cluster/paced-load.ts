@@ -1,4 +1,5 @@
-import { KvError } from '../../../src/core/errors.js';
+import type { KvClient } from '../../../src/client/client.js';
+import { expected, KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { ClientRequest } from '../../../src/core/operations.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
@@ -57,8 +58,17 @@ export async function start(
   };
 }
 
-export function keyOf(index: number): Uint8Array {
+function keyOf(index: number): Uint8Array {
   return utf8Encode(`k${index % KEYS}`);
+}
+
+/** Sends gets, and a put at every `putEvery`, through the client library. */
+export function via(client: KvClient, { namespace = 'default', putEvery = 5 } = {}): Operate {
+  return (index) =>
+    (index % putEvery === putEvery - 1
+      ? client.put(keyOf(index), 'v', { namespace })
+      : client.get(keyOf(index), { namespace })
+    ).then(() => undefined, expected);
 }
 
 /** Sends gets, and a put at every `putEvery`, straight to the coordinators in turn. */

@@ -4,7 +4,7 @@ import { eachTurn } from '../../../src/node/io/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { BootedCluster } from './booted-cluster.js';
-import { pace, start, through } from './paced-load.js';
+import { pace, start, through, via } from './paced-load.js';
 
 const MODES = ['lww', 'serial', 'siblings'] as const;
 const WARM_UP = { perSecond: 500, forMs: 400 };
@@ -81,6 +81,18 @@ describe.each(MODES)('in %s mode, p99 stays below 10 ms', (mode) => {
     expect(p99Ms).toBeLessThan(10);
     expect(total(cluster, 'kv_coordinator_hedges_won_total')).toBeGreaterThan(0);
   });
+
+  it.each(TROUBLES)('at a client while one node $what', async (trouble) => {
+    const cluster = await booted(mode);
+    // A put of a sibling is never hedged, so it waits for a coordinator that pauses.
+    const putEvery = mode === 'siblings' && trouble.coordinates !== true ? Infinity : 5;
+    const operate = via(cluster.client('c1').client, { namespace: NAMESPACE, putEvery });
+    await pace(cluster, WARM_UP, operate);
+    trouble.begin(cluster);
+    const { errors, p99Ms } = await pace(cluster, trouble.load, operate);
+    expect(errors).toEqual([]);
+    expect(p99Ms).toBeLessThan(10);
+  });
 });
 
 describe('a write at quorum', () => {
@@ -125,7 +137,6 @@ describe('hedges', () => {
     const cluster = await booted();
     // Each disk serves one read at a time, 250 a second. Hedging every read would halve that.
     const freeAtMs = new Map<string, number>();
-    cluster.buggify = (point) => point === 'store.short-read';
     cluster.diskDelayMs = (name, step) => {
       const nowMs = cluster.scheduler.nowMs();
       if (step !== 'read') return DISK_MS;
