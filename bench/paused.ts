@@ -5,7 +5,7 @@ import { KvError } from '../src/core/errors.js';
 import { defaultLevelOf, parseMode } from '../src/core/mode-rules.js';
 import { parseDuration } from '../src/stdx/duration.js';
 import { Histogram } from '../src/stdx/histogram.js';
-import { medianOf } from '../src/stdx/median.js';
+import { closedLoop } from './closed-loop.js';
 import { numberOf, sizeOf } from './flags.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
@@ -14,16 +14,16 @@ import { DataSet } from './steady-load.js';
 /**
  * Measures gets and puts at a steady rate while one of three nodes is paused with SIGSTOP. Healthy
  * rounds alternate with paused ones of the same length, and the nodes take turns. A paused round
- * includes the time after the node wakes up. Each p99 is the median of the rounds.
+ * includes the time after the node wakes up.
  *
- * Options: `--pause 200ms,1s,10s`, `--mode lww`, `--rate 500` (operations a second, half of them
+ * Options: `--pause 200ms,1s,10s`, `--mode lww`, `--rate 200` (operations a second, half of them
  * puts), `--size 1KiB`, `--rounds N` (for each pause), `--warm-up 10` (seconds), `--json`.
  */
 const { values: flags } = parseArgs({
   options: {
     pause: { type: 'string', default: '200ms,1s,10s' },
     mode: { type: 'string', default: 'lww' },
-    rate: { type: 'string', default: '500' },
+    rate: { type: 'string', default: '200' },
     size: { type: 'string', default: '1KiB' },
     rounds: { type: 'string' },
     'warm-up': { type: 'string', default: '10' },
@@ -45,7 +45,7 @@ const KINDS = ['get', 'put'] as const;
 const data = new DataSet('user', 2_000, sizeOf('--size', flags.size));
 let operations = 0;
 
-interface Round extends Readonly<Record<(typeof KINDS)[number], Histogram>> {
+interface Samples extends Readonly<Record<(typeof KINDS)[number], Histogram>> {
   failed: number;
 }
 
@@ -55,30 +55,36 @@ function countOf(name: string, text: string): number {
   throw new Error(`${name} must be at least 1, not "${text}"`);
 }
 
+function newSamples(): Samples {
+  return { get: new Histogram(), put: new Histogram(), failed: 0 };
+}
+
+/** Even numbers are gets, and odd ones puts. */
+function operate(client: KvClient, n: number): Promise<unknown> {
+  const key = data.key((n >> 1) * 7_919 + (n % 2) * (data.keys / 2));
+  if (n % 2 === 0) return client.get(key, IN_NAMESPACE);
+  // Each put to a stored key would add a sibling.
+  return client.put(MODE === 'siblings' ? `new:${n}` : key, data.value(n), IN_NAMESPACE);
+}
+
 /** Starts operations on schedule, and measures each from its scheduled start. */
-async function round(client: KvClient, durationMs: number): Promise<Round> {
-  const result = { get: new Histogram(), put: new Histogram(), failed: 0 };
-  const operate = async (n: number, dueMs: number): Promise<void> => {
-    const kind = KINDS[n % 2]!;
-    const key = data.key((n >> 1) * 7_919 + (n % 2) * (data.keys / 2));
+async function round(client: KvClient, durationMs: number, samples = newSamples()): Promise<void> {
+  const measured = async (n: number, dueMs: number): Promise<void> => {
     try {
-      if (kind === 'get') await client.get(key, IN_NAMESPACE);
-      // Each put to a stored key would add a sibling.
-      else await client.put(MODE === 'siblings' ? `new:${n}` : key, data.value(n), IN_NAMESPACE);
+      await operate(client, n);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      result.failed += 1;
+      samples.failed += 1;
     }
-    result[kind].record(performance.now() - dueMs);
+    samples[KINDS[n % 2]!].record(performance.now() - dueMs);
   };
   const startMs = performance.now();
   const started: Promise<void>[] = [];
   for (let dueMs = startMs; dueMs < startMs + durationMs; dueMs += 1_000 / RATE) {
     while (performance.now() < dueMs) await sleep(dueMs - performance.now());
-    started.push(operate(operations++, dueMs));
+    started.push(measured(operations++, dueMs));
   }
   await Promise.all(started);
-  return result;
 }
 
 async function pause(pid: number, forMs: number): Promise<void> {
@@ -94,32 +100,23 @@ async function measure(
 ): Promise<object[]> {
   const awakeMs = Math.min(3_000, Math.max(800, pauseMs));
   const roundMs = pauseMs + awakeMs;
-  const healthy: Round[] = [];
-  const paused: Round[] = [];
+  const [healthy, paused] = [newSamples(), newSamples()];
   for (let i = 0; i < (ROUNDS ?? (pauseMs > 2_000 ? 3 : 9)); i++) {
-    healthy.push(await round(client, roundMs));
-    const pausing = pause(pids[i % pids.length]!, pauseMs);
-    paused.push(await round(client, roundMs));
-    await pausing;
+    await round(client, roundMs, healthy);
+    await Promise.all([pause(pids[i % pids.length]!, pauseMs), round(client, roundMs, paused)]);
     // The rest of the recovery must not raise the healthy figure.
-    await round(client, awakeMs);
+    await round(client, awakeMs / 2);
   }
-  return KINDS.map((kind) => {
-    const p99Ms = (rounds: readonly Round[]): number =>
-      medianOf(rounds.map((one) => one[kind].percentile(99)));
-    const maxMs = (rounds: readonly Round[]): number =>
-      Math.max(...rounds.map((one) => one[kind].percentile(100)));
-    return {
-      pauseMs,
-      operation: kind,
-      healthyP99Ms: rounded(p99Ms(healthy)),
-      healthyMaxMs: rounded(maxMs(healthy)),
-      pausedP99Ms: rounded(p99Ms(paused)),
-      pausedMaxMs: rounded(maxMs(paused)),
-      ratio: rounded(p99Ms(paused) / p99Ms(healthy)),
-      failed: [...healthy, ...paused].reduce((sum, one) => sum + one.failed, 0),
-    };
-  });
+  return KINDS.map((kind) => ({
+    pauseMs,
+    operation: kind,
+    healthyP99Ms: rounded(healthy[kind].percentile(99)),
+    healthyMaxMs: rounded(healthy[kind].percentile(100)),
+    pausedP99Ms: rounded(paused[kind].percentile(99)),
+    pausedMaxMs: rounded(paused[kind].percentile(100)),
+    ratio: rounded(paused[kind].percentile(99) / healthy[kind].percentile(99)),
+    failed: healthy.failed + paused.failed,
+  }));
 }
 
 function rounded(value: number): number {
@@ -142,7 +139,10 @@ try {
     (_, n) => [data.key(n), data.value(n)] as const,
   );
   await client.putMany(entries, IN_NAMESPACE);
-  await round(client, WARM_UP_MS);
+  // The steady rate alone would take minutes to get the nodes' code compiled.
+  const warmUp = { pids: cluster.pids, inFlight: 4, durationMs: WARM_UP_MS };
+  await closedLoop(warmUp, () => operate(client, operations++));
+  await round(client, WARM_UP_MS / 4);
   const rows = [];
   for (const pauseMs of PAUSES_MS) rows.push(...(await measure(client, cluster.pids, pauseMs)));
   printReport(`${MODE}, ${RATE} operations a second, one of three nodes paused`, rows, flags);
