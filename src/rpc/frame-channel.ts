@@ -1,4 +1,5 @@
 import { Duplex, type Readable, type Writable } from 'node:stream';
+import { FrameJoiner } from './frame-joiner.js';
 import type { FrameStream } from './frame-sender.js';
 
 /** A gRPC message starts with `compressed u8 | length u32be`. */
@@ -11,7 +12,7 @@ const COPIED_BYTES = 2048;
 /**
  * Carries the messages of a streaming gRPC call directly on its HTTP/2 stream, which saves two
  * copies and several promises per message. The bytes on the wire are the same, and gRPC still
- * handles headers, status, deadlines and cancellation.
+ * handles headers, status, deadlines and cancellation. A long message may arrive as several frames.
  *
  * The stream is a private field of the call. Without it, and from the first compressed or oversized
  * message on, messages pass through gRPC.
@@ -25,7 +26,7 @@ export class FrameChannel implements FrameStream {
   #grpcListener: ((chunk: Buffer) => void) | undefined;
   /** The start of a prefix, or of a message, that continues in the next chunk. */
   #prefix: Buffer | undefined;
-  #parts: Buffer[] = [];
+  readonly #joiner = new FrameJoiner();
   #missingBytes = 0;
 
   constructor(call: Readable & Writable, receive: (frame: Buffer) => void) {
@@ -103,18 +104,16 @@ export class FrameChannel implements FrameStream {
       const part = bytes.subarray(at, at + this.#missingBytes);
       at += part.length;
       this.#missingBytes -= part.length;
-      if (this.#missingBytes > 0) this.#parts.push(part);
+      if (this.#missingBytes > 0) this.#joiner.add(part);
       else this.#complete(part);
     }
   };
 
   #complete(last: Buffer): void {
-    const parts = this.#parts;
-    if (parts.length === 0) this.#receive(last);
+    if (this.#joiner.isEmpty) this.#receive(last);
     else {
-      this.#parts = [];
-      parts.push(last);
-      this.#receive(Buffer.concat(parts));
+      this.#joiner.add(last);
+      for (const frame of this.#joiner.finish()) this.#receive(frame);
     }
   }
 

@@ -1,6 +1,6 @@
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import { cutIntoChunks } from './wire/chunk.js';
-import { giveSlab } from './wire/frame-slabs.js';
+import { giveSlab, takeSlab } from './wire/frame-slabs.js';
 import { ProtoWriter } from './wire/proto-writer.js';
 
 /**
@@ -149,7 +149,9 @@ export class FrameSender<T> {
 
   /** Packs as many queued items as fit into one frame, and always at least one. */
   #pack(messageBytes: number): Buffer {
-    const writer = new ProtoWriter(Math.min(this.#waitingBytes, messageBytes));
+    const firstBytes = this.#format.bytesOf(this.#queue.peek()!);
+    const roomBytes = Math.max(firstBytes, Math.min(this.#waitingBytes, messageBytes));
+    const writer = new ProtoWriter(takeSlab(roomBytes));
     let frameBytes = 0;
     for (let item = this.#queue.peek(); item !== undefined; item = this.#queue.peek()) {
       const bytes = this.#format.bytesOf(item);
@@ -169,5 +171,6 @@ export class FrameSender<T> {
       this.#waitingBytes += chunk.length;
       this.#chunks.push(chunk);
     }
+    giveSlab(frame.buffer);
   }
 }

@@ -39,3 +39,16 @@ export function transientBytes(length: number): Uint8Array {
 export function ownBytes(length: number): Uint8Array {
   return new Uint8Array(length);
 }
+
+/** A view that is kept holds a buffer of at most this many times its own size. */
+const KEPT_RATIO = 8;
+
+/**
+ * Returns bytes that may be kept for long: `view`, or a copy of the same class if the view holds a
+ * much larger buffer.
+ */
+export function keptBytes(view: Uint8Array): Uint8Array {
+  if (view.buffer.byteLength <= KEPT_RATIO * view.length) return view;
+  // The `slice` of a Buffer does not copy.
+  return Uint8Array.prototype.slice.call(view);
+}

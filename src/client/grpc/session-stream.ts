@@ -19,9 +19,13 @@ import type { ProtoWriter } from '../../rpc/wire/proto-writer.js';
 import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js';
 import { QueueFull, type AdmitsCluster } from '../transport.js';
 import { Linger } from './linger.js';
+import { ScavengePacer } from './scavenge-pacer.js';
 
 /** Throughput, in bytes per ms, at which the largest message takes half the request timeout. */
 const FAST = (2 * LIMITS.streamMessageBytes) / LIMITS.requestMs;
+
+/** All clients of a thread share its heap. */
+const pacer = new ScavengePacer();
 
 /** State that the sessions of one client share. */
 export interface SessionGroup {
@@ -235,6 +239,7 @@ export class SessionStream {
     const remainingMs = operation.remainingMs(operation.sentMs);
     const { id, request } = operation;
     writeClientOp(writer, { id, request, remainingMs });
+    pacer.allocated(operation.bytes, operation.sentMs);
   }
 
   #owner(): StreamOwner {
@@ -270,6 +275,7 @@ export class SessionStream {
 
   #frame(bytes: Uint8Array): void {
     this.#heardMs = this.#clock.monotonicMs();
+    pacer.allocated(bytes.length, this.#heardMs);
     const frame = decodeServerFrame(bytes);
     this.#settle(frame.results);
     const whole = frame.chunk === undefined ? undefined : this.#chunks.add(frame.chunk);

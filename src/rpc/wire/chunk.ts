@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { BadFrame } from './bad-frame.js';
+import { takeSlab } from './frame-slabs.js';
 import type { ProtoReader } from './proto-reader.js';
 import { ProtoWriter } from './proto-writer.js';
 
@@ -21,12 +22,12 @@ const AROUND_BYTES = 64;
 export function readChunk(reader: ProtoReader): Chunk {
   let [id, index] = [0, 0];
   let last = false;
-  let part = new Uint8Array(0);
+  let part: Uint8Array = new Uint8Array(0);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 8) id = reader.uint();
     else if (tag === 16) index = reader.uint();
     else if (tag === 24) last = reader.bool();
-    else if (tag === 34) part = Uint8Array.from(reader.bytes());
+    else if (tag === 34) part = reader.keptBytes();
     else reader.skip(tag);
   }
   return { id, index, last, part };
@@ -42,7 +43,7 @@ export function cutIntoChunks(
   const frames: Buffer[] = [];
   for (let from = 0, index = 0; from < frame.length; from += step, index++) {
     const part = frame.subarray(from, from + step);
-    const writer = new ProtoWriter(part.length + AROUND_BYTES);
+    const writer = new ProtoWriter(takeSlab(part.length + AROUND_BYTES));
     const start = writer.begin(chunkField);
     writer.uint(1, id);
     writer.uint(2, index);

@@ -1,23 +1,30 @@
 import { LIMITS } from '../../core/limits.js';
 
-/** A full frame, plus slack for underestimated item sizes. */
-const SLAB_BYTES = LIMITS.streamMessageBytes + 4096;
-/** Smaller frames are cheaper to allocate than to pool. */
-const LEAST_BYTES = 64 * 1024;
-/** Maximum pooled slabs per process. More are needed only when many streams write concurrently. */
-const KEPT = 16;
+/** Smaller frames come from Node.js's own pool. */
+const LEAST_BYTES = 4096;
+/** Room for underestimated items. It also keeps a slab's size apart from that of Node.js's pool. */
+const SLACK_BYTES = 1024;
+/** Maximum free bytes of each size. More are needed only when many streams write at once. */
+const KEPT_BYTES = 4 * 1024 * 1024;
 
-const free: Buffer[] = [];
+/** The sizes double up to a full frame, so a slab is at least about half full. */
+const pools = [32, 16, 8, 4, 2, 1].map((divisor) => ({
+  sizeBytes: LIMITS.streamMessageBytes / divisor + SLACK_BYTES,
+  free: [] as Buffer[],
+}));
 
-/** Returns a frame buffer of at least `bytes`. Large frames use a pooled slab. */
+/** Returns a buffer of at least `bytes`, for a frame that goes to `giveSlab` once it is sent. */
 export function takeSlab(bytes: number): Buffer {
-  if (bytes < LEAST_BYTES || bytes > SLAB_BYTES) return Buffer.allocUnsafe(bytes);
-  return free.pop() ?? Buffer.allocUnsafeSlow(SLAB_BYTES);
+  if (bytes >= LEAST_BYTES)
+    for (const { sizeBytes, free } of pools)
+      if (bytes <= sizeBytes) return free.pop() ?? Buffer.allocUnsafeSlow(sizeBytes);
+  return Buffer.allocUnsafe(bytes);
 }
 
-/**
- * Returns a frame's buffer to the pool. Call it only after the network layer has copied the frame.
- */
+/** Returns a frame's buffer to the pool. Call it only after the network layer has copied the frame. */
 export function giveSlab(slab: ArrayBufferLike): void {
-  if (slab.byteLength === SLAB_BYTES && free.length < KEPT) free.push(Buffer.from(slab));
+  const { byteLength } = slab;
+  for (const { sizeBytes, free } of pools)
+    if (byteLength === sizeBytes && free.length * sizeBytes < KEPT_BYTES)
+      free.push(Buffer.from(slab));
 }

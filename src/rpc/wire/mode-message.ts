@@ -16,6 +16,7 @@ import {
   type Write,
 } from '../../generated/kv/v1/kv.js';
 import { shortened } from '../../stdx/nearest.js';
+import { keptBytes } from '../../stdx/transient-bytes.js';
 import { BadFrame } from './bad-frame.js';
 import { ProtoReader } from './proto-reader.js';
 import { versionFromBytes, versionToBytes } from './version-bytes.js';
@@ -148,7 +149,7 @@ export function siblingsToMessage({ siblings }: Pick<Read, 'siblings'>): Sibling
 /** Adds the `siblings` part to a read result. @throws KvError if it is malformed */
 export function withSiblings(result: Read, { older }: Siblings): Read {
   const siblings = older.map((one): Sibling => ({
-    value: one.value,
+    value: keptBytes(one.value),
     version: versionOf(one.version),
     expiresAtMs: one.expiresAtMs,
   }));

@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Stamp, Version } from '../../core/version/version.js';
 import { utf8Decode } from '../../stdx/bytes.js';
+import { keptBytes } from '../../stdx/transient-bytes.js';
 import { BadFrame } from './bad-frame.js';
 
 const U32 = 0x1_0000_0000;
@@ -100,6 +101,12 @@ export class ProtoReader {
     return length > COPIED_BYTES
       ? this.#bytes.subarray(at, at + length)
       : this.#bytes.slice(at, at + length);
+  }
+
+  /** Like `bytes`, for a field that may be kept for long. */
+  keptBytes(): Uint8Array {
+    const bytes = this.bytes();
+    return bytes.length > COPIED_BYTES ? keptBytes(bytes) : bytes;
   }
 
   /** Like `bytes`, but always a view, for a field that is decoded at once. */

@@ -1,6 +1,5 @@
 import type { Stamp, Version } from '../../core/version/version.js';
 import { utf8Encode } from '../../stdx/bytes.js';
-import { takeSlab } from './frame-slabs.js';
 
 const VARINT = 0;
 const FIXED64 = 1;
@@ -27,9 +26,9 @@ export class ProtoWriter {
   #bytes: Buffer;
   #length = 0;
 
-  /** Preallocates `sizeHint` bytes. A good upper bound avoids reallocation. */
-  constructor(sizeHint: number) {
-    this.#bytes = takeSlab(Math.max(64, sizeHint));
+  /** Starts in the given buffer, or a new one of that size. A good upper bound avoids reallocation. */
+  constructor(room: Buffer | number) {
+    this.#bytes = typeof room === 'number' ? Buffer.allocUnsafe(Math.max(64, room)) : room;
   }
 
   get length(): number {

@@ -6,6 +6,7 @@ import type {
   ScanResponse,
   Sibling as SiblingMessage,
 } from '../../generated/kv/v1/kv.js';
+import { keptBytes } from '../../stdx/transient-bytes.js';
 import { siblingsToMessage } from './mode-message.js';
 import { versionFromBytes, versionToBytes } from './version-bytes.js';
 
@@ -32,7 +33,8 @@ function entryToMessage(entry: ScannedKey): ScanEntry {
 }
 
 function entryFromMessage(entry: ScanEntry): ScannedKey {
-  const { key, sizeBytes, context } = entry;
+  const { sizeBytes } = entry;
+  const [key, context] = [keptBytes(entry.key), entry.context && keptBytes(entry.context)];
   const newest = valueOf(entry);
   const siblings = entry.siblings && [...entry.siblings.older.map(valueOf), newest];
   return { key, sizeBytes, siblings, context, ...newest };
@@ -41,5 +43,5 @@ function entryFromMessage(entry: ScanEntry): ScannedKey {
 function valueOf({ value, version: bytes, expiresAtMs }: SiblingMessage): Sibling {
   const version = versionFromBytes(bytes);
   if (version === undefined) throw new KvError('KV_INTERNAL', 'a scanned key has no version');
-  return { value, version, expiresAtMs };
+  return { value: keptBytes(value), version, expiresAtMs };
 }

@@ -151,7 +151,7 @@ function readResultField(reader: ProtoReader, tag: number, fields: ResultFields)
       fields.found = reader.bool();
       return;
     case 34:
-      fields.value = reader.bytes();
+      fields.value = reader.keptBytes();
       return;
     case 42:
       fields.version = reader.version();
@@ -178,7 +178,7 @@ function readResultField(reader: ProtoReader, tag: number, fields: ResultFields)
       fields.error = reader.bytes();
       return;
     case 106:
-      fields.context = reader.bytes();
+      fields.context = reader.keptBytes();
       return;
     case 114:
       fields.siblings = reader.bytes();

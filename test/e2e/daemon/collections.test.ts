@@ -1,3 +1,5 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { KvClient } from '../../../src/client/client.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
@@ -5,6 +7,8 @@ import { systemEnv } from '../../../src/client/grpc/system-env.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { startNode, type RealNode } from '../real-node.js';
 import { Stage } from '../stage.js';
+
+const PACKAGE_ENTRY = new URL('../../../dist/client/package-entry.js', import.meta.url).href;
 
 let stage: Stage;
 let node: RealNode;
@@ -43,4 +47,23 @@ it('a node that serves 10 KB values rarely runs a full garbage collection', asyn
   client.close();
   // With default settings, V8 runs about 30.
   expect((await collections()) - before).toBeLessThan(10);
+});
+
+it('a program that reads 10 KB values frees them before they start a full collection', async () => {
+  const program = `
+    const { connect } = await import(${JSON.stringify(PACKAGE_ENTRY)});
+    const kv = await connect('${node.client.host}:${node.client.port}');
+    await kv.put('large', new Uint8Array(10_000));
+    let peak = 0;
+    for (let i = 0; i < 1_000; i++) {
+      await Promise.all([1, 2, 3, 4].map(() => kv.get('large')));
+      peak = Math.max(peak, process.memoryUsage().arrayBuffers);
+    }
+    console.log(peak);
+    await kv.close();`;
+  // The young generation of a long-running program, on every version of Node.js.
+  const flags = ['--min-semi-space-size=16', '--max-semi-space-size=16', '--input-type=module'];
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program]);
+  // Left alone, V8 lets 32 MiB pile up.
+  expect(Number(stdout)).toBeLessThan(16 * 1024 * 1024);
 });
