@@ -9,6 +9,10 @@ import type { NodeIntent, OpenedDirectory } from './open-directory.js';
 
 /** Timeout for one join attempt, across all seeds. */
 const JOIN_MS = 30_000;
+/** The least time for one seed, which may have to choose tokens and send a large snapshot. */
+const SEED_MS = 5_000;
+/** How often the log repeats that the voters have no majority. */
+const REMIND_MS = 60_000;
 /** How often a joining node retries while ring changes are blocked. */
 const TURN_LOOK_MS = 2_000;
 const DEFAULT_CLUSTER_NAME = 'kv';
@@ -67,19 +71,31 @@ async function begin({
 }
 
 /**
- * Joins the cluster. While older releases run a plan they stage no join, and a plan can take days,
- * so this waits without a limit.
+ * Joins the cluster. It waits without a limit while older releases run a plan, because they stage
+ * no join meanwhile, and while the voters have no majority.
  */
 async function join(entering: Entering): Promise<string> {
   const { clock, log } = entering.env;
-  let told = '';
+  let logged = '';
+  let remindAtMs = -Infinity;
   for (;;) {
+    // Each call ends with the last seed's error, which is often a mere timeout.
+    const round = { lacksVoters: false };
+    const onRetry = ({ code, message }: KvError): void => {
+      if (code !== 'KV_NO_VOTER_MAJORITY') return;
+      round.lacksVoters = true;
+      if (clock.monotonicMs() < remindAtMs) return;
+      remindAtMs = clock.monotonicMs() + REMIND_MS;
+      log.warn(`waiting to join: ${message}`);
+    };
     try {
-      return await joinNow(entering);
+      return await joinNow(entering, onRetry);
     } catch (error) {
-      if (!(error instanceof KvError) || error.code !== 'KV_PLAN_REFUSED') throw error;
-      if (error.message !== told) log.warn(`waiting to join: ${error.message}`);
-      told = error.message;
+      if (!(error instanceof KvError)) throw error;
+      if (error.code === 'KV_PLAN_REFUSED') {
+        if (error.message !== logged) log.warn(`waiting to join: ${error.message}`);
+        logged = error.message;
+      } else if (!error.row.retryable || !round.lacksVoters) throw error;
       await new Promise<void>((resolve) => {
         clock.after(TURN_LOOK_MS, resolve);
       });
@@ -87,18 +103,26 @@ async function join(entering: Entering): Promise<string> {
   }
 }
 
-/** Tries each seed in order. Any member can admit this node. */
-async function joinNow({ env, metadata, intent, descriptor, vnodes }: Entering): Promise<string> {
+/** Tries the first few seeds in order. Any member can admit this node. */
+async function joinNow(
+  { env, metadata, intent, descriptor, vnodes }: Entering,
+  onRetry: (error: KvError) => void,
+): Promise<string> {
   if (intent.kind !== 'join')
     throw new KvError('KV_INTERNAL', 'a node that has not joined needs --join');
+  const { clusterId } = intent;
+  const seeds = intent.seeds.slice(0, JOIN_MS / SEED_MS);
+  const remainingMs = JOIN_MS / seeds.length;
   let last = new KvError('KV_UNREACHABLE', 'no --join address leads to a cluster member');
-  for (const seed of intent.seeds) {
+  for (const seed of seeds) {
     const link = env.transport.link(seed);
-    const remainingMs = JOIN_MS / intent.seeds.length;
-    const request = { descriptor, vnodes, clusterId: intent.clusterId, link, remainingMs };
     try {
-      await joinCluster(metadata, request, env);
-      return intent.clusterId;
+      await joinCluster(
+        metadata,
+        { descriptor, vnodes, clusterId, link, remainingMs, onRetry },
+        env,
+      );
+      return clusterId;
     } catch (error) {
       if (!(error instanceof KvError) || !error.row.retryable) throw error;
       last = error;

@@ -17,10 +17,11 @@ import type { RepairReport } from '../../core/views/repair-views.js';
 import { securityReports } from '../../core/views/security-summary.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { mapped, type Steps } from '../../env/incremental.js';
+import { mapped } from '../../env/incremental.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
+import type { Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { backupAlerts } from '../backup/schedule-status.js';
 import type { OtherNode } from '../identity/other-clusters.js';
@@ -183,7 +184,7 @@ function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertV
   if (alive.length < majority(metadata.voters.length)) {
     const lost = metadata.voters.filter((id) => context.stateOf(id) === 'down');
     const names = lost.map((id) => nameOf(context, id)).join(', ');
-    const message = `${alive.length} of ${metadata.voters.length} voters alive (${names} down): metadata cannot change until a majority is up; reads and writes need no voters`;
+    const message = `${alive.length} of ${metadata.voters.length} voters alive (${names} down): metadata cannot change, and no node can join, until a majority is up; reads and writes need no voters`;
     const hints = ['kv cluster recover --dry-run'];
     alerts.push(alert('bad', 'KV_NO_VOTER_MAJORITY', { node: undefined, message, hints }));
   }

@@ -21,6 +21,8 @@ export interface JoinRequest {
    */
   readonly link: PeerLink;
   readonly remainingMs: number;
+  /** Receives each retryable error. */
+  readonly onRetry?: (error: KvError) => void;
 }
 
 /**
@@ -42,6 +44,7 @@ export async function joinCluster(
       return await takeOver(service, request, Math.max(1, deadlineMs - clock.monotonicMs()));
     } catch (error) {
       if (!(error instanceof KvError) || !error.row.retryable) throw error;
+      request.onRetry?.(error);
       const delayMs = backoff.nextMs();
       if (clock.monotonicMs() + delayMs >= deadlineMs) throw error;
       await new Promise<void>((resolve) => {

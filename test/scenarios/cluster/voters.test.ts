@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
@@ -28,6 +29,40 @@ async function fourNodes(seed: number): Promise<BootedCluster> {
   expect(cluster.view('n1').metadata.voters).toHaveLength(3);
   return cluster;
 }
+
+describe('a new node', () => {
+  it('says that it waits for a majority of voters, and joins when they return', async () => {
+    const cluster = await fourNodes(3);
+    const living = await loseMajority(cluster);
+    const clusterId = cluster.at(living[0]!).node.clusterId();
+    const seeds = ['n1', 'n2', 'n3', 'n4'].map(peerAddressOf);
+    const newcomer = cluster.launch('n5', { kind: 'join', clusterId, seeds });
+    const warnings = (): readonly string[] =>
+      newcomer.machine.log.lines.flatMap(({ message }) =>
+        /^waiting/.test(message) ? message : [],
+      );
+
+    await cluster.scheduler.advance(25_000);
+    expect(warnings()).toEqual([
+      expect.stringMatching(/^waiting to join: .*needs 2 of 3 voters, 1 responded \(.*n\d down/),
+    ]);
+    await cluster.scheduler.advance(120_000);
+    expect(warnings().length).toBeLessThan(4);
+
+    for (const name of ['n1', 'n2', 'n3', 'n4'])
+      if (!living.includes(name)) await cluster.start(name);
+    await cluster.until(() => newcomer.isUp());
+  });
+
+  it('gives a member time to answer, however many members there are', async () => {
+    const cluster = await fourNodes(3);
+    const clusterId = cluster.at('n1').node.clusterId();
+    cluster.network.options = { ...cluster.network.options, latencyMs: () => 20 };
+    const seeds = Array.from({ length: 1_200 }, () => peerAddressOf('n1'));
+    await cluster.start('n5', { kind: 'join', clusterId, seeds });
+    expect(cluster.view('n5').metadata.members).toHaveLength(5);
+  });
+});
 
 describe('a cluster that has lost the majority of its voters', () => {
   it('rejects metadata changes but still serves reads and writes', async () => {
