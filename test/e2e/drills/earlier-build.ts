@@ -8,8 +8,8 @@ const CACHE = join(ROOT, '.cache', 'earlier-builds');
 const SHIPPED = ['bin', 'src', 'proto', 'package.json', 'oclif.manifest.json'];
 
 /**
- * Builds a commit of this repository, without its dashboard, and returns the path of its launcher.
- * The build is cached, and finds its dependencies in this checkout's node_modules.
+ * Builds a commit of this repository, without its dashboard and bundled key commands, and returns
+ * the path of its launcher. The build is cached, and uses this checkout's node_modules.
  */
 export async function earlierBuild(commit: string): Promise<string> {
   const folder = join(CACHE, commit);
