@@ -1,18 +1,29 @@
 import { KvError } from '../../src/core/errors.js';
 import type { BriefRequest, MetaReply, MetaRequest } from '../../src/core/messages.js';
-import type { ClusterMetadata, Member } from '../../src/core/metadata/cluster-metadata.js';
+import {
+  METADATA_FORMAT,
+  type ClusterMetadata,
+  type Member,
+  type MetadataChange,
+} from '../../src/core/metadata/cluster-metadata.js';
 import { applyEntry } from '../../src/core/metadata/transformations.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
 import { DEFAULT_SETTINGS } from '../../src/core/settings.js';
 import type { LivenessState, NodeReport, SightingView } from '../../src/core/views/node-views.js';
+import type { PlanReport } from '../../src/core/views/plan-views.js';
 import type { Clock } from '../../src/env/clock.js';
+import type { NodeTls } from '../../src/env/tls.js';
+import type { PeerAddress } from '../../src/env/transport.js';
 import { MetaRequest as Request, MetaResponse } from '../../src/generated/kv/peer/v1/peer.js';
 import { NodeReport as ReportMessage } from '../../src/generated/kv/v1/admin.js';
 import { AdminService, type AdminServiceParts } from '../../src/node/admin/admin-service.js';
 import { reportReply } from '../../src/node/admin/brief-report.js';
+import { ClusterReports, reportsIn } from '../../src/node/admin/cluster-reports.js';
 import { EventLog } from '../../src/node/admin/event-log.js';
 import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
+import { TopologyAdmin } from '../../src/node/rebalance/topology-admin.js';
 import type { ClusterView } from '../../src/node/services.js';
+import { SecurityAdmin } from '../../src/node/tls/security-admin.js';
 import {
   metaReplyBody,
   metaReplyOf,
@@ -36,6 +47,18 @@ export interface ClusterShape {
 }
 
 const RACKS = 3;
+const AUTHORITY = {
+  name: 'large',
+  fingerprint: 'f'.repeat(64),
+  expiresAtMs: 4e12,
+  connections: 900,
+};
+const SECURITY: NodeReport['security'] = {
+  ...{ stage: 'required', directory: '/etc/kv/tls', loadError: '', exposed: [], plainPeers: [] },
+  ...{ clientConnections: 40, anonymousConnections: 0, anonymousClients: [] },
+  certificate: { authority: AUTHORITY.fingerprint, expiresAtMs: 4e12 },
+  authorities: [AUTHORITY],
+};
 const NO_REPORT = reportFromMessage(ReportMessage.decode(new Uint8Array(0)));
 
 /** Returns the liveness in a cluster whose last rack is dead. */
@@ -50,7 +73,8 @@ export function deadRack(nodesPerHost = 1): NonNullable<ClusterShape['sees']> {
 export class StatusCluster {
   readonly admin: AdminService;
   readonly events: EventLog;
-  readonly view: ClusterView;
+  readonly security: SecurityAdmin;
+  view: ClusterView;
   /** The report requests that the node has sent, and the bytes of the replies. */
   readonly traffic = { requests: 0, bytes: 0 };
   readonly #shape: ClusterShape;
@@ -70,14 +94,50 @@ export class StatusCluster {
       ownId: members[0]!.nodeId,
       name: 'n1',
       facts: { release: '0.3.0' },
-      peers: { linkTo: (id: string) => ({ meta: (ask: MetaRequest) => this.#answer(id, ask) }) },
+      peers: {
+        nameOf: (id: string) => members[this.#positionOf(id)]!.name,
+        linkTo: (id: string) => ({
+          address: { host: members[this.#positionOf(id)]!.name, port: 0 },
+          meta: (request: MetaRequest) => this.#answer(id, request),
+          remote: () => ({ format: METADATA_FORMAT, wireMax: Infinity }),
+        }),
+      },
       events: this.events,
       others: { all: () => [] },
       storage: () => Promise.resolve([]),
       inspect: () => Promise.resolve(new Map()),
-    };
-    // The views use no other part.
-    this.admin = new AdminService(parts as unknown as AdminServiceParts);
+      // The admin calls use no other part.
+    } as unknown as AdminServiceParts;
+    const reports = new ClusterReports(parts);
+    const topology = new TopologyAdmin({
+      ...parts,
+      name: () => 'n1',
+      ask: async () => reportsIn(await reports.ask([...this.#positions.keys()])),
+      recover: () => Promise.resolve(),
+    });
+    this.admin = new AdminService({ ...parts, topology });
+    const tls = workingTls((address) => members.find((one) => one.name === address.host)!.nodeId);
+    this.security = new SecurityAdmin({ ...parts, tls, stopping: new AbortController().signal });
+  }
+
+  /** Gives every member this client port, so that a client dials nothing but its server. */
+  advertise(clientPort: number): void {
+    const { metadata } = this.view;
+    const members = metadata.members.map((member) => ({
+      ...member,
+      addresses: { ...member.addresses, clientPort },
+    }));
+    this.view = clusterViewOf({ ...metadata, members }, this.view);
+  }
+
+  /** Applies a metadata change at once on every member. */
+  apply(change: MetadataChange | undefined): ClusterView {
+    if (change === undefined) return this.view;
+    const { metadata } = this.view;
+    const entry = { epoch: metadata.epoch + 1, id: 'e'.repeat(16), change };
+    this.view = clusterViewOf(applyEntry(metadata, entry), this.view);
+    this.#replies.clear();
+    return this.view;
   }
 
   #node(at: number) {
@@ -86,19 +146,24 @@ export class StatusCluster {
     const sightingOf = (id: string): SightingView =>
       sighting(members[this.#positionOf(id)]!, stateOf(id));
     return {
-      metadata: { current: () => this.view },
+      metadata: {
+        current: () => this.view,
+        change: (decide: (view: ClusterView) => MetadataChange | undefined) =>
+          Promise.resolve(this.apply(decide(this.view))),
+      },
       liveness: {
         stateOf,
         sightingOf,
         addressesOf: () => undefined,
+        clockOffsetMs: () => 0,
         round: () => 86_400,
         intervalMs: () => 1_000,
       },
-      report: (sighted: readonly string[] = members.map(({ nodeId }) => nodeId)): NodeReport => {
+      report: (listed: readonly string[] = members.map(({ nodeId }) => nodeId)): NodeReport => {
         const down = members.filter((_, other) => this.#sees(at, other) === 'down');
         return {
           ...typicalReport(members[at]!, this.view, down),
-          sightings: sighted.map(sightingOf),
+          sightings: listed.map(sightingOf),
         };
       },
     };
@@ -129,6 +194,7 @@ export class StatusCluster {
     const at = this.#positionOf(id);
     this.traffic.requests += 1;
     if (this.#sees(0, at) === 'down') throw new KvError('KV_UNREACHABLE', 'connection refused');
+    if (request.kind === 'tls-check') return { kind: 'tls-checked', failures: [], plainPeers: [] };
     const sent = Request.encode({
       hello: undefined,
       remainingMs: 1,
@@ -140,6 +206,17 @@ export class StatusCluster {
     this.traffic.bytes += bytes.length;
     return await Promise.resolve(metaReplyOf(MetaResponse.decode(bytes).body as MetaReplyBody));
   }
+}
+
+/** Certificates that every peer accepts. */
+function workingTls(nodeIdAt: (address: PeerAddress) => string): NodeTls {
+  const link = (address: PeerAddress) => ({
+    control: () => Promise.resolve(),
+    remote: () => ({ nodeId: nodeIdAt(address) }),
+    close: () => undefined,
+  });
+  const tls = { reload: () => undefined, generation: () => 1, report: () => SECURITY, link };
+  return tls as unknown as NodeTls;
 }
 
 function metadataOf({
@@ -156,7 +233,7 @@ function metadataOf({
       host: `db${host + 1}`,
       rack: `r${(host % RACKS) + 1}`,
       dc: 'dc1',
-      // Nothing dials these addresses.
+      // Nothing dials these addresses: a server calls `advertise` first.
       addresses: {
         host: '127.0.0.1',
         clientPort: port + 40 * host,
@@ -219,12 +296,6 @@ function typicalReport(
     bytesPerSecond: 0,
     state: 'waiting',
   } as const;
-  const authority = {
-    name: 'large',
-    fingerprint: 'f'.repeat(64),
-    expiresAtMs: 4e12,
-    connections: 900,
-  };
   return {
     ...NO_REPORT,
     ...{ nodeId, name, epoch: view.metadata.epoch, ringHash: view.ring.hash, boot: 3, ready: true },
@@ -262,18 +333,22 @@ function typicalReport(
       },
       ...{ migration: undefined, rebuilt: undefined },
     },
-    security: {
-      ...{
-        stage: 'required',
-        directory: '/etc/kv/tls',
-        loadError: '',
-        exposed: [],
-        plainPeers: [],
-      },
-      ...{ clientConnections: 40, anonymousConnections: 0, anonymousClients: [] },
-      certificate: { authority: authority.fingerprint, expiresAtMs: 4e12 },
-      authorities: [authority],
-    },
+    security: SECURITY,
+    planReport: planReportOf(name, view),
     hints: down.map((target) => ({ target: target.nodeId, count: 500, bytes: 5e6, ...waiting })),
+  };
+}
+
+/** Every node gains ranges in a plan, and is a third of the way through. */
+function planReportOf(name: string, { metadata: { plan } }: ClusterView): PlanReport | undefined {
+  if (plan === undefined) return undefined;
+  const stream = { namespace: 'default', to: [name], ranges: 1, movedBytes: 1e9, forMs: 9_000 };
+  return {
+    ...{ plan: plan.id, stepEpoch: plan.stepEpoch, isDone: false, waitsFor: '', slowedBy: '' },
+    ...{ ranges: 3, rangesDone: 1, movedBytes: 1e10 },
+    streams: [
+      { ...stream, from: ['n1', 'n5'] },
+      { ...stream, from: ['n2', 'n6'] },
+    ],
   };
 }

@@ -3,7 +3,7 @@ import { KvError } from '../core/errors.js';
 import { membersOfHost } from '../core/metadata/members-of-host.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import { compareNames } from '../stdx/compare-names.js';
-import { firstFew } from '../stdx/wording.js';
+import { namesText } from '../stdx/wording.js';
 import { cleanText } from './show-key.js';
 
 /** One node, or all nodes of a machine. */
@@ -46,5 +46,5 @@ export function namesOnHost(
 
 /** Names a machine and its nodes for display: `host m1 (n1 n2)`. */
 export function hostText(host: string, names: readonly string[]): string {
-  return cleanText(`host ${host} (${firstFew(names.toSorted(compareNames), ' ')})`);
+  return cleanText(`host ${host} (${namesText(names.toSorted(compareNames))})`);
 }

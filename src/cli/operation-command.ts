@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { ReadOptions, ReadResult, WriteResult } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import type { TraceView } from '../core/views/trace-views.js';
+import { namesText } from '../stdx/wording.js';
 import { ClientCommand, type ConnectionFlags } from './client-command.js';
 import type { BatchEnd, BatchJob } from './data/batch.js';
 import { eachKey, type Settled } from './each-key.js';
@@ -148,9 +149,6 @@ export abstract class OperationCommand extends ClientCommand {
   }
 }
 
-/** Maximum number of keys listed per outcome. */
-const NAMED = 8;
-
 type Failed = Extract<Settled<unknown>, { kind: 'failed' }>;
 
 /**
@@ -192,7 +190,5 @@ function isUnknown({ error }: Failed): boolean {
 /** Formats a line such as `deleted: a b c`, unless there are no keys. */
 function keysLine(what: string, those: readonly Pick<Failed, 'key'>[]): readonly string[] {
   if (those.length === 0) return [];
-  const names = those.slice(0, NAMED).map(({ key }) => showKey(key));
-  const more = those.length > NAMED ? ` and ${those.length - NAMED} more` : '';
-  return [`${what}: ${names.join(' ')}${more}`];
+  return [`${what}: ${namesText(those.map(({ key }) => showKey(key)))}`];
 }

@@ -1,7 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Flags } from '@oclif/core';
 import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
 import type { StorageJobRequest, StorageJobView } from '../core/views/storage-views.js';
+import { VIEW_LIMITS } from '../core/views/view-limits.js';
+import { namesText } from '../stdx/wording.js';
 import { ClientCommand, type ConnectionFlags } from './client-command.js';
 import { askEach, askNodes, type AskedNode, type NodeAnswers } from './each-node.js';
 import { missingWarnings, type Facts } from './envelope.js';
@@ -23,42 +26,67 @@ export const RANGE_FLAG = {
   }),
 };
 
+/** Sets how many nodes run a job at the same time. */
+export const PARALLEL_FLAG = {
+  parallel: Flags.integer({
+    helpValue: 'N',
+    min: 1,
+    max: LIMITS.adminForwards,
+    summary: `nodes to work on at a time [default: 1, or ${VIEW_LIMITS.nodesAtOnce} above ${VIEW_LIMITS.completeMembers} members]`,
+  }),
+};
+
 interface JobFlags extends ConnectionFlags {
+  readonly parallel?: number | undefined;
   readonly node?: string | undefined;
 }
 
 /** A command that contacts each node about its own storage. */
 export abstract class StorageCommand extends ClientCommand {
-  /** Runs a job on each node in sequence, or only on the named node, and prints progress. */
+  /** Runs a job on all nodes, a few at a time, or only on the named node, and prints progress. */
   protected async work(
     flags: JobFlags,
     request: Pick<StorageJobRequest, 'kind' | 'range'>,
-    onInterrupt: (at: string) => string,
+    onInterrupt: (nodes: string, count: number) => string,
   ): Promise<NodeAnswers<StorageJobView>> {
     const progress = new Progress(
       process.stderr,
       () => performance.now(),
       (text) => (this.wantsJson || this.quiet ? Promise.resolve() : this.output.note(text)),
     );
-    let at = '';
+    const working = new Set<string>();
     try {
       return await this.withClient(flags, async (client, signal) => {
         const status = await client.status();
-        const asked = { among: status.nodes, name: flags.node, atOnce: 1 };
+        const isLarge = status.nodes.length > VIEW_LIMITS.completeMembers;
+        const atOnce = flags.parallel ?? (isLarge ? VIEW_LIMITS.nodesAtOnce : 1);
+        const total = status.nodes.filter(({ report }) => report !== undefined).length;
+        const isCounted = flags.node === undefined && (isLarge || atOnce > 1);
+        let ended = 0;
+        const seen = async (job: StorageJobView): Promise<void> => {
+          // One line follows the job that started first.
+          if (job.node !== [...working][0]) return;
+          const count = isCounted ? `${ended}/${total} nodes  ` : '';
+          await progress.say(() => `${count}${progressOf(job)}`);
+        };
+        const asked = { among: status.nodes, name: flags.node, atOnce };
         const found = await askEach(asked, async ({ name, endpoint }) => {
-          at = name;
+          if (signal.aborted) throw new Interrupted();
+          working.add(name);
           const ask = (action: StorageJobRequest['action']): Promise<StorageJobView> =>
             client.askNode(endpoint, (node, ms) => node.storageJob({ ...request, action }, ms));
-          return await followJob({ range: request.range, ask }, signal, (job) =>
-            progress.say(() => progressOf(job)),
-          );
+          return await followJob({ range: request.range, ask }, signal, seen).finally(() => {
+            if (!signal.aborted) working.delete(name);
+            ended += 1;
+          });
         });
         return { status, ...found };
       });
     } catch (error) {
       await progress.end();
       // No job can be running before the first node is contacted.
-      if (error instanceof Interrupted && at !== '') await this.note(onInterrupt(at));
+      if (error instanceof Interrupted && working.size > 0)
+        await this.note(onInterrupt(namesText([...working]), working.size));
       throw error;
     } finally {
       await progress.end();

@@ -16,11 +16,18 @@ export function verdictExit({
   answers: jobs,
   missing,
 }: Pick<NodeAnswers<StorageJobView>, 'answers' | 'missing'>): number | undefined {
-  const isUnsound = jobs.some(
-    ({ verdict }) => (verdict?.differing ?? 0) + (verdict?.unreadable ?? 0) > 0,
-  );
+  const isUnsound = jobs.some(isDamaged);
   const isWhole = missing.length === 0 && jobs.every(isComplete);
   return failedExit(jobs) ?? (isUnsound ? EXIT.unsound : isWhole ? undefined : EXIT.unverified);
+}
+
+/** Whether verification was complete and found no damage. */
+export function isIntact(job: StorageJobView): boolean {
+  return isComplete(job) && !isDamaged(job);
+}
+
+function isDamaged({ verdict }: StorageJobView): boolean {
+  return (verdict?.differing ?? 0) + (verdict?.unreadable ?? 0) > 0;
 }
 
 function isComplete({ state, verdict }: StorageJobView): boolean {

@@ -1,4 +1,5 @@
 import { compareNames } from '../stdx/compare-names.js';
+import { namesText } from '../stdx/wording.js';
 import { KvError } from './errors.js';
 
 /**
@@ -17,7 +18,7 @@ export type Feature = keyof typeof FEATURES;
 
 /** Builds the refusal of a feature, or of any other change, that these nodes are too old for. */
 export function waitsForUpgrade(nodes: readonly string[], feature?: Feature): KvError {
-  const names = nodes.toSorted(compareNames).join(' ');
+  const names = namesText(nodes.toSorted(compareNames));
   const [runs, them] = nodes.length === 1 ? ['runs', 'it'] : ['run', 'them'];
   const what = feature === undefined ? 'this change' : FEATURES[feature].title;
   return new KvError(

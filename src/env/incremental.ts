@@ -1,7 +1,5 @@
+import type { Steps } from '../stdx/steps.js';
 import type { Clock } from './clock.js';
-
-/** A computation that yields after each batch of its work. */
-export type Steps<T> = Generator<void, T, void>;
 
 /** Resolves in a later turn of the event loop, so that waiting requests run first. */
 export function nextTurn(clock: Clock): Promise<void> {

@@ -10,13 +10,14 @@ export function formatRate(perSecond: number): string {
   return formatCount(perSecond);
 }
 
-/** A count in five characters: `640`, `9999`, `12.4k`, `398k`, `1.5M`. */
+/** A count in five characters: `640`, `9999`, `12.4k`, `398k`, `1.5M`, `100B`. */
 export function formatCount(count: number): string {
   if (count < 9999.5) return count.toFixed(0);
   if (count < 99_950) return `${(count / 1000).toFixed(1)}k`;
   if (count < 999_500) return `${(count / 1000).toFixed(0)}k`;
   if (count < 99_950_000) return `${(count / 1e6).toFixed(1)}M`;
-  return `${(count / 1e6).toFixed(0)}M`;
+  if (count < 999_500_000) return `${(count / 1e6).toFixed(0)}M`;
+  return `${(count / 1e9).toFixed(count < 99_950_000_000 ? 1 : 0)}B`;
 }
 
 /** A share of 0..1 in six characters: `50.6%`, `100%`. */

@@ -27,3 +27,8 @@ export function formatSize(bytes: number): string {
   const digits = power > 0 && value < 9.95 ? 1 : 0;
   return `${value.toFixed(digits)} ${UNITS[power]!}`;
 }
+
+/** Adds sizes up to 8 PiB. No client can decode a message that holds a larger integer. */
+export function safeSum(a: number, b: number): number {
+  return Math.min(a + b, Number.MAX_SAFE_INTEGER);
+}

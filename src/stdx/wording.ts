@@ -1,14 +1,6 @@
-const FEW = 10;
-
 /** Formats a count with its noun: `1 slot`, `2 slots`. */
 export function countOf(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
-}
-
-/** Joins the first ten items, and counts the rest: `a, b and 290 more`. */
-export function firstFew(items: readonly string[], separator = ', '): string {
-  const rest = items.length - FEW;
-  return `${items.slice(0, FEW).join(separator)}${rest > 0 ? ` and ${rest} more` : ''}`;
 }
 
 /** Lowers the capital that starts a sentence, to quote it inside another. Acronyms are unchanged. */
@@ -16,10 +8,18 @@ export function midSentence(text: string): string {
   return text.replace(/^[A-Z](?=[a-z]* )/, (capital) => capital.toLowerCase());
 }
 
-const NAMES_LISTED = 8;
+interface Listing {
+  /** The default is 8. */
+  readonly max?: number;
+  /** The default is a space. */
+  readonly separator?: string;
+}
 
-/** Lists names with spaces between them, and counts those beyond the first few. */
-export function namesText(names: readonly string[], most = NAMES_LISTED): string {
-  const listed = names.slice(0, most).join(' ');
-  return names.length > most ? `${listed} and ${names.length - most} more` : listed;
+/** Lists the first few names or phrases, and counts the rest: `a b and 290 more`. */
+export function namesText(
+  names: readonly string[],
+  { max = 8, separator = ' ' }: Listing = {},
+): string {
+  const listed = names.slice(0, max).join(separator);
+  return names.length > max ? `${listed} and ${names.length - max} more` : listed;
 }

@@ -1,7 +1,5 @@
 import { formatDuration } from '../stdx/duration.js';
-
-/** Placeholder for an unknown value. */
-export const UNKNOWN = '-';
+import { formatCount, UNKNOWN } from '../stdx/figures.js';
 
 /** A rate per second in five characters: `0`, `4.2`, `312`, `4.1k`, `12.4k`, `1.5M`. */
 export function formatRate(perSecond: number | undefined): string {
@@ -12,33 +10,9 @@ export function formatRate(perSecond: number | undefined): string {
   return perSecond < 99_950 ? `${(perSecond / 1000).toFixed(1)}k` : formatCount(perSecond);
 }
 
-/** A count in five characters: `640`, `9999`, `12.4k`, `398k`, `1.5M`. */
-export function formatCount(count: number): string {
-  if (count < 9999.5) return count.toFixed(0);
-  if (count < 99_950) return `${(count / 1000).toFixed(1)}k`;
-  if (count < 999_500) return `${(count / 1000).toFixed(0)}k`;
-  if (count < 99_950_000) return `${(count / 1e6).toFixed(1)}M`;
-  return `${(count / 1e6).toFixed(0)}M`;
-}
-
-/** A share of 0..1 in six characters: `50.6%`, `100%`. */
-export function formatShare(share: number): string {
-  return share > 0.9995 ? '100%' : `${(share * 100).toFixed(1)}%`;
-}
-
 /** A latency in five characters: `2.9ms`, `14ms`, `1.2s`. */
 export function formatLatency(ms: number | undefined): string {
   return ms === undefined ? UNKNOWN : formatDuration(ms);
-}
-
-/** An age in five characters, with tenths below ten seconds: `0.4s`, `12s`, `3m12s`. */
-export function formatAge(ms: number): string {
-  return ms < 9950 ? `${(Math.max(0, ms) / 1000).toFixed(1)}s` : formatDuration(ms);
-}
-
-/** A duration in whole seconds: `4s`, `3m12s`, `41d`. */
-export function formatLasting(ms: number): string {
-  return formatDuration(Math.max(1000, Math.floor(ms / 1000) * 1000)).replace('.0s', 's');
 }
 
 const two = (value: number): string => String(value).padStart(2, '0');

@@ -2,12 +2,11 @@ import { planProgress } from '../core/topology/plan-progress.js';
 import { percent } from '../core/views/plan-words.js';
 import { refusedWritesText } from '../core/views/refused-writes.js';
 import type { StatusView } from '../core/views/status-views.js';
+import { formatAge, formatLasting } from '../stdx/figures.js';
 import {
-  formatAge,
   formatClock,
   formatInterval,
   formatLatency,
-  formatLasting,
   formatRate,
   formatStopwatch,
 } from './format.js';

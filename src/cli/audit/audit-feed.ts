@@ -10,7 +10,7 @@ import {
 } from '../../core/views/audit-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { assert } from '../../stdx/assert.js';
-import { countOf } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { askEach, type AskedNode } from '../each-node.js';
 import type { MissingPart, Warning } from '../envelope.js';
 
@@ -126,7 +126,9 @@ export class AuditFeed {
 function noneRead(older: readonly string[], missing: readonly MissingPart[]): KvError {
   if (older.length > 0) return waitsForUpgrade(older, 'security');
   const reasons = missing.map(({ node, error }) => `${node}: ${error.message}`);
-  return new KvError('KV_UNAVAILABLE', reasons.join('; '), { hints: ['kv status'] });
+  return new KvError('KV_UNAVAILABLE', namesText(reasons, { separator: '; ' }), {
+    hints: ['kv status'],
+  });
 }
 
 function gapsIn({ node, pages }: NodePages): readonly string[] {

@@ -8,14 +8,12 @@ import type { BackupOrder } from '../../core/backup/backup-order.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatLasting } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import { countOf, firstFew } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import type { Warning } from '../envelope.js';
 import type { Look } from '../look.js';
+import { isTooLong, renderLongTable } from '../render/many-rows.js';
 import { cleanText } from '../show-key.js';
-import { renderTable, type Column } from '../table.js';
-
-/** A terminal shows this many nodes, unless the output is wide. */
-const ROWS_SHOWN = 20;
+import type { Column } from '../table.js';
 
 const PART_COLUMNS: readonly Column<BackupPartView>[] = [
   { title: 'NODE', cell: ({ node }) => node },
@@ -58,13 +56,13 @@ export function keptLines({ parts }: BackupJobView): readonly string[] {
 
 /** In a large cluster, a terminal shows the nodes with the most left to do, or the largest. */
 function partLines({ parts, order }: BackupJobView, look: Look): readonly string[] {
-  if (parts.length <= ROWS_SHOWN || look.wide || !look.bounded)
-    return renderTable(PART_COLUMNS, parts, look);
-  const shown = parts
-    .toSorted((a, b) => bytesLeft(b, order) - bytesLeft(a, order) || b.bytes - a.bytes)
-    .slice(0, ROWS_SHOWN);
-  const more = `and ${countOf(parts.length - ROWS_SHOWN, 'more node')}; -o wide shows all`;
-  return [...renderTable(PART_COLUMNS, shown, look), more];
+  const rank = (part: BackupPartView): number => bytesLeft(part, order);
+  const largestFirst = parts.toSorted((a, b) => b.bytes - a.bytes);
+  return renderLongTable(
+    { columns: PART_COLUMNS, rank, first: 'the most left to copy' },
+    isTooLong(parts.length, look) ? largestFirst : parts,
+    look,
+  );
 }
 
 function bytesLeft(part: BackupPartView, { to }: BackupOrder): number {
@@ -85,7 +83,7 @@ export function progressText({ id, parts, order, tookMs, waitingFor }: BackupJob
   const sum = (of: (part: BackupPartView) => number): number =>
     parts.reduce((total, part) => total + of(part), 0);
   const copied = sum(({ copiedBytes }) => copiedBytes);
-  const waits = waitingFor.length === 0 ? '' : `waiting for ${firstFew(waitingFor, ' ')}; `;
+  const waits = waitingFor.length === 0 ? '' : `waiting for ${namesText(waitingFor)}; `;
   if (copied === 0)
     return `backup ${id}: ${waits}${sum(({ bytes }) => bytes) === 0 ? 'sealing the logs' : 'linking'}`;
   // The driver may not know how far a silent node has come.
@@ -102,7 +100,10 @@ export function absenceWarnings(
   absent: readonly { readonly reason: string }[],
 ): readonly Warning[] {
   if (absent.length === 0) return [];
-  const reasons = firstFew(absent.map(({ reason }) => reason));
+  const reasons = namesText(
+    absent.map(({ reason }) => reason),
+    { separator: ', ' },
+  );
   const them = absent.length === 1 ? 'that node' : 'those nodes';
   const message = `the backup leaves out ${countOf(absent.length, 'node')} (${reasons}): it has every quorum write, but may lack writes at lower levels that only ${them} acknowledged`;
   return [{ code: 'KV_BACKUP_NODES_ABSENT', message }];

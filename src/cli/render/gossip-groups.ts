@@ -27,7 +27,7 @@ export function renderGossipGroups(view: GossipView, look: Look): string {
         .map(({ name }) => name);
       return names.length === 0 ? [] : line(`${names.length} ${state}: ${namesText(names)}`, '  ');
     });
-    const who = `${countOf(observers.length, 'node')} (${namesText(observers, 3)})`;
+    const who = `${countOf(observers.length, 'node')} (${namesText(observers, { max: 3 })})`;
     const sees = observers.length === 1 ? 'sees' : 'see';
     const first = differences.length === 0 ? 'all nodes up' : 'all nodes up, except';
     return [

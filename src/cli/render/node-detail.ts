@@ -170,12 +170,14 @@ function peerSummary({
     ['up', 'suspect', 'down', 'no reply'].map((state) => {
       const names = peers.filter(([, one]) => one === state).map(([name]) => name);
       const listed =
-        state === 'up' && names.length * 2 > peers.length ? '' : `: ${namesText(names, 4)}`;
+        state === 'up' && names.length * 2 > peers.length
+          ? ''
+          : `: ${namesText(names, { max: 4 })}`;
       return names.length === 0 ? '' : `${names.length} ${state}${listed}`;
     });
-  const sightings = node.report?.sightings.filter(({ nodeId }) => nodeId !== node.nodeId) ?? [];
+  const seen = node.report?.sightings.filter(({ nodeId }) => nodeId !== node.nodeId) ?? [];
   return [
     ['seen by', counts(seenBy.map((seen) => [seen.node, seen.liveness ?? 'no reply']))],
-    ['sees', counts(sightings.map(({ name, liveness }) => [name, liveness]))],
+    ['sees', counts(seen.map(({ name, liveness }) => [name, liveness]))],
   ];
 }

@@ -6,6 +6,7 @@ import {
   repairState,
   repairStep,
 } from '../../core/views/repair-words.js';
+import { compareNames } from '../../stdx/compare-names.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -52,7 +53,7 @@ export function blockers({
   idle = [],
 }: ShownRepairPlan): readonly string[] {
   const away = owners.filter(({ alive }) => !alive).map(({ node }) => cleanText(node));
-  const names = `${namesText(away)} ${away.length === 1 ? 'is' : 'are'} unavailable`;
+  const names = `${namesText(away.sort(compareNames))} ${away.length === 1 ? 'is' : 'are'} unavailable`;
   const rest = partial - blocked;
   return [
     ...(rest > 0 ? [`${names}: ${countOf(rest, 'range')} compared between live owners only`] : []),
@@ -174,7 +175,7 @@ const COLUMNS: readonly Column<RepairJobView>[] = [
 
 function awayText({ away, partial }: RepairJobView): string {
   if (away.length === 0) return '';
-  const names = cleanText(namesText(away));
+  const names = cleanText(namesText(away.toSorted(compareNames)));
   return partial > 0 ? ` (without ${names})` : `; ${names} unavailable`;
 }
 

@@ -85,8 +85,8 @@ function movementLines({ movements }: Moves, look: Look): readonly string[] {
 function movementColumns(movements: readonly Movement[]): readonly Column<Movement>[] {
   const isTold = movements.some(({ bytes }) => bytes !== undefined);
   return [
-    { title: 'FROM', cell: ({ from }) => namesText(from) },
-    { title: 'TO', cell: ({ to }) => namesText(to) },
+    { title: 'FROM', cell: ({ from }) => ownersText(from) },
+    { title: 'TO', cell: ({ to }) => ownersText(to) },
     { title: 'RANGES', align: 'right', cell: ({ ranges }) => String(ranges) },
     { title: 'SHARE', align: 'right', cell: ({ share }) => formatShare(share) },
     ...(isTold
@@ -101,6 +101,6 @@ function movementColumns(movements: readonly Movement[]): readonly Column<Moveme
   ];
 }
 
-function namesText(names: readonly string[]): string {
+function ownersText(names: readonly string[]): string {
   return names.length === 0 ? UNKNOWN : names.join(' ');
 }

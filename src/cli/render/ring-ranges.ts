@@ -72,14 +72,14 @@ function rangeColumns({ frame, node }: RangesView): readonly Column<RangeRow>[] 
     node === undefined
       ? [
           { title: 'PRIMARY', cell: ({ replicas }) => replicas[0] ?? UNKNOWN },
-          { title: 'REPLICAS', cell: ({ replicas }) => namesText(replicas.slice(1)) },
+          { title: 'REPLICAS', cell: ({ replicas }) => ownersText(replicas.slice(1)) },
         ]
       : [
           { title: 'KIND', cell: ({ kind }) => kindText(kind) },
           ...(isPlanned
             ? [{ title: 'THEN', cell: ({ next }: RangeRow) => kindText(next?.kind) }]
             : []),
-          { title: 'OWNERS', cell: ({ replicas }) => namesText(replicas) },
+          { title: 'OWNERS', cell: ({ replicas }) => ownersText(replicas) },
         ];
   return [
     ...boundColumns<RangeRow>(({ share }) => share),
@@ -107,7 +107,7 @@ export function boundColumns<Row extends { readonly start: number; readonly end:
 /** Columns for a range's pending change. */
 export const NEXT_COLUMNS: readonly Column<RangeRow>[] = [
   { title: 'CHANGE', cell: changeText, role: ({ next }) => (isMoving(next) ? 'warn' : undefined) },
-  { title: 'NEXT OWNERS', cell: ({ next }) => namesText(next?.replicas ?? []), wide: true },
+  { title: 'NEXT OWNERS', cell: ({ next }) => ownersText(next?.replicas ?? []), wide: true },
 ];
 
 /** Formats the nodes that lose and gain a range: `-n3 +n4`. */
@@ -125,6 +125,6 @@ function kindText(kind: RangeKind | undefined): string {
   return kind === undefined || kind === 'none' ? UNKNOWN : kind;
 }
 
-function namesText(names: readonly string[]): string {
+function ownersText(names: readonly string[]): string {
   return names.length === 0 ? UNKNOWN : names.join(' ');
 }

@@ -11,6 +11,7 @@ import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
 import type { Role } from '../colour.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
@@ -165,15 +166,8 @@ function quorumText({ ranges, initialNodes }: StatusView, paint: Look['paint']):
   const takesWrites = ranges.readOnly === 0 && initialNodes === undefined;
   if (noQuorum === 0) return paint('ok', takesWrites ? 'reads OK writes OK' : 'reads OK');
   const where = noQuorum === total ? 'no quorum in any range' : 'no quorum in some ranges';
-  return paint('bad', noQuorumIn.length === 0 ? where : `${where} of ${namesText(noQuorumIn)}`);
-}
-
-/** Number of names to list before `and N more`. */
-const NAMES_TOLD = 3;
-
-function namesText(names: readonly string[]): string {
-  const reported = names.slice(0, NAMES_TOLD).map(cleanText).join(', ');
-  return names.length > NAMES_TOLD ? `${reported} and ${names.length - NAMES_TOLD} more` : reported;
+  const names = cleanText(namesText(noQuorumIn, { max: 3, separator: ', ' }));
+  return paint('bad', noQuorumIn.length === 0 ? where : `${where} of ${names}`);
 }
 
 function operationText(name: string, { perSecond, p99Ms }: OperationView): string {

@@ -8,7 +8,7 @@ import { cleanText } from '../show-key.js';
 import type { Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { document } from './lines.js';
-import { fewOf, renderLongTable } from './many-rows.js';
+import { fewOf, isTooLong, renderLongTable } from './many-rows.js';
 
 const BAR = 24;
 
@@ -51,13 +51,33 @@ export function renderJobs(jobs: readonly StorageJobView[], look: Look): string 
       look,
     ),
     ...fewOf(
-      failures.map((line) => told(line, look)),
+      failures.map((line) => failureLines(line, look)),
       look,
     ),
   ]);
 }
 
-function told(text: string, { width, paint }: Look): readonly string[] {
+/** How a command words the outcomes of its jobs. */
+export interface OutcomeWording {
+  readonly lines: (job: StorageJobView) => readonly string[];
+  readonly isGood: (job: StorageJobView) => boolean;
+  /** One line for all good jobs. */
+  readonly summary: (jobs: readonly StorageJobView[]) => string;
+}
+
+/** Renders each node's outcome. In a long list, the good ones become a single line at the end. */
+export function renderOutcomes(
+  jobs: readonly StorageJobView[],
+  look: Look,
+  { lines, isGood, summary }: OutcomeWording,
+): string {
+  const shown = isTooLong(jobs.length, look)
+    ? [...fewOf(jobs.filter((job) => !isGood(job)).map(lines), look), summary(jobs.filter(isGood))]
+    : jobs.flatMap(lines);
+  return shown.map((line) => `${line}\n`).join('');
+}
+
+function failureLines(text: string, { width, paint }: Look): readonly string[] {
   const [first, ...rest] = wrapText(cleanText(text), width - 2);
   return ['', `${paint('bad', 'x')} ${first ?? ''}`, ...rest.map((line) => `  ${line}`)];
 }

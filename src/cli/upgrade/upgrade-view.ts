@@ -3,6 +3,7 @@ import { METADATA_FORMAT } from '../../core/metadata/cluster-metadata.js';
 import type { Formats } from '../../core/views/describe-views.js';
 import type { MigrationFigures } from '../../core/views/log-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
+import { namesText } from '../../stdx/wording.js';
 
 /** What tells one version of kv from another. */
 type Build = Pick<Formats, 'metadata' | 'data'>;
@@ -117,11 +118,11 @@ function verdictOn(
     return { possible: 'no', reason: `the cluster metadata has format ${formatInUse}` };
   const converted = namesOf(nodes, ({ dataFormat }) => (dataFormat ?? 0) > build.data);
   if (converted.length > 0)
-    return { possible: 'no', reason: `it cannot open the data of ${converted.join(' ')}` };
+    return { possible: 'no', reason: `it cannot open the data of ${namesText(converted)}` };
   // A silent node may hold a newer metadata entry than those that responded.
   const silent = namesOf(nodes, isUnknown);
   if (silent.length > 0)
-    return { possible: 'unknown', reason: `${silent.join(' ')} did not respond` };
+    return { possible: 'unknown', reason: `${namesText(silent)} did not respond` };
   return { possible: 'yes', reason: 'nothing stored needs a newer version yet' };
 }
 

@@ -9,7 +9,7 @@ export default class BackupStatus extends ClientCommand {
   static override readonly summary = 'show the running or latest backup, and the schedule';
 
   static override readonly description =
-    'A running backup survives restarts. A node remembers the outcomes of those that it drove until it restarts. `kv backup list` shows what a directory holds.';
+    'A running backup survives restarts. The driving node remembers how a backup ended until that node restarts. `kv backup list` shows what a directory holds.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -6,6 +6,7 @@ import { cleanText } from '../../cli/show-key.js';
 import { TopologyCommand } from '../../cli/topology-command.js';
 import { NO_INPUT_FLAG } from '../../cli/topology-flags.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { namesText } from '../../stdx/wording.js';
 
 /** Replaces the voters after a majority of them is permanently lost. */
 export default class ClusterRecover extends TopologyCommand {
@@ -106,7 +107,7 @@ function textOf({
     done,
     `${after.ranges.noQuorum} ranges have too few owners left to stream from a quorum. Data stored only on lost nodes is gone. Next:`,
     '  1. start new nodes with --join if you want to keep the replica count',
-    `  2. remove each of ${cleanText(downNodes(after).join(' '))} with --forget --stage`,
+    `  2. remove each of ${cleanText(namesText(downNodes(after)))} with --forget --stage`,
     '  3. commit the plan',
     ...adviceLines([`kv node remove ${down} --forget --dry-run`, 'kv help cluster commit'], look),
   ]);

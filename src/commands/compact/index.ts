@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core';
 import { missingExit } from '../../cli/each-node.js';
 import { adviceLines } from '../../cli/render/lines.js';
 import { renderJobs } from '../../cli/render/storage-jobs.js';
-import { NODE_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command.js';
+import { NODE_FLAG, PARALLEL_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command.js';
 import { failedExit } from '../../cli/storage-verdict.js';
 
 /** Runs a manual compaction. */
@@ -11,7 +11,7 @@ export default class Compact extends StorageCommand {
 
   static override readonly description = `Nodes reclaim space automatically as data is written. Use this command to reclaim it now, for example after many deletes. It garbage-collects the record log and compacts the index; with --range, it only compacts the index.
 
-Nodes compact one at a time. Ctrl-C detaches; only the current node continues.`;
+Nodes compact one at a time, or 16 at a time above 32 members. Ctrl-C detaches; only the nodes that have started continue.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --node n2',
@@ -22,6 +22,7 @@ Nodes compact one at a time. Ctrl-C detaches; only the current node continues.`;
   static override readonly flags = {
     ...NODE_FLAG,
     ...RANGE_FLAG,
+    ...PARALLEL_FLAG,
     detach: Flags.boolean({
       summary: 'start on all selected nodes in parallel and do not wait',
       default: false,
@@ -37,9 +38,9 @@ Nodes compact one at a time. Ctrl-C detaches; only the current node continues.`;
             node.storageJob({ ...request, action: 'start' }, ms),
           ),
         )
-      : await this.work(flags, request, (node) =>
+      : await this.work(flags, request, (nodes, count) =>
           [
-            `Detached; ${node} continues.`,
+            `Detached; ${nodes} ${count === 1 ? 'continues' : 'continue'}.`,
             ...adviceLines(['kv compact status'], this.noteLook),
           ].join('\n'),
         );

@@ -1,8 +1,10 @@
 import { missingExit } from '../../cli/each-node.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage-command.js';
+import { type OutcomeWording, renderOutcomes } from '../../cli/render/storage-jobs.js';
+import { NODE_FLAG, PARALLEL_FLAG, StorageCommand } from '../../cli/storage-command.js';
 import { failedExit } from '../../cli/storage-verdict.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
+import { countOf } from '../../stdx/wording.js';
 
 /** Flushes in-memory data to tables. */
 export default class StorageFlush extends StorageCommand {
@@ -15,26 +17,32 @@ export default class StorageFlush extends StorageCommand {
     '<%= config.bin %> <%= command.id %> --node n2',
   ];
 
-  static override readonly flags = NODE_FLAG;
+  static override readonly flags = { ...NODE_FLAG, ...PARALLEL_FLAG };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(StorageFlush);
     const found = await this.work(
       flags,
       { kind: 'flush', range: undefined },
-      (node) => `${node} continues flushing`,
+      (nodes, count) => `${nodes} ${count === 1 ? 'continues' : 'continue'} flushing`,
     );
     await this.print({
       ...this.factsOf(found, { jobs: found.answers }),
       exit: failedExit(found.answers) ?? missingExit(found.missing),
-      text: () =>
-        found.answers
-          .map(({ node, state, tookMs, afterBytes, reason }) =>
-            state === 'done'
-              ? `${node} flushed in ${formatDuration(tookMs)}; ${formatSize(afterBytes)} in tables\n`
-              : `${node} ${state}: ${reason}\n`,
-          )
-          .join(''),
+      text: (look) => renderOutcomes(found.answers, look, WORDING),
     });
   }
 }
+
+const WORDING: OutcomeWording = {
+  isGood: ({ state }) => state === 'done',
+  lines: ({ node, state, tookMs, afterBytes, reason }) => [
+    state === 'done'
+      ? `${node} flushed in ${formatDuration(tookMs)}; ${formatSize(afterBytes)} in tables`
+      : `${node} ${state}: ${reason}`,
+  ],
+  summary: (jobs) => {
+    const bytes = jobs.reduce((sum, { afterBytes }) => sum + afterBytes, 0);
+    return `${countOf(jobs.length, 'node')} flushed; ${formatSize(bytes)} in tables`;
+  },
+};

@@ -1,5 +1,7 @@
-import { NODE_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command.js';
-import { verdictExit, verdictLines } from '../../cli/storage-verdict.js';
+import { renderOutcomes } from '../../cli/render/storage-jobs.js';
+import { NODE_FLAG, PARALLEL_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command.js';
+import { isIntact, verdictExit, verdictLines } from '../../cli/storage-verdict.js';
+import { countOf } from '../../stdx/wording.js';
 
 /** Checks the hash tree against the records. */
 export default class StorageVerify extends StorageCommand {
@@ -17,23 +19,24 @@ Exits with 75 if the check is incomplete, because a node did not respond or has 
     '<%= config.bin %> <%= command.id %> --range 0x6b210000..0x6b44a000',
   ];
 
-  static override readonly flags = { ...NODE_FLAG, ...RANGE_FLAG };
+  static override readonly flags = { ...NODE_FLAG, ...RANGE_FLAG, ...PARALLEL_FLAG };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(StorageVerify);
     const found = await this.work(
       flags,
       { kind: 'verify', range: flags.range },
-      (node) => `${node} will stop verifying within a minute`,
+      (nodes) => `${nodes} will stop verifying within a minute`,
     );
     await this.print({
       ...this.factsOf(found, { jobs: found.answers }),
       exit: verdictExit(found),
-      text: () =>
-        found.answers
-          .flatMap(verdictLines)
-          .map((line) => `${line}\n`)
-          .join(''),
+      text: (look) =>
+        renderOutcomes(found.answers, look, {
+          lines: verdictLines,
+          isGood: isIntact,
+          summary: (jobs) => `${countOf(jobs.length, 'node')} intact`,
+        }),
     });
   }
 }

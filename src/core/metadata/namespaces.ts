@@ -1,4 +1,5 @@
 import { nearest, shortened } from '../../stdx/nearest.js';
+import { namesText } from '../../stdx/wording.js';
 import { KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import { levelRefusal } from '../mode-rules.js';
@@ -38,20 +39,14 @@ export function namespaceNamed<N extends Pick<Namespace, 'name'>>(
 /** Builds the error for a namespace that does not exist. */
 export function unknownNamespace(names: readonly string[], name: string): KvError {
   const near = nearest(name, names);
-  const advice = near === undefined ? `the cluster has ${firstOf(names)}` : `did you mean ${near}?`;
+  const advice =
+    near === undefined
+      ? `the cluster has ${namesText(names, { max: 5, separator: ', ' })}`
+      : `did you mean ${near}?`;
   return new KvError(
     'KV_NAMESPACE_UNKNOWN',
     `namespace ${shortened(name)} does not exist: ${advice}`,
   );
-}
-
-/** Maximum number of names listed in a message. */
-const NAMES_TOLD = 5;
-
-function firstOf(names: readonly string[]): string {
-  const more = names.length - NAMES_TOLD;
-  const first = names.slice(0, NAMES_TOLD).join(', ');
-  return more > 0 ? `${first} and ${more} more` : first;
 }
 
 /** @throws KvError KV_USAGE */

@@ -1,7 +1,6 @@
 import { formatDuration } from '../../stdx/duration.js';
+import { namesText } from '../../stdx/wording.js';
 import type { RecoveryReport } from '../views/repair-views.js';
-
-const NAMES_MOST = 3;
 
 /** Describes a node's data loss and recovery progress. The text follows the node's name. */
 export function recoveryText({ forMs, ranges, back }: RecoveryReport): string {
@@ -14,8 +13,7 @@ export function lostForGoodText({
   aloneIn,
 }: Pick<RecoveryReport, 'alone' | 'aloneIn'>): string {
   if (alone === 0) return '';
-  const more = aloneIn.length - NAMES_MOST;
-  const names = aloneIn.slice(0, NAMES_MOST).join(', ') + (more > 0 ? ` and ${more} more` : '');
+  const names = namesText(aloneIn, { max: 3, separator: ', ' });
   const have = alone === 1 ? 'range has' : 'ranges have';
   return `${alone} ${have} no other owner (namespace${aloneIn.length === 1 ? '' : 's'} ${names}): data lost there cannot be recovered`;
 }

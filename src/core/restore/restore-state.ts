@@ -6,7 +6,7 @@ import { parseVersion, type Version } from '../version/version.js';
 
 export const WORKERS_MAX = 4096;
 /** The most runs of worker numbers in a message. */
-const RUNS_TOLD = 12;
+const MAX_RUNS_LISTED = 12;
 
 /** Returns the restore of a namespace if some of its shares are missing. */
 export function unfinishedRestore({
@@ -48,9 +48,9 @@ export function workersText(workers: readonly number[]): string {
     if (run?.[1] === worker - 1) run[1] = worker;
     else runs.push([worker, worker]);
   }
-  const told = runs.slice(0, RUNS_TOLD).map((run) => [...new Set(run)].join('-'));
-  const more = runs.length > RUNS_TOLD ? ' and more' : '';
-  return `${workers.length === 1 ? 'worker' : 'workers'} ${told.join(', ')}${more}`;
+  const listed = runs.slice(0, MAX_RUNS_LISTED).map((run) => [...new Set(run)].join('-'));
+  const more = runs.length > MAX_RUNS_LISTED ? ' and more' : '';
+  return `${workers.length === 1 ? 'worker' : 'workers'} ${listed.join(', ')}${more}`;
 }
 
 /** Words the state of a restore, such as `complete, from backup 20260301-020000-9f3a`. */

@@ -1,4 +1,5 @@
 import { perPair } from '../../stdx/per-pair.js';
+import { upperBound } from '../../stdx/upper-bound.js';
 import type { Placement } from './placement.js';
 import type { Ring } from './ring.js';
 import type { Token } from './token.js';
@@ -52,13 +53,7 @@ export class RingPieces {
 
   /** Finds the index of the piece that contains a token, in O(log n). */
   indexOf(token: Token): number {
-    let low = 0;
-    let high = this.size;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#starts[middle]! > token) high = middle;
-      else low = middle + 1;
-    }
+    const low = upperBound(this.#starts, token, this.size);
     return (low === 0 ? this.size : low) - 1;
   }
 

@@ -1,6 +1,7 @@
 import { assert } from '../../stdx/assert.js';
 import { hex32, utf8Encode, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
+import { upperBound } from '../../stdx/upper-bound.js';
 import { SLOT_SIZE, type Token } from './token.js';
 
 /** A node's location and sorted tokens. */
@@ -94,13 +95,7 @@ export class Ring {
   /** Finds the index of the range that contains a token, in O(log n). */
   rangeIndexOf(token: Token): number {
     assert(this.size > 0, 'a ring without tokens has no ranges');
-    let low = 0;
-    let high = this.size;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#tokens[middle]! > token) high = middle;
-      else low = middle + 1;
-    }
+    const low = upperBound(this.#tokens, token, this.size);
     // `low` is the first greater token, so the previous range is the match. Index 0 wraps to the
     // last range.
     return (low === 0 ? this.size : low) - 1;

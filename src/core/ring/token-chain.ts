@@ -1,4 +1,5 @@
 import { assert } from '../../stdx/assert.js';
+import { upperBound } from '../../stdx/upper-bound.js';
 import type { TokenCircle } from './replica-walk.js';
 import { SLOT_COUNT } from './token.js';
 
@@ -79,13 +80,7 @@ export class TokenChain implements TokenCircle {
 
   /** The entry that owns a free slot. */
   #after(slot: number): number {
-    let low = 0;
-    let high = this.settled;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#slots[middle]! > slot) high = middle;
-      else low = middle + 1;
-    }
+    const low = upperBound(this.#slots, slot, this.settled);
     let entry = low % this.settled;
     // The new node's entries may precede this settled entry, so step back while that gets closer.
     for (;;) {

@@ -1,4 +1,5 @@
 import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
 import { KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import type {
@@ -296,7 +297,7 @@ export function refusedAsFinal(state: ClusterMetadata, plan: TopologyPlan): KvEr
   const names = state.members.flatMap(({ nodeId, name }) => (forgotten.has(nodeId) ? [name] : []));
   return new KvError(
     'KV_PLAN_REFUSED',
-    `plan ${plan.id} can no longer be cancelled: it forgets ${names.join(' ')}, and writes may depend on the new owners; if it waits for another dead node, forget that one too`,
+    `plan ${plan.id} can no longer be cancelled: it forgets ${namesText(names)}, and writes may depend on the new owners; if it waits for another dead node, forget that one too`,
     { hints: [`kv job show ${jobOf(plan)}`, 'kv help node remove'] },
   );
 }

@@ -1,4 +1,5 @@
 import { compareNames } from '../../stdx/compare-names.js';
+import { namesText } from '../../stdx/wording.js';
 import type { NodeView } from './node-views.js';
 import type { AnonymousClient, AuthorityReport, SecurityReport } from './security-views.js';
 import type { AlertView } from './status-views.js';
@@ -78,12 +79,9 @@ export function mergeClients(clients: readonly AnonymousClient[]): AnonymousClie
   );
 }
 
-const NAMES_LISTED = 3;
-
 /** Lists the first few names, and counts the rest. */
 export function someOf(names: readonly string[]): string {
-  const listed = names.slice(0, NAMES_LISTED).join(', ');
-  return names.length > NAMES_LISTED ? `${listed} and ${names.length - NAMES_LISTED} more` : listed;
+  return namesText(names, { max: 3, separator: ', ' });
 }
 
 /** Says what is open before stage `required`, and how to close it. Undefined if nothing is. */

@@ -10,7 +10,7 @@ export const VIEW_LIMITS = {
   /** Up to this many members, a gossip view can list how each node sees each other node by name. */
   matrixMembers: 512,
   /** What a brief report lists: peers that are not up, hint targets, and namespaces. */
-  briefSightings: 3,
+  briefPeersNotUp: 3,
   briefHintTargets: 8,
   briefNamespaces: 8,
   /** A longer list of nodes is summarised, or shows the unusual ones first. */

@@ -54,7 +54,7 @@ export interface AdminServiceParts {
   readonly peers: PeerDirectory;
   readonly events: EventLog;
   /** Builds this node's report, with the sightings of these nodes or of all. */
-  readonly report: (sighted?: readonly NodeId[]) => NodeReport;
+  readonly report: (listed?: readonly NodeId[]) => NodeReport;
   readonly readiness: Pick<NodeReadiness, 'setDrained'>;
   /** Nodes of other clusters that this node has been in contact with. */
   readonly others: Pick<OtherClusters, 'all'>;
@@ -240,7 +240,7 @@ export class AdminService {
     const { name: node, repairs } = this.#parts;
     switch (call.action) {
       case 'plan':
-        return { node, plan: repairs.plan(call.scope), jobs: [] };
+        return { node, plan: await repairs.plan(call.scope), jobs: [] };
       case 'start': {
         const { plan, job } = await repairs.start(call.scope);
         return { node, plan, jobs: [job] };

@@ -14,7 +14,7 @@ export interface ReportReplyParts {
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   /** Builds this node's report, with the sightings of these nodes or of all. */
-  readonly report: (sighted?: readonly NodeId[]) => NodeReport;
+  readonly report: (listed?: readonly NodeId[]) => NodeReport;
 }
 
 /**
@@ -33,7 +33,7 @@ export function reportReply(parts: ReportReplyParts, brief: BriefRequest | undef
   const notUp = [...inState('suspect'), ...inState('down')];
   // Positions mean nothing to a node with other members, so it gets every peer that is not up.
   const isSameList = membersHash(members) === brief.membersHash;
-  const listed = isSameList ? notUp.slice(0, VIEW_LIMITS.briefSightings) : notUp;
+  const listed = isSameList ? notUp.slice(0, VIEW_LIMITS.briefPeersNotUp) : notUp;
   const report = parts.report([...new Set([...brief.about, ...listed])]);
   return {
     kind: 'report',
@@ -47,7 +47,7 @@ export function briefReport(report: NodeReport, about: readonly NodeId[]): NodeR
   const { sightings } = report;
   const others = sightings.filter((one) => one.liveness !== 'up' && !about.includes(one.nodeId));
   const asked = sightings.filter(({ nodeId }) => about.includes(nodeId));
-  const listed = [...asked, ...others.slice(0, VIEW_LIMITS.briefSightings)];
+  const listed = [...asked, ...others.slice(0, VIEW_LIMITS.briefPeersNotUp)];
   return { ...withFewHints(report, about), sightings: listed };
 }
 

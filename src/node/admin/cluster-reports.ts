@@ -163,6 +163,13 @@ export class ClusterReports {
   }
 }
 
+/** Returns the reports of the nodes that responded. */
+export function reportsIn(answers: Answers): ReadonlyMap<NodeId, NodeReport> {
+  const reports = new Map<NodeId, NodeReport>();
+  for (const [nodeId, { report }] of answers) if (report !== undefined) reports.set(nodeId, report);
+  return reports;
+}
+
 /** Whether the cluster has too many members for complete reports. */
 export function isLargeCluster(members: readonly Member[]): boolean {
   return members.filter(({ state }) => state !== 'removed').length > VIEW_LIMITS.completeMembers;
@@ -172,7 +179,7 @@ function answerOf(reply: ReportReply, asking: Asking): Answer & { readonly error
   const { members, brief, views } = asking;
   const { report } = reply;
   if (brief === undefined) return { report, error: undefined };
-  const packed = reply.liveness ?? packSightings(report, members);
+  const packed = reply.liveness ?? packReportedLiveness(report, members);
   const key = byteText(packed);
   const notUp = views.get(key) ?? unpack(packed, members);
   views.set(key, notUp);
@@ -180,7 +187,7 @@ function answerOf(reply: ReportReply, asking: Asking): Answer & { readonly error
 }
 
 /** A complete report omits the nodes that it does not know, and a brief one those that are up. */
-function packSightings(report: NodeReport, members: readonly Member[]): Uint8Array {
+function packReportedLiveness(report: NodeReport, members: readonly Member[]): Uint8Array {
   const seen = new Map(report.sightings.map(({ nodeId, liveness }) => [nodeId, liveness]));
   const absent = report.unlisted === undefined ? 'down' : 'up';
   return packLiveness(

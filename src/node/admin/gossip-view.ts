@@ -9,8 +9,9 @@ import {
 import { livenessIn } from '../../core/views/node-views.js';
 import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { mapped, type Steps } from '../../env/incremental.js';
+import { mapped } from '../../env/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
+import type { Steps } from '../../stdx/steps.js';
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
 
 /** Distinct views that are packed in one turn of the event loop. */

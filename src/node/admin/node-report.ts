@@ -57,10 +57,10 @@ export interface ReportParts {
 }
 
 /** Returns a function that builds this node's report, with the sightings of the given nodes or of all. */
-export function reporter(parts: ReportParts): (sighted?: readonly string[]) => NodeReport {
+export function reporter(parts: ReportParts): (listed?: readonly string[]) => NodeReport {
   const startedMs = parts.clock.monotonicMs();
   const { clock, facts, metadata, liveness, readiness, store } = parts;
-  return (sighted) => {
+  return (listed) => {
     const view = metadata.current();
     const notReady = readiness.notReady();
     const hasSiblings = view?.metadata.namespaces.some(({ mode }) => mode === 'siblings') === true;
@@ -94,7 +94,7 @@ export function reporter(parts: ReportParts): (sighted?: readonly string[]) => N
       clientStreams: parts.clientStreams(),
       queuedBytes: parts.queuedBytes(),
       gossipRound: liveness.round(),
-      sightings: sighted?.flatMap((id) => liveness.sightingOf(id) ?? []) ?? liveness.sightings(),
+      sightings: listed?.flatMap((id) => liveness.sightingOf(id) ?? []) ?? liveness.sightings(),
       hints: parts.hints.report(),
       hintsRecovered: parts.hints.recovered,
       repairMarkedSlots: parts.hints.marks.count,

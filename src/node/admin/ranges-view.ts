@@ -3,7 +3,8 @@ import type { Token } from '../../core/ring/token.js';
 import { isCountedByCentre, ownerQuorums } from '../../core/topology/owner-quorums.js';
 import type { RangesView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { Incremental, type Steps } from '../../env/incremental.js';
+import { Incremental } from '../../env/incremental.js';
+import type { Steps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
 import { isServing, presentMembers, takesWrites, type ViewContext } from './context.js';
 

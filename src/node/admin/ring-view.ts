@@ -5,7 +5,7 @@ import type {
   RingView,
 } from '../../core/views/ring-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import type { Steps } from '../../env/incremental.js';
+import type { Steps } from '../../stdx/steps.js';
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
 import { defaultNamespace, sharesOf } from './shares.js';
 

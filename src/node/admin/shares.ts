@@ -6,7 +6,8 @@ import { RING_SIZE } from '../../core/ring/token.js';
 import type { RingView } from '../../core/views/ring-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
-import { Incremental, type Steps } from '../../env/incremental.js';
+import { Incremental } from '../../env/incremental.js';
+import type { Steps } from '../../stdx/steps.js';
 import type { ClusterView, PlannedView } from '../services.js';
 
 /** Width of the ring diagram in cells, chosen to fit an 80-column table. */

@@ -6,8 +6,10 @@ import type { NodeReport, NodeView, OperationView } from '../../core/views/node-
 import { SECURITY_ALERTS } from '../../core/views/security-summary.js';
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { mapped, type Steps } from '../../env/incremental.js';
+import { mapped } from '../../env/incremental.js';
 import { formatAddress } from '../../stdx/address.js';
+import { safeSum } from '../../stdx/size.js';
+import type { Steps } from '../../stdx/steps.js';
 import { scheduleView } from '../backup/schedule-status.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { alertsOf } from './alerts.js';
@@ -42,7 +44,7 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
     voters: votersView(context),
     reads: sumOf(reports, (report) => report.reads),
     writes: sumOf(reports, (report) => report.writes),
-    loadBytes: reports.reduce((sum, report) => sum + report.loadBytes, 0),
+    loadBytes: reports.reduce((sum, report) => safeSum(sum, report.loadBytes), 0),
     usage: clusterUsage(context.view, reports),
     nodes,
     alerts,

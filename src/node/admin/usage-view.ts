@@ -1,6 +1,7 @@
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { UsageView } from '../../core/views/usage-views.js';
 import type { Metrics } from '../../env/metrics.js';
+import { safeSum } from '../../stdx/size.js';
 import type { ClusterView } from '../services.js';
 import type { KeyCounts } from '../store/key-counts.js';
 import { readShares } from './shares.js';
@@ -50,7 +51,7 @@ export function clusterUsage(
       const share = sum?.shares.get(nodeId);
       if (sum === undefined || share === undefined) continue;
       sum.keys += keys;
-      sum.bytes += bytes;
+      sum.bytes = safeSum(sum.bytes, bytes);
       sum.rings += share;
     }
   const namespaces = [...sums]

@@ -14,7 +14,7 @@ import { eachAtOnce } from '../../stdx/at-once.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import { compareNames } from '../../stdx/compare-names.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { firstFew } from '../../stdx/wording.js';
+import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView, EventSink, MetadataService } from '../services.js';
 import { coverageProblem } from './coverage.js';
@@ -170,7 +170,10 @@ export class BackupJob {
     );
     await this.#pruneOn(behind, { id: this.id, step: 'prune', retention, keptFromMs }, problems);
     if (problems.size > 0)
-      this.#tell('warn', `old backups were not deleted: ${firstFew([...problems.values()], '; ')}`);
+      this.#tell(
+        'warn',
+        `old backups were not deleted: ${namesText([...problems.values()], { separator: '; ' })}`,
+      );
   }
 
   async #pruneOn(
@@ -205,9 +208,9 @@ export class BackupJob {
       else this.#tell('info', `${this.#env.name} continues backup ${id}`);
       await this.#storeAndCommit();
       this.#end = { state: 'done', tookMs: this.#tookMs() };
-      const reasons = firstFew(
+      const reasons = namesText(
         this.#absent.map(({ reason }) => reason),
-        '; ',
+        { separator: '; ' },
       );
       const took = `backup ${id} took ${formatDuration(this.#end.tookMs)}`;
       if (reasons === '') this.#tell('info', took);

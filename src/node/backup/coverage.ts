@@ -3,7 +3,7 @@ import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { ownerQuorums } from '../../core/topology/owner-quorums.js';
 import { rangesOfOwner } from '../../core/topology/owner-ranges.js';
-import { firstFew } from '../../stdx/wording.js';
+import { namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
 
 /**
@@ -29,10 +29,17 @@ export function coverageProblem(
     ),
   );
   if (uncovered.length === 0) return undefined;
-  const names = firstFew(uncovered.map(({ name }) => name));
+  const reasons = namesText(
+    absent.map(({ reason }) => reason),
+    { separator: ', ' },
+  );
+  const names = namesText(
+    uncovered.map(({ name }) => name),
+    { separator: ', ' },
+  );
   const others = uncovered.length < namespaces.length ? '; --namespace can back up the others' : '';
   return new KvError(
     'KV_UNAVAILABLE',
-    `${firstFew(absent.map(({ reason }) => reason))}, so quorum writes to ${names} could be missing${others}`,
+    `${reasons}, so quorum writes to ${names} could be missing${others}`,
   );
 }

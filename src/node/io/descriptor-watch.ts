@@ -31,15 +31,15 @@ export async function watchDescriptors(
   while (!signal.aborted) {
     const segments = await countFiles(join(dataDir, LOG_FOLDER), '.seg');
     const tables = await countFiles(join(dataDir, SHARD_FOLDER), '.ldb');
-    let told = 0;
+    let loggedUrgency = 0;
     for (let ms = 0; ms < COUNT_MS && !isOver(signal); ms += LOOK_MS) {
       const load = { segments, tables, members: members() };
       const wanted = descriptorsFor(load, limit);
       const isShort = descriptorShortages() > shortages;
       shortages = descriptorShortages();
       const urgency = isShort ? 2 : Number(wanted > limit);
-      if (urgency > told) {
-        told = urgency;
+      if (urgency > loggedUrgency) {
+        loggedUrgency = urgency;
         const why = isShort
           ? 'was reached, so connections or reads may have failed'
           : `is too low for its data and cluster (segments: ${segments}, tables: ${tables}, members: ${load.members})`;

@@ -39,7 +39,7 @@ export class PeerLinks {
     this.#entries.set(nodeId, { address: { host, port, nodeId }, link: undefined, isUsed: false });
   }
 
-  /** Closes those links to these nodes that nobody has asked for since the last call. */
+  /** Closes the link to each of these nodes, unless it was used since the last call. */
   closeUnused(nodeIds: readonly NodeId[]): void {
     for (const nodeId of nodeIds) {
       const entry = this.#entries.get(nodeId);

@@ -11,7 +11,7 @@ import { restoreText } from '../../core/restore/restore-state.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import { countOf } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { describeSecurity } from './describe-security.js';
 
 /** Returns a one-line description of the entry that produced `state`. */
@@ -114,7 +114,7 @@ function describePlanChange(
       return `plan ${change.plan} ${change.paused ? 'is paused' : 'resumes'}${why}`;
     }
     case 'forget':
-      return `plan ${change.plan} is final: it forgets ${change.nodeIds.map(nameOf).join(' ')}`;
+      return `plan ${change.plan} is final: it forgets ${namesText(change.nodeIds.map(nameOf))}`;
     case 'revise-plan':
       return `plan ${change.plan} gives the ranges of ${nameOf(change.without)} to other nodes`;
     default:

@@ -7,6 +7,7 @@ import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { unreachable } from '../../stdx/unreachable.js';
+import { namesText } from '../../stdx/wording.js';
 import type { ClusterView, PeerDirectory } from '../services.js';
 import { runBallot, type RoundEnd } from './ballot-round.js';
 import type { ClusterClocks } from './cluster-time.js';
@@ -117,7 +118,7 @@ function notAll({ proposal, sentAccepts }: RoundEnd, directory: PeerDirectory): 
   const list = silent.map(({ nodeId, state }) => `${directory.nameOf(nodeId)} ${state}`);
   return new KvError(
     'KV_NO_VOTER_MAJORITY',
-    `all live nodes must agree to the new voters: ${list.join(', ') || 'a competing proposal won'}`,
+    `all live nodes must agree to the new voters: ${namesText(list, { separator: ', ' }) || 'a competing proposal won'}`,
     { outcome: sentAccepts ? 'unknown' : 'not_applied', hints: ['kv status', 'kv gossip'] },
   );
 }

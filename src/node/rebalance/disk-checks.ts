@@ -4,6 +4,7 @@ import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { PlanCheck } from '../../core/views/topology-views.js';
 import { formatSize } from '../../stdx/size.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
 import { gainedShares, type MovedPiece } from './plan-preview.js';
 
@@ -53,14 +54,25 @@ export function diskChecks(
     const doubt = `${message} if ${namespace.name} has most of the data`;
     return [{ name: WARNS, passed: false, message: doubt }];
   });
-  if (short.length > 0) return short;
+  if (short.length > 0) return firstChecks(short);
   const shared = sharedDiskChecks(gainers);
-  if (shared.length > 0) return shared;
+  if (shared.length > 0) return firstChecks(shared);
   const silent = gainers.flatMap(({ name, free }) => (free === undefined ? [name] : []));
   if (silent.length === 0)
     return [{ name: 'disk', passed: true, message: 'the moved data fits on the disks' }];
-  const message = `${silent.join(' ')} did not report free disk space`;
+  const message = `${namesText(silent)} did not report free disk space`;
   return [{ name: WARNS, passed: false, message }];
+}
+
+const MAX_CHECKS = 8;
+
+/** Keeps a few of the failed checks, blocking ones first. In a removal, every node may fail. */
+function firstChecks(checks: readonly PlanCheck[]): readonly PlanCheck[] {
+  if (checks.length <= MAX_CHECKS) return checks;
+  const kept = checks.toSorted((a, b) => Number(a.name === WARNS) - Number(b.name === WARNS));
+  const rest = kept.splice(MAX_CHECKS);
+  const message = `${countOf(rest.length, 'more disk')} may have too little room`;
+  return [...kept, { name: rest[0]!.name, passed: false, message }];
 }
 
 interface Gainer {

@@ -167,7 +167,7 @@ function quorumCheck(
         state !== 'removed' && stateOf(nodeId) === 'down' && !forgotten.has(nodeId),
     );
     const [first] = dead;
-    const names = dead.map(({ name }) => name).join(' ');
+    const names = namesText(dead.map(({ name }) => name));
     const way =
       first === undefined
         ? ''
@@ -205,7 +205,7 @@ function upCheck({ view, changes }: CheckedPlan, { stateOf, reports }: PlanKnowl
       !reports.has(member.nodeId),
   );
   const passed = away.length + silent.length === 0;
-  const [down, mute] = [away, silent].map((some) => some.map(({ name }) => name).join(' '));
+  const [down, mute] = [away, silent].map((some) => namesText(some.map(({ name }) => name)));
   const reasons = [
     ...(away.length === 0 ? [] : [`${down} ${away.length === 1 ? 'is' : 'are'} not up`]),
     ...(silent.length === 0 ? [] : [`${mute} ${silent.length === 1 ? 'does' : 'do'} not respond`]),

@@ -14,7 +14,7 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
-import { firstFew } from '../../stdx/wording.js';
+import { namesText } from '../../stdx/wording.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import { gainedRuns } from './gained-runs.js';
 import { leadOf, type LeadWitness } from './lead.js';
@@ -227,7 +227,7 @@ export class PlanDriver {
     const entry = forgetEntry(view, plan);
     const alive = entry?.nodeIds.filter((nodeId) => liveness.stateOf(nodeId) !== 'down') ?? [];
     if (alive.length === 0) return entry ?? stepTo(plan, 'write-both');
-    const names = alive.map((nodeId) => peers.nameOf(nodeId)).join(' ');
+    const names = namesText(alive.map((nodeId) => peers.nameOf(nodeId)));
     this.#waitsFor = `${names} to stop: a node that is alive cannot be forgotten, so stop it or cancel the plan`;
     return undefined;
   }
@@ -243,10 +243,7 @@ export class PlanDriver {
       (nodeId) => liveness.stateOf(nodeId) !== 'down' && !liveness.hasFailedLog(nodeId),
     );
     if (away.length === 0) return stepTo(plan, 'read-new');
-    const names = firstFew(
-      away.map((nodeId) => peers.nameOf(nodeId)),
-      ' ',
-    );
+    const names = namesText(away.map((nodeId) => peers.nameOf(nodeId)));
     const why = plan.isFinal === true ? '' : ', and cancelling drops the new replicas';
     this.#waitsFor = `${names} to serve again: all data has moved${why}`;
     return undefined;
@@ -274,7 +271,7 @@ export class PlanDriver {
     const reasons = [...lacking].sort(([a], [b]) => Number(a === AT_WORK) - Number(b === AT_WORK));
     return reasons.slice(0, MAX_REASONS).map(([what, names]) => {
       if (what === AT_WORK) return AT_WORK;
-      return `${firstFew(names, ' ')}${what === TO_BEGIN ? ' ' : ': '}${what}`;
+      return `${namesText(names)}${what === TO_BEGIN ? ' ' : ': '}${what}`;
     });
   }
 

@@ -14,6 +14,7 @@ import { pause } from '../../env/pause.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
+import { namesText } from '../../stdx/wording.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import { slownessOf } from '../repair/repair-pace.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
@@ -292,7 +293,7 @@ export class PlanFollower {
   }
 
   #namesOf(nodeIds: readonly NodeId[]): string {
-    return nodeIds.map((nodeId) => this.#parts.peers.nameOf(nodeId)).join(' ');
+    return namesText(nodeIds.map((nodeId) => this.#parts.peers.nameOf(nodeId)));
   }
 }
 

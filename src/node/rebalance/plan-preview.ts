@@ -5,6 +5,7 @@ import { changedPieces, RingPieces } from '../../core/ring/ring-pieces.js';
 import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
 import type { LivenessState, NodeReport } from '../../core/views/node-views.js';
 import type { PlanNodeView, PlanPreview } from '../../core/views/topology-views.js';
+import { safeSum } from '../../stdx/size.js';
 import type { ClusterView } from '../services.js';
 import { streamRateOf } from './planned-views.js';
 
@@ -83,7 +84,7 @@ export function previewOf(
         report: report?.planReport,
       };
     });
-  const movedBytes = nodes.reduce((sum, { gainsBytes }) => sum + gainsBytes, 0);
+  const movedBytes = nodes.reduce((sum, { gainsBytes }) => safeSum(sum, gainsBytes), 0);
   const most = nodes.reduce((bytes, { gainsBytes }) => Math.max(bytes, gainsBytes), 0);
   return {
     ranges: RingPieces.of(view.ring, view.planned?.ring).size * namespaces.length,

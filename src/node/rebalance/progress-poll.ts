@@ -10,7 +10,7 @@ type AskReports = (
 
 /**
  * Follows the progress of the nodes that work in a plan step. A removal gives work to every member,
- * so each turn asks only a few of those that are not done, and the next turn continues with others.
+ * so each turn asks only a few unfinished nodes, and the next turn continues with others.
  */
 export class ProgressPoll {
   #stepEpoch = 0;

@@ -3,6 +3,7 @@ import { effectiveReplication } from '../../core/metadata/replication.js';
 import { stateAfter } from '../../core/topology/planned-state.js';
 import type { PlannedChange } from '../../core/topology/topology-plan.js';
 import type { PlanCheck } from '../../core/views/topology-views.js';
+import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { gainedShares, piecesOf, type MovedPiece } from './plan-preview.js';
@@ -36,7 +37,7 @@ export function removalAdvice(
   const removal = gainsOf(piecesOf(clusterViewOf({ ...metadata, plan: { ...plan, changes } })));
   const times = Math.max(...gainsOf(pieces)) / Math.max(...removal);
   if (removal.length === 0 || times < MIN_SPEED_UP) return [];
-  const names = dead.map((nodeId) => memberOf(metadata, nodeId)?.name).join(' ');
+  const names = namesText(dead.map((nodeId) => memberOf(metadata, nodeId)?.name ?? nodeId));
   const message = `removing ${names} restores the replicas about ${Math.round(times)} times faster, because ${removal.length} nodes share the work; a new node can join afterwards`;
   return [{ name: 'nodes', passed: false, message }];
 }

@@ -21,6 +21,7 @@ import type {
   TopologyView,
 } from '../../core/views/topology-views.js';
 import type { Clock } from '../../env/clock.js';
+import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { RecoveryOrder } from '../metadata/log-recovery.js';
 import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
@@ -337,7 +338,7 @@ function afterLostVoters(
     const seers = seersOf(voter, reports);
     if (seers.length > 0)
       throw refused(
-        `${nameOf(voter)} is alive according to ${seers.join(' ')}: its vote still counts`,
+        `${nameOf(voter)} is alive according to ${namesText(seers)}: its vote still counts`,
       );
   }
   if (live.length * 2 <= present.length && !isMinorityMeant)
@@ -350,7 +351,7 @@ function afterLostVoters(
 }
 
 function namesOf(nodes: readonly { readonly name: string }[]): string {
-  return nodes.map(({ name }) => name).join(' ');
+  return namesText(nodes.map(({ name }) => name));
 }
 
 function refused(message: string): KvError {

@@ -2,7 +2,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
 import type { NodeEnv } from '../../env/env.js';
-import { ClusterReports, type Answers } from '../admin/cluster-reports.js';
+import { ClusterReports, reportsIn } from '../admin/cluster-reports.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { clearOnce, type ClearedSlotsParts } from './cleared-slots.js';
@@ -90,10 +90,4 @@ export function wireTopology(foundation: TopologyFoundation): TopologyServices {
       await driver.idle();
     },
   };
-}
-
-function reportsIn(answers: Answers): ReadonlyMap<NodeId, NodeReport> {
-  const reports = new Map<NodeId, NodeReport>();
-  for (const [nodeId, { report }] of answers) if (report !== undefined) reports.set(nodeId, report);
-  return reports;
 }

@@ -154,8 +154,8 @@ export class BulkCopy {
     // One key is usually enough to show that they do not.
     for (const some of [dataKeys.slice(0, 1), dataKeys.slice(1)])
       for (const place of some.length === 0 ? [] : at) {
-        const question = { kind: 'fetch', dataKeys: some } as const;
-        const { records } = await askFor(this.#parts.partners[place]!, question, 'fetched');
+        const request = { kind: 'fetch', dataKeys: some } as const;
+        const { records } = await askFor(this.#parts.partners[place]!, request, 'fetched');
         if (records.includes(undefined)) return false;
       }
     return dataKeys.length > 0;

@@ -307,8 +307,8 @@ export class RangeRepair {
     { range, after }: ListedPage,
   ): Promise<{ replicas: readonly ReplicaList[]; until: Uint8Array | undefined }> {
     this.#goOn();
-    const question = { kind: 'list', slot, after, parts: parts ?? [], range } as const;
-    const lists = await this.#askAll(question, 'listed');
+    const request = { kind: 'list', slot, after, parts: parts ?? [], range } as const;
+    const lists = await this.#askAll(request, 'listed');
     // An older release reads every value that it lists, and has no limit of its own.
     const readBytes = Math.max(
       ...lists.map(({ copies }, i) => (this.#hasSpans[i] === true ? 0 : valueBytesOf(copies))),
@@ -402,10 +402,10 @@ export class RangeRepair {
   }
 
   async #askAll<K extends RepairReply['kind']>(
-    question: RepairQuestion,
+    request: RepairQuestion,
     kind: K,
   ): Promise<readonly Extract<RepairReply, { kind: K }>[]> {
-    return await Promise.all(this.#plan.partners.map((partner) => askFor(partner, question, kind)));
+    return await Promise.all(this.#plan.partners.map((partner) => askFor(partner, request, kind)));
   }
 
   async #each(work: (partner: RepairPartner, replica: number) => Promise<void>): Promise<void> {

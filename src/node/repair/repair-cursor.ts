@@ -1,7 +1,8 @@
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { hash64 } from '../../stdx/hash64.js';
-import type { RepairGroup } from './repair-groups.js';
+import { GROUPS_AT_ONCE, type RepairGroup } from './repair-groups.js';
 
 /**
  * A repair job's position in its plan. It does not depend on clocks: after a restart, the job
@@ -31,6 +32,8 @@ export function cursorAfter(
   index: number,
   isRepaired: boolean,
 ): RepairCursor {
+  // The list is already too long to persist, and each update would take longer than the last.
+  if (again.length > AGAIN_MOST) return { plan, next: Math.max(next, index + 1), again };
   const others = again.filter((one) => one !== index);
   const left = isRepaired ? others : [...others, index].sort((a, b) => a - b);
   return { plan, next: Math.max(next, index + 1), again: left };
@@ -59,7 +62,31 @@ export function groupsLeft(
   return groups.flatMap((_, index) => (index >= next || failed.has(index) ? [index] : []));
 }
 
+/** Hashes a plan. A short one has the name that release 0.2.0 gives it, so that its job resumes. */
 function planName(groups: readonly RepairGroup[]): string {
-  const { hi, lo } = hash64(utf8Encode(canonicalJson(groups)), PLAN_KEY);
+  const text = canonicalJson(groups.length <= GROUPS_AT_ONCE ? groups : sumsOf(groups));
+  const { hi, lo } = hash64(utf8Encode(text), PLAN_KEY);
   return hex32(hi) + hex32(lo);
+}
+
+/** Reduces a long plan to its owners and two checksums. Its JSON would take seconds to build. */
+function sumsOf(groups: readonly RepairGroup[]): object {
+  const numbers = new Map<NodeId, number>();
+  let [first, second] = [0, 0];
+  const add = (value: number): void => {
+    first = Math.imul(first ^ value, 0x9e37_79b1) ^ (first >>> 15);
+    second = (Math.imul(second, 0x0100_0193) + value) | 0;
+  };
+  for (const { namespace, owners, runs, isMoving } of groups) {
+    add(isMoving === true ? -namespace : namespace);
+    for (const nodeId of owners) {
+      if (!numbers.has(nodeId)) numbers.set(nodeId, numbers.size);
+      add(numbers.get(nodeId)!);
+    }
+    for (const { from, to } of runs) {
+      add(from);
+      add(to);
+    }
+  }
+  return { owners: [...numbers.keys()], groups: groups.length, first, second };
 }

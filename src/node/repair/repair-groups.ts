@@ -4,8 +4,10 @@ import { RingPieces, type RingPiece } from '../../core/ring/ring-pieces.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
 import type { OwnedRange, RangeView } from '../../core/topology/owner-ranges.js';
 import { isMovingToken, type OwnerMap, type Owners } from '../../core/topology/owners.js';
+import { mapped } from '../../env/incremental.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
+import { allSteps, type Steps } from '../../stdx/steps.js';
 
 /** The unit of repair: slots of one namespace that have the same owners. */
 export interface RepairGroup {
@@ -26,6 +28,9 @@ export interface RepairGroup {
 
 /** Maximum slot runs per group. Further runs with the same owners start a new group. */
 const RUNS_MOST = 64;
+
+/** Groups or ranges that a node plans in one turn of its event loop. */
+export const GROUPS_AT_ONCE = 4_096;
 
 /** Selects slots. The filters are combined with AND. */
 export interface GroupScope {
@@ -49,21 +54,32 @@ const latest = new WeakMap<OwnerMap, { owner: NodeId | undefined; groups: readon
 export function repairGroups(
   view: RangeView,
   namespace: Namespace,
-  { owner, within }: GroupScope,
+  scope: GroupScope,
 ): readonly RepairGroup[] {
+  return allSteps(groupingSteps(view, namespace, scope));
+}
+
+/** `repairGroups` in batches: the whole ring of a large cluster takes seconds. */
+export function* groupingSteps(
+  view: RangeView,
+  namespace: Namespace,
+  { owner, within }: GroupScope,
+): Steps<readonly RepairGroup[]> {
   const map = view.ownerMapOf(namespace);
   const known = within === undefined ? latest.get(map) : undefined;
   const isKnown = known !== undefined && known.owner === owner;
-  const groups = isKnown ? known.groups : groupsOf(map, { owner, within });
+  const groups = isKnown ? known.groups : yield* groupsOf(map, { owner, within });
   if (within === undefined) latest.set(map, { owner, groups });
-  return groups.map((group) => ({ namespace: namespace.id, ...group }));
+  return yield* mapped(groups, GROUPS_AT_ONCE, (group) => ({ namespace: namespace.id, ...group }));
 }
 
-function groupsOf(map: OwnerMap, { owner, within }: GroupScope): readonly OpenGroup[] {
+function* groupsOf(map: OwnerMap, { owner, within }: GroupScope): Steps<readonly OpenGroup[]> {
   const open = new Map<string, OpenGroup>();
   const groups: OpenGroup[] = [];
-  const parts = rangesFor(map, { owner, within }).flatMap((range) => partsOf(map, range));
-  for (const { start, end, owners: held } of parts) {
+  const ranges = rangesFor(map, { owner, within });
+  const parts = yield* mapped(ranges, GROUPS_AT_ONCE, (range) => partsOf(map, range));
+  for (const [at, { start, end, owners: held }] of parts.flat().entries()) {
+    if ((at + 1) % GROUPS_AT_ONCE === 0) yield;
     if (owner !== undefined && !held.write.includes(owner)) continue;
     const runs = cutTo(leafRunsOf(start, end), within);
     if (runs.length === 0) continue;

@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import type { RepairJobView } from '../../core/views/repair-views.js';
+import { nextTurn } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import { hex32 } from '../../stdx/bytes.js';
 import type { EventSink, MetadataService, PeerDirectory } from '../services.js';
@@ -32,6 +33,7 @@ export interface RepairJobParts extends JobKeeperParts {
 
 /** Maximum attempts per group. */
 const TRIES = 3;
+const GROUPS_PER_TURN = 256;
 
 /**
  * One repair requested by an operator.
@@ -85,7 +87,7 @@ export class RepairJob {
   }
 
   /** Resumes after a restart, with the groups now in scope. @param plan may throw KvError */
-  resume(plan: () => readonly RepairGroup[]): void {
+  resume(plan: () => Promise<readonly RepairGroup[]>): void {
     // Persist the restart count first, so that a job that crashes the process cannot do so forever.
     this.#running = this.#keeper.tryNow().then(() => this.#run(() => this.#plan(plan)));
   }
@@ -144,15 +146,16 @@ export class RepairJob {
     }
   }
 
-  async #plan(plan: () => readonly RepairGroup[]): Promise<string | undefined> {
+  async #plan(plan: () => Promise<readonly RepairGroup[]>): Promise<string | undefined> {
     await this.#awaitMembers();
     if (this.#isStopped()) return undefined;
     try {
-      this.#groups = plan();
+      this.#groups = await plan();
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       return `cannot resume after a restart: ${error.message}`;
     }
+    if (this.#isStopped()) return undefined;
     if (this.#groups.length === 0) return 'its scope matches no ranges after a restart';
     this.#progress.planned(this.#groups);
     const { counts, ranges } = this.#progress.record();
@@ -184,6 +187,8 @@ export class RepairJob {
 
   async #goOver(): Promise<void> {
     for (const index of groupsLeft(this.#progress.record().cursor, this.#groups)) {
+      // Groups without live owners fail without any I/O.
+      if ((index + 1) % GROUPS_PER_TURN === 0) await nextTurn(this.#parts.clock);
       if (this.#isStopped()) return;
       const group = this.#groups[index]!;
       const names = group.owners.map((nodeId) => this.#parts.peers.nameOf(nodeId)).join(' ');

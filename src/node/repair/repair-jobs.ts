@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { RepairJobView, RepairPlanView, RepairScope } from '../../core/views/repair-views.js';
+import { inBatches } from '../../env/incremental.js';
 import type { Random } from '../../env/random.js';
 import type { ClusterView } from '../services.js';
 import { NOTHING_DONE } from './range-result.js';
@@ -51,8 +52,8 @@ export class RepairJobs {
   }
 
   /** @throws KvError KV_USAGE or KV_NAMESPACE_UNKNOWN for an invalid scope, KV_NOT_READY */
-  plan(scope: RepairScope): RepairPlanView {
-    return this.#planOf(this.#groups(scope));
+  async plan(scope: RepairScope): Promise<RepairPlanView> {
+    return await this.#planOf(await this.#groups(scope));
   }
 
   /**
@@ -61,7 +62,8 @@ export class RepairJobs {
    */
   async start(scope: RepairScope): Promise<StartedRepair> {
     await this.#ready();
-    const groups = this.#groups(scope);
+    const groups = await this.#groups(scope);
+    const plan = await this.#planOf(groups);
     const running = [...this.#jobs.values()].filter(({ isRunning }) => isRunning);
     if (running.length >= REPAIR_LIMITS.jobs)
       throw new KvError(
@@ -72,7 +74,7 @@ export class RepairJobs {
     const record = this.#newRecord(scope, groups);
     const job = this.#add({ number: this.#nextNumber, record });
     await this.#begin(job, groups);
-    return { plan: this.#planOf(groups), job: job.view() };
+    return { plan, job: job.view() };
   }
 
   /** Lists all jobs, oldest first, or only the one with `id`. @throws KvError KV_STORE_FAILED */
@@ -168,17 +170,18 @@ export class RepairJobs {
     };
   }
 
-  #groups(scope: RepairScope): readonly RepairGroup[] {
-    return groupsInScope(this.#view(), scope);
+  async #groups(scope: RepairScope): Promise<readonly RepairGroup[]> {
+    return await inBatches(this.#parts.clock, groupsInScope(this.#view(), scope));
   }
 
-  #planOf(groups: readonly RepairGroup[]): RepairPlanView {
-    const { repairs, peers } = this.#parts;
-    return planOf(
+  #planOf(groups: readonly RepairGroup[]): Promise<RepairPlanView> {
+    const { clock, repairs, peers } = this.#parts;
+    const steps = planOf(
       groups,
       (nodeId) => repairs.isAlive(nodeId),
       (nodeId) => peers.nameOf(nodeId),
     );
+    return inBatches(clock, steps);
   }
 
   #view(): ClusterView {

@@ -52,7 +52,7 @@ export function repairMetrics(metrics: Metrics, gauges: RepairGauges): RepairMet
   metrics.counterFrom(
     {
       name: 'kv_node_repair_read_entries_total',
-      help: 'Index entries that this node read for repairs, whoever drove them, and to split large slots.',
+      help: 'Index entries that this node read for repairs driven by any node, and to split large slots.',
     },
     () => limit.total.entries,
   );

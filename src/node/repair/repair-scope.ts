@@ -4,15 +4,19 @@ import { unknownNamespace } from '../../core/metadata/namespaces.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import { RING_SIZE, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
 import type { RepairPlanView, RepairScope } from '../../core/views/repair-views.js';
+import type { Steps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
-import { repairGroups, type RepairGroup } from './repair-groups.js';
+import { GROUPS_AT_ONCE, groupingSteps, type RepairGroup } from './repair-groups.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 
 /**
  * Returns the groups in a scope.
  * @throws KvError KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN for an unknown namespace
  */
-export function groupsInScope(view: ClusterView, scope: RepairScope): readonly RepairGroup[] {
+export function* groupsInScope(
+  view: ClusterView,
+  scope: RepairScope,
+): Steps<readonly RepairGroup[]> {
   const { metadata } = view;
   const owner = scope.node === undefined ? undefined : nodeIdOf(metadata, scope.node);
   const within = slotsOf(scope);
@@ -24,30 +28,42 @@ export function groupsInScope(view: ClusterView, scope: RepairScope): readonly R
       metadata.namespaces.map(({ name }) => name),
       scope.namespace ?? '',
     );
-  return named.flatMap((namespace) => repairGroups(view, namespace, { owner, within }));
+  let groups: readonly RepairGroup[] = [];
+  for (const namespace of named)
+    groups = groups.concat(yield* groupingSteps(view, namespace, { owner, within }));
+  return groups;
 }
 
 /** Previews a repair of these groups, given the owners that are alive now. */
-export function planOf(
+export function* planOf(
   groups: readonly RepairGroup[],
   isAlive: (nodeId: NodeId) => boolean,
   nameOf: (nodeId: NodeId) => string,
-): RepairPlanView {
-  const ranges = (some: readonly RepairGroup[]): number =>
-    some.reduce((sum, group) => sum + group.ranges, 0);
-  const alive = ({ owners }: RepairGroup): number => owners.filter(isAlive).length;
-  const owners = [...new Set(groups.flatMap((group) => group.owners))].map((nodeId) => ({
-    node: nameOf(nodeId),
-    ranges: ranges(groups.filter((group) => group.owners.includes(nodeId))),
-    alive: isAlive(nodeId),
-  }));
-  return {
-    ranges: ranges(groups),
-    slots: groups.reduce((sum, { runs }) => sum + leavesIn(runs), 0),
-    partial: ranges(groups.filter((group) => alive(group) < group.owners.length)),
+): Steps<RepairPlanView> {
+  const totals = { ranges: 0, slots: 0, partial: 0, blocked: 0 };
+  const byOwner = new Map<NodeId, { node: string; ranges: number; alive: boolean }>();
+  for (const [at, { owners, runs, ranges }] of groups.entries()) {
+    if ((at + 1) % GROUPS_AT_ONCE === 0) yield;
+    let alive = 0;
+    for (const nodeId of owners) {
+      const owner = byOwner.get(nodeId) ?? {
+        node: nameOf(nodeId),
+        ranges: 0,
+        alive: isAlive(nodeId),
+      };
+      byOwner.set(nodeId, owner);
+      owner.ranges += ranges;
+      if (owner.alive) alive += 1;
+    }
+    totals.ranges += ranges;
+    totals.slots += leavesIn(runs);
+    if (alive < owners.length) totals.partial += ranges;
     // A live sole owner is trivially in sync. Any other range needs two live owners.
-    blocked: ranges(groups.filter((group) => alive(group) < Math.min(2, group.owners.length))),
-    owners: owners.sort((a, b) => (a.node < b.node ? -1 : 1)),
+    if (alive < Math.min(2, owners.length)) totals.blocked += ranges;
+  }
+  return {
+    ...totals,
+    owners: [...byOwner.values()].sort((a, b) => (a.node < b.node ? -1 : 1)),
     bytesPerSecond: REPAIR_LIMITS.bytesPerSecond,
   };
 }

@@ -1,5 +1,6 @@
 import type { EventView } from '../../core/views/event-views.js';
-import { formatClock, formatLasting } from '../format.js';
+import { formatLasting } from '../../stdx/figures.js';
+import { formatClock } from '../format.js';
 import { bodyArea } from '../layout.js';
 import { clean, clipText, span, textWidth, type Line } from '../line.js';
 import { eventId, eventRows, missedEvents } from '../rows.js';

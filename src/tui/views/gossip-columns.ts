@@ -1,6 +1,7 @@
 import { scaledMs } from '../../core/gossip-limits.js';
 import type { GossipNodeView } from '../../core/views/gossip-views.js';
-import { formatAge, formatLatency, UNKNOWN } from '../format.js';
+import { formatAge, UNKNOWN } from '../../stdx/figures.js';
+import { formatLatency } from '../format.js';
 import { clean, padText, span, type Line, type Role } from '../line.js';
 import type { Glyphs } from '../theme.js';
 import { bar } from '../widgets/bar.js';

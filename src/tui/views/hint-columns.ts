@@ -1,8 +1,8 @@
 import type { TargetHints } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
+import { formatAge, formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
-import { formatAge, formatCount, UNKNOWN } from '../format.js';
 import { clean, span, type Line, type Role, type Span } from '../line.js';
 import { widest, type Column } from '../widgets/table.js';
 import { stateWord } from './node-state.js';

@@ -5,10 +5,10 @@ import {
   type TargetHints,
 } from '../../core/views/hint-backlog.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { formatCount } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { adviceLine } from '../advice-line.js';
-import { formatCount } from '../format.js';
 import { bodyArea, type Area } from '../layout.js';
 import { clean, clip, joinFitting, span, type Line } from '../line.js';
 import { hintRows } from '../rows.js';
@@ -125,7 +125,7 @@ function headLine(status: StatusView, width: number): Line {
             `no reply from ${clean(
               namesText(
                 silent.map(({ name }) => name),
-                4,
+                { max: 4 },
               ),
             )}`,
             'dim',

@@ -1,6 +1,6 @@
 import { percent } from '../../core/views/plan-words.js';
+import { formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import { formatCount, UNKNOWN } from '../format.js';
 import type { JobRow } from '../job-rows.js';
 import { ROOMY_COLUMNS } from '../layout.js';
 import { clean, padText, span, type Line, type Role, type Span } from '../line.js';

@@ -126,7 +126,7 @@ function headLine(state: State, status: StatusView, width: number): Line {
             `no repair status from ${clean(
               namesText(
                 silent.map(({ name }) => name),
-                4,
+                { max: 4 },
               ),
             )}`,
             'dim',

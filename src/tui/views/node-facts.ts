@@ -3,15 +3,9 @@ import type { LivenessState, NodeReport, NodeView } from '../../core/views/node-
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { pinnedTexts } from '../../core/views/pinned-views.js';
+import { formatCount, formatLasting, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import {
-  formatCount,
-  formatLasting,
-  formatLatency,
-  formatRate,
-  formatShare,
-  UNKNOWN,
-} from '../format.js';
+import { formatLatency, formatRate } from '../format.js';
 import { clean, span, type Line, type Role, type Span } from '../line.js';
 import { nodeWord } from './node-state.js';
 
@@ -125,7 +119,7 @@ export function factLine({ label, value }: Fact): Line {
 }
 
 /** A peer's liveness view of the node. */
-export interface Sighting {
+export interface PeerView {
   readonly from: string;
   readonly liveness: 'up' | 'suspect' | 'down' | undefined;
   readonly phi: number | undefined;
@@ -138,14 +132,14 @@ export interface Sighting {
  * Returns every peer's view of the node. Peers that did not reply are listed without a liveness. In
  * a large cluster most peers send only the liveness, and those that differ from most come first.
  */
-export function sightingsOf({ status, gossip }: WatchTick, name: string): readonly Sighting[] {
+export function peerViewsOf({ status, gossip }: WatchTick, name: string): readonly PeerView[] {
   const at = gossip.nodes.findIndex((node) => node.name === name);
   const states = new Map<string, LivenessState>();
   for (const { observers, liveness } of gossip.groups ?? [])
     for (const observer of observers) states.set(observer, livenessAt(liveness, at));
-  const sightings = status.nodes
+  const views = status.nodes
     .filter((other) => other.name !== name)
-    .map(({ name: from, report, error }): Sighting => {
+    .map(({ name: from, report, error }): PeerView => {
       const seen = report?.sightings.find((sighting) => sighting.name === name);
       return {
         from,
@@ -159,9 +153,9 @@ export function sightingsOf({ status, gossip }: WatchTick, name: string): readon
       };
     });
   const [most] = gossip.groups ?? [];
-  if (most === undefined) return sightings;
+  if (most === undefined) return views;
   const usual = livenessAt(most.liveness, at);
-  const rank = ({ liveness }: Sighting): number =>
+  const rank = ({ liveness }: PeerView): number =>
     liveness === undefined ? 2 : Number(liveness === usual);
-  return sightings.sort((a, b) => rank(a) - rank(b));
+  return views.sort((a, b) => rank(a) - rank(b));
 }

@@ -1,7 +1,7 @@
 import type { EventView } from '../../core/views/event-views.js';
 import type { LivenessState, NodeView, ShownState } from '../../core/views/node-views.js';
 import type { Health } from '../../core/views/status-views.js';
-import { formatLasting } from '../format.js';
+import { formatLasting } from '../../stdx/figures.js';
 import { span, type Role, type Span } from '../line.js';
 import type { Planned } from '../planned.js';
 

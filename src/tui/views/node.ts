@@ -1,6 +1,7 @@
 import type { NodeView } from '../../core/views/node-views.js';
+import { formatAge, UNKNOWN } from '../../stdx/figures.js';
 import { pasted } from '../advice-line.js';
-import { formatAge, formatLatency, UNKNOWN } from '../format.js';
+import { formatLatency } from '../format.js';
 import { trendOf } from '../history.js';
 import { bodyArea, ROOMY_COLUMNS } from '../layout.js';
 import { clean, clip, pad, span, type Line } from '../line.js';
@@ -13,10 +14,10 @@ import { drawTable, widest, type Column } from '../widgets/table.js';
 import {
   factLine,
   identityFacts,
-  sightingsOf,
+  peerViewsOf,
   workFacts,
   type Fact,
-  type Sighting,
+  type PeerView,
 } from './node-facts.js';
 import { nodeMark, stateMark } from './node-state.js';
 import {
@@ -33,7 +34,7 @@ import {
 export const nodeView: View = {
   ids: (state) => sorted(state).map(({ from }) => from),
   visible: (state) => tableRows(state),
-  sorts: () => sortsOf(sightingColumns([], 0)),
+  sorts: () => sortsOf(peerViewColumns([], 0)),
   draw,
 };
 
@@ -47,15 +48,15 @@ export function subjectOf(state: State): NodeView | undefined {
   );
 }
 
-function sorted(state: State): readonly Sighting[] {
+function sorted(state: State): readonly PeerView[] {
   const { tick } = shownFacts(state);
   const node = subjectOf(state);
   if (tick === undefined || node === undefined) return [];
   const place = state.places.node;
-  const sightings = sightingsOf(tick, node.name).filter(({ from, liveness, reason }) =>
+  const views = peerViewsOf(tick, node.name).filter(({ from, liveness, reason }) =>
     matches(place.filter, [from, liveness, reason]),
   );
-  return ordered(sightings, sightingColumns(sightings, elapsedMs(state)), place);
+  return ordered(views, peerViewColumns(views, elapsedMs(state)), place);
 }
 
 function factRows(state: State): number {
@@ -81,9 +82,9 @@ function draw(state: State, theme: Theme): Drawn {
   const window = windowOf(place, ids, tableRows(state));
   const node = subjectOf(state);
   if (node === undefined) return { lines: [], window };
-  const table = drawTable<Sighting>(
+  const table = drawTable<PeerView>(
     {
-      columns: sightingColumns(rows, elapsedMs(state)),
+      columns: peerViewColumns(rows, elapsedMs(state)),
       rows: rows.slice(window.top, window.top + window.visible),
       window,
       selected: selectedIndex(place, ids),
@@ -152,16 +153,16 @@ function trendLines(state: State, node: NodeView, theme: Theme): readonly Line[]
   ];
 }
 
-function sightingColumns(rows: readonly Sighting[], elapsed: number): readonly Column<Sighting>[] {
+function peerViewColumns(rows: readonly PeerView[], elapsed: number): readonly Column<PeerView>[] {
   const names = widest(
     rows.map(({ from }) => [span(from)]),
     { min: 4, max: 16 },
   );
   const figure = (
-    column: Pick<Column<Sighting>, 'id' | 'title'>,
-    value: (row: Sighting) => number | undefined,
+    column: Pick<Column<PeerView>, 'id' | 'title'>,
+    value: (row: PeerView) => number | undefined,
     format: (value: number) => string,
-  ): Column<Sighting> => ({
+  ): Column<PeerView> => ({
     ...column,
     align: 'right',
     min: 6,
@@ -174,9 +175,9 @@ function sightingColumns(rows: readonly Sighting[], elapsed: number): readonly C
     sort: value,
   });
   const text = (
-    column: Pick<Column<Sighting>, 'id' | 'title' | 'min' | 'max' | 'drop'>,
-    value: (row: Sighting) => string,
-  ): Column<Sighting> => ({
+    column: Pick<Column<PeerView>, 'id' | 'title' | 'min' | 'max' | 'drop'>,
+    value: (row: PeerView) => string,
+  ): Column<PeerView> => ({
     ...column,
     align: 'left',
     cell: (row) => [span(clean(value(row)))],

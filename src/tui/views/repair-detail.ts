@@ -6,9 +6,10 @@ import {
   repairStep,
 } from '../../core/views/repair-words.js';
 import { formatDuration } from '../../stdx/duration.js';
+import { formatCount } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
-import { formatClock, formatCount } from '../format.js';
+import { formatClock } from '../format.js';
 import { clean, span, type Line } from '../line.js';
 import type { Detail } from './detail.js';
 

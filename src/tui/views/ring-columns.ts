@@ -1,6 +1,6 @@
 import type { RingNodeView } from '../../core/views/ring-views.js';
 import type { PlanNodeView } from '../../core/views/topology-views.js';
-import { formatShare } from '../format.js';
+import { formatShare } from '../../stdx/figures.js';
 import { ROOMY_COLUMNS } from '../layout.js';
 import { clean, padText, span, type Line, type Role } from '../line.js';
 import { largest, level } from '../widgets/spark.js';

@@ -12,7 +12,7 @@ import {
 import { KvError } from '../../../core/errors.js';
 import { eachAtOnce } from '../../../stdx/at-once.js';
 import { shellQuote } from '../../../stdx/shell-words.js';
-import { firstFew } from '../../../stdx/wording.js';
+import { namesText } from '../../../stdx/wording.js';
 import { fileFailure, unlessMissing } from './file-errors.js';
 import { expiredPath, isNodeFolderName } from './layout.js';
 import {
@@ -75,10 +75,7 @@ export async function readBackups(dir: string): Promise<readonly StoredBackup[]>
   return backups.map((backup, at) => {
     const isNoted = expired.has(backup.id) && ['partial', 'unfinished'].includes(backup.state);
     if (!isNoted && !isRemnant(backup, backups.slice(at + 1))) return backup;
-    const names = firstFew(
-      backup.parts.map(({ node }) => node.name),
-      ' ',
-    );
+    const names = namesText(backup.parts.map(({ node }) => node.name));
     const what = names === '' ? 'is deleting it' : `deleted all but the data of ${names}`;
     const problem = damaged(`backup ${backup.id} has expired: retention ${what}`);
     return { ...backup, state: 'expired', problem };
@@ -230,7 +227,7 @@ function assemble(
   }
   const missing = nodes.filter(({ nodeId }) => !finished.has(nodeId)).map(({ name }) => name);
   const problem = damaged(
-    `backup ${id} lacks the data of ${firstFew(missing, ' ')}: copy every node's folder into ${dir}`,
+    `backup ${id} lacks the data of ${namesText(missing)}: copy every node's folder into ${dir}`,
   );
   return { state: 'partial', problem, ...found };
 }

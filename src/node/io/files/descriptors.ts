@@ -11,7 +11,7 @@ const SPARE = { share: 1 / 8, max: 1024 };
 
 /** A cache of open files. */
 export interface DescriptorCache {
-  /** Closes some files that nobody is using. */
+  /** Closes some idle files. */
   shrink(): void;
 }
 

@@ -3,6 +3,7 @@ import { KvError } from '../../../core/errors.js';
 import type { Namespace } from '../../../core/metadata/cluster-metadata.js';
 import { shortened } from '../../../stdx/nearest.js';
 import { shellQuote } from '../../../stdx/shell-words.js';
+import { namesText } from '../../../stdx/wording.js';
 import { backupCalled, type StoredBackup } from '../backup/read-backups.js';
 
 /** What the user asked to restore. */
@@ -79,7 +80,7 @@ function checkParts(
   if (unknown !== undefined)
     throw new KvError(
       'KV_USAGE',
-      `--without: backup ${id} has no part from ${JSON.stringify(shortened(unknown))}; it has ${names.join(' ')}`,
+      `--without: backup ${id} has no part from ${JSON.stringify(shortened(unknown))}; it has ${namesText(names)}`,
     );
   const present = parts.map(({ node }) => node.name);
   const missing = names.filter((name) => !present.includes(name) && !without.includes(name));

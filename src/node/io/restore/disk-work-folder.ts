@@ -83,7 +83,7 @@ export class DiskWorkFolder implements WorkFolder {
   async open(name: string): Promise<KeptFile | undefined> {
     const file = await unlessMissing(open(this.#pathOf(name), 'r')).catch(this.#fail);
     if (file === undefined) {
-      // Nobody will write the file if the whole folder is gone.
+      // If the folder is gone, no worker will write the file.
       await lstat(this.#pathOf(OPTIONS_FILE)).catch(this.#fail);
       return undefined;
     }

@@ -4,7 +4,7 @@ import { unfinishedRestore } from '../../../core/restore/restore-state.js';
 import type { NamespaceSnapshot, RestoreSource, Share } from '../../../core/restore/snapshot.js';
 import { formatShare } from '../../../stdx/figures.js';
 import { shellQuote } from '../../../stdx/shell-words.js';
-import { countOf } from '../../../stdx/wording.js';
+import { countOf, namesText } from '../../../stdx/wording.js';
 import type { BackupLogs } from '../../restore/backup-log.js';
 import { logsAt } from '../../restore/backup-moment.js';
 import { BackupOwners } from '../../restore/backup-owners.js';
@@ -145,7 +145,7 @@ function checkCoverage(
     ({ nodeId, state }) => state !== 'removed' && !present.has(nodeId),
   );
   if (absent.length === 0) return [];
-  const lead = `without the data of ${absent.map(({ name }) => name).join(' ')}`;
+  const lead = `without the data of ${namesText(absent.map(({ name }) => name))}`;
   const owners = new BackupOwners(backup);
   const gaps = namespaces.flatMap((namespace) => {
     const share = owners.uncoveredShare(namespace);

@@ -16,7 +16,7 @@ export class BlockReader {
   isValid = false;
   #bytes: Uint8Array = NO_BYTES;
   #start = 0;
-  /** The entries end here, and the offsets of those that hold a whole key follow. */
+  /** The end of the entries. The offsets of the restart points follow. */
   #restartsAt = 0;
   #restarts = 0;
   #entryAt = 0;
