@@ -20,8 +20,10 @@ export function formatCount(count: number): string {
   return `${(count / 1e9).toFixed(count < 99_950_000_000 ? 1 : 0)}B`;
 }
 
-/** A share of 0..1 in six characters: `50.6%`, `100%`. */
+/** A share of 0..1 in six characters: `0.08%`, `50.6%`, `100%`. */
 export function formatShare(share: number): string {
+  // Each of 1,200 nodes has less than one per cent.
+  if (share >= 0.00005 && share < 0.00995) return `${(share * 100).toFixed(2)}%`;
   return share > 0.9995 ? '100%' : `${(share * 100).toFixed(1)}%`;
 }
 

@@ -6,7 +6,7 @@ import { ringRows } from '../rows.js';
 import { shownFacts, type Lookup, type State } from '../state.js';
 import type { Theme } from '../theme.js';
 import { drawTable } from '../widgets/table.js';
-import { ringLetter, tokenBar, tokenCell } from '../widgets/token-bar.js';
+import { LETTER_COUNT, ringLetter, tokenBar, tokenCell } from '../widgets/token-bar.js';
 import { lookupLines, lookupRows } from './lookup.js';
 import { stateMark } from './node-state.js';
 import { planLine } from './plan-line.js';
@@ -146,7 +146,8 @@ function barLines(
   const lit = new Set(owners?.replicas.map(({ node }) => node) ?? []);
   const bar = [span(' '), ...tokenBar(ring, cells, lit)];
   if (owners === undefined) {
-    const hint = 'each letter is the primary replica for most of that part';
+    const repeats = ring.nodes.length > LETTER_COUNT ? '; nodes share letters' : '';
+    const hint = `each letter is the primary replica for most of that part${repeats}`;
     return [scale(cells), bar, recolour([span(` ${hint}`)], 'dim')];
   }
   const at = tokenCell(owners.token, cells);

@@ -3,6 +3,8 @@ import { span, type Line, type Role, type Span } from '../line.js';
 
 const SPACE = 2 ** 32;
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
+/** More nodes than this share letters. */
+export const LETTER_COUNT = LETTERS.length;
 
 /** The letter and colour of the n-th node of the ring; letters repeat after 62 nodes. */
 export function ringLetter(index: number): { readonly letter: string; readonly role: Role } {
