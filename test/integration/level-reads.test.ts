@@ -139,7 +139,8 @@ it('a synced write is invisible until it is durable, and never hides a later one
 
 it('reads cause no compaction, and filters answer most misses', async () => {
   storage = await LevelStorage.open(path, { ...OPTIONS, writeBufferBytes: 4096 * KIB });
-  for (const text of ['a', 'b', 'c']) await putAll(5000, text);
+  // A cached block is counted once, so the tables need many more blocks than the limit below.
+  for (const text of ['a', 'b', 'c']) await putAll(5000, text.repeat(400));
   await storage.warmed();
   const before = tables();
   const missing = numbers(4999).map((n) => Uint8Array.of(...keyOf(n), 0));

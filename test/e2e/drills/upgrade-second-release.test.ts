@@ -72,6 +72,7 @@ describe('a rolling upgrade from release 0.2.0 under load', () => {
     expect((await kv('get counter -n locks', 'n3')).trim()).toBe(String(additions));
     expect(await kv('get cart -n carts', 'n3')).toContain('milk');
     await kv('storage verify', 'n1');
-    await kv(`backup verify ${backups}`, 'n1');
+    const { code, stderr } = await stage.command(['backup', 'verify', backups]);
+    expect(code, stderr).toBe(0);
   });
 });

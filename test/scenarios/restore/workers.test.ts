@@ -230,6 +230,8 @@ describe('the workers of a restore', () => {
       ['keys-3', (bytes: Uint8Array) => bytes.with(20, bytes[20]! ^ 1)],
       ['keys-3', (bytes: Uint8Array) => bytes.subarray(0, -16)],
       ['merge-1', (bytes: Uint8Array) => bytes.subarray(0, 0)],
+      // Only the checksum is wrong.
+      ['merge-1', (bytes: Uint8Array) => bytes.with(0, bytes[0]! ^ 1)],
     ] as const) {
       const intact = workers.files.get(name);
       assert(intact !== undefined, `${name} was written`);
