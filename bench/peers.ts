@@ -85,6 +85,8 @@ function rowsOf(results: ReadonlyMap<string, ReadonlyMap<string, Round>>): objec
       return {
         ...{ store, case: name, perSecond: Math.round(perSecond) },
         kvOverThis: own === undefined ? '' : (own.perSecond / perSecond).toFixed(2),
+        // A slow client library takes CPU from its servers, which lowers their rate but not this ratio.
+        byServerCpu: own === undefined ? '' : (nodesCpuUs / own.nodesCpuUs).toFixed(2),
         ...{ p50Ms: p50Ms.toFixed(2), p99Ms: p99Ms.toFixed(1) },
         ...{ nodesCpuUs: Math.round(nodesCpuUs), clientCpuUs: Math.round(clientCpuUs), failed },
       };
@@ -129,7 +131,9 @@ async function main(): Promise<void> {
       break;
     }
   }
-  printReport('three nodes and the client on this machine', rowsOf(results), flags);
+  const title =
+    "three nodes and the client on this machine; byServerCpu is kv's operations per second of server CPU, divided by this store's";
+  printReport(title, rowsOf(results), flags);
 }
 
 await main().catch((error: unknown) => {
