@@ -6,6 +6,8 @@ import { transientBytes } from './transient-bytes.js';
 const WAYS = 8;
 /** The cache is evicted in this many steps. */
 const CHUNKS = 32;
+/** From this size on, chunks are allocated at the start. Their pages take no memory until they are used. */
+const RESERVED_CHUNK_BYTES = 2 * 1024 * 1024;
 /** `key length u16 | value length u32 | entry length u32`, followed by the key and the value. */
 const HEADER = 10;
 
@@ -18,8 +20,9 @@ export function cacheHash(key: Uint8Array): number {
  * A cache of byte strings that lives outside the JavaScript heap, so its size does not lengthen
  * garbage collections.
  *
- * Entries are appended to chunks, and the oldest chunk is evicted whole. Its memory is reused, because
- * V8 runs a full collection for every 64 MiB of discarded buffers. Any entry may be evicted at any time.
+ * Entries are appended to chunks, and the oldest chunk is evicted whole. Any entry may be evicted at
+ * any time. V8 runs a full collection for every 64 MiB of new buffers, so chunks are reused, and a
+ * large cache allocates all of them before it serves.
  */
 export class ByteCache {
   readonly #chunkBytes: number;
@@ -39,6 +42,8 @@ export class ByteCache {
     this.#chunkBytes = this.#usedBytes = Math.ceil(capacityBytes / CHUNKS);
     this.#buckets = Math.max(1, Math.ceil(capacityBytes / entryBytes / WAYS));
     this.#table = new Float64Array(this.#buckets * WAYS * 2);
+    if (this.#chunkBytes >= RESERVED_CHUNK_BYTES)
+      for (let i = 0; i < CHUNKS; i++) this.#chunks.push(new Uint8Array(this.#chunkBytes));
   }
 
   /** Returns a copy of the value, which may keep a slab of `transientBytes` alive. */

@@ -48,3 +48,13 @@ describe('a byte cache', () => {
     expect(views.every((view, i) => view?.[0] === i % 256)).toBe(true);
   });
 });
+
+it('a large cache allocates no buffers while it fills, which would start full collections', () => {
+  const capacityBytes = 64 * 1024 * 1024;
+  const cache = new ByteCache(capacityBytes, 512);
+  const value = new Uint8Array(capacityBytes / 128);
+  const before = process.memoryUsage().arrayBuffers;
+  for (let i = 0; i < 128; i++) cache.set(Uint8Array.of(i), i, value);
+  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(capacityBytes / 32);
+  expect(cache.get(Uint8Array.of(127), 127)?.length).toBe(value.length);
+});
