@@ -14,6 +14,7 @@ interface Write {
   readonly done: () => void;
 }
 
+const EMPTY = Buffer.alloc(0);
 const QUORUM = 2;
 /** The log starts over at this multiple of the data, which bounds the disk use of a long run. */
 const LOG_PER_DATA = 1.5;
@@ -77,9 +78,9 @@ function get(key: number, reply: (value: Buffer) => void): void {
   crc32(value);
 }
 
-const handle: Handler = ({ kind, key, value }, reply) => {
-  if (kind === KINDS.put) put(key, value!, reply);
-  else if (kind === KINDS.store) store({ key, value: value!, done: reply });
+const handle: Handler = ({ kind, key, value = EMPTY }, reply) => {
+  if (kind === KINDS.put) put(key, value, reply);
+  else if (kind === KINDS.store) store({ key, value, done: reply });
   else if (kind === KINDS.get) get(key, reply);
   else {
     offsets.get(key);

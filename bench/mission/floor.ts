@@ -36,7 +36,12 @@ export async function startFloor({ keys, valueBytes }: FloorData): Promise<Round
       ),
     ),
   );
-  const setup: FloorSetup = { keys, valueBytes, ports, pids: nodes.map(({ pid }) => pid!) };
+  const setup: FloorSetup = {
+    keys,
+    valueBytes,
+    ports,
+    pids: nodes.flatMap(({ pid }) => pid ?? []),
+  };
   const client = start('floor-client.ts', [JSON.stringify(setup)]);
   await answer(client);
   const call = (message: FloorCall): Promise<Summary> => answer(client, message);

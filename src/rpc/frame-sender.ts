@@ -149,7 +149,8 @@ export class FrameSender<T> {
 
   /** Packs as many queued items as fit into one frame, and always at least one. */
   #pack(messageBytes: number): Buffer {
-    const firstBytes = this.#format.bytesOf(this.#queue.peek()!);
+    const first = this.#queue.peek();
+    const firstBytes = first === undefined ? 0 : this.#format.bytesOf(first);
     const roomBytes = Math.max(firstBytes, Math.min(this.#waitingBytes, messageBytes));
     const writer = new ProtoWriter(takeSlab(roomBytes));
     let frameBytes = 0;

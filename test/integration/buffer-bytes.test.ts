@@ -25,8 +25,10 @@ beforeAll(async () => {
   const common = { version: VERSION, coordinator: 'n1', tookMs: 0, trace: undefined };
   port = await openClientPort({
     execute: (request, done) => {
-      if (request.kind !== 'get')
-        return done({ kind: 'written', acks: [], warnings: [], ...common });
+      if (request.kind !== 'get') {
+        done({ kind: 'written', acks: [], warnings: [], ...common });
+        return;
+      }
       const value = valueOf(Number(utf8Decode(request.key)));
       done({ kind: 'read', found: true, value, expiresAtMs: undefined, ...common });
     },
@@ -125,7 +127,11 @@ describe('bytes that a program keeps', () => {
       entries,
     });
     const decoded = scanFromMessage(ScanResponse.decode(ScanResponse.encode(page).finish()));
-    const fields = decoded.entries.flatMap(({ key, value, context }) => [key, value, context!]);
+    const fields = decoded.entries.flatMap(({ key, value, context }) => [
+      key,
+      value,
+      context ?? KEY,
+    ]);
     expect(fields.filter((field) => !isCompact(field)).length).toBe(0);
   });
 });
