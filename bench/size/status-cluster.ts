@@ -97,7 +97,7 @@ export class StatusCluster {
       peers: {
         nameOf: (id: string) => members[this.#positionOf(id)]!.name,
         linkTo: (id: string) => ({
-          address: { host: members[this.#positionOf(id)]!.name, port: 0 },
+          address: { host: 'unused', port: this.#positionOf(id) },
           meta: (request: MetaRequest) => this.#answer(id, request),
           remote: () => ({ format: METADATA_FORMAT, wireMax: Infinity }),
         }),
@@ -116,7 +116,7 @@ export class StatusCluster {
       recover: () => Promise.resolve(),
     });
     this.admin = new AdminService({ ...parts, topology });
-    const tls = workingTls((address) => members.find((one) => one.name === address.host)!.nodeId);
+    const tls = workingTls((address) => members[address.port]!.nodeId);
     this.security = new SecurityAdmin({ ...parts, tls, stopping: new AbortController().signal });
   }
 

@@ -7,6 +7,7 @@ import { adminFacade } from '../../src/node/io/admin-calls.js';
 import { GrpcClientServer } from '../../src/node/io/grpc/grpc-client-server.js';
 import type { KvNode } from '../../src/node/node.js';
 import { LogRecorder, MetricsRecorder } from '../../src/sim/recorders.js';
+import { assert } from '../../src/stdx/assert.js';
 import { auditPageOf, typicalCalls } from './typical-calls.js';
 
 export interface ServedCluster {
@@ -43,7 +44,8 @@ export async function serve(cluster: StatusCluster): Promise<ServedCluster> {
       },
       clusterId: () => clusterId,
       forward: async (id, call, ms) => {
-        const member = members.find(({ nodeId, name }) => nodeId === id || name === id)!;
+        const member = members.find(({ nodeId, name }) => nodeId === id || name === id);
+        assert(member !== undefined, 'only members are called');
         forwarded.calls += 1;
         forwarded.maxAtOnce = Math.max(forwarded.maxAtOnce, ++running);
         try {

@@ -175,9 +175,9 @@ function peerSummary({
           : `: ${namesText(names, { max: 4 })}`;
       return names.length === 0 ? '' : `${names.length} ${state}${listed}`;
     });
-  const seen = node.report?.sightings.filter(({ nodeId }) => nodeId !== node.nodeId) ?? [];
+  const peerStates = node.report?.sightings.filter(({ nodeId }) => nodeId !== node.nodeId) ?? [];
   return [
     ['seen by', counts(seenBy.map((seen) => [seen.node, seen.liveness ?? 'no reply']))],
-    ['sees', counts(seen.map(({ name, liveness }) => [name, liveness]))],
+    ['sees', counts(peerStates.map(({ name, liveness }) => [name, liveness]))],
   ];
 }

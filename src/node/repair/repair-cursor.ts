@@ -80,8 +80,9 @@ function sumsOf(groups: readonly RepairGroup[]): object {
   for (const { namespace, owners, runs, isMoving } of groups) {
     add(isMoving === true ? -namespace : namespace);
     for (const nodeId of owners) {
-      if (!numbers.has(nodeId)) numbers.set(nodeId, numbers.size);
-      add(numbers.get(nodeId)!);
+      const number = numbers.get(nodeId) ?? numbers.size;
+      numbers.set(nodeId, number);
+      add(number);
     }
     for (const { from, to } of runs) {
       add(from);
