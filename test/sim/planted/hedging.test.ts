@@ -10,10 +10,11 @@ import { expectCaught, inMethod } from './find-violation.js';
 const waitsForNoOtherAttempt = inMethod(StallDetector.prototype, 'watch', (right) => {
   const inFlight = new WeakMap<AttemptOwner, number>();
   const count = (owner: AttemptOwner, by: number): number =>
-    inFlight.set(owner, (inFlight.get(owner) ?? 0) + by).get(owner)!;
-  return function (this: StallDetector, connection, request, owner) {
+    inFlight.set(owner, (inFlight.get(owner) ?? 0) + by).get(owner) ?? 0;
+  return function (this: StallDetector, ...given) {
+    const [connection, , owner] = given;
     count(owner, 1);
-    const attempt = right.call(this, connection, request, owner);
+    const attempt = right.apply(this, given);
     const operate: ClientConnection['operate'] = (sent, remainingMs, done) => {
       // Only the send uses the stand-in.
       Object.assign(attempt, { connection });
