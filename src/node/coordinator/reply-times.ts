@@ -6,6 +6,11 @@ export const REPLY_WEIGHT = 1 / 8;
 const MEDIAN_REPLIES = 8;
 /** An average ages when this long, and this many computations, have passed without a reply. */
 const AGEING = { ms: 500, medians: 8 };
+/**
+ * The delay takes about this long to halve. The replies of one message share their fate, so an
+ * average reflects little more than the last message.
+ */
+const FALL_MS = 250;
 /** With fewer nodes, no majority shows which of them is slow. */
 const MAJORITY_NODES = 3;
 
@@ -22,6 +27,7 @@ export class HedgeDelay {
   #replies = 0;
   #mediansSinceAgeing = 0;
   #agedAtMs = 0;
+  #computedAtMs = -Infinity;
 
   constructor(minMs: number) {
     this.#minMs = minMs;
@@ -48,7 +54,9 @@ export class HedgeDelay {
     averages.sort((a, b) => a - b);
     this.#replies = 0;
     this.#measured = averages.length;
-    this.#ms = Math.max(this.#minMs, LIMITS.lateReplicaFactor * this.#usualMs(averages));
+    const fallenMs = this.#ms / (1 + (nowMs - this.#computedAtMs) / FALL_MS);
+    this.#computedAtMs = nowMs;
+    this.#ms = Math.max(this.#minMs, fallenMs, LIMITS.lateReplicaFactor * this.#usualMs(averages));
   }
 
   #usualMs(averages: readonly number[]): number {

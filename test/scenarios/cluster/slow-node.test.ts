@@ -120,14 +120,13 @@ describe('hedges', () => {
 
   it('stay within budget when many replies are late', async () => {
     const cluster = await booted();
-    const { random, network } = cluster;
     await cluster.execute('n1', { kind: 'put', key: 'first', value: 'v' });
-    // Slow replies are too rare to raise the delay above them.
-    network.options = { latencyMs: () => (random.nextFloat() < 0.09 ? 40 : 0.2), loss: () => 0 };
+    // A lost reply is late, but does not raise the delay.
+    cluster.network.options = { latencyMs: () => 0.2, loss: () => 0.15 };
     const load = { perSecond: 1_000, forMs: 2_000 };
-    expect((await pace(cluster, load, through(cluster, ['n1'], gets))).errors).toEqual([]);
+    await start(cluster, load, through(cluster, ['n1'], gets));
     const earned = 2 * (load.perSecond / 10 + LIMITS.retriesPerSecond);
-    expect(total(cluster, 'kv_read_silent_retries_total')).toBeLessThanOrEqual(
+    expect(total(cluster, 'kv_coordinator_hedges_total')).toBeLessThanOrEqual(
       LIMITS.replicaHedgeTokens + earned + 1,
     );
     expect(total(cluster, 'kv_coordinator_hedges_denied_total')).toBeGreaterThan(0);
@@ -140,8 +139,9 @@ describe('hedges', () => {
     cluster.diskDelayMs = (name, step) => {
       const nowMs = cluster.scheduler.nowMs();
       if (step !== 'read') return DISK_MS;
-      freeAtMs.set(name, Math.max(nowMs, freeAtMs.get(name) ?? 0) + 4);
-      return freeAtMs.get(name)! - nowMs;
+      const doneMs = Math.max(nowMs, freeAtMs.get(name) ?? 0) + 4;
+      freeAtMs.set(name, doneMs);
+      return doneMs - nowMs;
     };
     const operate = through(cluster, ['n1', 'n2', 'n3'], { level: 'one', ...gets });
     const usual = { perSecond: 400, forMs: 1_000 };

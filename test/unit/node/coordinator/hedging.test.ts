@@ -93,6 +93,16 @@ describe('the hedge delay', () => {
     expect(delayMs(cluster)).toBe(LIMITS.lateReplicaMinMs);
   });
 
+  it('does not follow a burst of quick replies', async () => {
+    const cluster = await measured();
+    for (const node of cluster.nodes) slowDown(node, 10);
+    for (let i = 0; i < 40; i++) await timed(cluster, get('k', 'all'));
+    for (const node of cluster.nodes) node.intercept = undefined;
+    const burst = Array.from({ length: 50 }, () => cluster.begin('n1', get('k', 'all')));
+    await cluster.scheduler.settle(Promise.all(burst), 1_000);
+    expect(delayMs(cluster)).toBeGreaterThan(30);
+  });
+
   it('allows for large values', async () => {
     const cluster = await measured();
     written(await cluster.run('n1', put('k', 'v'.repeat(500_000), { level: 'all' })));
@@ -186,7 +196,9 @@ describe('a coordinator that is no replica', () => {
     const dcs = ['b', 'b', 'b', 'dc1', 'dc1', 'dc1', 'dc1'];
     const cluster = await TestCluster.start({ nodes: dcs.length, dcs });
     const owners = cluster.ownersOf('k');
-    const outsider = cluster.nodes.find(({ name }) => !owners.includes(name))!;
+    const outsider = cluster.node(
+      cluster.nodes.find(({ name }) => !owners.includes(name))?.name ?? '',
+    );
     written(await cluster.run(outsider.name, put('k', 'v', { level: 'all' })));
     for (const [at, { id, served }] of cluster.nodes.entries()) {
       served.length = 0;

@@ -107,13 +107,11 @@ describe('operation timers', () => {
     const afterReads = (run: () => void): void => void reads.push(run);
     const timers = new OperationTimers(Object.assign(clock, { afterReads }), 1);
     const calls: string[] = [];
-    const [answered, silent] = ['answered', 'silent'].map(
-      (name) => new OperationTimer({ onTimer: () => void calls.push(name) }),
-    );
-    timers.set(answered!, 10);
-    timers.set(silent!, 10);
+    const answered = new OperationTimer({ onTimer: () => void calls.push('answered') });
+    timers.set(answered, 10);
+    timers.set(new OperationTimer({ onTimer: () => void calls.push('silent') }), 10);
     await scheduler.advance(10);
-    timers.cancel(answered!);
+    timers.cancel(answered);
     for (const run of reads) run();
     expect(calls).toEqual(['silent']);
   });
