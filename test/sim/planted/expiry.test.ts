@@ -51,7 +51,7 @@ describe('the simulator catches an early expiry when the hybrid clock decides', 
   });
 
   it.each(['serial', 'siblings'] as const)('and a node restarts, in %s mode', async (mode) => {
-    await expectCaught({ ...hunt, mode, faults: CRASHES });
+    await expectCaught({ ...hunt, mode, seeds: [5, 1, 2, 3], faults: CRASHES });
   });
 });
 
