@@ -103,7 +103,10 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
 
     it('completes reads that started before their file was removed', async () => {
       await log.create('a', new Uint8Array(300_000).fill(7));
-      const reads = Array.from({ length: 20 }, (_, i) => log.read('a', i * 10_000, 100_000));
+      const reads = Array.from(
+        { length: 20 },
+        async (_, i) => await log.read('a', i * 10_000, 100_000),
+      );
       await log.remove('a');
       for (const content of await Promise.all(reads))
         expect(equalBytes(content, new Uint8Array(100_000).fill(7))).toBe(true);

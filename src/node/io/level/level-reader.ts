@@ -77,7 +77,8 @@ export class LevelReader {
       const found = tables.current.find(sought);
       this.#blocks += cache.counts.blocks - blocks;
       if (!(found instanceof Promise)) return found?.value;
-      return found.then((later) => later?.value).finally(tables.hold().release);
+      const held = tables.hold();
+      return found.then((later) => later?.value).finally(() => held.release());
     } catch (error) {
       return Promise.reject(asError(error));
     }
