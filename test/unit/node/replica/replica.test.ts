@@ -183,6 +183,7 @@ describe('a replica', () => {
   });
 
   it('fences requests that were in flight when the owners changed', async () => {
+    n1.diskHeld = Promise.resolve();
     const writing = begin({ kind: 'write', record: recordOf(version(5_000)) });
     const reading = begin({ kind: 'read' });
     const next = cluster.without('n3');
