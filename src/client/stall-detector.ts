@@ -95,7 +95,8 @@ export class StallDetector {
     const attempts = this.#attempts.toArray();
     let nextMs = Infinity;
     for (const attempt of attempts)
-      if (!attempt.health.isStalled) nextMs = Math.min(nextMs, judge(attempt, nowMs, pausedMs));
+      if (!attempt.health.isStalled)
+        nextMs = Math.min(nextMs, checkStall(attempt, nowMs, pausedMs));
     for (const attempt of attempts) {
       const { health, owner } = attempt;
       if (!health.isStalled || owner === undefined) continue;
@@ -113,7 +114,7 @@ export class StallDetector {
  * Timers run before socket reads, so a late attempt needs a second look. If this process itself
  * could not run for `pausedMs`, the request may not even have left, and the node gets that time back.
  */
-function judge(attempt: Attempt, nowMs: number, pausedMs: number): number {
+function checkStall(attempt: Attempt, nowMs: number, pausedMs: number): number {
   const { connection, health, replyTime, sentMs } = attempt;
   const { lateMs } = replyTime;
   const silentSinceMs = Math.max(sentMs, health.heardMs, connection.heardMs?.() ?? sentMs);
