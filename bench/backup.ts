@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
-import type { RestoreResult } from '../src/cli/render/restore.js';
+import type { RestoreResult } from '../src/cli/restore/render-restore.js';
 import { formatSize } from '../src/stdx/size.js';
 import { numberOf, sizeOf } from './flags.js';
 import { startRealCluster, type RealCluster } from './real-cluster.js';

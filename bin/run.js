@@ -49,7 +49,7 @@ async function dispatch() {
     // belong to another user.
     await run(args, { root: require('node:path').dirname(__dirname), userPlugins: false });
   } catch (error) {
-    const { reportEscaped } = await import('../dist/cli/escaped-error.js');
+    const { reportEscaped } = await import('../dist/cli/errors/escaped-error.js');
     process.exit(reportEscaped(error, args));
   }
 }

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { Parser, type Command } from '@oclif/core';
 import ts from 'typescript';
 import { describe, expect, it } from 'vitest';
-import { isHarmless } from '../src/cli/advice.js';
+import { isHarmless } from '../src/cli/errors/advice.js';
 import { shellWords } from '../src/stdx/shell-words.js';
 
 const root = fileURLToPath(new URL('..', import.meta.url));

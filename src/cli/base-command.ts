@@ -2,7 +2,18 @@ import { Command, Errors, type Interfaces } from '@oclif/core';
 import { KvError } from '../core/errors.js';
 import { inertJson } from '../stdx/inert-text.js';
 import { readVariable, isSwitchedOn } from '../stdx/variables.js';
-import { advised, adviseWith, type Advise, type GivenFlags, type KnownCommand } from './advice.js';
+import { earlyFlags } from './early-flags.js';
+import {
+  advised,
+  adviseWith,
+  type Advise,
+  type GivenFlags,
+  type KnownCommand,
+} from './errors/advice.js';
+import { errorText } from './errors/error-text.js';
+import { EXIT, failureOf, Interrupted, type Failure } from './errors/exit-codes.js';
+import { usageError } from './errors/usage-error.js';
+import { OUTPUT_FLAGS, type OutputFormat } from './flags.js';
 import {
   colourPaint,
   plainPaint,
@@ -10,22 +21,17 @@ import {
   wantsColour,
   type ColourChoice,
   type Paint,
-} from './colour.js';
-import { earlyFlags } from './early-flags.js';
+} from './output/colour.js';
 import {
   errorEnvelope,
   fewWarnings,
   successEnvelope,
   type Facts,
   type Warning,
-} from './envelope.js';
-import { errorText } from './error-text.js';
-import { EXIT, failureOf, Interrupted, type Failure } from './exit-codes.js';
-import { OUTPUT_FLAGS, type OutputFormat } from './flags.js';
-import type { Look } from './look.js';
-import { Output, ReaderGone } from './output.js';
-import { cleanText } from './show-key.js';
-import { usageError } from './usage-error.js';
+} from './output/envelope.js';
+import type { Look } from './output/look.js';
+import { Output, ReaderGone } from './output/output.js';
+import { cleanText } from './output/show-key.js';
 import { trimVariables } from './variables.js';
 
 /** A command's result and its text rendering. */

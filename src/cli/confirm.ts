@@ -1,8 +1,8 @@
 import { createInterface } from 'node:readline';
 import { isatty } from 'node:tty';
 import { KvError } from '../core/errors.js';
-import { Interrupted } from './exit-codes.js';
-import { terminalText } from './terminal-text.js';
+import { Interrupted } from './errors/exit-codes.js';
+import { terminalText } from './output/terminal-text.js';
 
 /**
  * Whether the command is interactive. Avoids opening standard input, which another process may be

@@ -7,7 +7,7 @@ import type { StatusView } from '../core/views/status-views.js';
 import { VIEW_LIMITS } from '../core/views/view-limits.js';
 import { parseAddress } from '../node/io/config/host-port.js';
 import { eachAtOnce } from '../stdx/at-once.js';
-import type { MissingPart } from './envelope.js';
+import type { MissingPart } from './output/envelope.js';
 
 /** The responses of the queried nodes, and the nodes that did not respond. */
 export interface NodeAnswers<T> {

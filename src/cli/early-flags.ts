@@ -1,5 +1,5 @@
-import type { ColourChoice } from './colour.js';
 import { OUTPUT_FORMATS, type OutputFormat } from './flags.js';
+import type { ColourChoice } from './output/colour.js';
 
 /** Flags that are needed before parsing, to report a parse error. */
 export interface EarlyFlags {

@@ -3,7 +3,7 @@ import { CONSISTENCY_LEVELS, knownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { parsePath } from '../node/io/config/paths.js';
 import { parseDuration } from '../stdx/duration.js';
-import { KEY_ENCODINGS } from './keys.js';
+import { KEY_ENCODINGS } from './keys/keys.js';
 
 export const OUTPUT_FORMATS = ['table', 'wide', 'json', 'ndjson'] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];

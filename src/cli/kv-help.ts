@@ -1,5 +1,5 @@
 import { Errors, Help, type Interfaces } from '@oclif/core';
-import { reportUnknown } from './unknown-command.js';
+import { reportUnknown } from './errors/unknown-command.js';
 
 /**
  * oclif's help with two changes: usage lines list only arguments, and an unknown command gives the

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Config, settings } from '@oclif/core';
-import type { KnownCommand } from './advice.js';
 import type { BaseCommand } from './base-command.js';
-import { reportEscaped } from './escaped-error.js';
+import type { KnownCommand } from './errors/advice.js';
+import { reportEscaped } from './errors/escaped-error.js';
 
 interface CommandClass {
   id: string;

@@ -1,10 +1,10 @@
 import { Args } from '@oclif/core';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
-import { parseKey } from '../cli/keys.js';
-import { ID_FLAG, integerIn } from '../cli/mode-flags.js';
-import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
-import { OperationCommand } from '../cli/operation-command.js';
-import { writeWarnings, writtenItem } from '../cli/results.js';
+import { parseKey } from '../cli/keys/keys.js';
+import { ID_FLAG, integerIn } from '../cli/keys/mode-flags.js';
+import { OperationCommand } from '../cli/keys/operation-command.js';
+import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
+import { writeWarnings, writtenItem } from '../cli/output/results.js';
 
 /** Adds to a counter and prints its new value. */
 export default class Add extends OperationCommand {

@@ -1,11 +1,11 @@
 import { Flags } from '@oclif/core';
-import { flagWords } from '../cli/advice.js';
 import { ClientCommand } from '../cli/client-command.js';
-import { DashboardSource } from '../cli/dashboard-source.js';
+import { DashboardSource } from '../cli/cluster/dashboard-source.js';
+import { openDashboard, requireTerminal } from '../cli/cluster/open-dashboard.js';
+import { flagWords } from '../cli/errors/advice.js';
 import { durationFlag } from '../cli/flags.js';
-import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
-import { FILTER_FLAGS } from '../cli/node-filter.js';
-import { openDashboard, requireTerminal } from '../cli/open-dashboard.js';
+import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
+import { FILTER_FLAGS } from '../cli/node/node-filter.js';
 
 const INTERVAL_MS = 1000;
 

@@ -1,12 +1,12 @@
 import { Args, Flags } from '@oclif/core';
-import { deleteKey } from '../cli/delete-key.js';
 import { KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
-import { parseKey } from '../cli/keys.js';
-import { CONDITION_FLAGS, conditionOptions, CONTEXT_FLAG } from '../cli/mode-flags.js';
-import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
-import { OperationCommand } from '../cli/operation-command.js';
-import { renderWritten } from '../cli/render/written.js';
-import { writeWarnings, writtenItem } from '../cli/results.js';
+import { deleteKey } from '../cli/keys/delete-key.js';
+import { parseKey } from '../cli/keys/keys.js';
+import { CONDITION_FLAGS, conditionOptions, CONTEXT_FLAG } from '../cli/keys/mode-flags.js';
+import { OperationCommand } from '../cli/keys/operation-command.js';
+import { renderWritten } from '../cli/keys/render-written.js';
+import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
+import { writeWarnings, writtenItem } from '../cli/output/results.js';
 import { KvError } from '../core/errors.js';
 
 /** Deletes keys. A missing key is not an error. */

@@ -1,23 +1,28 @@
 import { Flags } from '@oclif/core';
-import { AuditFeed, type AuditPoll } from '../cli/audit/audit-feed.js';
-import { AUDIT_FLAGS, auditFilter } from '../cli/audit/audit-flags.js';
 import {
   ClientCommand,
   untilInterrupted,
   whileRead,
   type ConnectionFlags,
 } from '../cli/client-command.js';
+import {
+  chosenEvents,
+  EventFeed,
+  firstSelection,
+  type EventFilter,
+} from '../cli/cluster/event-feed.js';
+import { MissingNodes } from '../cli/cluster/missing-nodes.js';
+import { EventLines, type EventLine } from '../cli/cluster/render-events.js';
 import { askEach, type NodeAnswers } from '../cli/each-node.js';
-import { missingWarnings } from '../cli/envelope.js';
-import { chosenEvents, EventFeed, firstSelection, type EventFilter } from '../cli/event-feed.js';
 import { durationFlag } from '../cli/flags.js';
-import { MissingNodes } from '../cli/missing-nodes.js';
+import { missingWarnings } from '../cli/output/envelope.js';
+import { adviceLines, document } from '../cli/output/lines.js';
+import { cleanText } from '../cli/output/show-key.js';
 import { repeatPoll } from '../cli/poll.js';
-import { auditLine } from '../cli/render/audit.js';
-import { EventLines, type EventLine } from '../cli/render/events.js';
-import { adviceLines, document } from '../cli/render/lines.js';
 import { RoamingClient } from '../cli/roaming-client.js';
-import { cleanText } from '../cli/show-key.js';
+import { AuditFeed, type AuditPoll } from '../cli/security/audit-feed.js';
+import { AUDIT_FLAGS, auditFilter } from '../cli/security/audit-flags.js';
+import { auditLine } from '../cli/security/render-audit.js';
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';

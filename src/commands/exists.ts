@@ -1,10 +1,10 @@
 import { Args } from '@oclif/core';
-import { EXIT } from '../cli/exit-codes.js';
+import { EXIT } from '../cli/errors/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
-import { parseKey } from '../cli/keys.js';
-import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
-import { OperationCommand } from '../cli/operation-command.js';
-import { readItem } from '../cli/results.js';
+import { parseKey } from '../cli/keys/keys.js';
+import { OperationCommand } from '../cli/keys/operation-command.js';
+import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
+import { readItem } from '../cli/output/results.js';
 
 /** Checks whether a key exists without reading its value. */
 export default class Exists extends OperationCommand {

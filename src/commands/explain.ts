@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../cli/base-command.js';
-import { allCodes, explained } from '../cli/explained.js';
-import { renderAlertRow, renderCodes, renderErrorRow } from '../cli/render/error-row.js';
+import { allCodes, explained } from '../cli/errors/explained.js';
+import { renderAlertRow, renderCodes, renderErrorRow } from '../cli/errors/render-error-row.js';
 
 /** Explains an error or alert code. */
 export default class Explain extends BaseCommand {

@@ -6,13 +6,13 @@ import { openSource, type ImportSource } from '../cli/data/import-source.js';
 import { Input } from '../cli/data/input.js';
 import { ProgressLine } from '../cli/data/progress-line.js';
 import { recordItem } from '../cli/data/records.js';
+import { renderImport, renderLayout } from '../cli/data/render-import.js';
 import { settleFirst } from '../cli/data/settle-first.js';
-import { EXIT } from '../cli/exit-codes.js';
+import { EXIT } from '../cli/errors/exit-codes.js';
 import { durationFlag, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
-import { LiveText } from '../cli/live-text.js';
-import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
-import { renderImport, renderLayout } from '../cli/render/import.js';
-import { cleanText } from '../cli/show-key.js';
+import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
+import { LiveText } from '../cli/output/live-text.js';
+import { cleanText } from '../cli/output/show-key.js';
 import { ttlRefusal } from '../core/version/time-to-live.js';
 
 type ImportFlags = Interfaces.InferredFlags<typeof Import.flags & typeof Import.baseFlags>;

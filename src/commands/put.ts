@@ -1,18 +1,18 @@
 import { Args, Flags } from '@oclif/core';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
-import { parseKey } from '../cli/keys.js';
+import { parseKey } from '../cli/keys/keys.js';
 import {
   CONDITION_FLAGS,
   conditionOptions,
   CONTEXT_FLAG,
   IF_ABSENT_FLAG,
-} from '../cli/mode-flags.js';
-import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
-import { OperationCommand } from '../cli/operation-command.js';
-import { renderWritten } from '../cli/render/written.js';
-import { writeWarnings, writtenItem } from '../cli/results.js';
-import { isPrintable } from '../cli/show-key.js';
-import { readValue } from '../cli/value-input.js';
+} from '../cli/keys/mode-flags.js';
+import { OperationCommand } from '../cli/keys/operation-command.js';
+import { renderWritten } from '../cli/keys/render-written.js';
+import { readValue } from '../cli/keys/value-input.js';
+import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
+import { writeWarnings, writtenItem } from '../cli/output/results.js';
+import { isPrintable } from '../cli/output/show-key.js';
 import { ttlRefusal } from '../core/version/time-to-live.js';
 
 /** Writes one key. */

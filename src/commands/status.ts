@@ -5,22 +5,22 @@ import {
   whileRead,
   type ConnectionFlags,
 } from '../cli/client-command.js';
-import type { ClusterOptions } from '../cli/connect.js';
-import type { Warning } from '../cli/envelope.js';
-import { EXIT, ExitWith } from '../cli/exit-codes.js';
-import { durationFlag } from '../cli/flags.js';
-import { FILTER_FLAGS, filteredStatus, type NodeFilter } from '../cli/node-filter.js';
-import { renderStatus } from '../cli/render/status.js';
-import { otherClusters, statusFacts } from '../cli/results.js';
-import { RoamingClient } from '../cli/roaming-client.js';
+import { renderStatus } from '../cli/cluster/render-status.js';
 import {
   isAtMost,
   lackOfNodes,
   watchStatus,
   type HealthName,
   type WatchEnd,
-} from '../cli/status-watch.js';
-import { WatchText } from '../cli/watch-text.js';
+} from '../cli/cluster/status-watch.js';
+import { WatchText } from '../cli/cluster/watch-text.js';
+import type { ClusterOptions } from '../cli/connect.js';
+import { EXIT, ExitWith } from '../cli/errors/exit-codes.js';
+import { durationFlag } from '../cli/flags.js';
+import { FILTER_FLAGS, filteredStatus, type NodeFilter } from '../cli/node/node-filter.js';
+import type { Warning } from '../cli/output/envelope.js';
+import { otherClusters, statusFacts } from '../cli/output/results.js';
+import { RoamingClient } from '../cli/roaming-client.js';
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';

@@ -1,10 +1,10 @@
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
-import { encodeKey } from '../cli/keys.js';
-import { ID_FLAG, parseTransaction, TRANSACTION_FLAGS } from '../cli/mode-flags.js';
-import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
-import { OperationCommand } from '../cli/operation-command.js';
-import { renderTransaction } from '../cli/render/written.js';
-import { writeWarnings } from '../cli/results.js';
+import { encodeKey } from '../cli/keys/keys.js';
+import { ID_FLAG, parseTransaction, TRANSACTION_FLAGS } from '../cli/keys/mode-flags.js';
+import { OperationCommand } from '../cli/keys/operation-command.js';
+import { renderTransaction } from '../cli/keys/render-written.js';
+import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
+import { writeWarnings } from '../cli/output/results.js';
 import { firstKeyOf } from '../core/transaction.js';
 import { formatVersion } from '../core/version/version.js';
 

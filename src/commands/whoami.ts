@@ -1,4 +1,4 @@
-import { renderCaller } from '../cli/render/users.js';
+import { renderCaller } from '../cli/security/render-users.js';
 import { UserCommand } from '../cli/security/user-command.js';
 
 /** Shows the identity and roles of the caller. */

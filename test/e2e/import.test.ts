@@ -17,7 +17,7 @@ import {
 import { openSource, type SourceOptions } from '../../src/cli/data/import-source.js';
 import { Input } from '../../src/cli/data/input.js';
 import { FILE_FORMATS } from '../../src/cli/data/table.js';
-import { Interrupted } from '../../src/cli/exit-codes.js';
+import { Interrupted } from '../../src/cli/errors/exit-codes.js';
 import type { KvClient } from '../../src/client/client.js';
 import { named, piped } from '../unit/cli/data/piped.js';
 import { RealCluster } from './real-cluster.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { DashboardSource } from '../../src/cli/cluster/dashboard-source.js';
 import { connect } from '../../src/cli/connect.js';
-import { DashboardSource } from '../../src/cli/dashboard-source.js';
 import type { WatchTick } from '../../src/core/views/event-views.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { HiddenCluster, openTunnel } from './hidden-cluster.js';

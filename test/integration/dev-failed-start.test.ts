@@ -5,8 +5,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { askControl, serveControl } from '../../src/cli/dev/control-socket.js';
 import { nodePaths } from '../../src/cli/dev/dev-dir.js';
 import { NodeProcess } from '../../src/cli/dev/node-process.js';
-import { errorEnvelope } from '../../src/cli/envelope.js';
-import { failureOf } from '../../src/cli/exit-codes.js';
+import { failureOf } from '../../src/cli/errors/exit-codes.js';
+import { errorEnvelope } from '../../src/cli/output/envelope.js';
 import { KvError } from '../../src/core/errors.js';
 
 let dir: string;

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { EXIT } from '../../src/cli/exit-codes.js';
-import { nextCommands } from '../../src/cli/next-commands.js';
+import { EXIT } from '../../src/cli/errors/exit-codes.js';
+import { nextCommands } from '../../src/cli/errors/next-commands.js';
 import { ALERTS, type AlertCode, type AlertRow } from '../../src/core/alert-codes.js';
 import { ERRORS, type ErrorCode, type ErrorRow } from '../../src/core/errors.js';
 

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { allCodes, explained } from '../../src/cli/explained.js';
+import { allCodes, explained } from '../../src/cli/errors/explained.js';
 import { CLI_VARIABLES } from '../../src/cli/variables.js';
 import { ALERTS } from '../../src/core/alert-codes.js';
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { errorText } from '../../src/cli/error-text.js';
-import { PLAIN_LOOK } from '../../src/cli/look.js';
-import { auditLine } from '../../src/cli/render/audit.js';
-import { EventLines } from '../../src/cli/render/events.js';
-import { showKey } from '../../src/cli/show-key.js';
-import { renderTable } from '../../src/cli/table.js';
+import { EventLines } from '../../src/cli/cluster/render-events.js';
+import { errorText } from '../../src/cli/errors/error-text.js';
+import { PLAIN_LOOK } from '../../src/cli/output/look.js';
+import { showKey } from '../../src/cli/output/show-key.js';
+import { renderTable } from '../../src/cli/output/table.js';
+import { auditLine } from '../../src/cli/security/render-audit.js';
 import { KvError } from '../../src/core/errors.js';
 import { formatLine, parseLine } from '../../src/node/io/audit/audit-line.js';
 import { PrometheusMetrics } from '../../src/node/io/metrics/prometheus-metrics.js';

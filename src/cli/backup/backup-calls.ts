@@ -5,7 +5,7 @@ import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import type { BackupAnswer, BackupCall, BackupJobView } from '../../core/views/backup-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { askEach, type AskedNode } from '../each-node.js';
-import type { MissingPart } from '../envelope.js';
+import type { MissingPart } from '../output/envelope.js';
 
 const POLL_MS = { first: 25, most: 400 };
 /** A large cluster's progress is large, and changes only as often as its driver polls. */

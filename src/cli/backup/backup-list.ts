@@ -2,8 +2,8 @@ import { addedBytesOf } from '../../node/io/backup/added-bytes.js';
 import type { StoredBackup } from '../../node/io/backup/read-backups.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import type { Look } from '../look.js';
-import { renderTable, type Column } from '../table.js';
+import type { Look } from '../output/look.js';
+import { renderTable, type Column } from '../output/table.js';
 import { timeText } from './render-backup.js';
 
 /** One backup in `kv backup list`. Sizes count the parts in the directory. */

@@ -1,19 +1,19 @@
+import type { BackupOrder } from '../../core/backup/backup-order.js';
 import {
   scheduleStateText,
   type BackupJobView,
   type BackupPartView,
   type ScheduleView,
 } from '../../core/views/backup-views.js';
-import type { BackupOrder } from '../../core/backup/backup-order.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatLasting } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf, namesText } from '../../stdx/wording.js';
-import type { Warning } from '../envelope.js';
-import type { Look } from '../look.js';
-import { isTooLong, renderLongTable } from '../render/many-rows.js';
-import { cleanText } from '../show-key.js';
-import type { Column } from '../table.js';
+import type { Warning } from '../output/envelope.js';
+import type { Look } from '../output/look.js';
+import { isTooLong, renderLongTable } from '../output/many-rows.js';
+import { cleanText } from '../output/show-key.js';
+import type { Column } from '../output/table.js';
 
 const PART_COLUMNS: readonly Column<BackupPartView>[] = [
   { title: 'NODE', cell: ({ node }) => node },

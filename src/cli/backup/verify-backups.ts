@@ -17,8 +17,8 @@ import { shortened } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
-import type { Look } from '../look.js';
-import { cleanText } from '../show-key.js';
+import type { Look } from '../output/look.js';
+import { cleanText } from '../output/show-key.js';
 
 const FOLDERS_AT_ONCE = 4;
 const SEGMENTS_AT_ONCE = 2;

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { open, realpath, rm, stat } from 'node:fs/promises';
-import { closeDraft, replaceWith } from '../draft-file.js';
-import { ReaderGone } from '../output.js';
+import { closeDraft, replaceWith } from '../output/draft-file.js';
+import { ReaderGone } from '../output/output.js';
 import { fileError, unlessMissing } from './file-errors.js';
 
 /**

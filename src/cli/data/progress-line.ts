@@ -1,6 +1,6 @@
 import { formatLasting, formatRate } from '../../stdx/figures.js';
 import { countOf } from '../../stdx/wording.js';
-import type { LiveText } from '../live-text.js';
+import type { LiveText } from '../output/live-text.js';
 
 const REDRAW_MS = 200;
 const BAR = 20;

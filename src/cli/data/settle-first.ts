@@ -1,5 +1,5 @@
 import type { KvClient } from '../../client/client.js';
-import { Interrupted } from '../exit-codes.js';
+import { Interrupted } from '../errors/exit-codes.js';
 
 type Work<T> = (client: KvClient, signal: AbortSignal) => Promise<T>;
 

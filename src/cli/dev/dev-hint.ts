@@ -1,6 +1,6 @@
 import { shellQuote } from '../../stdx/shell-words.js';
 import { readVariable } from '../../stdx/variables.js';
-import { flagWords } from '../advice.js';
+import { flagWords } from '../errors/advice.js';
 import { hasContexts } from '../security/config-dir.js';
 import { devDir, devLogin } from './dev-dir.js';
 import type { DevState } from './dev-state.js';

@@ -1,7 +1,7 @@
 import type { RestoreStep } from '../../core/restore/snapshot.js';
 import { asError } from '../../stdx/as-error.js';
 import { ProgressLine } from '../data/progress-line.js';
-import type { LiveText } from '../live-text.js';
+import type { LiveText } from '../output/live-text.js';
 
 interface ProgressOutput {
   readonly live: LiveText;

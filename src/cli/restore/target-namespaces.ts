@@ -4,7 +4,7 @@ import { checkNamespaceName, DEFAULT_NAMESPACE } from '../../core/metadata/names
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceChange, NamespaceView } from '../../core/views/namespace-views.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { replicationIn, replicationNow } from '../namespace-flags.js';
+import { replicationIn, replicationNow } from '../namespace/namespace-flags.js';
 
 type Replication = NamespaceSpec['replication'];
 

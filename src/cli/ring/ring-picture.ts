@@ -7,7 +7,7 @@ import type { NamespacesView } from '../../core/views/namespace-views.js';
 import type { ShownState } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import type { PlannedChangeView, PlanView } from '../../core/views/topology-views.js';
-import type { Warning } from '../envelope.js';
+import type { Warning } from '../output/envelope.js';
 
 /** One node's responses at a single epoch. */
 export interface RingAnswers {

@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import { KvError } from '../../core/errors.js';
 import { readSecretFile } from '../../node/io/files/secret-file.js';
 import type { Terminal } from '../confirm.js';
-import { Interrupted } from '../exit-codes.js';
+import { Interrupted } from '../errors/exit-codes.js';
 
 /**
  * Prompts for a password without showing it. Returns an empty string at end of input (Ctrl-D).

@@ -6,7 +6,7 @@ import { KvError } from '../../core/errors.js';
 import { makeDirectory, trySyncDirectory } from '../../node/io/files/directories.js';
 import { isExposed, isPrivate } from '../../node/io/files/secret-file.js';
 import { asError } from '../../stdx/as-error.js';
-import { closeDraft, createFrom, replaceWith } from '../draft-file.js';
+import { closeDraft, createFrom, replaceWith } from '../output/draft-file.js';
 
 /**
  * Writes a file atomically, and as durably as the system allows. Only certificates are readable by

@@ -3,7 +3,7 @@ import type { KvClient } from '../../client/client.js';
 import type { SecurityCalls } from '../../core/views/security-views.js';
 import { assert } from '../../stdx/assert.js';
 import { namesText } from '../../stdx/wording.js';
-import type { Warning } from '../envelope.js';
+import type { Warning } from '../output/envelope.js';
 
 const LOOK_MS = 200;
 const SPREAD_MS = 3_000;

@@ -10,9 +10,9 @@ import { assert } from '../../stdx/assert.js';
 import { namesText } from '../../stdx/wording.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
 import { confirmByName, hasUser } from '../confirm.js';
-import type { Warning } from '../envelope.js';
-import { document } from '../render/lines.js';
-import { renderUser } from '../render/users.js';
+import type { Warning } from '../output/envelope.js';
+import { document } from '../output/lines.js';
+import { renderUser } from './render-users.js';
 
 interface ConfirmFlags extends ConnectionFlags {
   readonly confirm: string | undefined;

@@ -2,9 +2,9 @@ import type { StoryLine } from '../../sim/run/story.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, formatRate } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import type { Look } from '../look.js';
-import { document, flow } from '../render/lines.js';
-import { cleanText } from '../show-key.js';
+import { document, flow } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { cleanText } from '../output/show-key.js';
 import type { Campaign, FoundSeed } from './run-seeds.js';
 
 /** Describes a campaign and how to replay it. */

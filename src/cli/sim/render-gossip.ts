@@ -3,9 +3,9 @@ import { formatDuration } from '../../stdx/duration.js';
 import { formatCount } from '../../stdx/figures.js';
 import { medianOf } from '../../stdx/median.js';
 import { formatSize } from '../../stdx/size.js';
-import type { Look } from '../look.js';
-import { document, flow } from '../render/lines.js';
-import { renderTable, type Column } from '../table.js';
+import { document, flow } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { renderTable, type Column } from '../output/table.js';
 import { gossipGoals } from './gossip-goals.js';
 import type { GossipReport, GossipRow } from './measure-gossip.js';
 

@@ -1,9 +1,9 @@
 import type { MoveFigures } from '../../sim/ring/ring-figures.js';
 import type { RingStudy } from '../../sim/ring/ring-study.js';
 import { UNKNOWN } from '../../stdx/figures.js';
-import type { Look } from '../look.js';
-import { document, flow } from '../render/lines.js';
-import { renderTable, type Column } from '../table.js';
+import { document, flow } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { renderTable, type Column } from '../output/table.js';
 import type { RingReport } from './measure-ring.js';
 
 interface Figure {

@@ -1,7 +1,7 @@
 import { VIEW_ROUND_TRIP } from '../../node/io/grpc/view-round-trip.js';
 import { eachTurn } from '../../node/io/turn.js';
 import type { SimHost } from '../../sim/run/sim-options.js';
-import { Interrupted } from '../exit-codes.js';
+import { Interrupted } from '../errors/exit-codes.js';
 
 /**
  * Runs `work` with a simulation host that supplies event-loop turns and collects unhandled

@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads';
 import type { SimReport } from '../../sim/run/report.js';
 import type { SimOptions } from '../../sim/run/sim-options.js';
-import { Interrupted } from '../exit-codes.js';
+import { Interrupted } from '../errors/exit-codes.js';
 import type { SimRunner, TellPassed } from './sim-runner.js';
 import type { WorkerWord } from './sim-worker.js';
 

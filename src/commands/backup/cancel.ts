@@ -1,8 +1,8 @@
 import { findBackup, followBackup } from '../../cli/backup/backup-calls.js';
 import { jobLines, keptLines } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
-import { missingWarnings } from '../../cli/envelope.js';
-import { document } from '../../cli/render/lines.js';
+import { missingWarnings } from '../../cli/output/envelope.js';
+import { document } from '../../cli/output/lines.js';
 
 /** Cancels the running backup. */
 export default class BackupCancel extends ClientCommand {

@@ -3,8 +3,8 @@ import { askViewer, followBackup, throwIfFailed } from '../../cli/backup/backup-
 import { nodeDirArg, ORDER_FLAGS, orderOf } from '../../cli/backup/backup-flags.js';
 import { absenceWarnings, jobLines, progressText } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
-import { Interrupted } from '../../cli/exit-codes.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
+import { Interrupted } from '../../cli/errors/exit-codes.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
 import { Progress } from '../../cli/sim/progress.js';
 import type { BackupJobView } from '../../core/views/backup-views.js';
 import { assert } from '../../stdx/assert.js';

@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import { dirArg } from '../../cli/backup/backup-flags.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { confirmYes, hasUser } from '../../cli/confirm.js';
-import type { Warning } from '../../cli/envelope.js';
+import type { Warning } from '../../cli/output/envelope.js';
 import { deleteParts, markDeleting } from '../../node/io/backup/delete-parts.js';
 import { backupCalled, FOLDERS_AT_ONCE, readBackups } from '../../node/io/backup/read-backups.js';
 import { eachAtOnce } from '../../stdx/at-once.js';

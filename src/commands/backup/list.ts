@@ -1,8 +1,8 @@
 import { dirArg } from '../../cli/backup/backup-flags.js';
 import { backupRows, backupTable } from '../../cli/backup/backup-list.js';
 import { BaseCommand } from '../../cli/base-command.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
-import { cleanText } from '../../cli/show-key.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import { readBackups } from '../../node/io/backup/read-backups.js';
 
 /** Lists the backups in a directory. */

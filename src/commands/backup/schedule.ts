@@ -5,7 +5,7 @@ import { nodeDirArg, ORDER_FLAGS, orderOf, timeOfDayFlag } from '../../cli/backu
 import { scheduleLines } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { durationFlag } from '../../cli/flags.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
 import { BACKUP_LIMITS } from '../../core/backup/backup-order.js';
 import { checkSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';

@@ -1,8 +1,8 @@
 import { findBackup } from '../../cli/backup/backup-calls.js';
 import { absenceWarnings, jobLines, scheduleLines } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
-import { missingWarnings } from '../../cli/envelope.js';
-import { document } from '../../cli/render/lines.js';
+import { missingWarnings } from '../../cli/output/envelope.js';
+import { document } from '../../cli/output/lines.js';
 
 /** Shows the running or latest backup. */
 export default class BackupStatus extends ClientCommand {

@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import { dirArg } from '../../cli/backup/backup-flags.js';
 import { partsToVerify, verifiedLines, verifyBackups } from '../../cli/backup/verify-backups.js';
 import { BaseCommand } from '../../cli/base-command.js';
-import { document } from '../../cli/render/lines.js';
+import { document } from '../../cli/output/lines.js';
 import { Progress } from '../../cli/sim/progress.js';
 import { KvError } from '../../core/errors.js';
 import { readBackups } from '../../node/io/backup/read-backups.js';

@@ -1,15 +1,15 @@
 import { join, resolve } from 'node:path';
 import { Flags } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
-import { issuedLines } from '../../cli/render/certificates.js';
-import { contextView } from '../../cli/render/contexts.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import { Authority } from '../../cli/security/authority.js';
 import { adminFiles, NO_CONTEXT } from '../../cli/security/config-dir.js';
 import { Contexts } from '../../cli/security/contexts.js';
 import { authoritiesDir, AUTHORITY_FLAGS } from '../../cli/security/find-authority.js';
 import { checkedName } from '../../cli/security/names.js';
-import { cleanText } from '../../cli/show-key.js';
+import { issuedLines } from '../../cli/security/render-certificates.js';
+import { contextView } from '../../cli/security/render-contexts.js';
 import { ADMIN_USER } from '../../core/metadata/security-state.js';
 
 /** Creates a cluster's authority, its first certificate and a context. */

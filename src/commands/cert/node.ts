@@ -1,12 +1,12 @@
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
-import { issuedLines } from '../../cli/render/certificates.js';
-import { document } from '../../cli/render/lines.js';
+import { document } from '../../cli/output/lines.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import { issueTime, type Authority } from '../../cli/security/authority.js';
 import { Contexts } from '../../cli/security/contexts.js';
 import { ISSUE_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
 import { certificateHost, checkedName } from '../../cli/security/names.js';
-import { cleanText } from '../../cli/show-key.js';
+import { issuedLines } from '../../cli/security/render-certificates.js';
 import { splitList } from '../../node/io/config/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 

@@ -1,12 +1,12 @@
 import { Args, Flags } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
 import { confirmYes, hasUser } from '../../cli/confirm.js';
-import { certificateTable } from '../../cli/render/certificates.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import { certificatesIn, type Authority } from '../../cli/security/authority.js';
 import { AUTHORITY_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
+import { certificateTable } from '../../cli/security/render-certificates.js';
 import { advanceRotation, nextStep, ROTATION_STEPS } from '../../cli/security/rotation.js';
-import { cleanText } from '../../cli/show-key.js';
 import { KvError } from '../../core/errors.js';
 
 /** The state before each step, and what the operator must do first. */

@@ -1,12 +1,12 @@
 import { existsSync, statSync } from 'node:fs';
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
-import { certificateTable } from '../../cli/render/certificates.js';
-import { document } from '../../cli/render/lines.js';
+import { document } from '../../cli/output/lines.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import { certificatesIn } from '../../cli/security/authority.js';
 import { certificateView } from '../../cli/security/certificate-view.js';
 import { AUTHORITY_FLAGS, findAuthority } from '../../cli/security/find-authority.js';
-import { cleanText } from '../../cli/show-key.js';
+import { certificateTable } from '../../cli/security/render-certificates.js';
 import { readCertificates } from '../../node/io/certificates/pem-files.js';
 
 /** Lists certificates on this machine. */

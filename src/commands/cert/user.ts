@@ -1,10 +1,10 @@
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
-import { issuedLines } from '../../cli/render/certificates.js';
-import { document } from '../../cli/render/lines.js';
+import { document } from '../../cli/output/lines.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import { issueTime } from '../../cli/security/authority.js';
 import { ISSUE_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
-import { cleanText } from '../../cli/show-key.js';
+import { issuedLines } from '../../cli/security/render-certificates.js';
 import { checkUserName } from '../../core/metadata/security-changes.js';
 
 /** Issues a user's certificate. */

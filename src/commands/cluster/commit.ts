@@ -1,6 +1,6 @@
 import { confirmYes } from '../../cli/confirm.js';
-import { TopologyCommand } from '../../cli/topology-command.js';
-import { planFlags, YES_FLAG } from '../../cli/topology-flags.js';
+import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { planFlags, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 
 /** Starts the staged changes. */
 export default class ClusterCommit extends TopologyCommand {

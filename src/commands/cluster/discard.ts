@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
 import { confirmYes } from '../../cli/confirm.js';
-import { changesText, discardedText } from '../../cli/render/plan-words.js';
-import { TopologyCommand, topologyResult } from '../../cli/topology-command.js';
-import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/topology-flags.js';
+import { changesText, discardedText } from '../../cli/rebalance/plan-words.js';
+import { TopologyCommand, topologyResult } from '../../cli/rebalance/topology-command.js';
+import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import type { PlannedChangeView, TopologyView } from '../../core/views/topology-views.js';
 

@@ -1,7 +1,7 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { renderPlan } from '../../cli/render/plan.js';
-import { topologyResult } from '../../cli/topology-command.js';
-import { CHECKS_FLAG } from '../../cli/topology-flags.js';
+import { renderPlan } from '../../cli/rebalance/render-plan.js';
+import { topologyResult } from '../../cli/rebalance/topology-command.js';
+import { CHECKS_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { blockersOf } from '../../core/topology/plan-blockers.js';
 import { planCommands, stagedCommands } from '../../core/views/plan-words.js';
 import type { PlanChecks, TopologyView } from '../../core/views/topology-views.js';

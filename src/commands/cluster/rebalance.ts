@@ -1,10 +1,10 @@
 import { Flags } from '@oclif/core';
 import { confirmYes } from '../../cli/confirm.js';
+import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { askRing } from '../../cli/ring/ask-ring.js';
 import { rebalanceOf } from '../../cli/ring/rebalance-view.js';
 import { ringPicture } from '../../cli/ring/ring-picture.js';
-import { TopologyCommand } from '../../cli/topology-command.js';
-import { planFlags, stageFlag, YES_FLAG } from '../../cli/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { formatShare } from '../../stdx/figures.js';
 

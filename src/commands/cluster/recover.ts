@@ -1,10 +1,10 @@
 import { Flags } from '@oclif/core';
 import { confirmByName } from '../../cli/confirm.js';
-import type { Look } from '../../cli/look.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
-import { cleanText } from '../../cli/show-key.js';
-import { TopologyCommand } from '../../cli/topology-command.js';
-import { NO_INPUT_FLAG } from '../../cli/topology-flags.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
+import type { Look } from '../../cli/output/look.js';
+import { cleanText } from '../../cli/output/show-key.js';
+import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { NO_INPUT_FLAG } from '../../cli/rebalance/topology-flags.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { namesText } from '../../stdx/wording.js';
 

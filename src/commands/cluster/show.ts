@@ -1,5 +1,5 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { renderCluster } from '../../cli/render/cluster.js';
+import { renderCluster } from '../../cli/cluster/render-cluster.js';
 
 /** Shows the cluster's metadata. */
 export default class ClusterShow extends ClientCommand {

@@ -1,10 +1,10 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { missingWarnings } from '../../cli/envelope.js';
-import { EXIT } from '../../cli/exit-codes.js';
-import { renderUpgrade } from '../../cli/render/upgrade.js';
-import { askFormats } from '../../cli/upgrade/ask-formats.js';
-import { upgradeView } from '../../cli/upgrade/upgrade-view.js';
+import { askFormats } from '../../cli/cluster/ask-formats.js';
+import { renderUpgrade } from '../../cli/cluster/render-upgrade.js';
+import { upgradeView } from '../../cli/cluster/upgrade-view.js';
+import { EXIT } from '../../cli/errors/exit-codes.js';
+import { missingWarnings } from '../../cli/output/envelope.js';
 
 /** Shows the progress of a rolling upgrade. */
 export default class ClusterUpgrade extends ClientCommand {

@@ -1,9 +1,14 @@
 import { Flags } from '@oclif/core';
 import { missingExit } from '../../cli/each-node.js';
-import { adviceLines } from '../../cli/render/lines.js';
-import { renderJobs } from '../../cli/render/storage-jobs.js';
-import { NODE_FLAG, PARALLEL_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command.js';
-import { failedExit } from '../../cli/storage-verdict.js';
+import { adviceLines } from '../../cli/output/lines.js';
+import { renderJobs } from '../../cli/storage/render-storage-jobs.js';
+import {
+  NODE_FLAG,
+  PARALLEL_FLAG,
+  RANGE_FLAG,
+  StorageCommand,
+} from '../../cli/storage/storage-command.js';
+import { failedExit } from '../../cli/storage/storage-verdict.js';
 
 /** Runs a manual compaction. */
 export default class Compact extends StorageCommand {

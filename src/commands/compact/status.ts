@@ -1,5 +1,5 @@
-import { renderJobs } from '../../cli/render/storage-jobs.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage-command.js';
+import { renderJobs } from '../../cli/storage/render-storage-jobs.js';
+import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-command.js';
 
 /** Shows compaction progress. */
 export default class CompactStatus extends StorageCommand {

@@ -1,13 +1,13 @@
 import { Args, Flags } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
-import { contextView, renderContext } from '../../cli/render/contexts.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
 import { NO_CONTEXT } from '../../cli/security/config-dir.js';
 import { absoluteLogin, Contexts } from '../../cli/security/contexts.js';
 import { loadTls } from '../../cli/security/load-login.js';
 import { loginFlags } from '../../cli/security/login-flags.js';
 import { checkedName } from '../../cli/security/names.js';
 import { readPasswordFile } from '../../cli/security/password.js';
+import { contextView, renderContext } from '../../cli/security/render-contexts.js';
 import { parseEndpoints } from '../../client/parse-endpoints.js';
 import { KvError } from '../../core/errors.js';
 import { formatAddress } from '../../stdx/address.js';

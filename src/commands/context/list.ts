@@ -1,6 +1,6 @@
 import { BaseCommand } from '../../cli/base-command.js';
-import { contextView, renderContexts } from '../../cli/render/contexts.js';
 import { Contexts } from '../../cli/security/contexts.js';
+import { contextView, renderContexts } from '../../cli/security/render-contexts.js';
 import { readVariable } from '../../stdx/variables.js';
 
 /** Lists the saved contexts. */

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
-import { contextView } from '../../cli/render/contexts.js';
 import { Contexts } from '../../cli/security/contexts.js';
+import { contextView } from '../../cli/security/render-contexts.js';
 
 /** Removes a context. */
 export default class ContextRemove extends BaseCommand {

@@ -1,8 +1,8 @@
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
-import { contextView, renderContext } from '../../cli/render/contexts.js';
 import { NO_CONTEXT } from '../../cli/security/config-dir.js';
 import { Contexts } from '../../cli/security/contexts.js';
+import { contextView, renderContext } from '../../cli/security/render-contexts.js';
 import { KvError } from '../../core/errors.js';
 import { readVariable } from '../../stdx/variables.js';
 

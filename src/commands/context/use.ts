@@ -1,8 +1,8 @@
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import { NO_CONTEXT } from '../../cli/security/config-dir.js';
 import { Contexts } from '../../cli/security/contexts.js';
-import { cleanText } from '../../cli/show-key.js';
 import { readVariable } from '../../stdx/variables.js';
 
 /** Selects the current context. */

@@ -1,4 +1,6 @@
 import { Flags } from '@oclif/core';
+import { hasTerminal, openDashboard } from '../../cli/cluster/open-dashboard.js';
+import { renderStatus } from '../../cli/cluster/render-status.js';
 import { clusterProbe } from '../../cli/dev/cluster-probe.js';
 import { askControl } from '../../cli/dev/control-socket.js';
 import { requireSecure } from '../../cli/dev/dev-certificates.js';
@@ -10,10 +12,8 @@ import { LAUNCHER } from '../../cli/dev/launcher.js';
 import { runningCluster } from '../../cli/dev/running-cluster.js';
 import { Supervisor } from '../../cli/dev/supervisor.js';
 import { onStopSignals } from '../../cli/dev/until-stopped.js';
-import { hasTerminal, openDashboard } from '../../cli/open-dashboard.js';
-import { adviceLines } from '../../cli/render/lines.js';
-import { renderStatus } from '../../cli/render/status.js';
-import { statusFacts } from '../../cli/results.js';
+import { adviceLines } from '../../cli/output/lines.js';
+import { statusFacts } from '../../cli/output/results.js';
 import { loadTls } from '../../cli/security/load-login.js';
 import type { StatusView } from '../../core/views/status-views.js';
 
@@ -163,7 +163,7 @@ If the local cluster is already running, this command opens its dashboard and le
     options: { readonly signal: AbortSignal; readonly stopsCluster: boolean },
   ): Promise<void> {
     const { connect } = await import('../../cli/connect.js');
-    const { DashboardSource } = await import('../../cli/dashboard-source.js');
+    const { DashboardSource } = await import('../../cli/cluster/dashboard-source.js');
     const { chooseEndpoints } = await import('../../cli/endpoints.js');
     const addresses = state.nodes.map(({ listen }) => listen);
     const security = { tls: loadTls(devLogin(state.dir)) };

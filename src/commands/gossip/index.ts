@@ -1,6 +1,6 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { renderGossip } from '../../cli/render/gossip.js';
-import { gossipFacts } from '../../cli/results.js';
+import { renderGossip } from '../../cli/cluster/render-gossip.js';
+import { gossipFacts } from '../../cli/output/results.js';
 
 /** Shows a node's gossip state. */
 export default class Gossip extends ClientCommand {

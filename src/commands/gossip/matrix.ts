@@ -1,6 +1,6 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { renderGossipMatrix } from '../../cli/render/gossip.js';
-import { gossipMatrixFacts } from '../../cli/results.js';
+import { renderGossipMatrix } from '../../cli/cluster/render-gossip.js';
+import { gossipMatrixFacts } from '../../cli/output/results.js';
 
 /** Shows the liveness matrix. */
 export default class GossipMatrix extends ClientCommand {

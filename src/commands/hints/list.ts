@@ -1,7 +1,7 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { onlyHintsFor, TARGET_ARG } from '../../cli/hints-command.js';
-import { renderHints } from '../../cli/render/hints.js';
-import { hintsFacts } from '../../cli/results.js';
+import { onlyHintsFor, TARGET_ARG } from '../../cli/hints/hints-command.js';
+import { renderHints } from '../../cli/hints/render-hints.js';
+import { hintsFacts } from '../../cli/output/results.js';
 
 /** Lists stored hints. */
 export default class HintsList extends ClientCommand {

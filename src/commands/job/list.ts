@@ -1,8 +1,8 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { missingWarnings } from '../../cli/envelope.js';
-import { endedText } from '../../cli/plan-job.js';
-import { jobRows, renderJobRows } from '../../cli/render/plan-jobs.js';
-import { repairsOfAll } from '../../cli/repairs-of-all.js';
+import { missingWarnings } from '../../cli/output/envelope.js';
+import { endedText } from '../../cli/rebalance/plan-job.js';
+import { jobRows, renderJobRows } from '../../cli/rebalance/render-plan-jobs.js';
+import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
 import type { TopologyView } from '../../core/views/topology-views.js';
 
 /** Lists running jobs. */

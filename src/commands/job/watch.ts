@@ -1,6 +1,6 @@
-import { EXIT } from '../../cli/exit-codes.js';
-import { JOB_ARG, JobCommand } from '../../cli/job-command.js';
-import { interruptedOfJob, planOfJob } from '../../cli/plan-job.js';
+import { EXIT } from '../../cli/errors/exit-codes.js';
+import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-command.js';
+import { interruptedOfJob, planOfJob } from '../../cli/rebalance/plan-job.js';
 
 /** Watches a plan until it finishes. */
 export default class JobWatch extends JobCommand {

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import { callRestore } from '../../cli/restore/restore-writer.js';
-import { cleanText } from '../../cli/show-key.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { unfinishedRestore } from '../../core/restore/restore-state.js';

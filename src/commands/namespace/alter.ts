@@ -2,18 +2,18 @@ import { Args, Flags, type Interfaces } from '@oclif/core';
 import type { ConnectionFlags } from '../../cli/client-command.js';
 import { confirmYes } from '../../cli/confirm.js';
 import { describedEndpoint } from '../../cli/member-asker.js';
-import { NamespaceCommand } from '../../cli/namespace-command.js';
+import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
 import {
   DEFAULT_LEVEL_FLAG,
   defaultTtlFlag,
   replicationFlag,
   replicationIn,
   replicationNow,
-} from '../../cli/namespace-flags.js';
-import { sameCopies } from '../../cli/plan-end.js';
-import { countsText } from '../../cli/render/namespaces.js';
-import type { Described } from '../../cli/topology-command.js';
-import { planFlags, stageFlag, YES_FLAG } from '../../cli/topology-flags.js';
+} from '../../cli/namespace/namespace-flags.js';
+import { countsText } from '../../cli/namespace/render-namespaces.js';
+import { sameCopies } from '../../cli/rebalance/plan-end.js';
+import type { Described } from '../../cli/rebalance/topology-command.js';
+import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 

@@ -1,11 +1,11 @@
 import { Args, Flags } from '@oclif/core';
-import { NamespaceCommand } from '../../cli/namespace-command.js';
+import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
 import {
   DEFAULT_LEVEL_FLAG,
   defaultTtlFlag,
   replicationFlag,
   replicationIn,
-} from '../../cli/namespace-flags.js';
+} from '../../cli/namespace/namespace-flags.js';
 import { KvError } from '../../core/errors.js';
 import { defaultLevelOf, parseMode } from '../../core/mode-rules.js';
 

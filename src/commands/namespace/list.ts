@@ -1,6 +1,6 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { sizedNamespaces } from '../../cli/namespace-sizes.js';
-import { renderNamespaces } from '../../cli/render/namespaces.js';
+import { sizedNamespaces } from '../../cli/namespace/namespace-sizes.js';
+import { renderNamespaces } from '../../cli/namespace/render-namespaces.js';
 
 /** Lists the cluster's namespaces. */
 export default class NamespaceList extends ClientCommand {

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { sizedNamespaces } from '../../cli/namespace-sizes.js';
-import { renderNamespace } from '../../cli/render/namespaces.js';
+import { sizedNamespaces } from '../../cli/namespace/namespace-sizes.js';
+import { renderNamespace } from '../../cli/namespace/render-namespaces.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 
 /** Shows one namespace. */

@@ -1,6 +1,6 @@
 import { BaseCommand } from '../../cli/base-command.js';
-import { CONFIG_FLAG, nodeFlags, settingsOf } from '../../cli/node-flags.js';
-import { renderTable, type Column } from '../../cli/table.js';
+import { CONFIG_FLAG, nodeFlags, settingsOf } from '../../cli/node/node-flags.js';
+import { renderTable, type Column } from '../../cli/output/table.js';
 
 interface Row {
   readonly name: string;

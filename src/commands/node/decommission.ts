@@ -1,6 +1,6 @@
-import { NodeChangeCommand } from '../../cli/node-change-command.js';
-import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node-target.js';
-import { NODE_CHANGE_FLAGS } from '../../cli/topology-flags.js';
+import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
+import { NodeChangeCommand } from '../../cli/rebalance/node-change-command.js';
+import { NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
 /** Retires a live node. */
 export default class NodeDecommission extends NodeChangeCommand {

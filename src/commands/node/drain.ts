@@ -1,5 +1,5 @@
-import { DrainCommand } from '../../cli/drain-command.js';
-import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node-target.js';
+import { DrainCommand } from '../../cli/node/drain-command.js';
+import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
 
 /** Moves a node's clients to other nodes. */
 export default class NodeDrain extends DrainCommand {

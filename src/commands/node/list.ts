@@ -1,7 +1,7 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { FILTER_FLAGS, filteredStatus } from '../../cli/node-filter.js';
-import { renderNodeList } from '../../cli/render/node-list.js';
-import { nodeListFacts } from '../../cli/results.js';
+import { FILTER_FLAGS, filteredStatus } from '../../cli/node/node-filter.js';
+import { renderNodeList } from '../../cli/node/render-node-list.js';
+import { nodeListFacts } from '../../cli/output/results.js';
 
 /** Lists the cluster's members. */
 export default class NodeList extends ClientCommand {

@@ -1,9 +1,9 @@
 import { Args, Flags } from '@oclif/core';
-import type { Look } from '../../cli/look.js';
-import { HOST_FLAG, hostText, namesOnHost, nodeArg, targetOf } from '../../cli/node-target.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
-import { cleanText } from '../../cli/show-key.js';
-import { TopologyCommand } from '../../cli/topology-command.js';
+import { HOST_FLAG, hostText, namesOnHost, nodeArg, targetOf } from '../../cli/node/node-target.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
+import type { Look } from '../../cli/output/look.js';
+import { cleanText } from '../../cli/output/show-key.js';
+import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { KvError } from '../../core/errors.js';
 
 const STATES = ['on', 'off'];

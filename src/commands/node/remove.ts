@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
-import { NodeChangeCommand } from '../../cli/node-change-command.js';
-import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node-target.js';
-import { NODE_CHANGE_FLAGS } from '../../cli/topology-flags.js';
+import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
+import { NodeChangeCommand } from '../../cli/rebalance/node-change-command.js';
+import { NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
 /** Takes a dead node out of the ring. */
 export default class NodeRemove extends NodeChangeCommand {

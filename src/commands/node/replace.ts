@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
-import { NodeChangeCommand } from '../../cli/node-change-command.js';
-import { NODE_CHANGE_FLAGS } from '../../cli/topology-flags.js';
+import { NodeChangeCommand } from '../../cli/rebalance/node-change-command.js';
+import { NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
 /** Replaces a dead node. */
 export default class NodeReplace extends NodeChangeCommand {

@@ -1,5 +1,5 @@
-import { DrainCommand } from '../../cli/drain-command.js';
-import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node-target.js';
+import { DrainCommand } from '../../cli/node/drain-command.js';
+import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
 
 /** Lets a drained node accept clients again. */
 export default class NodeResume extends DrainCommand {

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { renderNodeDetail } from '../../cli/render/node-detail.js';
-import { nodeDetailFacts } from '../../cli/results.js';
+import { renderNodeDetail } from '../../cli/node/render-node-detail.js';
+import { nodeDetailFacts } from '../../cli/output/results.js';
 
 /** Shows one node in detail. */
 export default class NodeShow extends ClientCommand {

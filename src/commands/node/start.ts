@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
 import { confirmByName, hasUser } from '../../cli/confirm.js';
-import { CONFIG_FLAG, nodeFlags, settingsOf } from '../../cli/node-flags.js';
-import { startAgain } from '../../cli/start-again.js';
-import { terminalText } from '../../cli/terminal-text.js';
+import { CONFIG_FLAG, nodeFlags, settingsOf } from '../../cli/node/node-flags.js';
+import { startAgain } from '../../cli/node/start-again.js';
+import { terminalText } from '../../cli/output/terminal-text.js';
 
 /** Runs a storage node in this process until a signal stops it. */
 export default class NodeStart extends BaseCommand {

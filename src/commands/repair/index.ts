@@ -1,10 +1,14 @@
 import { Flags } from '@oclif/core';
 import { KEY_FLAGS } from '../../cli/flags.js';
-import { parseKey } from '../../cli/keys.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
-import { blockers, renderRepairPlan, type ShownRepairPlan } from '../../cli/render/repair.js';
-import { endpointOf, RepairCommand } from '../../cli/repair-command.js';
-import { tokenRangeFlag } from '../../cli/token-range.js';
+import { parseKey } from '../../cli/keys/keys.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
+import {
+  blockers,
+  renderRepairPlan,
+  type ShownRepairPlan,
+} from '../../cli/repair/render-repair.js';
+import { endpointOf, RepairCommand } from '../../cli/repair/repair-command.js';
+import { tokenRangeFlag } from '../../cli/storage/token-range.js';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { scopeText } from '../../core/repair/scope-text.js';

@@ -1,6 +1,6 @@
-import { missingWarnings } from '../../cli/envelope.js';
-import { renderRepairJobs } from '../../cli/render/repair.js';
-import { RepairCommand } from '../../cli/repair-command.js';
+import { missingWarnings } from '../../cli/output/envelope.js';
+import { renderRepairJobs } from '../../cli/repair/render-repair.js';
+import { RepairCommand } from '../../cli/repair/repair-command.js';
 
 /** Lists manually requested repairs. */
 export default class RepairList extends RepairCommand {

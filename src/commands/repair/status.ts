@@ -1,8 +1,8 @@
 import { Args } from '@oclif/core';
-import { missingWarnings } from '../../cli/envelope.js';
-import { knownRepair } from '../../cli/known-repairs.js';
-import { renderRepairJobs } from '../../cli/render/repair.js';
-import { RepairCommand } from '../../cli/repair-command.js';
+import { missingWarnings } from '../../cli/output/envelope.js';
+import { knownRepair } from '../../cli/repair/known-repairs.js';
+import { renderRepairJobs } from '../../cli/repair/render-repair.js';
+import { RepairCommand } from '../../cli/repair/repair-command.js';
 
 /** Shows a repair's progress. */
 export default class RepairStatus extends RepairCommand {

@@ -1,9 +1,9 @@
-import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
-import { paragraphs } from '../../cli/paragraphs.js';
-import { renderBalance } from '../../cli/render/ring-balance.js';
-import { RingCommand } from '../../cli/ring-command.js';
+import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
+import { paragraphs } from '../../cli/output/paragraphs.js';
 import { balanceView } from '../../cli/ring/balance-view.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
+import { renderBalance } from '../../cli/ring/render-ring-balance.js';
+import { RingCommand } from '../../cli/ring/ring-command.js';
 
 /** Shows the ring's balance. */
 export default class RingBalance extends RingCommand {

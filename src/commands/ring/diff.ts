@@ -1,9 +1,9 @@
-import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
-import { paragraphs } from '../../cli/paragraphs.js';
-import { renderDiff } from '../../cli/render/ring-diff.js';
-import { RingCommand } from '../../cli/ring-command.js';
+import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
+import { paragraphs } from '../../cli/output/paragraphs.js';
 import { diffView } from '../../cli/ring/diff-view.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
+import { renderDiff } from '../../cli/ring/render-ring-diff.js';
+import { RingCommand } from '../../cli/ring/ring-command.js';
 
 /** Compares the current ring with the planned one. */
 export default class RingDiff extends RingCommand {

@@ -1,12 +1,12 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { KEY_FLAGS } from '../../cli/flags.js';
-import { parseKey } from '../../cli/keys.js';
-import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
-import { renderOwners } from '../../cli/render/owners.js';
-import { ownersFacts } from '../../cli/results.js';
+import { parseKey } from '../../cli/keys/keys.js';
+import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
+import { ownersFacts } from '../../cli/output/results.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import { askOwners } from '../../cli/ring/ask-owners.js';
-import { cleanText } from '../../cli/show-key.js';
+import { renderOwners } from '../../cli/ring/render-owners.js';
 
 /** Shows a key's replicas and the record on each. */
 export default class RingOwners extends ClientCommand {

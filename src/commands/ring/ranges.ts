@@ -1,10 +1,10 @@
 import { Args, Flags } from '@oclif/core';
-import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
-import { paragraphs } from '../../cli/paragraphs.js';
-import { renderRanges } from '../../cli/render/ring-ranges.js';
-import { RingCommand } from '../../cli/ring-command.js';
+import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
+import { paragraphs } from '../../cli/output/paragraphs.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 import { rangesView } from '../../cli/ring/ranges-view.js';
+import { renderRanges } from '../../cli/ring/render-ring-ranges.js';
+import { RingCommand } from '../../cli/ring/ring-command.js';
 
 /** Lists the ranges of one node or all. */
 export default class RingRanges extends RingCommand {

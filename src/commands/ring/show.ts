@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { renderRing } from '../../cli/render/ring.js';
-import { ringFacts } from '../../cli/results.js';
+import { ringFacts } from '../../cli/output/results.js';
 import { askRingView } from '../../cli/ring/ask-ring.js';
+import { renderRing } from '../../cli/ring/render-ring.js';
 import { ringPicture } from '../../cli/ring/ring-picture.js';
 import { plannedRing } from '../../cli/ring/show-view.js';
 

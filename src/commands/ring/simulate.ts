@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core';
-import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
-import { paragraphs } from '../../cli/paragraphs.js';
-import { renderSimulation } from '../../cli/render/ring-simulate.js';
-import { RingCommand } from '../../cli/ring-command.js';
+import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
+import { paragraphs } from '../../cli/output/paragraphs.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
+import { renderSimulation } from '../../cli/ring/render-ring-simulate.js';
+import { RingCommand } from '../../cli/ring/ring-command.js';
 import { simulateView, type Trial } from '../../cli/ring/simulate-view.js';
 import { wholeWithin } from '../../cli/sim/within.js';
 import { KvError } from '../../core/errors.js';

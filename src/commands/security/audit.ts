@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { describedEndpoint } from '../../cli/member-asker.js';
-import { auditSettingLines } from '../../cli/render/audit.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
+import { auditSettingLines } from '../../cli/security/render-audit.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { AUDITED_DATA, AUDITED_KEYS } from '../../core/views/audit-views.js';
 import { assert } from '../../stdx/assert.js';

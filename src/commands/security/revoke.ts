@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { confirmByName, hasUser } from '../../cli/confirm.js';
-import { renderRevoked } from '../../cli/render/security.js';
+import { renderRevoked } from '../../cli/security/render-security.js';
 import { askSecurity } from '../../cli/security/security-change.js';
 import { KvError } from '../../core/errors.js';
 import { isName } from '../../core/metadata/names.js';

@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { confirmYes, hasUser } from '../../cli/confirm.js';
-import { anonymousLines, renderStageChange } from '../../cli/render/security.js';
+import { anonymousLines, renderStageChange } from '../../cli/security/render-security.js';
 import { askSecurity, unconfirmed } from '../../cli/security/security-change.js';
 import { SECURITY_STAGES, type SecurityStage } from '../../core/metadata/security-state.js';
 import {

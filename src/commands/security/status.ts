@@ -1,6 +1,6 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { renderSecurity } from '../../cli/render/security.js';
-import { statusFacts } from '../../cli/results.js';
+import { statusFacts } from '../../cli/output/results.js';
+import { renderSecurity } from '../../cli/security/render-security.js';
 import { SECURITY_ALERTS, securitySummary } from '../../core/views/security-summary.js';
 
 /** Shows the security stage, the certificates and the remaining anonymous clients. */

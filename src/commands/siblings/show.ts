@@ -1,13 +1,13 @@
 import { Args, Flags } from '@oclif/core';
-import { EXIT } from '../../cli/exit-codes.js';
+import { EXIT } from '../../cli/errors/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS } from '../../cli/flags.js';
-import { parseKey } from '../../cli/keys.js';
-import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
-import { OperationCommand } from '../../cli/operation-command.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
-import { getItem } from '../../cli/results.js';
-import { showKey } from '../../cli/show-key.js';
-import { readSiblings, siblingCount, siblingLines } from '../../cli/siblings.js';
+import { parseKey } from '../../cli/keys/keys.js';
+import { OperationCommand } from '../../cli/keys/operation-command.js';
+import { readSiblings, siblingCount, siblingLines } from '../../cli/keys/siblings.js';
+import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
+import { getItem } from '../../cli/output/results.js';
+import { showKey } from '../../cli/output/show-key.js';
 import { toHex } from '../../stdx/bytes.js';
 
 /** Lists the concurrent values of a key. */

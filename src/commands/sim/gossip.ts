@@ -1,5 +1,5 @@
 import { BaseCommand } from '../../cli/base-command.js';
-import { paragraphs } from '../../cli/paragraphs.js';
+import { paragraphs } from '../../cli/output/paragraphs.js';
 import { GOSSIP_FLAGS, gossipPlan } from '../../cli/sim/gossip-flags.js';
 import { gossipGoals } from '../../cli/sim/gossip-goals.js';
 import { measureGossip, type GossipPlan, type GossipReport } from '../../cli/sim/measure-gossip.js';

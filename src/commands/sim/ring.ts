@@ -1,5 +1,5 @@
 import { BaseCommand } from '../../cli/base-command.js';
-import { paragraphs } from '../../cli/paragraphs.js';
+import { paragraphs } from '../../cli/output/paragraphs.js';
 import { measureRing, type RingPlan, type RingReport } from '../../cli/sim/measure-ring.js';
 import { Progress } from '../../cli/sim/progress.js';
 import { renderRingReport } from '../../cli/sim/render-ring.js';

@@ -1,5 +1,5 @@
-import { renderTombstones } from '../../cli/render/tombstones.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage-command.js';
+import { renderTombstones } from '../../cli/storage/render-tombstones.js';
+import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-command.js';
 
 /** Shows the tombstones on each node. */
 export default class StorageTombstones extends StorageCommand {

@@ -1,6 +1,11 @@
-import { renderOutcomes } from '../../cli/render/storage-jobs.js';
-import { NODE_FLAG, PARALLEL_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command.js';
-import { isIntact, verdictExit, verdictLines } from '../../cli/storage-verdict.js';
+import { renderOutcomes } from '../../cli/storage/render-storage-jobs.js';
+import {
+  NODE_FLAG,
+  PARALLEL_FLAG,
+  RANGE_FLAG,
+  StorageCommand,
+} from '../../cli/storage/storage-command.js';
+import { isIntact, verdictExit, verdictLines } from '../../cli/storage/storage-verdict.js';
 import { countOf } from '../../stdx/wording.js';
 
 /** Checks the hash tree against the records. */

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
-import { limitText } from '../../cli/render/streams.js';
-import { streamsFacts } from '../../cli/results.js';
-import { TopologyCommand } from '../../cli/topology-command.js';
+import { streamsFacts } from '../../cli/output/results.js';
+import { limitText } from '../../cli/rebalance/render-streams.js';
+import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { formatSize, parseSize } from '../../stdx/size.js';

@@ -1,6 +1,6 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { renderStreams } from '../../cli/render/streams.js';
-import { streamsFacts } from '../../cli/results.js';
+import { streamsFacts } from '../../cli/output/results.js';
+import { renderStreams } from '../../cli/rebalance/render-streams.js';
 
 /** Lists the streams of a ring change. */
 export default class StreamList extends ClientCommand {

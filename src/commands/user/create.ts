@@ -1,13 +1,14 @@
 import { Flags } from '@oclif/core';
-import type { GivenFlags } from '../../cli/advice.js';
 import type { ConnectionFlags } from '../../cli/client-command.js';
 import { askOnTerminal, hasUser } from '../../cli/confirm.js';
+import type { GivenFlags } from '../../cli/errors/advice.js';
 import { pathFlag } from '../../cli/flags.js';
 import { describedEndpoint } from '../../cli/member-asker.js';
-import { issuedLines } from '../../cli/render/certificates.js';
-import { document } from '../../cli/render/lines.js';
+import { document } from '../../cli/output/lines.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import { Authority, issueTime, type Issued } from '../../cli/security/authority.js';
 import { findAuthority, ISSUE_FLAGS } from '../../cli/security/find-authority.js';
+import { issuedLines } from '../../cli/security/render-certificates.js';
 import { UserCommand } from '../../cli/security/user-command.js';
 import {
   NEW_PASSWORD_FLAGS,
@@ -16,7 +17,6 @@ import {
   SCOPE_FLAG,
   USER_ARGS,
 } from '../../cli/security/user-flags.js';
-import { cleanText } from '../../cli/show-key.js';
 import { userExists } from '../../core/access/user-entry.js';
 import { KvError } from '../../core/errors.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';

@@ -1,4 +1,4 @@
-import { renderUsers } from '../../cli/render/users.js';
+import { renderUsers } from '../../cli/security/render-users.js';
 import { stageWarnings, UserCommand } from '../../cli/security/user-command.js';
 
 /** Lists the cluster's users. */

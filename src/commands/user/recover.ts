@@ -1,7 +1,7 @@
 import { BaseCommand } from '../../cli/base-command.js';
 import { untilInterrupted } from '../../cli/client-command.js';
 import { durationFlag, pathFlag } from '../../cli/flags.js';
-import { adviceLines, document } from '../../cli/render/lines.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
 import { NEW_PASSWORD_FLAGS, newPassword, USER_ARGS } from '../../cli/security/user-flags.js';
 import { checkUserName } from '../../core/metadata/security-changes.js';
 

@@ -1,4 +1,4 @@
-import { renderUser } from '../../cli/render/users.js';
+import { renderUser } from '../../cli/security/render-users.js';
 import { UserCommand } from '../../cli/security/user-command.js';
 import { USER_ARGS } from '../../cli/security/user-flags.js';
 import { userNamed } from '../../core/metadata/security-changes.js';

@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import type { UpgradeView } from '../../../src/cli/upgrade/upgrade-view.js';
+import type { UpgradeView } from '../../../src/cli/cluster/upgrade-view.js';
 import type { KvClient } from '../../../src/client/client.js';
 import { QuorumLoad } from '../quorum-load.js';
 import { RealCluster } from '../real-cluster.js';

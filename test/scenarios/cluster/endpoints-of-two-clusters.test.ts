@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { DashboardSource } from '../../../src/cli/dashboard-source.js';
+import { DashboardSource } from '../../../src/cli/cluster/dashboard-source.js';
 import type { KvClient } from '../../../src/client/client.js';
 import type { KvError } from '../../../src/core/errors.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';

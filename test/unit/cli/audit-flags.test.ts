@@ -1,6 +1,6 @@
 import { Parser } from '@oclif/core';
 import { expect, it } from 'vitest';
-import { AUDIT_FLAGS, auditFilter } from '../../../src/cli/audit/audit-flags.js';
+import { AUDIT_FLAGS, auditFilter } from '../../../src/cli/security/audit-flags.js';
 
 async function filterOf(line: string, kind?: string): Promise<ReturnType<typeof auditFilter>> {
   const { flags } = await Parser.parse(line.split(' '), { flags: AUDIT_FLAGS });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { showsUnicode, wantsColour } from '../../../src/cli/colour.js';
+import { showsUnicode, wantsColour } from '../../../src/cli/output/colour.js';
 
 const terminal = { isTTY: true };
 const pipe = {};

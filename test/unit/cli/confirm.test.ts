@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { askOnTerminal, confirmByName, confirmYes } from '../../../src/cli/confirm.js';
-import { Interrupted } from '../../../src/cli/exit-codes.js';
+import { Interrupted } from '../../../src/cli/errors/exit-codes.js';
 
 const base = { name: 'n4', what: 'This deletes 3 hints.', given: undefined, interactive: true };
 

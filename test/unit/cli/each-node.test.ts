@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { askEach, askNodes } from '../../../src/cli/each-node.js';
-import { unreachableError } from '../../../src/cli/unreachable-error.js';
+import { unreachableError } from '../../../src/cli/errors/unreachable-error.js';
 import { ERRORS, KvError } from '../../../src/core/errors.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

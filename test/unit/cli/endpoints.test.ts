@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { chooseEndpoints } from '../../../src/cli/endpoints.js';
-import { unreachableError } from '../../../src/cli/unreachable-error.js';
+import { unreachableError } from '../../../src/cli/errors/unreachable-error.js';
 import { KvError } from '../../../src/core/errors.js';
 
 const local = { host: '127.0.0.1', port: 7400 };

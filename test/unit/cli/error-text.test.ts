@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { plainPaint } from '../../../src/cli/colour.js';
-import { errorText } from '../../../src/cli/error-text.js';
-import { operationError, type Operation } from '../../../src/cli/operation-error.js';
+import { errorText } from '../../../src/cli/errors/error-text.js';
+import { operationError, type Operation } from '../../../src/cli/keys/operation-error.js';
+import { plainPaint } from '../../../src/cli/output/colour.js';
 import { KvError } from '../../../src/core/errors.js';
 import { unavailable } from '../../../src/node/coordinator/explain.js';
 import { explainFailedRead } from '../../../src/node/coordinator/read-failure.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { chosenEvents, EventFeed } from '../../../src/cli/event-feed.js';
+import { chosenEvents, EventFeed } from '../../../src/cli/cluster/event-feed.js';
 import type { EventView } from '../../../src/core/views/event-views.js';
 
 function event(sequence: number, more: Partial<EventView> = {}): EventView {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { DashboardSource } from '../../../src/cli/dashboard-source.js';
+import { DashboardSource } from '../../../src/cli/cluster/dashboard-source.js';
 import { RoamingClient } from '../../../src/cli/roaming-client.js';
 import type { Endpoint } from '../../../src/client/transport.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { heldHints } from '../../../src/cli/hints-command.js';
-import { hintsFacts } from '../../../src/cli/results.js';
+import { heldHints } from '../../../src/cli/hints/hints-command.js';
+import { hintsFacts } from '../../../src/cli/output/results.js';
 import type { HintReport } from '../../../src/core/views/hint-views.js';
 import type { LivenessState } from '../../../src/core/views/node-views.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';

@@ -4,7 +4,7 @@ import {
   knownRepair,
   type FoundRepair,
   type KnownRepairs,
-} from '../../../src/cli/known-repairs.js';
+} from '../../../src/cli/repair/known-repairs.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { RepairJobState } from '../../../src/core/views/repair-views.js';
 import { repairJob } from './example-repair.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LiveText } from '../../../src/cli/live-text.js';
+import { LiveText } from '../../../src/cli/output/live-text.js';
 
 function painted(screen: { readonly isTTY: boolean; readonly rows: number }): {
   readonly live: LiveText;

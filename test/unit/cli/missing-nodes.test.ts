@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { MissingNodes } from '../../../src/cli/missing-nodes.js';
+import { MissingNodes } from '../../../src/cli/cluster/missing-nodes.js';
 
 const down = { node: 'n4', error: { code: 'KV_UNREACHABLE', message: 'it is down' } };
 

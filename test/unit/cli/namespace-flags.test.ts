@@ -3,7 +3,7 @@ import {
   parseReplication,
   replicationIn,
   replicationNow,
-} from '../../../src/cli/namespace-flags.js';
+} from '../../../src/cli/namespace/namespace-flags.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { DESCRIBE } from '../../integration/example-views.js';
 

@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { Output, ReaderGone } from '../../../src/cli/output.js';
+import { Output, ReaderGone } from '../../../src/cli/output/output.js';
 
 /** A stream that records its input, or fails with `code`. */
 function sink(code?: string): { readonly stream: Writable; readonly text: () => string } {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { planEnd, type AfterPlan } from '../../../src/cli/plan-end.js';
-import { planOfJob } from '../../../src/cli/plan-job.js';
+import { planEnd, type AfterPlan } from '../../../src/cli/rebalance/plan-end.js';
+import { planOfJob } from '../../../src/cli/rebalance/plan-job.js';
 import { CHANGES, noPlan, runningPlan } from './example-plans.js';
 
 const [join, leave, remove, replace, replication] = CHANGES;

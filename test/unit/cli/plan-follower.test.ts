@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MemberAsker } from '../../../src/cli/member-asker.js';
-import { followPlan } from '../../../src/cli/plan-follower.js';
+import { followPlan } from '../../../src/cli/rebalance/plan-follower.js';
 import { ChangingCluster } from '../../scenarios/cluster/changing-cluster.js';
 
 describe('an aborted plan watch', () => {

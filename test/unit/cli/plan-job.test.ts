@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { planOfJob } from '../../../src/cli/plan-job.js';
+import { planOfJob } from '../../../src/cli/rebalance/plan-job.js';
 import { noPlan, runningPlan } from './example-plans.js';
 
 describe('looking up a plan by id', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Settled } from '../../../src/cli/each-key.js';
-import { givenFlags } from '../../../src/cli/given-flags.js';
-import { settledError } from '../../../src/cli/operation-command.js';
+import type { Settled } from '../../../src/cli/keys/each-key.js';
+import { givenFlags } from '../../../src/cli/keys/given-flags.js';
+import { settledError } from '../../../src/cli/keys/operation-command.js';
 import { KvError } from '../../../src/core/errors.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { settingsOf } from '../../../src/cli/node-flags.js';
-import { startAgain } from '../../../src/cli/start-again.js';
+import { settingsOf } from '../../../src/cli/node/node-flags.js';
+import { startAgain } from '../../../src/cli/node/start-again.js';
 
 const dataDir = './kv-data/n2';
 

@@ -4,8 +4,8 @@ import {
   isAtMost,
   watchStatus,
   type StatusWatch,
-} from '../../../src/cli/status-watch.js';
-import { WatchText } from '../../../src/cli/watch-text.js';
+} from '../../../src/cli/cluster/status-watch.js';
+import { WatchText } from '../../../src/cli/cluster/watch-text.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { NodeView } from '../../../src/core/views/node-views.js';
 import type { Health, StatusView } from '../../../src/core/views/status-views.js';

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { PLAIN_LOOK } from '../../../src/cli/look.js';
-import { renderTable, type Column } from '../../../src/cli/table.js';
-import { textWidth } from '../../../src/cli/text-width.js';
+import { PLAIN_LOOK } from '../../../src/cli/output/look.js';
+import { renderTable, type Column } from '../../../src/cli/output/table.js';
+import { textWidth } from '../../../src/cli/output/text-width.js';
 
 interface Row {
   readonly name: string;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { colourPaint } from '../../../src/cli/colour.js';
-import { errorText } from '../../../src/cli/error-text.js';
-import { terminalText } from '../../../src/cli/terminal-text.js';
+import { errorText } from '../../../src/cli/errors/error-text.js';
+import { colourPaint } from '../../../src/cli/output/colour.js';
+import { terminalText } from '../../../src/cli/output/terminal-text.js';
 import { KvError } from '../../../src/core/errors.js';
 
 const terminal = { isTTY: true, columns: 60 };

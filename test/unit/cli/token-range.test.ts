@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseTokenRange } from '../../../src/cli/token-range.js';
+import { parseTokenRange } from '../../../src/cli/storage/token-range.js';
 
 describe('the token range', () => {
   it.each([

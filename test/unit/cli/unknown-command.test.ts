@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { commandOfOthers } from '../../../src/cli/other-words.js';
-import { unknownCommand } from '../../../src/cli/unknown-command.js';
+import { commandOfOthers } from '../../../src/cli/errors/other-words.js';
+import { unknownCommand } from '../../../src/cli/errors/unknown-command.js';
 
 interface Manifest {
   readonly commands: Readonly<
@@ -86,7 +86,10 @@ describe('an unknown command', () => {
   });
 
   it('from another tool always maps to an existing command', () => {
-    const words = readFileSync(new URL('../../../src/cli/other-words.ts', import.meta.url), 'utf8');
+    const words = readFileSync(
+      new URL('../../../src/cli/errors/other-words.ts', import.meta.url),
+      'utf8',
+    );
     const table = words.slice(words.indexOf('{'), words.indexOf('};'));
     const names = [...table.matchAll(/^ {2}'?([a-z -]+)'?: '/gm)].map(([, name = '']) => name);
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_LOOK } from '../../../src/cli/look.js';
-import { renderUpgrade } from '../../../src/cli/render/upgrade.js';
+import { renderUpgrade } from '../../../src/cli/cluster/render-upgrade.js';
 import {
   upgradeView,
   type NodeFormats,
   type UpgradeView,
-} from '../../../src/cli/upgrade/upgrade-view.js';
+} from '../../../src/cli/cluster/upgrade-view.js';
+import { PLAIN_LOOK } from '../../../src/cli/output/look.js';
 import { METADATA_FORMAT } from '../../../src/core/metadata/cluster-metadata.js';
 import { STATUS } from '../../integration/example-views.js';
 

@@ -8,7 +8,7 @@ import {
   readValue as readAndTell,
   type Input,
   type ValueSource,
-} from '../../../src/cli/value-input.js';
+} from '../../../src/cli/keys/value-input.js';
 import { LIMITS } from '../../../src/core/limits.js';
 
 let folder: string;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { frameValues, printableValue } from '../../../src/cli/value-output.js';
+import { frameValues, printableValue } from '../../../src/cli/keys/value-output.js';
 import type { ReadResult } from '../../../src/client/client.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 

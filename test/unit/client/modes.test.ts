@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { operationError } from '../../../src/cli/operation-error.js';
+import { operationError } from '../../../src/cli/keys/operation-error.js';
 import { KvError } from '../../../src/core/errors.js';
 import { ScriptedNodes } from './scripted-nodes.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseTransaction } from '../../../src/cli/mode-flags.js';
+import { parseTransaction } from '../../../src/cli/keys/mode-flags.js';
 import { decodeEntry, encodeEntry } from '../../../src/core/metadata/metadata-codec.js';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
 import { levelRefusal } from '../../../src/core/mode-rules.js';

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
-import { renderLayout } from '../../../../src/cli/render/import.js';
+import { renderLayout } from '../../../../src/cli/data/render-import.js';
 import { piped, read } from './piped.js';
 
 const latin = (text: string): Buffer => Buffer.from(text, 'latin1');

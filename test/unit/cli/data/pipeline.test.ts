@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { Pipeline } from '../../../../src/cli/data/pipeline.js';
 import { ProgressLine } from '../../../../src/cli/data/progress-line.js';
 import type { Row } from '../../../../src/cli/data/rows.js';
-import { LiveText } from '../../../../src/cli/live-text.js';
+import { LiveText } from '../../../../src/cli/output/live-text.js';
 import { KvError } from '../../../../src/core/errors.js';
 import { Deferred } from '../../../../src/stdx/deferred.js';
 

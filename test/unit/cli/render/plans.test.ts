@@ -1,15 +1,18 @@
 import { readFileSync } from 'node:fs';
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { colourPaint } from '../../../../src/cli/colour.js';
-import { PLAIN_LOOK, type Look } from '../../../../src/cli/look.js';
-import { renderCluster } from '../../../../src/cli/render/cluster.js';
-import { planChangeCommands, planChangeLines } from '../../../../src/cli/render/plan-change.js';
-import { jobRows, renderJobRows } from '../../../../src/cli/render/plan-jobs.js';
-import { planFrame, planLine } from '../../../../src/cli/render/plan-progress.js';
-import { discardedText, waitingText } from '../../../../src/cli/render/plan-words.js';
-import { renderPlan } from '../../../../src/cli/render/plan.js';
-import { textWidth } from '../../../../src/cli/text-width.js';
+import { renderCluster } from '../../../../src/cli/cluster/render-cluster.js';
+import { colourPaint } from '../../../../src/cli/output/colour.js';
+import { PLAIN_LOOK, type Look } from '../../../../src/cli/output/look.js';
+import { textWidth } from '../../../../src/cli/output/text-width.js';
+import { discardedText, waitingText } from '../../../../src/cli/rebalance/plan-words.js';
+import { renderPlan } from '../../../../src/cli/rebalance/render-plan.js';
+import {
+  planChangeCommands,
+  planChangeLines,
+} from '../../../../src/cli/rebalance/render-plan-change.js';
+import { jobRows, renderJobRows } from '../../../../src/cli/rebalance/render-plan-jobs.js';
+import { planFrame, planLine } from '../../../../src/cli/rebalance/render-plan-progress.js';
 import { stagedCommands } from '../../../../src/core/views/plan-words.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
 import type { PlanCheck } from '../../../../src/core/views/topology-views.js';

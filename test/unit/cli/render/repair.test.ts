@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { KnownRepairs } from '../../../../src/cli/known-repairs.js';
-import { PLAIN_LOOK } from '../../../../src/cli/look.js';
+import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import type { KnownRepairs } from '../../../../src/cli/repair/known-repairs.js';
 import {
   renderRepairJob,
   renderRepairJobs,
   renderRepairPlan,
   repairProgress,
-} from '../../../../src/cli/render/repair.js';
+} from '../../../../src/cli/repair/render-repair.js';
 import type { RepairJobView, RepairPlanView } from '../../../../src/core/views/repair-views.js';
 
 const PLAN: RepairPlanView = {

@@ -1,20 +1,20 @@
 import { readFileSync } from 'node:fs';
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { colourPaint } from '../../../../src/cli/colour.js';
-import { PLAIN_LOOK, type Look } from '../../../../src/cli/look.js';
-import { renderBalance } from '../../../../src/cli/render/ring-balance.js';
-import { renderDiff } from '../../../../src/cli/render/ring-diff.js';
-import { renderRanges } from '../../../../src/cli/render/ring-ranges.js';
-import { renderSimulation } from '../../../../src/cli/render/ring-simulate.js';
-import { renderRing } from '../../../../src/cli/render/ring.js';
+import { colourPaint } from '../../../../src/cli/output/colour.js';
+import { PLAIN_LOOK, type Look } from '../../../../src/cli/output/look.js';
+import { textWidth } from '../../../../src/cli/output/text-width.js';
 import { balanceView } from '../../../../src/cli/ring/balance-view.js';
 import { diffView } from '../../../../src/cli/ring/diff-view.js';
 import { rangesView } from '../../../../src/cli/ring/ranges-view.js';
+import { renderRing } from '../../../../src/cli/ring/render-ring.js';
+import { renderBalance } from '../../../../src/cli/ring/render-ring-balance.js';
+import { renderDiff } from '../../../../src/cli/ring/render-ring-diff.js';
+import { renderRanges } from '../../../../src/cli/ring/render-ring-ranges.js';
+import { renderSimulation } from '../../../../src/cli/ring/render-ring-simulate.js';
 import { ringPicture, type RingAnswers } from '../../../../src/cli/ring/ring-picture.js';
 import { plannedRing } from '../../../../src/cli/ring/show-view.js';
 import { simulateView, type Trial } from '../../../../src/cli/ring/simulate-view.js';
-import { textWidth } from '../../../../src/cli/text-width.js';
 import {
   FEWER,
   JOIN,

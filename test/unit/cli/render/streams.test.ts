@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_LOOK } from '../../../../src/cli/look.js';
-import { renderStreams } from '../../../../src/cli/render/streams.js';
-import { streamsFacts } from '../../../../src/cli/results.js';
+import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { streamsFacts } from '../../../../src/cli/output/results.js';
+import { renderStreams } from '../../../../src/cli/rebalance/render-streams.js';
 import type { PlanReport } from '../../../../src/core/views/plan-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
 import type { PlanView } from '../../../../src/core/views/topology-views.js';

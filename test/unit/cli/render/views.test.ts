@@ -1,31 +1,31 @@
 import { readFileSync } from 'node:fs';
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { colourPaint } from '../../../../src/cli/colour.js';
-import { allCodes } from '../../../../src/cli/explained.js';
-import { PLAIN_LOOK, type Look } from '../../../../src/cli/look.js';
+import { renderGossip, renderGossipMatrix } from '../../../../src/cli/cluster/render-gossip.js';
+import { renderStatus } from '../../../../src/cli/cluster/render-status.js';
+import { allCodes } from '../../../../src/cli/errors/explained.js';
 import {
   renderAlertRow,
   renderCodes,
   renderErrorRow,
-} from '../../../../src/cli/render/error-row.js';
-import { renderGossip, renderGossipMatrix } from '../../../../src/cli/render/gossip.js';
-import { renderHints } from '../../../../src/cli/render/hints.js';
+} from '../../../../src/cli/errors/render-error-row.js';
+import { renderHints } from '../../../../src/cli/hints/render-hints.js';
+import { renderTrace, summariseTrace } from '../../../../src/cli/keys/render-trace.js';
 import {
   renderNamespace,
   renderNamespaceChanged,
   renderNamespaces,
-} from '../../../../src/cli/render/namespaces.js';
-import { renderNodeDetail } from '../../../../src/cli/render/node-detail.js';
-import { renderNodeList } from '../../../../src/cli/render/node-list.js';
-import { renderOwners } from '../../../../src/cli/render/owners.js';
-import { renderRing } from '../../../../src/cli/render/ring.js';
-import { renderStatus } from '../../../../src/cli/render/status.js';
-import { renderJobs } from '../../../../src/cli/render/storage-jobs.js';
-import { renderStorage } from '../../../../src/cli/render/storage.js';
-import { renderTombstones } from '../../../../src/cli/render/tombstones.js';
-import { renderTrace, summariseTrace } from '../../../../src/cli/render/trace.js';
-import { textWidth } from '../../../../src/cli/text-width.js';
+} from '../../../../src/cli/namespace/render-namespaces.js';
+import { renderNodeDetail } from '../../../../src/cli/node/render-node-detail.js';
+import { renderNodeList } from '../../../../src/cli/node/render-node-list.js';
+import { colourPaint } from '../../../../src/cli/output/colour.js';
+import { PLAIN_LOOK, type Look } from '../../../../src/cli/output/look.js';
+import { textWidth } from '../../../../src/cli/output/text-width.js';
+import { renderOwners } from '../../../../src/cli/ring/render-owners.js';
+import { renderRing } from '../../../../src/cli/ring/render-ring.js';
+import { renderStorage } from '../../../../src/cli/storage/render-storage.js';
+import { renderJobs } from '../../../../src/cli/storage/render-storage-jobs.js';
+import { renderTombstones } from '../../../../src/cli/storage/render-tombstones.js';
 import { ALERTS } from '../../../../src/core/alert-codes.js';
 import { ERRORS } from '../../../../src/core/errors.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_LOOK } from '../../../../src/cli/look.js';
+import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
 import { measureRing, type RingReport } from '../../../../src/cli/sim/measure-ring.js';
 import { renderRingReport } from '../../../../src/cli/sim/render-ring.js';
 import { ringPlan } from '../../../../src/cli/sim/ring-flags.js';

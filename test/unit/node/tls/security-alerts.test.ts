@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_LOOK } from '../../../../src/cli/look.js';
-import { renderSecurity } from '../../../../src/cli/render/security.js';
-import { renderStatus } from '../../../../src/cli/render/status.js';
+import { renderStatus } from '../../../../src/cli/cluster/render-status.js';
+import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { renderSecurity } from '../../../../src/cli/security/render-security.js';
 import type { NamedSecurity } from '../../../../src/core/views/security-summary.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
 import { securityAlerts } from '../../../../src/node/tls/security-alerts.js';

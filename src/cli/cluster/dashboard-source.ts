@@ -1,0 +1,182 @@
+import type { KvClient } from '../../client/client.js';
+import { isRefusal } from '../../client/merge-errors.js';
+import type { NodeEndpoint } from '../../client/node-calls.js';
+import type { Endpoint } from '../../client/transport.js';
+import type { AdminCalls } from '../../core/admin-calls.js';
+import { KvError } from '../../core/errors.js';
+import type { EventView, WatchTick } from '../../core/views/event-views.js';
+import type { HintsAction, HintsDone } from '../../core/views/hint-views.js';
+import type { RepairAnswer, RepairCall, RepairJobView } from '../../core/views/repair-views.js';
+import type { OwnersView } from '../../core/views/ring-views.js';
+import type { TopologyView } from '../../core/views/topology-views.js';
+import { parseAddress } from '../../node/io/config/host-port.js';
+import { formatAddress } from '../../stdx/address.js';
+import type { PlanChange, SourceNode, TickOptions, TickSource } from '../../tui/source.js';
+import { askOwners } from '../ring/ask-owners.js';
+
+type Connect = (endpoints: readonly Endpoint[], onWarning: (warning: KvError) => void) => KvClient;
+
+/**
+ * Feeds the dashboard over gRPC. A request for a specific node may be forwarded, but only that node
+ * answers it.
+ */
+export class DashboardSource implements TickSource {
+  readonly #endpoints: readonly Endpoint[];
+  readonly #connect: Connect;
+  readonly #namespace: string | undefined;
+  #opened: KvClient | undefined;
+  /** Index of the first endpoint of the next round. */
+  #first = 0;
+  readonly #refusal = new AbortController();
+  #wasAdmitted = false;
+  /** The client's latest warning, which is shown as an alert. */
+  #warning: KvError | undefined;
+
+  /** Tries `endpoints` in order unless a specific node is requested. Looks up keys in `namespace`. */
+  constructor(endpoints: readonly Endpoint[], connect: Connect, namespace?: string) {
+    this.#namespace = namespace;
+    this.#endpoints = endpoints;
+    this.#connect = connect;
+  }
+
+  /** Aborts with the error if the cluster refuses the first connection, as retrying cannot help. */
+  get refused(): AbortSignal {
+    return this.#refusal.signal;
+  }
+
+  async *watch(options: TickOptions, signal: AbortSignal): AsyncIterable<WatchTick> {
+    const { node } = options;
+    const candidates = node === undefined ? this.#round(await this.#usable()) : [endpointOf(node)];
+    const errors: KvError[] = [];
+    for (const endpoint of candidates) {
+      let ticked = false;
+      try {
+        for await (const tick of this.#client().watch(
+          endpoint,
+          { intervalMs: options.intervalMs },
+          signal,
+        )) {
+          ticked = true;
+          this.#wasAdmitted = true;
+          yield this.#warned(tick);
+        }
+        return;
+      } catch (error) {
+        // If an established stream breaks, the dashboard chooses the replacement node.
+        if (!(error instanceof KvError) || ticked) throw error;
+        errors.push(error);
+      }
+    }
+    const refusal = errors.find(isRefusal);
+    if (refusal !== undefined && !this.#wasAdmitted) this.#refusal.abort(refusal);
+    throw new KvError('KV_UNREACHABLE', errors.map(({ message }) => message).join('; '));
+  }
+
+  async owners(key: Uint8Array, node: SourceNode | undefined): Promise<OwnersView> {
+    const { view } = await askOwners((offline) =>
+      this.#ask(node, (one, ms) => one.owners(key, { offline, namespace: this.#namespace }, ms)),
+    );
+    return view;
+  }
+
+  async events(limit: number, node: SourceNode | undefined): Promise<readonly EventView[]> {
+    return await this.#ask(node, (one, ms) => one.events({ limit }, ms));
+  }
+
+  async hints(action: HintsAction, target: string, node: SourceNode): Promise<HintsDone> {
+    return await this.#ask(node, (one, ms) => one.hints(action, target, ms));
+  }
+
+  async topology(node: SourceNode | undefined): Promise<TopologyView> {
+    return await this.#ask(node, (one, ms) => one.topology(ms));
+  }
+
+  async changePlan(change: PlanChange, node: SourceNode | undefined): Promise<TopologyView> {
+    const order = { change, checks: 'strict', commit: false, dryRun: false } as const;
+    return await this.#ask(node, (one, ms) => one.changeTopology(order, ms));
+  }
+
+  async repairs(node: SourceNode): Promise<readonly RepairJobView[]> {
+    const { jobs } = await this.#repair(node, { action: 'jobs', job: undefined });
+    return jobs;
+  }
+
+  async cancelRepair(job: string, node: SourceNode): Promise<RepairJobView | undefined> {
+    const { jobs } = await this.#repair(node, { action: 'cancel', job });
+    return jobs[0];
+  }
+
+  close(): void {
+    this.#opened?.close();
+    this.#opened = undefined;
+  }
+
+  /** Returns the addresses of the endpoints that may belong to the cluster. @throws KvError */
+  async #usable(): Promise<ReadonlySet<string>> {
+    try {
+      return new Set((await this.#client().usableEndpoints()).map(formatAddress));
+    } catch (error) {
+      if (!(error instanceof KvError) || error.code !== 'KV_CLUSTER_MISMATCH') throw error;
+      if (!this.#wasAdmitted) this.#refusal.abort(error);
+      // The next client follows the majority, once there is one.
+      this.close();
+      throw error;
+    }
+  }
+
+  #warned(tick: WatchTick): WatchTick {
+    const { status } = tick;
+    if (this.#warning === undefined) return tick;
+    const { code, message, hints } = this.#warning;
+    if (status.alerts.some((alert) => alert.code === code)) return tick;
+    const alert = { severity: 'warn', code, node: undefined, message, hints } as const;
+    return { ...tick, status: { ...status, alerts: [...status.alerts, alert] } };
+  }
+
+  /**
+   * Yields each usable endpoint once. The next round continues an abandoned one, so unresponsive endpoints
+   * cannot starve later ones.
+   */
+  *#round(usable: ReadonlySet<string>): Iterable<Endpoint> {
+    const first = this.#first;
+    const round = [...this.#endpoints.slice(first), ...this.#endpoints.slice(0, first)];
+    for (const [i, endpoint] of round.entries()) {
+      // Retry the endpoint that was interrupted, since it may have had little time, unless it was
+      // first in the round.
+      this.#first = (first + Math.max(1, i)) % round.length;
+      if (usable.has(formatAddress(endpoint))) yield endpoint;
+    }
+  }
+
+  /** @throws KvError KV_UNREACHABLE if a different node now has that address */
+  async #repair(node: SourceNode, call: RepairCall): Promise<RepairAnswer> {
+    const answer = await this.#ask(node, (one, ms) => one.repair(call, ms));
+    if (answer.node === node.name) return answer;
+    throw new KvError('KV_UNREACHABLE', `${answer.node} now has the address ${node.address}`);
+  }
+
+  /** Queries the given node, or the best endpoint by default. @throws KvError */
+  async #ask<T>(
+    node: SourceNode | undefined,
+    question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
+    const client = this.#client();
+    const [endpoint] = node === undefined ? await client.usableEndpoints() : [endpointOf(node)];
+    if (endpoint === undefined) throw new KvError('KV_UNREACHABLE', 'no known endpoint');
+    return await client.askNode(endpoint, question);
+  }
+
+  #client(): KvClient {
+    this.#opened ??= this.#connect(this.#endpoints, (warning) => {
+      this.#warning = warning;
+    });
+    return this.#opened;
+  }
+}
+
+function endpointOf({ name, address }: SourceNode): NodeEndpoint {
+  const endpoint = parseAddress(address);
+  if ('wanted' in endpoint)
+    throw new KvError('KV_UNREACHABLE', `${name} has no usable address: ${address}`);
+  return { ...endpoint, node: name };
+}

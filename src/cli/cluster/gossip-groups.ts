@@ -1,0 +1,50 @@
+import { observerGroups, silentObservers, type GossipView } from '../../core/views/gossip-views.js';
+import { livenessAt } from '../../core/views/packed-liveness.js';
+import { countOf, namesText } from '../../stdx/wording.js';
+import { document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { noteLines } from '../output/many-rows.js';
+import { cleanText } from '../output/show-key.js';
+import { wrapText } from '../output/text-width.js';
+
+const GROUPS_SHOWN = 8;
+const ALL_UP = new Uint8Array(0);
+
+/**
+ * Renders a large cluster's liveness matrix as groups of nodes with the same view: the most common
+ * view, then how the others differ from it.
+ */
+export function renderGossipGroups(view: GossipView, look: Look): string {
+  const groups = observerGroups(view);
+  const silent = silentObservers(view);
+  const line = (text: string, indent = ''): readonly string[] =>
+    wrapText(cleanText(text), look.width - indent.length).map((part) => indent + part);
+  const described = groups.slice(0, GROUPS_SHOWN).flatMap(({ observers, liveness }, rank) => {
+    const usual = rank === 0 ? ALL_UP : groups[0]!.liveness;
+    const differences = (['down', 'suspect', 'up'] as const).flatMap((state) => {
+      const names = view.nodes
+        .filter((_, at) => livenessAt(liveness, at) === state && livenessAt(usual, at) !== state)
+        .map(({ name }) => name);
+      return names.length === 0 ? [] : line(`${names.length} ${state}: ${namesText(names)}`, '  ');
+    });
+    const who = `${countOf(observers.length, 'node')} (${namesText(observers, { max: 3 })})`;
+    const sees = observers.length === 1 ? 'sees' : 'see';
+    const first = differences.length === 0 ? 'all nodes up' : 'all nodes up, except';
+    return [
+      '',
+      ...line(`${who} ${sees} ${rank === 0 ? first : 'the same, except'}`),
+      ...differences,
+    ];
+  });
+  const more = groups.length - GROUPS_SHOWN;
+  return document([
+    `view of ${view.viewedFrom}   ${countOf(view.nodes.length, 'node')}, ${countOf(groups.length, 'distinct view')}`,
+    ...described,
+    '',
+    ...(silent.length === 0 ? [] : line(`no reply from ${silent.length}: ${namesText(silent)}`)),
+    ...noteLines(
+      `${more > 0 ? `${countOf(more, 'more view')}; ` : ''}-o wide shows the whole matrix`,
+      look,
+    ),
+  ]);
+}

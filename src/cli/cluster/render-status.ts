@@ -1,0 +1,288 @@
+import { isLate, oldestRepair } from '../../core/repair/oldest-repair.js';
+import { scheduleStateText } from '../../core/views/backup-views.js';
+import { hintsByTarget, unlistedHints, type TargetHints } from '../../core/views/hint-backlog.js';
+import { byHost, hostsOf, sharesHosts } from '../../core/views/hosts.js';
+import type { NodeView, OperationView } from '../../core/views/node-views.js';
+import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
+import { refusedWritesText } from '../../core/views/refused-writes.js';
+import { hasSteps } from '../../core/views/security-summary.js';
+import type { AlertView, StatusView } from '../../core/views/status-views.js';
+import { usageTexts } from '../../core/views/usage-views.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
+import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
+import { countStates, nodeMark, nodeRole, nodeStateText } from '../node/render-node-state.js';
+import type { Role } from '../output/colour.js';
+import { adviceLines, document, flow } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { isTooLong } from '../output/many-rows.js';
+import { cleanText } from '../output/show-key.js';
+import { renderTable, type Column } from '../output/table.js';
+import { wrapText } from '../output/text-width.js';
+import { planChangeCommands, planChangeLines } from '../rebalance/render-plan-change.js';
+import { securityLines } from '../security/render-security.js';
+import { fewAlerts, summaryLines } from './status-summary.js';
+
+/** Which nodes and alerts to render. */
+export interface StatusSelection {
+  /** The status with only the selected nodes and their alerts. */
+  readonly selected?: StatusView | undefined;
+  /** Lists every node, even in a large cluster. */
+  readonly all?: boolean | undefined;
+}
+
+/** Renders cluster health, a row per node or a summary of many, alerts and next steps. */
+export function renderStatus(
+  view: StatusView,
+  look: Look,
+  { selected = view, all }: StatusSelection = {},
+): string {
+  const nodes = byHost(selected.nodes);
+  const isSummary = all !== true && isTooLong(nodes.length, look);
+  const alerts = alertLines(isSummary ? fewAlerts(selected.alerts) : selected.alerts, look);
+  const commands = [...alertCommands(selected.alerts, look), ...planChangeCommands(view)];
+  const advice = adviceLines(commands, look);
+  const columns = nodeColumns(view);
+  return document([
+    ...verdictLines(view, look),
+    '',
+    ...(isSummary
+      ? summaryLines({ nodes, alerts: selected.alerts }, columns, look)
+      : renderTable(columns, nodes, look)),
+    ...(alerts.length + advice.length === 0 ? [] : ['', ...alerts, ...advice]),
+  ]);
+}
+
+const HEALTH_ROLE: Readonly<Record<StatusView['health'], Role>> = {
+  HEALTHY: 'ok',
+  DEGRADED: 'warn',
+  CRITICAL: 'bad',
+  UNKNOWN: 'warn',
+};
+
+function verdictLines(view: StatusView, look: Look): readonly string[] {
+  const { paint, width } = look;
+  const { ring } = view;
+  const agreed = `agreed by ${ring.agreed} of ${ring.asked} reachable ${ring.asked === 1 ? 'node' : 'nodes'}`;
+  const refused = refusedWritesText(view);
+  const verdict = refused === '' ? view.health : `${view.health}: ${refused}`;
+  const disagrees = ring.agreed < ring.asked;
+  return [
+    ...flow(
+      [
+        `${cleanText(view.cluster)}  ${paint(HEALTH_ROLE[view.health], verdict)}`,
+        countStates(view.nodes, paint),
+        sharesHosts(view.nodes) ? `${hostsOf(view.nodes).length} hosts` : '',
+        replication(view),
+      ],
+      width,
+    ),
+    ...flow(
+      [
+        `view of ${view.viewedFrom}`,
+        `ring ${ring.hash.slice(0, 8)} epoch ${ring.epoch}: ${disagrees ? paint('warn', agreed) : agreed}`,
+      ],
+      width,
+      ', ',
+    ),
+    ...flow([rangesText(view, paint), quorumText(view, paint)], width),
+    ...flow(
+      [
+        operationText('reads', view.reads),
+        operationText('writes', view.writes),
+        `load ${formatSize(view.loadBytes)}${view.opened ? '' : ', no data yet'}`,
+      ],
+      width,
+    ),
+    ...flow(dataTexts(view, look), width),
+    ...flow(pinnedSpaceTexts(view), width, ', '),
+    ...flow(repairTexts(view, paint), width),
+    ...securityLines(view, look),
+    ...backupLines(view, paint),
+    ...planChangeLines(view, look),
+  ];
+}
+
+/** Number of namespaces to list, unless the output is wide. */
+const NAMESPACES_TOLD = 5;
+
+function dataTexts({ usage }: StatusView, { wide }: Look): readonly string[] {
+  const all = usageTexts(usage).map((text, at) => cleanText(at === 0 ? `data: ${text}` : text));
+  const more = wide ? 0 : all.length - NAMESPACES_TOLD;
+  return more > 0 ? [...all.slice(0, NAMESPACES_TOLD), `and ${more} more`] : all;
+}
+
+/** Less pinned space than this, over all nodes, is not worth a line. */
+const PINNED_REPORTED_BYTES = 1024 * 1024;
+
+function pinnedSpaceTexts({ nodes }: StatusView): readonly string[] {
+  const all = nodes.flatMap(({ report }) => report?.pinned ?? []);
+  const kinds = [...new Set(all.map(({ kind }) => kind))].filter((kind) => kind !== 'ballast');
+  const sums = kinds.map((kind) => ({
+    kind,
+    path: '',
+    bytes: pinnedBytes(all, kind),
+    sharedBytes: all.reduce((sum, one) => sum + (one.kind === kind ? one.sharedBytes : 0), 0),
+  }));
+  const reported = sums.filter(
+    ({ bytes, sharedBytes }) => bytes + sharedBytes >= PINNED_REPORTED_BYTES,
+  );
+  return pinnedTexts(reported).map((text, at) =>
+    cleanText(at === 0 ? `also on disk: ${text}` : text),
+  );
+}
+
+function backupLines({ backup, atMs }: StatusView, paint: Look['paint']): readonly string[] {
+  if (backup === undefined) return [];
+  const text = cleanText(scheduleStateText(backup, atMs));
+  return [`backup: ${backup.overdue ? paint('warn', text) : text}`];
+}
+
+function repairTexts({ nodes }: StatusView, paint: Look['paint']): readonly string[] {
+  const oldest = oldestRepair(nodes);
+  if (oldest === undefined) return [];
+  const { node, ageMs, cycleMs } = oldest;
+  const text = `oldest range ${formatDuration(ageMs)} ago on ${cleanText(node)}, cycle ${formatDuration(cycleMs)}`;
+  return [`repair: ${isLate(oldest) ? paint('warn', text) : text}`];
+}
+
+function replication({ replicationFactor, effectiveReplication }: StatusView): string {
+  const short = effectiveReplication < replicationFactor;
+  return `rf ${replicationFactor}${short ? ` (${effectiveReplication} now)` : ''}`;
+}
+
+function rangesText({ ranges }: StatusView, paint: Look['paint']): string {
+  const { total, full, degraded, noQuorum, readOnly } = ranges;
+  const unserved =
+    readOnly > 0 && noQuorum === 0
+      ? paint('bad', `${readOnly} refuse writes`)
+      : `${noQuorum} without quorum`;
+  return `ranges ${total}: ${full} full, ${degraded} degraded, ${unserved}`;
+}
+
+function quorumText({ ranges, initialNodes }: StatusView, paint: Look['paint']): string {
+  const { noQuorum, noQuorumIn, total } = ranges;
+  const takesWrites = ranges.readOnly === 0 && initialNodes === undefined;
+  if (noQuorum === 0) return paint('ok', takesWrites ? 'reads OK writes OK' : 'reads OK');
+  const where = noQuorum === total ? 'no quorum in any range' : 'no quorum in some ranges';
+  const names = cleanText(namesText(noQuorumIn, { max: 3, separator: ', ' }));
+  return paint('bad', noQuorumIn.length === 0 ? where : `${where} of ${names}`);
+}
+
+function operationText(name: string, { perSecond, p99Ms }: OperationView): string {
+  const latency = p99Ms === undefined ? '' : ` p99 ${formatDuration(p99Ms)}`;
+  return `${name} ${formatRate(perSecond)}/s${latency}`;
+}
+
+/** Shows the DC and RACK columns only if the nodes differ in them, and HOST if they share hosts. */
+function nodeColumns({ nodes }: StatusView): readonly Column<NodeView>[] {
+  const kept = new Map(hintsByTarget({ nodes }).map((one) => [one.nodeId, one]));
+  // Brief reports list only their largest targets, so the sums are lower bounds.
+  const atLeast = unlistedHints({ nodes }).count > 0 ? '>=' : '';
+  const host: readonly Column<NodeView>[] = [{ title: 'HOST', cell: (node) => node.host }];
+  const isGrouped = sharesHosts(nodes);
+  return [
+    {
+      title: '  NODE',
+      cell: (node) => `${nodeMark(node)} ${node.name}`,
+      role: (node) => (node.state === 'up' ? undefined : nodeRole(node)),
+    },
+    { title: 'STATE', cell: nodeStateText, role: nodeRole },
+    ...(isGrouped ? host : []),
+    { title: 'ADDRESS', cell: (node) => node.address, drop: 1 },
+    { title: 'DC', cell: (node) => node.dc, drop: 2, wide: isSame(nodes, (node) => node.dc) },
+    { title: 'RACK', cell: (node) => node.rack, drop: 3, wide: isSame(nodes, (node) => node.rack) },
+    right('LOAD', (node) => sizeOf(node.report?.loadBytes)),
+    right('HOLDS', (node) => formatShare(node.holds)),
+    { ...right('R p99', (node) => latencyOf(node.report?.reads)), drop: 5 },
+    { ...right('W p99', (node) => latencyOf(node.report?.writes)), drop: 4 },
+    ...(kept.size === 0
+      ? []
+      : [right('HINTS FOR', (node) => keptText(kept.get(node.nodeId), atLeast, node))]),
+    { ...right('UP', upOf), drop: 2 },
+    ...wideColumns(isGrouped ? [] : host),
+  ];
+}
+
+function wideColumns(host: readonly Column<NodeView>[]): readonly Column<NodeView>[] {
+  const columns: readonly Column<NodeView>[] = [
+    { title: 'PEER', cell: (node) => node.peerAddress },
+    { title: 'HTTP', cell: (node) => node.httpAddress },
+    ...host,
+    right('VNODES', (node) => String(node.vnodes)),
+    right('PRIMARY', (node) => formatShare(node.primary)),
+    { title: 'VOTER', cell: (node) => (node.voter ? 'yes' : 'no') },
+    right('PHI', (node) => node.phi?.toFixed(2) ?? UNKNOWN),
+    right('READS/s', (node) => rateOf(node.report?.reads)),
+    right('WRITES/s', (node) => rateOf(node.report?.writes)),
+    right('BOOT', (node) => String(node.report?.boot ?? UNKNOWN)),
+    right('PID', (node) => String(node.report?.pid ?? UNKNOWN)),
+    right('RSS', (node) => sizeOf(node.report?.rssBytes)),
+    { title: 'VERSION', cell: (node) => node.report?.release ?? UNKNOWN },
+    { title: 'ERROR', cell: (node) => node.error?.message ?? UNKNOWN },
+  ];
+  return columns.map((column) => ({ ...column, wide: true }));
+}
+
+function right(title: string, cell: (node: NodeView) => string): Column<NodeView> {
+  return { title, align: 'right', cell };
+}
+
+function keptText(kept: TargetHints | undefined, atLeast: string, { liveness }: NodeView): string {
+  if (kept === undefined) return atLeast !== '' && liveness === 'down' ? 'not listed' : UNKNOWN;
+  const count = kept.count < 1000 ? String(kept.count) : formatRate(kept.count);
+  return `${atLeast}${count} ${formatSize(kept.bytes)}`;
+}
+
+function isSame(nodes: readonly NodeView[], pick: (node: NodeView) => string): boolean {
+  return new Set(nodes.map(pick)).size < 2;
+}
+
+function latencyOf(view: OperationView | undefined): string {
+  return view?.p99Ms === undefined ? UNKNOWN : formatDuration(view.p99Ms);
+}
+
+function rateOf(view: OperationView | undefined): string {
+  return view === undefined ? UNKNOWN : formatRate(view.perSecond);
+}
+
+function sizeOf(bytes: number | undefined): string {
+  return bytes === undefined ? UNKNOWN : formatSize(bytes);
+}
+
+function upOf(node: NodeView): string {
+  return node.report === undefined ? UNKNOWN : formatDuration(node.report.uptimeMs);
+}
+
+/** Renders alerts, most severe first. */
+function alertLines(alerts: readonly AlertView[], look: Look): readonly string[] {
+  return alerts.flatMap((alert) => oneAlert(alert, look));
+}
+
+function oneAlert(alert: AlertView, { width, paint }: Look): readonly string[] {
+  const bad = alert.severity === 'bad';
+  const subject = alert.node === undefined ? '' : `${alert.node} `;
+  const text = wrapText(cleanText(`${subject}${alert.message}`), width - 2);
+  const [first, ...rest] = text;
+  return [
+    `${paint(bad ? 'bad' : 'warn', bad ? 'x' : '!')} ${first ?? ''}`,
+    ...rest.map((line) => `  ${line}`),
+  ];
+}
+
+/**
+ * Maximum number of suggested commands across all alerts, so that the status fits on one screen.
+ */
+const COMMANDS = 3;
+
+/** Picks the first suggested command of each alert, most severe first. */
+function alertCommands(
+  alerts: readonly AlertView[],
+  { advise }: Pick<Look, 'advise'>,
+): readonly string[] {
+  const firsts = alerts.flatMap((alert) =>
+    hasSteps(alert) ? alert.hints : (alert.hints.find((hint) => advise(hint) !== undefined) ?? []),
+  );
+  return [...new Set(firsts)].slice(0, COMMANDS);
+}

@@ -1,0 +1,101 @@
+import { migrationText } from '../../core/views/log-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import { UNKNOWN } from '../../stdx/figures.js';
+import { countOf, namesText } from '../../stdx/wording.js';
+import { stateMark, stateRole } from '../node/render-node-state.js';
+import { adviceLines, document } from '../output/lines.js';
+import { tableWidth, type Look } from '../output/look.js';
+import { fewOf, renderLongTable } from '../output/many-rows.js';
+import { cleanText } from '../output/show-key.js';
+import type { Column } from '../output/table.js';
+import { wrapText } from '../output/text-width.js';
+import {
+  namesOf,
+  type UpgradeFeature,
+  type UpgradeNode,
+  type UpgradeView,
+} from './upgrade-view.js';
+
+const LABEL = 26;
+
+const COLUMNS: readonly Column<UpgradeNode>[] = [
+  { title: '  NODE', cell: ({ name, state }) => `${stateMark(state)} ${name}` },
+  { title: 'STATE', cell: ({ state }) => state, role: ({ state }) => stateRole(state) },
+  { title: 'VERSION', cell: ({ release }) => release ?? UNKNOWN, drop: 1 },
+  { title: 'METADATA', align: 'right', cell: (node) => `${node.metadataFormat ?? UNKNOWN}` },
+  { title: 'DATA', align: 'right', cell: (node) => `${node.dataFormat ?? UNKNOWN}` },
+  {
+    title: 'UPGRADE',
+    cell: ({ upgrade }) => upgrade,
+    role: ({ upgrade }) => (upgrade === 'done' ? 'ok' : 'warn'),
+  },
+];
+
+/** Renders each node's formats, the waiting features, the ways back and the next step. */
+export function renderUpgrade(view: UpgradeView, status: StatusView, look: Look): string {
+  const { nodes, features, downgrades, targetFormat } = view;
+  const done = nodes.filter(({ upgrade }) => upgrade === 'done').length;
+  const wrapped = (text: string): readonly string[] => wrapText(cleanText(text), tableWidth(look));
+  const line = (label: string, text: string): readonly string[] =>
+    wrapText(cleanText(text), tableWidth(look) - LABEL - 2).map(
+      (part, i) => `  ${(i === 0 ? label : '').padEnd(LABEL)}${part}`,
+    );
+  return document([
+    ...wrapped(
+      `${status.cluster}: ${done} of ${countOf(nodes.length, 'node')} upgraded to metadata format ${targetFormat}, view of ${status.viewedFrom}`,
+    ),
+    '',
+    ...renderLongTable(
+      {
+        columns: COLUMNS,
+        rank: ({ upgrade }) => Number(upgrade !== 'done'),
+        first: 'those not done',
+      },
+      nodes,
+      look,
+    ),
+    ...fewOf(
+      nodes.map(({ name, migration }) =>
+        migration === undefined ? [] : wrapped(`${name} ${migrationText(migration)}`),
+      ),
+      look,
+    ),
+    '',
+    look.paint('bold', 'Features'),
+    ...features.flatMap((feature) => line(feature.title, featureText(feature))),
+    ...(downgrades.length === 0 ? [] : ['', look.paint('bold', 'Going back to a version with')]),
+    ...downgrades.flatMap(({ metadataFormat, dataFormat, possible, reason }) =>
+      line(`metadata ${metadataFormat}, data ${dataFormat}`, `${possible}: ${reason}`),
+    ),
+    '',
+    ...wrapped(nextStep(view, status)),
+    ...adviceLines(
+      view.complete ? [] : [done < nodes.length ? 'kv status --until healthy' : 'kv storage show'],
+      look,
+    ),
+  ]);
+}
+
+function featureText({ waitsFor, unconfirmed }: UpgradeFeature): string {
+  const perhaps = namesText(unconfirmed);
+  if (waitsFor.length === 0) return perhaps === '' ? 'available' : `not confirmed by ${perhaps}`;
+  return `waiting for ${namesText(waitsFor)}${perhaps === '' ? '' : `, and perhaps ${perhaps}`}`;
+}
+
+function nextStep({ nodes }: UpgradeView, { ranges }: StatusView): string {
+  const silent = namesText(namesOf(nodes, ({ upgrade }) => upgrade === 'unknown'));
+  if (silent !== '') return `No response from ${silent}. Stop no other node until all respond.`;
+  const next = nodes.find(({ upgrade }) => upgrade === 'needed');
+  if (next === undefined) return migrationStep(nodes) ?? 'The upgrade is complete.';
+  const wait = ranges.degraded + ranges.noQuorum > 0 ? 'wait for all replicas, then ' : '';
+  const warning = next.dataFormat === 1 ? ' This converts its data and cannot be undone.' : '';
+  return `Next: ${wait}restart ${next.name} with the new version.${warning}`;
+}
+
+function migrationStep(nodes: readonly UpgradeNode[]): string | undefined {
+  const blocked = nodes.find(({ migration }) => (migration?.waitsFor ?? '') !== '');
+  if (blocked?.migration !== undefined)
+    return `The upgrade is blocked: ${blocked.name} is waiting for ${blocked.migration.waitsFor}.`;
+  const migrating = namesText(namesOf(nodes, ({ migration }) => migration !== undefined));
+  return migrating === '' ? undefined : `Next: wait for the migration on ${migrating} to finish.`;
+}

@@ -1,0 +1,84 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { KvError } from '../../core/errors.js';
+import { voterCountFor } from '../../core/metadata/voters.js';
+import type { Health, StatusView } from '../../core/views/status-views.js';
+import { pollOnce } from '../poll.js';
+
+const RANK: Readonly<Record<Health, number>> = { UNKNOWN: 0, CRITICAL: 1, DEGRADED: 2, HEALTHY: 3 };
+
+export type HealthName = 'healthy' | 'degraded' | 'critical';
+
+/** Whether health is at or above the named state. */
+export function isAtLeast(health: Health, name: HealthName): boolean {
+  return RANK[health] >= rankOf(name);
+}
+
+/** Whether health is at or below the named state. */
+export function isAtMost(health: Health, name: HealthName): boolean {
+  return RANK[health] <= rankOf(name);
+}
+
+function rankOf(name: HealthName): number {
+  return { healthy: RANK.HEALTHY, degraded: RANK.DEGRADED, critical: RANK.CRITICAL }[name];
+}
+
+/**
+ * Returns what the cluster lacks to have `wanted` nodes, or undefined if nothing. A node that is
+ * still joining does not count, because it owns no data.
+ */
+export function lackOfNodes(view: StatusView, wanted: number | undefined): string | undefined {
+  if (wanted === undefined) return undefined;
+  const owners = view.nodes.filter(({ membership }) => membership === 'normal');
+  const serving = owners.filter(({ report }) => report?.ready === true).length;
+  if (serving < wanted) return `${serving} of ${wanted} nodes are up and have joined`;
+  // The first write needs the voters, so it would fail if the only one stopped now.
+  const voters = voterCountFor(wanted);
+  if (view.voters.total < voters) return `${view.voters.total} of ${voters} voters are chosen`;
+  return undefined;
+}
+
+export interface StatusWatch {
+  readonly ask: () => Promise<StatusView>;
+  readonly intervalMs: number;
+  /** Stop when health reaches this state. Undefined watches indefinitely. */
+  readonly until: HealthName | undefined;
+  /** The nodes that `until` also waits for. */
+  readonly nodes?: number | undefined;
+  /** How long to wait for `until`. */
+  readonly timeoutMs: number;
+  readonly seen: (view: StatusView) => Promise<void>;
+  readonly lost: (error: KvError) => Promise<void>;
+}
+
+/** Why a watch stopped: it reached the state or timed out. */
+export type WatchEnd =
+  | { readonly kind: 'reached'; readonly view: StatusView }
+  | { readonly kind: 'timeout'; readonly last: StatusView | KvError | undefined };
+
+/**
+ * Polls until the cluster reaches the requested health or the timeout expires.
+ * @throws KvError if an error is not retryable, or if the first poll fails and `until` is not set
+ */
+export async function watchStatus(watch: StatusWatch, signal: AbortSignal): Promise<WatchEnd> {
+  const { until, intervalMs } = watch;
+  const deadlineMs = until === undefined ? Infinity : performance.now() + watch.timeoutMs;
+  let last: StatusView | KvError | undefined;
+  for (;;) {
+    const startedMs = performance.now();
+    const first = last === undefined;
+    last = await pollOnce(watch.ask, signal);
+    if (last instanceof KvError) {
+      if (!last.row.retryable || (first && until === undefined)) throw last;
+      await watch.lost(last);
+    } else {
+      await watch.seen(last);
+      const hasNodes = lackOfNodes(last, watch.nodes) === undefined;
+      if (until !== undefined && isAtLeast(last.health, until) && hasNodes)
+        return { kind: 'reached', view: last };
+    }
+    if (performance.now() >= deadlineMs) return { kind: 'timeout', last };
+    // Poll one last time at the deadline, regardless of the interval.
+    const nextMs = Math.min(startedMs + intervalMs, deadlineMs);
+    await sleep(Math.max(0, nextMs - performance.now()), undefined, { signal });
+  }
+}

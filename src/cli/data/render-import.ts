@@ -1,0 +1,92 @@
+import { utf8DecodeStrict } from '../../stdx/bytes.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { shortened } from '../../stdx/nearest.js';
+import { countOf } from '../../stdx/wording.js';
+import { document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { cleanText, showKey } from '../output/show-key.js';
+import { listColumns } from './columns.js';
+import type { ImportReport } from './import-run.js';
+import type { ImportSource } from './import-source.js';
+import type { KeyRecord } from './records.js';
+
+const FORMATS = { csv: 'CSV', tsv: 'TSV', json: 'JSON', jsonl: 'JSON Lines' };
+/** Maximum characters of a value in a preview. JSON output has the full value. */
+const VALUE_SHOWN = 1000;
+const NOTES_SHOWN = 5;
+
+/** Describes how a file is read. */
+export function renderLayout(
+  { input, table, options, lineEnds }: ImportSource,
+  ttlMs: number | undefined,
+): string {
+  const {
+    format,
+    separator,
+    quote,
+    escape,
+    rowsPath = '',
+    headerLine = 1,
+    columns,
+    notes,
+  } = table.layout;
+  const quotes = quote === '' ? 'no quotes' : quote === '"' ? 'double quotes' : 'single quotes';
+  const dialect =
+    separator === undefined
+      ? []
+      : [
+          separator === '\t' ? 'tabs' : `separator "${separator}"`,
+          quotes,
+          ...(escape ? ['backslash escapes'] : []),
+        ];
+  const text = [input.encoding, `${lineEnds} line ends`, ...(input.isGzip ? ['gzip'] : [])];
+  const skipped = `line ${headerLine}; ${countOf(headerLine - 1, 'line')} above it skipped`;
+  const value = options.value === undefined ? 'the row as JSON' : `column ${options.value}`;
+  const facts = [
+    ['format', [FORMATS[format], ...dialect, ...text].join(', ')],
+    ['header', headerLine > 1 ? skipped : ''],
+    ['rows', rowsPath && `the array ${shortened(rowsPath)}`],
+    ['columns', listColumns(columns)],
+    ['key', shortened(options.key ?? '')],
+    ['value', options.key === undefined ? '' : value],
+    ['ttl', ttlMs === undefined ? '' : formatDuration(ttlMs)],
+    ...notes.slice(0, NOTES_SHOWN).map((note) => ['note', note] as const),
+  ] as const;
+  const lines = facts.flatMap(([label, fact]) => (fact === '' ? [] : label.padEnd(9) + fact));
+  return cleanText(lines.join('\n'));
+}
+
+/** Renders the result of an import or a dry run. */
+export function renderImport(
+  report: ImportReport & { readonly namespace: string; readonly tookMs: number },
+  look: Look,
+): string {
+  const { preview, namespace, written, duplicates, expired, emptyRows, rejected } = report;
+  const rows = `${countOf(written, 'row')} into namespace ${namespace}`;
+  const where =
+    report.rejectedFile === undefined ? '' : `; correct and import ${report.rejectedFile}`;
+  const details = [
+    [duplicates, `${countOf(duplicates, 'duplicate key')}; the last row wins`],
+    [emptyRows, `${countOf(emptyRows, 'empty row')} skipped`],
+    [expired, `${countOf(expired, 'expired row')} skipped`],
+    [rejected, `${countOf(rejected, 'row')} rejected${where}`],
+  ] as const;
+  return cleanText(
+    document([
+      ...(preview ?? []).flatMap((record) => previewLines(record, look)),
+      preview === undefined
+        ? `imported ${rows} in ${formatDuration(report.tookMs)}`
+        : `would import ${rows}; nothing was written`,
+      ...details.flatMap(([count, text]) => (count === 0 ? [] : text)),
+      ...report.problems.map(({ line, reason }) => `  line ${line}: ${reason}`),
+    ]),
+  );
+}
+
+function previewLines({ key, values }: KeyRecord, look: Look): readonly string[] {
+  return values.map(({ value }) => {
+    const text = utf8DecodeStrict(value) ?? `(${countOf(value.length, 'byte')}, not text)`;
+    const shown = text.length > VALUE_SHOWN ? `${text.slice(0, VALUE_SHOWN)}...` : text;
+    return `${showKey(key, look)}  ${shown.replaceAll('\n', '\\n')}`;
+  });
+}

@@ -1,0 +1,42 @@
+import { ALERTS, isAlertCode, type AlertCode, type AlertRow } from '../../core/alert-codes.js';
+import { ERRORS, isErrorCode, KvError, type ErrorCode, type ErrorRow } from '../../core/errors.js';
+import { nearest } from '../../stdx/nearest.js';
+import { nextCommands } from './next-commands.js';
+
+/** An error or alert code with its documentation. */
+export type Explained =
+  | ({ readonly kind: 'error'; readonly code: ErrorCode } & Helped & ErrorRow)
+  | ({ readonly kind: 'alert'; readonly code: AlertCode } & Helped & AlertRow);
+
+interface Helped {
+  /** Suggested commands. */
+  readonly commands: readonly string[];
+}
+
+/** Every code that `kv` prints: errors, then alerts and warnings. */
+export function allCodes(): readonly Explained[] {
+  return [...Object.keys(ERRORS), ...Object.keys(ALERTS)].flatMap((code) => lookUp(code) ?? []);
+}
+
+/** Looks up a code, with or without `KV_`. @throws KvError KV_USAGE suggesting the closest code */
+export function explained(text: string): Explained {
+  const upper = text.toUpperCase().replaceAll('-', '_');
+  const name = upper.startsWith('KV_') ? upper : `KV_${upper}`;
+  const found = lookUp(name);
+  if (found !== undefined) return found;
+  const near = nearest(
+    name,
+    allCodes().map(({ code }) => code),
+  );
+  const advice = near === undefined ? '' : ` (did you mean ${near}?)`;
+  throw new KvError('KV_USAGE', `${text} is not an error or alert code${advice}`, {
+    hints: [near === undefined ? 'kv explain' : `kv explain ${near}`],
+  });
+}
+
+function lookUp(code: string): Explained | undefined {
+  if (isErrorCode(code))
+    return { kind: 'error', code, ...ERRORS[code], commands: nextCommands(code) };
+  if (!isAlertCode(code)) return undefined;
+  return { kind: 'alert', code, ...ALERTS[code], commands: nextCommands(code) };
+}

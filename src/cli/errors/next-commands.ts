@@ -1,0 +1,38 @@
+import type { AlertCode } from '../../core/alert-codes.js';
+import type { ErrorCode } from '../../core/errors.js';
+
+const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
+  KV_USAGE: ['kv help'],
+  KV_NAMESPACE_UNKNOWN: ['kv namespace list', 'kv help namespace create'],
+  KV_NAMESPACE_EXISTS: ['kv namespace list'],
+  KV_WRONG_MODE: ['kv namespace list'],
+  KV_NO_TERMINAL: ['kv status -w'],
+  KV_PLAN_REFUSED: ['kv cluster plan', 'kv job list'],
+  KV_UNAVAILABLE: ['kv status'],
+  KV_READ_TIMEOUT: ['kv status'],
+  KV_NO_VOTER_MAJORITY: ['kv status', 'kv cluster recover --dry-run'],
+  KV_NODE_SUSPECT: ['kv gossip'],
+  KV_NODE_DRAINED: ['kv node list', 'kv help node resume'],
+  KV_NODE_MAINTENANCE: ['kv node list', 'kv help node maintenance'],
+  KV_PLAN_PAUSED: ['kv job list', 'kv help job'],
+  KV_PLAN_STALLED: ['kv job list', 'kv help job'],
+  KV_RING_DISAGREES: ['kv ring show'],
+  KV_MIXED_RELEASES: ['kv cluster upgrade'],
+  KV_AWAITING_NODES: ['kv status --until healthy', 'kv help node start'],
+  KV_FEWER_COPIES: ['kv help node start'],
+  KV_RECOVERING: ['kv status --until healthy'],
+  KV_REPAIR_LATE: ['kv repair list', 'kv repair'],
+  KV_REPAIR_MARKED: ['kv repair'],
+  KV_REPAIR_FAILED: ['kv status', 'kv repair'],
+  KV_REPAIR_INTERRUPTED: ['kv repair'],
+  KV_REPAIR_ENDED: ['kv repair list'],
+  KV_BACKUP_FAILED: ['kv backup status'],
+  KV_BACKUP_OVERDUE: ['kv backup status'],
+  KV_HINTS_PAUSED: ['kv hints list', 'kv help hints resume'],
+  KV_HINTS_HELD: ['kv hints list', 'kv help hints resume'],
+};
+
+/** Returns the suggested commands for a code, ready to paste. */
+export function nextCommands(code: ErrorCode | AlertCode): readonly string[] {
+  return COMMANDS[code] ?? [];
+}

@@ -1,0 +1,181 @@
+import { Args, Flags } from '@oclif/core';
+import type { KvClient } from '../../client/client.js';
+import { hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.js';
+import type { HintsAction } from '../../core/views/hint-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import { namesText } from '../../stdx/wording.js';
+import { ClientCommand, type ConnectionFlags } from '../client-command.js';
+import { askEach, missingExit, nodesNamed } from '../each-node.js';
+import { missingWarnings, type Warning } from '../output/envelope.js';
+
+const WORDS: Readonly<Record<HintsAction, string>> = {
+  pause: 'paused',
+  resume: 'resumed',
+  replay: 'scheduled for replay',
+  purge: 'purged',
+};
+
+/** Messages for actions that affected no hints. */
+const NOTHING: Partial<Record<HintsAction, string>> = {
+  pause: 'no hints are stored yet; replay of new hints is paused until you resume it',
+  replay: 'no hints can be replayed now',
+};
+
+/** Selects hints by target node. */
+export const TARGET_ARG = {
+  node: Args.string({
+    description: 'name or id of the node that missed writes [default: all nodes]',
+    ignoreStdin: true,
+  }),
+};
+
+/** Selects hints by the node that stores them. */
+export const HOLDER_FLAG = {
+  holder: Flags.string({ helpValue: 'NODE', summary: 'only hints stored on this node' }),
+};
+
+/** A command that applies an action to the hints on every holder. */
+export abstract class HintsCommand extends ClientCommand {
+  /** Sends the action to each holder and prints the results. */
+  protected async act(
+    action: HintsAction,
+    {
+      flags,
+      target = '',
+    }: {
+      readonly flags: ConnectionFlags & { readonly holder?: string | undefined };
+      readonly target?: string | undefined;
+    },
+  ): Promise<void> {
+    const { status, answers, missing, held } = await this.withClient(flags, async (client) => {
+      const view = await client.status({ about: target, complete: target === '' });
+      if (target !== '') hintsOf(view, target);
+      const holders = holdersOf(view, flags.holder);
+      const names = holders.map(({ name }) => name);
+      return {
+        status: view,
+        held: action === 'replay' ? heldHints(view, target, names) : NOTHING_HELD,
+        ...(await askEach({ among: holders, name: flags.holder }, ({ endpoint }) =>
+          client.hints(endpoint, action, target),
+        )),
+      };
+    });
+    const acted = answers.map(({ node, hints }) => ({
+      node,
+      hints: Math.max(0, hints - (held.on.get(node) ?? 0)),
+    }));
+    const hints = acted.reduce((sum, one) => sum + one.hints, 0);
+    const isHeld = action === 'pause' || held.warnings.length > 0;
+    const nothing = hints === 0 && isHeld ? NOTHING[action] : undefined;
+    const on = namesText(acted.flatMap((one) => (one.hints === 0 ? [] : one.node)));
+    await this.print({
+      cluster: status.cluster,
+      viewedFrom: status.viewedFrom,
+      result: { action, target: target === '' ? undefined : target, hints, holders: acted },
+      warnings: [...held.warnings, ...missingWarnings(missing)],
+      partial: missing,
+      exit: missingExit(missing),
+      text: () =>
+        nothing !== undefined
+          ? `${nothing}\n`
+          : `${hints === 1 ? '1 hint' : `${hints} hints`} ${WORDS[action]}${on === '' ? '' : ` on ${on}`}\n`,
+    });
+  }
+
+  /**
+   * Totals the hints for a node on one holder or all.
+   * @throws KvError KV_USAGE for an unknown node name
+   */
+  protected async hintsFor(
+    client: KvClient,
+    name: string,
+    holder: string | undefined,
+  ): Promise<Pick<TargetHints, 'count' | 'bytes'>> {
+    const view = await client.status({ about: name, complete: false });
+    const holders = holdersOf(view, holder).map((node) => node.name);
+    const kept = (hintsOf(view, name)?.holders ?? []).filter(({ node }) => holders.includes(node));
+    return {
+      count: kept.reduce((sum, { count }) => sum + count, 0),
+      bytes: kept.reduce((sum, { bytes }) => sum + bytes, 0),
+    };
+  }
+}
+
+/** Returns the named holder, or else all nodes that responded. */
+function holdersOf({ nodes }: StatusView, holder: string | undefined): StatusView['nodes'] {
+  const named = nodesNamed(nodes, holder);
+  return holder === undefined ? named.filter(({ report }) => report !== undefined) : named;
+}
+
+/** Returns the hints stored for a node. @throws KvError KV_USAGE for an unknown node name */
+function hintsOf(view: StatusView, name: string): TargetHints | undefined {
+  const found = hintsByTarget(view).find((one) => one.target === name || one.nodeId === name);
+  // A removed node has no status row but may still have hints.
+  if (found === undefined) nodesNamed(view.nodes, name);
+  return found;
+}
+
+/** Keeps only the hints for one node. @throws KvError KV_USAGE for an unknown node name */
+export function onlyHintsFor(view: StatusView, name: string): StatusView {
+  const nodeId = hintsOf(view, name)?.nodeId;
+  const nodes = view.nodes.map(({ report, ...node }) => ({
+    ...node,
+    report: report && {
+      ...report,
+      hints: report.hints.filter(({ target }) => target === nodeId),
+      unlisted: undefined,
+    },
+  }));
+  return { ...view, nodes };
+}
+
+const NOTHING_HELD: HeldHints = { on: new Map(), warnings: [] };
+
+/** Hints that a replay skips, with the reasons. */
+interface HeldHints {
+  /** Hint count by holder name. */
+  readonly on: ReadonlyMap<string, number>;
+  readonly warnings: readonly Warning[];
+}
+
+/**
+ * Finds the hints that a replay skips because they are paused or their target is not up. An empty
+ * `target` means all nodes.
+ */
+export function heldHints(
+  view: Pick<StatusView, 'nodes'>,
+  target: string,
+  holders: readonly string[],
+): HeldHints {
+  const asked = new Set(holders);
+  const on = new Map<string, number>();
+  const warnings: Warning[] = [];
+  for (const hints of hintsByTarget(view)) {
+    if (target !== '' && hints.target !== target && hints.nodeId !== target) continue;
+    const away = awayState(view, hints);
+    const held = hints.holders.filter(
+      ({ node, count, state }) =>
+        asked.has(node) &&
+        count > 0 &&
+        (state === 'paused' || (away !== '' && state === 'waiting')),
+    );
+    for (const { node, count } of held) on.set(node, (on.get(node) ?? 0) + count);
+    const paused = held.flatMap(({ node, state }) => (state === 'paused' ? [node] : []));
+    const say = (message: string): unknown => warnings.push({ code: 'KV_HINTS_HELD', message });
+    if (held.length > paused.length)
+      say(`${hints.target} is ${away}: its hints will be replayed when it is back`);
+    const where = paused.length === hints.holders.length ? '' : ` on ${namesText(paused)}`;
+    if (paused.length > 0)
+      say(`hints for ${hints.target} are paused${where} until you resume them`);
+  }
+  return { on, warnings };
+}
+
+/**
+ * Returns `down` or `suspect`. Empty if the node is up, or if it has left the ring and its hints go
+ * to its successors.
+ */
+function awayState({ nodes }: Pick<StatusView, 'nodes'>, { nodeId }: TargetHints): string {
+  const liveness = nodes.find((node) => node.nodeId === nodeId)?.liveness ?? 'up';
+  return liveness === 'up' ? '' : liveness;
+}

@@ -1,0 +1,80 @@
+import {
+  hintsByTarget,
+  repairMarks,
+  unlistedHints,
+  type TargetHints,
+} from '../../core/views/hint-backlog.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { UNKNOWN } from '../../stdx/figures.js';
+import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
+import { adviceLines, document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { renderLongTable } from '../output/many-rows.js';
+import type { Column } from '../output/table.js';
+import { wrapText } from '../output/text-width.js';
+
+/** Renders stored hints, one row per target node. */
+export function renderHints(view: StatusView, look: Look): string {
+  const targets = hintsByTarget(view);
+  const marks = repairMarks(view);
+  const table =
+    targets.length === 0
+      ? ['no hints']
+      : renderLongTable(
+          { columns: COLUMNS, rank: ({ bytes }) => bytes, first: 'the largest' },
+          targets,
+          look,
+        );
+  return document([
+    ...table,
+    ...unlistedLines(view, look),
+    ...(marks === 0 ? [] : ['', ...markLines(marks, look)]),
+  ]);
+}
+
+function unlistedLines(view: StatusView, look: Look): readonly string[] {
+  const { count, bytes } = unlistedHints(view);
+  if (count === 0) return [];
+  const text = `${count} more hints (${formatSize(bytes)}) are not in these rows, because each holder lists only its largest targets. Name a node for its exact figures.`;
+  const [largest] = hintsByTarget(view);
+  return [
+    '',
+    ...wrapText(text, look.width),
+    ...adviceLines([`kv hints list ${largest?.target ?? ''}`], look),
+  ];
+}
+
+function markLines(marks: number, { width, paint }: Look): readonly string[] {
+  const slots = marks === 1 ? '1 slot' : `${marks} slots`;
+  const text = `${slots} of the ring marked for repair: hints could not be stored or were purged.`;
+  const [first, ...rest] = wrapText(text, width - 2);
+  return [`${paint('warn', '!')} ${first ?? ''}`, ...rest.map((line) => `  ${line}`)];
+}
+
+const COLUMNS: readonly Column<TargetHints>[] = [
+  { title: 'FOR', cell: ({ target }) => target },
+  { title: 'STATE', cell: ({ targetState }) => targetState, drop: 2 },
+  { title: 'HINTS', align: 'right', cell: ({ count }) => String(count) },
+  { title: 'SIZE', align: 'right', cell: ({ bytes }) => formatSize(bytes) },
+  {
+    title: 'OLDEST',
+    align: 'right',
+    cell: ({ oldestAgeMs }) => formatDuration(oldestAgeMs),
+    drop: 3,
+  },
+  {
+    title: 'WINDOW LEFT',
+    align: 'right',
+    cell: ({ windowLeftMs }) => formatDuration(windowLeftMs),
+    role: ({ windowLeftMs }) => (windowLeftMs === 0 ? 'bad' : undefined),
+  },
+  { title: 'REPLAY', cell: ({ state }) => state },
+  { title: 'RATE', align: 'right', cell: rateOf, drop: 1 },
+  { title: 'HOLDERS', cell: ({ holders }) => namesText(holders.map(({ node }) => node)) },
+];
+
+function rateOf({ state, bytesPerSecond }: TargetHints): string {
+  return state === 'replaying' ? `${formatSize(bytesPerSecond)}/s` : UNKNOWN;
+}

@@ -1,0 +1,120 @@
+import type { ScanEntry } from '../../client/scan-entry.js';
+import type { Sibling } from '../../core/operations.js';
+import { formatVersion } from '../../core/version/version.js';
+import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { inertJson } from '../../stdx/inert-text.js';
+import { formatSize } from '../../stdx/size.js';
+import type { Look } from '../output/look.js';
+import { isPrintable, showKey } from '../output/show-key.js';
+import { clipText, padText, textWidth } from '../output/text-width.js';
+import { encodeKey, encodeValue, type KeyEncoding } from './keys.js';
+
+/** What `kv scan` shows of each key. */
+export interface ScanForm {
+  readonly encoding: KeyEncoding;
+  readonly keysOnly: boolean;
+}
+
+const GAP = '  ';
+const LEAST_VALUE_CELLS = 16;
+
+/** Renders a scan as it arrives: a table on a terminal, and tab-separated lines elsewhere. */
+export class ScanTable {
+  readonly #form: ScanForm;
+  readonly #look: Look;
+  /** Columns only ever widen, because earlier rows are already on the screen. */
+  readonly #widths: number[] = [];
+
+  constructor(form: ScanForm, look: Look) {
+    this.#form = form;
+    this.#look = look;
+  }
+
+  /** Returns one line per key, or per sibling. */
+  render(entries: readonly ScanEntry[]): string {
+    const { bounded, header, wide, width, paint } = this.#look;
+    const rows = entries.flatMap((entry) =>
+      (entry.siblings ?? [entry]).map((one) => this.#cells(entry, one)),
+    );
+    const titles = [
+      'KEY',
+      ...(wide ? ['SIZE', 'WRITTEN', 'EXPIRES'] : []),
+      ...(this.#form.keysOnly ? [] : ['VALUE']),
+    ];
+    if (!bounded || titles.length === 1)
+      return rows.map((cells) => `${cells.join('\t')}\n`).join('');
+    if (header && this.#widths.length === 0 && rows.length > 0) rows.unshift(titles);
+    for (const cells of rows)
+      for (const [at, cell] of cells.slice(0, -1).entries())
+        this.#widths[at] = Math.max(this.#widths[at] ?? 0, Math.min(width >>> 1, textWidth(cell)));
+    return rows
+      .map(
+        (cells) => `${cells === titles ? paint('bold', this.#line(cells)) : this.#line(cells)}\n`,
+      )
+      .join('');
+  }
+
+  #line(cells: readonly string[]): string {
+    const { wide, width } = this.#look;
+    const start = this.#widths
+      .map((cellWidth, at) => padText(cells[at]!, cellWidth) + GAP)
+      .join('');
+    const last = cells.at(-1) ?? '';
+    return (
+      start + (wide ? last : clipText(last, Math.max(LEAST_VALUE_CELLS, width - textWidth(start))))
+    );
+  }
+
+  #cells(
+    { key, sizeBytes }: ScanEntry,
+    { value, version, expiresAtMs }: Sibling,
+  ): readonly string[] {
+    const { encoding, keysOnly } = this.#form;
+    const cells = [
+      encoding === 'utf8' ? showKey(key, { bounded: false }) : encodeKey(key, encoding).text,
+    ];
+    if (this.#look.wide)
+      cells.push(
+        formatSize(keysOnly ? sizeBytes : value.length),
+        timeText(version.ms),
+        expiresAtMs === undefined ? 'never' : timeText(expiresAtMs),
+      );
+    if (!keysOnly) cells.push(valueText(value));
+    return cells;
+  }
+}
+
+/** Builds the JSON for one key, with the fields of `kv get`. Several siblings leave no single `value`. */
+export function scanItem(entry: ScanEntry, { encoding, keysOnly }: ScanForm): object {
+  const { key, value, sizeBytes, context, siblings } = entry;
+  const named = encodeKey(key, encoding);
+  return {
+    key: named.text,
+    encoding: named.encoding,
+    sizeBytes,
+    context: context && toHex(context),
+    siblings: siblings?.map((one) => ({ ...encodeValue(one.value), ...timesOf(one) })),
+    ...(keysOnly || (siblings?.length ?? 1) > 1 ? {} : encodeValue(value)),
+    ...timesOf(entry),
+  };
+}
+
+function timesOf({ version, expiresAtMs }: Sibling): object {
+  return {
+    version: formatVersion(version),
+    writtenAt: new Date(version.ms).toISOString(),
+    expiresAt: expiresAtMs === undefined ? undefined : new Date(expiresAtMs).toISOString(),
+  };
+}
+
+function timeText(ms: number): string {
+  return new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
+}
+
+/** Keeps a value on one line, and keeps it from controlling the terminal. */
+function valueText(value: Uint8Array): string {
+  const text = utf8DecodeStrict(value);
+  if (text === undefined) return `0x${toHex(value)}`;
+  if (text === '' || isPrintable(text)) return text;
+  return inertJson(JSON.stringify(text));
+}

@@ -1,0 +1,66 @@
+import type { KvClient } from '../../client/client.js';
+import { KvError } from '../../core/errors.js';
+import { waitsForUpgrade } from '../../core/features.js';
+import type { DescribeView } from '../../core/views/describe-views.js';
+import type { NamespaceChange, NamespaceChanged } from '../../core/views/namespace-views.js';
+import { namesText } from '../../stdx/wording.js';
+import { describedEndpoint } from '../member-asker.js';
+import type { Warning } from '../output/envelope.js';
+import { TopologyCommand } from '../rebalance/topology-command.js';
+import { renderNamespaceChanged } from './render-namespaces.js';
+
+/** A command that changes the namespaces of a cluster. */
+export abstract class NamespaceCommand extends TopologyCommand {
+  /**
+   * Sends the change to one node. Does not fail over, because an unanswered change may have been
+   * applied.
+   */
+  protected async changeNamespace(
+    client: KvClient,
+    change: (described: DescribeView) => NamespaceChange,
+  ): Promise<NamespaceChanged> {
+    const described = await client.describe();
+    const wanted = change(described);
+    try {
+      return await client.askNode(describedEndpoint(described), (node, ms) =>
+        node.changeNamespace(wanted, ms),
+      );
+    } catch (cause) {
+      // Older nodes have no code for this; they reject the action that carries the mode.
+      const isOlder =
+        cause instanceof KvError &&
+        cause.code === 'KV_USAGE' &&
+        /"create-(?:serial|siblings)"/.test(cause.message);
+      throw isOlder ? waitsForUpgrade([described.name], 'modes') : cause;
+    }
+  }
+
+  /** Prints the result, with a warning about nodes that have not confirmed the change. */
+  protected async printChanged(
+    changed: NamespaceChanged,
+    done: keyof typeof UNTIL_THEN,
+  ): Promise<void> {
+    const { cluster, node, epoch, namespace, behind } = changed;
+    await this.print({
+      cluster,
+      viewedFrom: node,
+      result: { done, epoch, namespace, behind },
+      warnings: warningsOf(behind, done),
+      text: (look) => (this.quiet ? '' : renderNamespaceChanged(changed, done, look)),
+    });
+  }
+}
+
+/** How a node behaves until it learns of the change. */
+const UNTIL_THEN = {
+  created: 'may reject the namespace until then',
+  altered: 'may use the old defaults until then',
+  dropped: 'may serve the namespace until then',
+} as const;
+
+function warningsOf(behind: readonly string[], done: keyof typeof UNTIL_THEN): readonly Warning[] {
+  if (behind.length === 0) return [];
+  const names = namesText(behind);
+  const message = `${names} ${behind.length === 1 ? 'has' : 'have'} not confirmed the change yet, and ${UNTIL_THEN[done]}`;
+  return [{ code: 'KV_NODES_BEHIND', message }];
+}

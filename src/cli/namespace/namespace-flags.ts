@@ -1,0 +1,102 @@
+import { Flags } from '@oclif/core';
+import { knownLevel } from '../../core/consistency-level.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
+import { isName } from '../../core/metadata/names.js';
+import type { DescribeView } from '../../core/views/describe-views.js';
+import { parseDuration } from '../../stdx/duration.js';
+
+/** Selects the namespace of a command's keys. */
+export const NAMESPACE_FLAG = {
+  namespace: Flags.string({
+    char: 'n',
+    helpValue: 'NAME',
+    summary: 'namespace to use [default: default]',
+    env: 'KV_NAMESPACE',
+    parse: async (name) => {
+      if (name !== '') return name;
+      throw new KvError('KV_USAGE', '--namespace: the name must not be empty');
+    },
+  }),
+};
+
+/** A namespace's default consistency level. */
+export const DEFAULT_LEVEL_FLAG = {
+  'default-consistency': Flags.custom({
+    helpValue: 'LEVEL',
+    summary: 'consistency level for requests that do not set one',
+    parse: async (text) => knownLevel(text),
+  })(),
+};
+
+/** The TTL of values written without one. */
+export const defaultTtlFlag = Flags.custom<number>({
+  helpValue: 'TIME',
+  parse: async (text, _context, { name }) => {
+    const ms = parseDuration(text);
+    if (ms !== undefined && ms > 0 && ms <= LIMITS.defaultTtlMaxMs) return ms;
+    throw new KvError(
+      'KV_USAGE',
+      `--${name}: ${JSON.stringify(text)} is not a valid TTL: use 30s, 1h30m or 365d, up to 100 years`,
+    );
+  },
+});
+
+/** `3`, or `dc1=3,dc2=2`. */
+type ReplicationChoice = number | Readonly<Record<string, number>>;
+
+export const replicationFlag = Flags.custom<ReplicationChoice>({
+  helpValue: '3|DC=3,..',
+  parse: async (text) => parseReplication(text),
+});
+
+/** Returns replica counts per data centre. A single number applies to every data centre. */
+export function replicationIn(
+  choice: ReplicationChoice,
+  { nodes }: DescribeView,
+): Readonly<Record<string, number>> {
+  if (typeof choice !== 'number') return choice;
+  const dcs = nodes.filter(({ membership }) => membership !== 'removed').map(({ dc }) => dc);
+  return Object.fromEntries([...new Set(dcs)].sort().map((dc) => [dc, choice]));
+}
+
+/**
+ * Returns a namespace's current replica counts per data centre, defaulting to the cluster's
+ * replication factor.
+ */
+export function replicationNow(
+  { replication }: Pick<NamespaceSpec, 'replication'>,
+  described: DescribeView,
+): Readonly<Record<string, number>> {
+  return replication ?? replicationIn(described.replicationFactor, described);
+}
+
+/** @throws KvError KV_USAGE */
+export function parseReplication(text: string): ReplicationChoice {
+  const all = copiesOf(text);
+  if (all !== undefined) return all;
+  const pairs = text.split(',').map((part) => {
+    const [dc = '', copies = '', ...rest] = part.split('=');
+    const count = copiesOf(copies);
+    if (!isName(dc) || dc === '__proto__' || count === undefined || rest.length > 0)
+      throw malformed(text);
+    return [dc, count] as const;
+  });
+  const named = Object.fromEntries(pairs);
+  if (Object.keys(named).length < pairs.length) throw malformed(text);
+  return named;
+}
+
+function copiesOf(text: string): number | undefined {
+  if (!/^[0-9]{1,3}$/.test(text)) return undefined;
+  const copies = Number(text);
+  return copies >= 1 && copies <= LIMITS.replicationMax ? copies : undefined;
+}
+
+function malformed(text: string): KvError {
+  return new KvError(
+    'KV_USAGE',
+    `--replication: ${JSON.stringify(text)} is not a valid replica count: use 1 to ${LIMITS.replicationMax}, or a count per data centre, such as dc1=3,dc2=2`,
+  );
+}

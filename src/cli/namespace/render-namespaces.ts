@@ -1,0 +1,94 @@
+import { restoreText, unfinishedRestore } from '../../core/restore/restore-state.js';
+import type {
+  ModeView,
+  NamespaceChanged,
+  NamespaceView,
+} from '../../core/views/namespace-views.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { formatCount, UNKNOWN } from '../../stdx/figures.js';
+import { formatSize } from '../../stdx/size.js';
+import { document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { cleanText } from '../output/show-key.js';
+import { renderTable, type Column } from '../output/table.js';
+import type { SizedNamespace, SizedNamespaces } from './namespace-sizes.js';
+
+/** Renders one row per namespace. */
+export function renderNamespaces({ namespaces }: SizedNamespaces, look: Look): string {
+  const notes = namespaces.flatMap((one) => {
+    const restore = unfinishedRestore(one);
+    if (restore === undefined) return [];
+    return look.paint('warn', cleanText(`the restore of ${one.name} is ${restoreText(restore)}`));
+  });
+  const table = renderTable(COLUMNS, namespaces, look);
+  return document(notes.length === 0 ? table : [...table, '', ...notes]);
+}
+
+const COLUMNS: readonly Column<SizedNamespace>[] = [
+  { title: 'NAME', cell: ({ name }) => name },
+  { title: 'REPLICATION', cell: replicationText },
+  { title: 'REPLICAS', cell: ({ copies }) => countsText(copies) },
+  { title: 'TTL', align: 'right', cell: lifeText },
+  { title: 'CONSISTENCY', cell: ({ defaultLevel }) => defaultLevel },
+  { title: 'MODE', cell: modeText, drop: 1 },
+  { title: 'ID', align: 'right', cell: ({ id }) => String(id), drop: 2 },
+  { title: 'KEYS', align: 'right', cell: keysText },
+  { title: 'SIZE', align: 'right', cell: sizeText },
+];
+
+/** Renders a namespace's properties, one per line. */
+export function renderNamespace(namespace: SizedNamespace, look: Look): string {
+  const { name, copies, defaultLevel, id, restore } = namespace;
+  return document([
+    look.paint('bold', cleanText(name)),
+    `  replication  ${replicationText(namespace)}`,
+    `  replicas     ${countsText(copies)}`,
+    `  ttl          ${lifeText(namespace)}`,
+    `  consistency  ${defaultLevel}`,
+    `  mode         ${modeText(namespace)}`,
+    `  id           ${id}`,
+    ...(restore === undefined ? [] : [`  restore      ${cleanText(restoreText(restore))}`]),
+    ...(namespace.keys === undefined
+      ? []
+      : [`  keys         ${keysText(namespace)}`, `  size         ${sizeText(namespace)}`]),
+  ]);
+}
+
+/** Renders a namespace change and the resulting settings. */
+export function renderNamespaceChanged(
+  { namespace, epoch }: NamespaceChanged,
+  done: 'created' | 'altered' | 'dropped',
+  look: Look,
+): string {
+  const head = `${done} ${cleanText(namespace.name)}, epoch ${epoch}`;
+  if (done === 'dropped') return document([head]);
+  return document([head, '']) + renderNamespace(namespace, look);
+}
+
+/** `serial, home dc1` */
+export function modeText({ mode = 'lww', home }: ModeView): string {
+  return cleanText(home === undefined ? mode : `${mode}, home ${home}`);
+}
+
+function replicationText({ replication }: NamespaceView): string {
+  return replication === undefined ? 'cluster default' : countsText(replication);
+}
+
+/** `dc1=3,dc2=2` */
+export function countsText(counts: Readonly<Record<string, number>>): string {
+  const entries = Object.entries(counts).sort(([a], [b]) => (a < b ? -1 : 1));
+  return entries.map(([dc, count]) => `${cleanText(dc)}=${count}`).join(',') || 'none';
+}
+
+function lifeText({ defaultTtlMs }: NamespaceView): string {
+  return defaultTtlMs === undefined ? 'none' : formatDuration(defaultTtlMs);
+}
+
+function keysText({ keys }: SizedNamespace): string {
+  if (keys === undefined) return UNKNOWN;
+  return keys === 0 ? '0' : `~${formatCount(keys)}`;
+}
+
+function sizeText({ bytes }: SizedNamespace): string {
+  return bytes === undefined ? UNKNOWN : formatSize(bytes);
+}

@@ -1,0 +1,123 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import type { KvClient } from '../../client/client.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { membersOfHost } from '../../core/metadata/members-of-host.js';
+import type { DrainView } from '../../core/views/node-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import { ClientCommand, type ConnectionFlags } from '../client-command.js';
+import { askEach, missingExit, nodesNamed, type AskedNode } from '../each-node.js';
+import { missingWarnings } from '../output/envelope.js';
+import { adviceLines, document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { cleanText } from '../output/show-key.js';
+import { hostText, type NodeTarget } from './node-target.js';
+
+const POLL_MS = 100;
+
+/** A command that drains clients from a node or a machine, or lets it accept them again. */
+export abstract class DrainCommand extends ClientCommand {
+  protected override readonly writes: boolean = true;
+
+  protected async turn(
+    drained: boolean,
+    flags: ConnectionFlags,
+    target: NodeTarget,
+  ): Promise<void> {
+    if ('host' in target) {
+      await this.#turnHost(drained, flags, target.host);
+      return;
+    }
+    const name = target.node;
+    const { status, view } = await this.withClient(flags, async (client) => {
+      const before = await client.status();
+      if (drained) checkOthers(before, nodesNamed(before.nodes, name), name);
+      const { answers } = await askEach({ among: before.nodes, name }, (node) =>
+        drainedOf(client, node, drained),
+      );
+      return { status: before, view: answers[0]! };
+    });
+    const { node, queuedBytes } = view;
+    const shown = cleanText(node);
+    await this.print({
+      cluster: status.cluster,
+      viewedFrom: status.viewedFrom,
+      result: { node, drained, queuedBytes },
+      text: (look) => (this.quiet ? '' : textOf(view, { subject: shown, words: shown }, look)),
+    });
+  }
+
+  /** Nodes that do not respond are reported as missing, and do not stop the others. */
+  async #turnHost(drained: boolean, flags: ConnectionFlags, host: string): Promise<void> {
+    const { status, answers, missing } = await this.withClient(flags, async (client) => {
+      const before = await client.status();
+      const present = before.nodes.filter(({ membership }) => membership !== 'removed');
+      const among = membersOfHost(present, host);
+      if (drained) checkOthers(before, among, `host ${host}`);
+      const turned = await askEach({ among, name: undefined }, (node) =>
+        drainedOf(client, node, drained),
+      );
+      return { status: before, ...turned };
+    });
+    if (answers.length === 0)
+      throw new KvError('KV_UNREACHABLE', `no node on host ${host} responded`, {
+        hints: ['kv status'],
+      });
+    const nodes = answers.map(({ node, queuedBytes }) => ({ node, drained, queuedBytes }));
+    const queuedBytes = nodes.reduce((sum, one) => sum + one.queuedBytes, 0);
+    const subject = hostText(
+      host,
+      nodes.map(({ node }) => node),
+    );
+    const names = { subject, words: `--host ${cleanText(host)}` };
+    await this.print({
+      cluster: status.cluster,
+      viewedFrom: status.viewedFrom,
+      result: { host, drained, queuedBytes, nodes },
+      warnings: missingWarnings(missing),
+      partial: missing,
+      exit: missingExit(missing),
+      text: (look) => (this.quiet ? '' : textOf({ drained, queuedBytes }, names, look)),
+    });
+  }
+}
+
+/** Drains or resumes the node. A drain waits up to the request timeout for in-flight requests. */
+async function drainedOf(
+  client: KvClient,
+  { endpoint }: AskedNode,
+  drained: boolean,
+): Promise<DrainView> {
+  const untilMs = performance.now() + LIMITS.requestMs;
+  for (;;) {
+    const view = await client.askNode(endpoint, (node, ms) => node.drain(drained, ms));
+    if (!drained || view.queuedBytes === 0 || performance.now() >= untilMs) return view;
+    await delay(POLL_MS);
+  }
+}
+
+/** @throws KvError KV_PLAN_REFUSED if no other node accepts clients */
+function checkOthers({ nodes }: StatusView, own: StatusView['nodes'], subject: string): void {
+  const others = nodes.filter((node) => own.every(({ name }) => name !== node.name));
+  if (others.some(({ report }) => report?.ready === true && !report.drained)) return;
+  const alone = own.length === 1 ? 'it is the only node' : 'it runs all nodes';
+  const what = others.length === 0 ? alone : 'no other node accepts clients';
+  throw new KvError('KV_PLAN_REFUSED', `${subject} was not drained: ${what}`, {
+    hints: ['kv status'],
+  });
+}
+
+/** `words` are the arguments that select the subject. */
+function textOf(
+  { drained, queuedBytes }: Omit<DrainView, 'node'>,
+  { subject, words }: { readonly subject: string; readonly words: string },
+  look: Look,
+): string {
+  if (!drained) return `${subject} is accepting clients.\n`;
+  const rest = queuedBytes === 0 ? '' : ' Some requests are still in flight.';
+  return document([
+    `${subject} is drained: it accepts no clients but remains a replica.${rest}`,
+    'You can stop it now, or resume it to accept clients again.',
+    ...adviceLines([`kv node resume ${words}`], look),
+  ]);
+}

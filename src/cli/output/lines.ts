@@ -1,0 +1,37 @@
+import { advised } from '../errors/advice.js';
+import type { Look } from './look.js';
+import { cleanText } from './show-key.js';
+import { textWidth } from './text-width.js';
+
+/** Wraps parts to the given width without splitting any part. */
+export function flow(parts: readonly string[], width: number, gap = '   '): readonly string[] {
+  const lines: string[] = [];
+  let line = '';
+  for (const part of parts) {
+    if (part === '') continue;
+    const longer = line === '' ? part : line + gap + part;
+    if (line !== '' && textWidth(longer) > width) {
+      lines.push(line);
+      line = part;
+    } else {
+      line = longer;
+    }
+  }
+  return line === '' ? lines : [...lines, line];
+}
+
+/** Joins lines into newline-terminated output. */
+export function document(lines: readonly string[]): string {
+  return lines.map((line) => `${line}\n`).join('');
+}
+
+/** Lists suggested commands, one per line for pasting. */
+export function adviceLines(
+  commands: readonly string[],
+  { advise }: Pick<Look, 'advise'>,
+): readonly string[] {
+  const [first, ...others] = advised([...new Set(commands)], advise).map(cleanText);
+  return first === undefined
+    ? []
+    : [`try: ${first}`, ...others.map((command) => `     ${command}`)];
+}

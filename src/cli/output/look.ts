@@ -1,0 +1,38 @@
+import type { Advise } from '../errors/advice.js';
+import { plainPaint, type Paint } from './colour.js';
+
+/** Rendering options: everything a renderer knows about its destination. */
+export interface Look {
+  /** Line width in cells, for wrapping. */
+  readonly width: number;
+  /**
+   * Whether tables fit the width by dropping columns, then truncating text. False for pipes and
+   * files.
+   */
+  readonly bounded: boolean;
+  /** `-o wide`: show every column regardless of width. */
+  readonly wide: boolean;
+  /** Whether tables have a header row. */
+  readonly header: boolean;
+  /** Whether non-ASCII drawing characters are allowed. */
+  readonly unicode: boolean;
+  readonly paint: Paint;
+  /** Completes suggested commands. */
+  readonly advise: Advise;
+}
+
+/** An 80-column ASCII terminal without colour. */
+export const PLAIN_LOOK: Look = {
+  width: 80,
+  bounded: true,
+  wide: false,
+  header: true,
+  unicode: false,
+  paint: plainPaint,
+  advise: (command) => command,
+};
+
+/** Maximum table width in cells. */
+export function tableWidth({ width, wide, bounded }: Look): number {
+  return wide || !bounded ? Number.POSITIVE_INFINITY : width;
+}

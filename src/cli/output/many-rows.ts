@@ -1,0 +1,60 @@
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import type { Look } from './look.js';
+import { renderTable, type Column } from './table.js';
+import { wrapText } from './text-width.js';
+
+/** The rows that a summary keeps. */
+export const SUMMARY_ROWS = 16;
+
+/**
+ * Whether a list is too long to read, and should be summarised. A pipe takes more rows than a
+ * terminal, and `-o wide` and output without a header have all.
+ */
+export function isTooLong(rows: number, { wide, header, bounded }: Look): boolean {
+  const most = bounded ? VIEW_LIMITS.readableRows : VIEW_LIMITS.completeOnRequestMembers;
+  return rows > most && header && !wide;
+}
+
+/** How to choose the rows of a summary. */
+export interface Ranking<Row> {
+  /** Rows with the highest values are kept. */
+  readonly rank: (row: Row) => number;
+  /** Describes the kept rows, such as `the fullest`. */
+  readonly first: string;
+}
+
+/** Returns all rows, or the highest-ranked ones and a note about the rest. */
+export function summarised<Row>(
+  rows: readonly Row[],
+  look: Look,
+  { rank, first }: Ranking<Row>,
+): { readonly rows: readonly Row[]; readonly note: readonly string[] } {
+  if (!isTooLong(rows.length, look)) return { rows, note: [] };
+  const text = `${SUMMARY_ROWS} of ${rows.length} rows, ${first} first: -o wide shows all`;
+  return {
+    rows: rows.toSorted((a, b) => rank(b) - rank(a)).slice(0, SUMMARY_ROWS),
+    note: noteLines(text, look),
+  };
+}
+
+/** Renders a table that may have a row for each of 1,200 nodes. */
+export function renderLongTable<Row>(
+  table: Ranking<Row> & { readonly columns: readonly Column<Row>[] },
+  all: readonly Row[],
+  look: Look,
+): readonly string[] {
+  const { rows, note } = summarised(all, look, table);
+  return [...renderTable(table.columns, rows, look), ...note];
+}
+
+/** Keeps the first few items of a list that is too long, each of which may have several lines. */
+export function fewOf(items: readonly (readonly string[])[], look: Look): readonly string[] {
+  const filled = items.filter((lines) => lines.length > 0);
+  if (!isTooLong(filled.length, look)) return filled.flat();
+  const more = `and ${filled.length - SUMMARY_ROWS} more: -o wide shows all`;
+  return [...filled.slice(0, SUMMARY_ROWS).flat(), ...noteLines(more, look)];
+}
+
+export function noteLines(text: string, { width, paint }: Look): readonly string[] {
+  return wrapText(text, width).map((line) => paint('dim', line));
+}

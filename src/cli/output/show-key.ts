@@ -1,0 +1,60 @@
+import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { shellQuote } from '../../stdx/shell-words.js';
+import { clipText } from './text-width.js';
+
+/** Maximum key width on a terminal. JSON output has the full key. */
+const KEY_CELLS = 60;
+
+/** Matches text with no control, invisible or reordering characters. */
+const PRINTABLE = /^[^\p{Cc}\p{Cf}\p{Co}\p{Cn}\p{Zl}\p{Zp}]+$/u;
+
+/** Whether text can be printed on one line and copied back unchanged. */
+export function isPrintable(text: string): boolean {
+  return PRINTABLE.test(text);
+}
+
+/**
+ * Formats a key as text if it is printable, or else as `0x` and hex. Truncates it only if
+ * `bounded`.
+ */
+export function showKey(
+  key: Uint8Array,
+  { bounded }: { readonly bounded: boolean } = { bounded: true },
+): string {
+  const text = utf8DecodeStrict(key);
+  if (text === '') return '(empty key)';
+  const shown = text !== undefined && isPrintable(text) ? text : `0x${toHex(key)}`;
+  return bounded ? clipText(shown, KEY_CELLS) : shown;
+}
+
+/**
+ * Builds a pasteable command for a key: `kv put cart:9 '{"n":1}' -c quorum`. If an argument looks
+ * like a flag, the flags and `--` come first.
+ */
+export function keyCommand(
+  command: string,
+  key: Uint8Array,
+  {
+    operands = [],
+    flags,
+  }: { readonly operands?: readonly string[]; readonly flags: readonly string[] },
+): string {
+  const text = utf8DecodeStrict(key);
+  const isText = text !== undefined && isPrintable(text);
+  const typed = [isText ? text : toHex(key), ...operands];
+  const allFlags = isText ? flags : ['--key-encoding hex', ...flags];
+  const words = typed.map(shellQuote);
+  return typed.some((word) => word.startsWith('-'))
+    ? [command, ...allFlags, '--', ...words].join(' ')
+    : [command, ...words, ...allFlags].join(' ');
+}
+
+/**
+ * Replaces characters in untrusted text that could move the cursor or hide text with `?`. Keeps
+ * line breaks.
+ */
+export function cleanText(text: string): string {
+  return text.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) =>
+    character === '\n' ? character : '?',
+  );
+}

@@ -1,0 +1,75 @@
+import { jobOf } from '../../core/topology/topology-plan.js';
+import type { PlanView, TopologyView } from '../../core/views/topology-views.js';
+import type { OutputFormat } from '../flags.js';
+import { LiveText } from '../output/live-text.js';
+import type { Look } from '../output/look.js';
+import type { Output } from '../output/output.js';
+import { progressOf } from './render-plan.js';
+import { planFrame, planLine, planWaits } from './render-plan-progress.js';
+
+type Running = TopologyView & { readonly plan: PlanView };
+
+/** Without a terminal, how often to print why a plan is making no progress. */
+const SILENT_MS = 10_000;
+
+export interface PlanProgressPrinterParts {
+  readonly format: OutputFormat;
+  readonly quiet: boolean;
+  /** Rendering options for standard error. */
+  readonly look: () => Look;
+  readonly output: Output;
+}
+
+/**
+ * Prints a plan's progress. Redraws in place on a terminal, and otherwise prints a line every 5%.
+ * NDJSON gets a document per update.
+ */
+export class PlanProgressPrinter {
+  readonly #parts: PlanProgressPrinterParts;
+  readonly #live: LiveText;
+  #line = '';
+  #saidMs = 0;
+
+  constructor(parts: PlanProgressPrinterParts) {
+    this.#parts = parts;
+    this.#live = new LiveText(process.stderr, async (text) => {
+      await parts.output.note(text);
+    });
+  }
+
+  async tell(view: Running): Promise<void> {
+    const { format, quiet, look } = this.#parts;
+    if (format === 'ndjson') await this.#document(view);
+    else if (quiet) return;
+    else if (this.#live.paints) await this.#live.show(planFrame(view, look()));
+    else await this.#lineOf(view);
+  }
+
+  /** Erases the progress display. */
+  async end(): Promise<void> {
+    await this.#live.end();
+  }
+
+  async #document({ plan, preview }: Running): Promise<void> {
+    const document = { event: 'progress', job: jobOf(plan), ...plan, nodes: preview?.nodes ?? [] };
+    await this.#parts.output.data(`${JSON.stringify(document)}\n`);
+  }
+
+  async #lineOf(view: Running): Promise<void> {
+    const { plan, preview } = view;
+    const key = JSON.stringify([plan.step, plan.paused, plan.pausedFor, twentieth(view)]);
+    const nowMs = performance.now();
+    const waits = planWaits(view);
+    const isNews = key !== this.#line;
+    if (!isNews && (nowMs - this.#saidMs < SILENT_MS || waits.length === 0)) return;
+    this.#line = key;
+    this.#saidMs = nowMs;
+    const why = isNews ? '' : `  ${waits.join('; ')}`;
+    await this.#parts.output.note(`${planLine({ plan, preview })}${why}\n`);
+  }
+}
+
+function twentieth({ plan, preview }: Running): number {
+  const { share = 0 } = progressOf(plan, preview);
+  return Math.floor(share * 20);
+}

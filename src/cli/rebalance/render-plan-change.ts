@@ -1,0 +1,31 @@
+import { jobOf } from '../../core/topology/topology-plan.js';
+import type { PlanReport } from '../../core/views/plan-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import { flow } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { wrapText } from '../output/text-width.js';
+import { planParts, waitingText } from './plan-words.js';
+
+/** Returns the commands that show the details behind `planChangeLines`. */
+export function planChangeCommands({ staged, plan }: StatusView): readonly string[] {
+  return [
+    ...(staged.length > 0 ? ['kv cluster plan'] : []),
+    ...(plan === undefined ? [] : [`kv job watch ${jobOf(plan)}`]),
+  ];
+}
+
+/** Renders status lines for staged and running ring changes, if any. */
+export function planChangeLines(
+  { staged, plan, nodes }: StatusView,
+  { paint, width }: Look,
+): readonly string[] {
+  const reports = nodes.map(({ report }): PlanReport | undefined => report?.planReport);
+  const lines: string[] = [];
+  if (staged.length > 0) lines.push(...wrapText(waitingText(staged), width));
+  if (plan !== undefined) {
+    const [head = '', ...parts] = planParts(plan, reports);
+    const text = parts.map((part, i) => (i === parts.length - 1 ? part : `${part},`));
+    lines.push(...flow([`${head}:`, ...text], width, ' '));
+  }
+  return lines.map((line) => paint('warn', line));
+}

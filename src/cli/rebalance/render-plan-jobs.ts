@@ -1,0 +1,108 @@
+import { jobOf } from '../../core/topology/topology-plan.js';
+import { percent } from '../../core/views/plan-words.js';
+import type { RepairJobView } from '../../core/views/repair-views.js';
+import type { PlanView, TopologyView } from '../../core/views/topology-views.js';
+import { UNKNOWN } from '../../stdx/figures.js';
+import { document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { cleanText } from '../output/show-key.js';
+import { renderTable, type Column } from '../output/table.js';
+import { silentText, type KnownRepairs } from '../repair/known-repairs.js';
+import { changesText } from './plan-words.js';
+import { progressOf } from './render-plan.js';
+
+/** One row of the job list. */
+export interface JobRow {
+  readonly job: string;
+  readonly kind: 'plan' | 'repair';
+  readonly state: 'running' | 'paused' | 'resumed' | 'interrupted';
+  readonly step: string;
+  readonly ranges: number;
+  readonly rangesDone: number;
+  /** A short description, such as `n4 joins` or `every range`. */
+  readonly about: string;
+  /** The node that drives the job; empty if no node can drive the plan now. */
+  readonly node: string;
+}
+
+/** Lists running jobs: the plan first, then repairs. */
+export function jobRows(
+  { plan, preview }: Pick<TopologyView, 'plan' | 'preview'>,
+  repairs: readonly RepairJobView[],
+): readonly JobRow[] {
+  const running = repairs.filter(({ state }) => state === 'running');
+  return [
+    ...(plan === undefined ? [] : [planRow(plan, preview), ...interruptedRows(plan)]),
+    ...running.map(repairRow),
+  ];
+}
+
+function planRow(plan: PlanView, preview: TopologyView['preview']): JobRow {
+  const { ranges, rangesDone } = progressOf(plan, preview);
+  return {
+    job: jobOf(plan),
+    kind: 'plan',
+    state: plan.paused ? 'paused' : 'running',
+    step: plan.step,
+    ...{ ranges, rangesDone },
+    about: changesText(plan.changes),
+    node: plan.driver,
+  };
+}
+
+function interruptedRows({ interrupted }: PlanView): readonly JobRow[] {
+  if (interrupted === undefined) return [];
+  const [job, about] = [jobOf(interrupted), changesText(interrupted.changes)];
+  return [
+    {
+      job,
+      kind: 'plan',
+      state: 'interrupted',
+      step: '',
+      ranges: 0,
+      rangesDone: 0,
+      about,
+      node: '',
+    },
+  ];
+}
+
+function repairRow({ id, step, ranges, done, scope, node, restarts }: RepairJobView): JobRow {
+  const state = restarts > 0 ? 'resumed' : 'running';
+  return { job: id, kind: 'repair', state, step, ranges, rangesDone: done, about: scope, node };
+}
+
+/** Renders one row per job. If there are none, also names the nodes that did not respond. */
+export function renderJobRows(
+  rows: readonly JobRow[],
+  missing: KnownRepairs['missing'],
+  look: Look,
+): string {
+  if (rows.length > 0) return document(renderTable(COLUMNS, rows, look));
+  const unknown = missing.length === 0 ? '' : `; ${cleanText(silentText(missing))}`;
+  return document([`no running jobs${unknown}`]);
+}
+
+const COLUMNS: readonly Column<JobRow>[] = [
+  { title: 'JOB', cell: ({ job }) => job },
+  { title: 'KIND', cell: ({ kind }) => kind, drop: 2 },
+  {
+    title: 'STATE',
+    cell: ({ state }) => state,
+    role: ({ state }) => (state === 'paused' || state === 'interrupted' ? 'warn' : 'dim'),
+  },
+  { title: 'STEP', cell: ({ step }) => step || UNKNOWN },
+  {
+    title: 'DONE',
+    align: 'right',
+    cell: ({ ranges, rangesDone }) => (ranges === 0 ? UNKNOWN : percent(rangesDone / ranges)),
+  },
+  {
+    title: 'RANGES',
+    align: 'right',
+    cell: ({ ranges, rangesDone }) => (ranges === 0 ? UNKNOWN : `${rangesDone}/${ranges}`),
+    drop: 1,
+  },
+  { title: 'ON', cell: ({ node }) => node || UNKNOWN },
+  { title: 'WHAT', cell: ({ about }) => about },
+];

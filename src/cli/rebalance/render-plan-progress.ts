@@ -1,0 +1,57 @@
+import { jobOf } from '../../core/topology/topology-plan.js';
+import { pausedText, percent, planWaits as waitsOf } from '../../core/views/plan-words.js';
+import type { PlanNodeView, PlanView, TopologyView } from '../../core/views/topology-views.js';
+import { formatSize } from '../../stdx/size.js';
+import { document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { renderLongTable } from '../output/many-rows.js';
+import { cleanText } from '../output/show-key.js';
+import { clipText } from '../output/text-width.js';
+import { changesText } from './plan-words.js';
+import { nodeColumns, planHead, progressOf } from './render-plan.js';
+
+type Running = TopologyView & { readonly plan: PlanView };
+
+/**
+ * Renders a live frame of a running plan: its progress, a row per streaming node, and what it is
+ * waiting for.
+ */
+export function planFrame({ plan, preview }: Running, look: Look): string {
+  const nodes = (preview?.nodes ?? []).filter((node) => isBusy(node, plan));
+  return document([
+    ...planHead(plan, preview, look),
+    ...(nodes.length === 0
+      ? []
+      : renderLongTable(
+          {
+            columns: nodeColumns(plan),
+            rank: ({ report }) => (report?.ranges ?? 0) - (report?.rangesDone ?? 0),
+            first: 'the most ranges left',
+          },
+          nodes,
+          look,
+        )),
+    ...planWaits({ plan, preview }).map((text) => clipText(text, look.width)),
+  ]);
+}
+
+function isBusy({ gains, report }: PlanNodeView, { id }: PlanView): boolean {
+  return gains > 0 || (report?.plan === id && report.ranges > 0);
+}
+
+/** Returns the reasons a plan is waiting, as reported by its driver or else by the nodes. */
+export function planWaits({ plan, preview }: Pick<Running, 'plan' | 'preview'>): readonly string[] {
+  return waitsOf(plan, preview?.nodes ?? []).map(cleanText);
+}
+
+/** Renders a plan's progress as one line, for output that is not a terminal. */
+export function planLine({ plan, preview }: Pick<Running, 'plan' | 'preview'>): string {
+  const { share, ranges, rangesDone, movedBytes } = progressOf(plan, preview);
+  return [
+    jobOf(plan),
+    plan.step,
+    ...(share === undefined ? [] : [percent(share), `${rangesDone}/${ranges} ranges`]),
+    ...(movedBytes === 0 ? [] : [formatSize(movedBytes)]),
+    ...(plan.paused ? [cleanText(pausedText(plan))] : [changesText(plan.changes)]),
+  ].join('  ');
+}

@@ -1,0 +1,97 @@
+import { jobOf } from '../../core/topology/topology-plan.js';
+import type { PlanStream } from '../../core/views/plan-views.js';
+import { changesText, planWaits } from '../../core/views/plan-words.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { UNKNOWN } from '../../stdx/figures.js';
+import { formatSize } from '../../stdx/size.js';
+import { countOf } from '../../stdx/wording.js';
+import { document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { renderLongTable } from '../output/many-rows.js';
+import { cleanText } from '../output/show-key.js';
+import type { Column } from '../output/table.js';
+import { wrapText } from '../output/text-width.js';
+
+/** A group of ranges that is streamed together. */
+export interface StreamRow extends PlanStream {
+  /** The node that runs the stream. */
+  readonly node: string;
+  /** Average rate since the stream started; undefined until data has moved. */
+  readonly bytesPerSecond: number | undefined;
+  /** The node that is throttling the stream and why, or empty. */
+  readonly slowedBy: string;
+}
+
+/** Lists the active streams reported by reachable nodes, grouped by node. */
+export function streamRows({ plan, nodes }: StatusView): readonly StreamRow[] {
+  return nodes.flatMap(({ name, report }) => {
+    const told = report?.planReport;
+    if (told === undefined || told.plan !== plan?.id) return [];
+    return told.streams.map((stream): StreamRow => {
+      const { movedBytes, forMs } = stream;
+      const bytesPerSecond =
+        movedBytes === 0 || forMs <= 0 ? undefined : (movedBytes * 1000) / forMs;
+      return { ...stream, node: name, bytesPerSecond, slowedBy: told.slowedBy };
+    });
+  });
+}
+
+/** Renders one row per stream, and the rate limit. */
+export function renderStreams(status: StatusView, look: Look): string {
+  const rows = streamRows(status);
+  const lines =
+    rows.length === 0
+      ? idleLines(status)
+      : renderLongTable(
+          { columns: COLUMNS, rank: ({ forMs }) => forMs, first: 'the oldest' },
+          rows,
+          look,
+        );
+  return document([
+    ...lines.flatMap((line) => (rows.length === 0 ? wrapText(line, look.width) : [line])),
+    ...moreLines(status),
+    ...slowLines(rows).flatMap((line) => wrapText(cleanText(line), look.width)),
+    limitText(status),
+  ]);
+}
+
+/** Counts the streams that the nodes do not list. */
+function moreLines({ nodes }: StatusView): readonly string[] {
+  const more = nodes.reduce((sum, { report }) => sum + (report?.planReport?.moreStreams ?? 0), 0);
+  return more === 0 ? [] : [`and ${countOf(more, 'more stream')}`];
+}
+
+/** Explains each throttled stream: `n6 is throttled: ...`. */
+function slowLines(rows: readonly StreamRow[]): readonly string[] {
+  const slow = rows.filter(({ slowedBy }) => slowedBy !== '');
+  return [...new Set(slow.map(({ node, slowedBy }) => `${node} is throttled: ${slowedBy}`))];
+}
+
+/** `at most 1 GiB/s per receiving node` */
+export function limitText({ streamBytesPerSecond }: StatusView): string {
+  return `at most ${formatSize(streamBytesPerSecond)}/s per receiving node`;
+}
+
+function idleLines({ plan, nodes }: StatusView): readonly string[] {
+  if (plan === undefined) return ['no active streams: no plan is running'];
+  const told = nodes.map(({ name, report }) => ({ node: name, report: report?.planReport }));
+  const head = `no active streams: plan ${jobOf(plan)} (${changesText(plan.changes)}), ${plan.step}`;
+  return [head, ...planWaits(plan, told)].map(cleanText);
+}
+
+const COLUMNS: readonly Column<StreamRow>[] = [
+  { title: 'ON', cell: ({ node }) => node },
+  { title: 'FROM', cell: ({ from }) => from.join(' ') || UNKNOWN },
+  { title: 'TO', cell: ({ to }) => to.join(' ') || UNKNOWN },
+  { title: 'NAMESPACE', cell: ({ namespace }) => namespace, drop: 2 },
+  { title: 'RANGES', align: 'right', cell: ({ ranges }) => String(ranges), drop: 3 },
+  { title: 'MOVED', align: 'right', cell: ({ movedBytes }) => formatSize(movedBytes) },
+  {
+    title: 'RATE',
+    align: 'right',
+    cell: ({ bytesPerSecond }) =>
+      bytesPerSecond === undefined ? UNKNOWN : `${formatSize(bytesPerSecond)}/s`,
+  },
+  { title: 'AGE', align: 'right', cell: ({ forMs }) => formatDuration(forMs), drop: 1 },
+];

@@ -1,0 +1,284 @@
+import type { KvClient } from '../../client/client.js';
+import { KvError } from '../../core/errors.js';
+import { waitsForUpgrade } from '../../core/features.js';
+import { blockersOf } from '../../core/topology/plan-blockers.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
+import type { DescribeView } from '../../core/views/describe-views.js';
+import { commitCommand, laxerChecks } from '../../core/views/plan-words.js';
+import type {
+  PlanSummary,
+  PlanCheck,
+  PlanChecks,
+  PlanView,
+  TopologyChange,
+  TopologyView,
+} from '../../core/views/topology-views.js';
+import { ClientCommand, type ConnectionFlags } from '../client-command.js';
+import { hasUser } from '../confirm.js';
+import { EXIT, Interrupted } from '../errors/exit-codes.js';
+import { describedEndpoint, MemberAsker } from '../member-asker.js';
+import { adviceLines, document } from '../output/lines.js';
+import { followPlan, type EndedPlan } from './plan-follower.js';
+import { PlanProgressPrinter } from './plan-progress-printer.js';
+import { changesText, waitingText } from './plan-words.js';
+import { renderPlan } from './render-plan.js';
+
+/** A client and a cluster description. Changes go to the node that supplied the description. */
+export interface Described {
+  readonly client: KvClient;
+  readonly described: DescribeView;
+}
+
+/** A requested ring change and its options. */
+export interface PlanWish {
+  readonly change: TopologyChange;
+  readonly checks: PlanChecks;
+  /** Stage the change without starting it. */
+  readonly stage: boolean;
+  readonly dryRun: boolean;
+  readonly detach: boolean;
+  /** Asks the user to confirm the previewed plan. @throws KvError KV_NOT_CONFIRMED */
+  readonly confirm: () => Promise<void>;
+}
+
+/**
+ * A command that previews a ring change, submits it to one node and watches the plan until it
+ * finishes.
+ */
+export abstract class TopologyCommand extends ClientCommand {
+  protected override readonly writes: boolean = true;
+  /** Id of the watched plan, which continues if the user detaches. */
+  #followed: string | undefined;
+
+  /**
+   * Adds a note that the plan continues when Ctrl-C interrupts a watch.
+   * @throws KvError, Interrupted
+   */
+  protected override async withClient<T>(
+    flags: ConnectionFlags,
+    use: (client: KvClient, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    try {
+      return await super.withClient(flags, use);
+    } catch (error) {
+      const isDetached = error instanceof Interrupted && error.outcome === undefined;
+      if (!isDetached || this.#followed === undefined) throw error;
+      const next = adviceLines([`kv job watch ${this.#followed}`], this.noteLook);
+      await this.note(['Detached; the plan continues.', ...next].join('\n'));
+      throw new Interrupted('');
+    }
+  }
+
+  /** Whether prompting is allowed. */
+  protected interactive(flags: { readonly 'no-input': boolean }): boolean {
+    return hasUser() && !flags['no-input'] && !this.wantsJson;
+  }
+
+  protected async describe(client: KvClient): Promise<Described> {
+    return { client, described: await client.describe() };
+  }
+
+  /**
+   * Sends the change to one node. Does not fail over, because an unanswered change may have been
+   * applied.
+   */
+  protected async change(
+    { client, described }: Described,
+    change: TopologyChange,
+    how: {
+      readonly checks?: PlanChecks;
+      readonly commit?: boolean;
+      readonly dryRun?: boolean;
+      readonly expected?: readonly string[] | undefined;
+    } = {},
+  ): Promise<TopologyView> {
+    const order = { change, checks: 'strict', commit: false, dryRun: false, ...how } as const;
+    try {
+      return await client.askNode(describedEndpoint(described), (node, ms) =>
+        node.changeTopology(order, ms),
+      );
+    } catch (error) {
+      // An older node ignores the host, and looks for a node without a name.
+      const isOlder = error instanceof KvError && /has no node named\s*$/.test(error.message);
+      const asked = described.nodes.filter(({ nodeId }) => nodeId === described.nodeId);
+      throw 'host' in change && isOlder ? waitsForUpgrade(asked.map(({ name }) => name)) : error;
+    }
+  }
+
+  /**
+   * Previews, confirms, starts and watches a change. `dryRun`, `stage` and `detach` stop earlier.
+   */
+  protected async carryOut(asked: Described, wish: PlanWish, signal: AbortSignal): Promise<void> {
+    const { change, checks, stage, dryRun } = wish;
+    const how = { checks, commit: !stage };
+    const shown = await this.change(asked, change, { ...how, dryRun: true });
+    const found = shown.preview?.checks ?? [];
+    const blockers = blockersOf(found, checks);
+    const laxer = laxerChecks(found);
+    if (dryRun) {
+      await this.#printDryRun(shown, { checks, isBlocked: blockers.length > 0, laxer });
+      return;
+    }
+    if (!this.wantsJson)
+      await this.note(
+        renderPlan(shown, { checks, next: [], isTried: true }, this.noteLook).trimEnd(),
+      );
+    if (blockers.length > 0 && !stage) throw refusal(blockers, laxer);
+    await wish.confirm();
+    const expected = stage ? undefined : shown.plan?.changes.map(({ text }) => text);
+    const view = await this.change(asked, change, { ...how, expected });
+    if (stage) await this.#printStaged(view, checks);
+    else if (wish.detach) await this.#printDetached(view);
+    else await this.#attach(asked, view, signal);
+  }
+
+  /**
+   * Watches a plan until it finishes, printing progress to standard error. Ctrl-C detaches.
+   * @throws KvError, Interrupted
+   */
+  protected async follow(asked: Described, plan: PlanSummary, signal: AbortSignal): Promise<void> {
+    const asker = new MemberAsker(asked.client, asked.described);
+    const teller = new PlanProgressPrinter({
+      ...{ format: this.format, quiet: this.quiet, look: () => this.noteLook },
+      output: this.output,
+    });
+    this.#followed = jobOf(plan);
+    try {
+      const end = await followPlan(asker, plan, {
+        seen: (view) => teller.tell(view),
+        interrupted: async (by) => {
+          await teller.end();
+          await this.note(
+            `Plan ${jobOf(plan)} is interrupted by ${jobOf(by)} (${changesText(by.changes)}), and resumes afterwards.`,
+          );
+        },
+        lost: async (error) => {
+          // Clear the progress first, or the next redraw would erase this note.
+          await teller.end();
+          await this.note(`${error.message}; retrying while the plan continues`);
+        },
+        signal,
+      });
+      await teller.end();
+      await this.printEnd(end);
+    } catch (error) {
+      // Leave the last frame on screen after a detach.
+      if (!signal.aborted) await teller.end();
+      throw error;
+    }
+  }
+
+  /** Prints a plan's outcome. A cancelled plan exits with 1 unless this command cancelled it. */
+  protected async printEnd(
+    { end, job, changes, cluster, ...at }: EndedPlan,
+    cancelledExit: number = EXIT.cancelled,
+  ): Promise<void> {
+    const joiners = changes.filter(({ kind }) => kind === 'join' || kind === 'replace');
+    const names = joiners.map(({ node }) => node).join(' ');
+    await this.print({
+      cluster,
+      viewedFrom: at.viewedFrom,
+      result: { dryRun: false, job, end, epoch: at.epoch, changes },
+      exit: end === 'done' ? undefined : cancelledExit,
+      text: ({ paint }) => {
+        if (end === 'done') return `${paint('ok', 'Done')} ${job}: ${changesText(changes)}\n`;
+        const again =
+          names === '' ? '' : `  to retry, start ${names} with --join and an empty directory\n`;
+        return `${paint('warn', 'Cancelled')} ${job}: the ring is unchanged\n${again}`;
+      },
+    });
+  }
+
+  async #printDryRun(
+    view: TopologyView,
+    {
+      checks,
+      isBlocked,
+      laxer,
+    }: {
+      readonly checks: PlanChecks;
+      readonly isBlocked: boolean;
+      readonly laxer: PlanChecks | undefined;
+    },
+  ): Promise<void> {
+    const next = isBlocked ? waysRound(laxer) : [];
+    const verdict = isBlocked
+      ? 'Not ready: the plan would be refused (exit 6).'
+      : 'Ready: nothing was changed.';
+    await this.print({
+      cluster: view.cluster,
+      viewedFrom: view.viewedFrom,
+      result: { dryRun: true, ready: !isBlocked, ...triedResult(view) },
+      exit: isBlocked ? REFUSED_EXIT : undefined,
+      text: (look) => `${renderPlan(view, { checks, next, isTried: true }, look)}${verdict}\n`,
+    });
+  }
+
+  async #printStaged(view: TopologyView, checks: PlanChecks): Promise<void> {
+    const commit = commitCommand(view.preview?.checks ?? [], checks);
+    const next = ['kv cluster plan', ...(commit === undefined ? [] : [commit])];
+    await this.print({
+      cluster: view.cluster,
+      viewedFrom: view.viewedFrom,
+      result: { dryRun: false, ...topologyResult(view) },
+      text: (look) =>
+        this.quiet ? '' : document([`${waitingText(view.staged)}.`, ...adviceLines(next, look)]),
+    });
+  }
+
+  async #printDetached(view: TopologyView): Promise<void> {
+    const { plan } = view;
+    await this.print({
+      cluster: view.cluster,
+      viewedFrom: view.viewedFrom,
+      result: { dryRun: false, ...topologyResult(view) },
+      text: (look) => {
+        if (plan === undefined) return 'The plan started and has already ended.\n';
+        return document([
+          `Plan ${jobOf(plan)} ${begunText(plan)}: ${changesText(plan.changes)}.`,
+          ...adviceLines([`kv job watch ${jobOf(plan)}`], look),
+        ]);
+      },
+    });
+  }
+
+  async #attach(asked: Described, { plan }: TopologyView, signal: AbortSignal): Promise<void> {
+    if (plan === undefined)
+      throw new KvError('KV_NOT_A_KV_NODE', 'the node did not start a plan', {
+        hints: ['kv cluster plan', 'kv job list'],
+      });
+    await this.note(`Plan ${jobOf(plan)} ${begunText(plan)}. Ctrl-C detaches; the plan continues.`);
+    await this.follow(asked, plan, signal);
+  }
+}
+
+/** A plan is never final when it starts, so the command has forgotten a node in a running one. */
+function begunText({ isFinal }: PlanView): string {
+  return isFinal === true ? 'proceeds without the forgotten nodes' : 'started';
+}
+
+/** Same as KV_PLAN_REFUSED. */
+const REFUSED_EXIT = 6;
+
+/** Builds the JSON result for staged and running changes, adding the plan's job id. */
+export function topologyResult({ epoch, staged, plan, preview, ended }: TopologyView): object {
+  return { epoch, staged, plan: plan && { job: jobOf(plan), ...plan }, preview, ended };
+}
+
+/** Builds the JSON result for a dry run, which has no plan id or step. */
+function triedResult(view: TopologyView): object {
+  const { epoch, staged, plan, preview, ended } = view;
+  return { epoch, staged: plan?.changes ?? staged, plan: undefined, preview, ended };
+}
+
+/** Builds the error for a refused plan. `laxer` is a strictness that would allow it, if any. */
+function refusal(blockers: readonly PlanCheck[], laxer: PlanChecks | undefined): KvError {
+  const reasons = blockers.map(({ message }) => message).join('; ');
+  return new KvError('KV_PLAN_REFUSED', `the plan was not started: ${reasons}`, {
+    hints: waysRound(laxer),
+  });
+}
+
+function waysRound(laxer: PlanChecks | undefined): readonly string[] {
+  return ['kv status', ...(laxer === undefined ? [] : [`--checks ${laxer}`])];
+}

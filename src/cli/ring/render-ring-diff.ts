@@ -1,0 +1,111 @@
+import { formatDuration } from '../../stdx/duration.js';
+import { formatShare, UNKNOWN } from '../../stdx/figures.js';
+import { shellQuote } from '../../stdx/shell-words.js';
+import { formatSize } from '../../stdx/size.js';
+import { countOf } from '../../stdx/wording.js';
+import { adviceLines, document, flow } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { renderLongTable } from '../output/many-rows.js';
+import { cleanText } from '../output/show-key.js';
+import type { Column } from '../output/table.js';
+import type { DiffView, Movement, Moves } from './diff-view.js';
+import {
+  copiesChange,
+  frameLines,
+  namespaceArgument,
+  nothingPlanned,
+} from './render-ring-frame.js';
+
+/** Renders the ownership changes of a staged or running plan, grouped by source and destination. */
+export function renderDiff({ frame, moves, otherNamespaces }: DiffView, look: Look): string {
+  const { pending } = frame;
+  if (pending === undefined || moves === undefined) return document(nothingPlanned(frame, look));
+  const copies = copiesChange(frame.copies, pending.copies);
+  const of = namespaceArgument(frame);
+  return document([
+    ...frameLines(frame, look),
+    ...flow(
+      [
+        `becomes ring ${pending.hash}`,
+        countOf(pending.vnodes, 'vnode'),
+        copies === undefined ? '' : look.paint('warn', copies),
+      ],
+      look.width,
+      '  ',
+    ),
+    ...movesLines(moves, look),
+    ...movementLines(moves, look),
+    ...otherNamespaces.map((name) => `also changes namespace ${cleanText(name)}`),
+    ...adviceLines(
+      [
+        ...(moves.movingRanges === 0 ? [] : [`kv ring ranges --moving${of}`]),
+        ...otherNamespaces.slice(0, 1).map((name) => `kv ring diff -n ${shellQuote(name)}`),
+        'kv cluster plan',
+      ],
+      look,
+    ),
+  ]);
+}
+
+/** Summarises data movement: `384 of 512 ranges change owners: 75.0% of the keys, ...`. */
+export function movesLines(moves: Moves, { width }: Look): readonly string[] {
+  const { ranges, movingRanges, movingShare, copiedShare, bytes, ms, bytesPerSecond } = moves;
+  if (movingRanges === 0) return [`all ${countOf(ranges, 'range')} keep their owners`];
+  const made =
+    copiedShare === 0
+      ? 'no data is streamed'
+      : `${formatShare(copiedShare)} of all replicas are streamed`;
+  const isTold = bytes !== undefined && ms !== undefined && bytes > 0;
+  return flow(
+    [
+      `${movingRanges} of ${countOf(ranges, 'range')} ${movingRanges === 1 ? 'changes' : 'change'} owners:`,
+      `${formatShare(movingShare)} of the keys,`,
+      ...(isTold
+        ? [`${made},`, `about ${formatSize(bytes)}:`, timeText(ms, bytesPerSecond)]
+        : [made]),
+    ],
+    width,
+    ' ',
+  );
+}
+
+function timeText(ms: number, bytesPerSecond: number): string {
+  return `at least ${formatDuration(Math.max(1000, ms))} at ${formatSize(bytesPerSecond)}/s`;
+}
+
+/** A line for each group of nodes that lose and gain the same ranges. */
+function movementLines({ movements }: Moves, look: Look): readonly string[] {
+  if (movements.length === 0) return [];
+  return [
+    '',
+    ...renderLongTable(
+      { columns: movementColumns(movements), rank: ({ share }) => share, first: 'the largest' },
+      movements,
+      look,
+    ),
+    '',
+  ];
+}
+
+function movementColumns(movements: readonly Movement[]): readonly Column<Movement>[] {
+  const isTold = movements.some(({ bytes }) => bytes !== undefined);
+  return [
+    { title: 'FROM', cell: ({ from }) => ownersText(from) },
+    { title: 'TO', cell: ({ to }) => ownersText(to) },
+    { title: 'RANGES', align: 'right', cell: ({ ranges }) => String(ranges) },
+    { title: 'SHARE', align: 'right', cell: ({ share }) => formatShare(share) },
+    ...(isTold
+      ? [
+          {
+            title: 'BYTES',
+            align: 'right' as const,
+            cell: ({ bytes }: Movement) => (bytes === undefined ? UNKNOWN : formatSize(bytes)),
+          },
+        ]
+      : []),
+  ];
+}
+
+function ownersText(names: readonly string[]): string {
+  return names.length === 0 ? UNKNOWN : names.join(' ');
+}

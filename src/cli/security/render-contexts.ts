@@ -1,0 +1,57 @@
+import { basename } from 'node:path';
+import { adviceLines, document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { cleanText } from '../output/show-key.js';
+import { renderTable, type Column } from '../output/table.js';
+import type { Contexts } from './contexts.js';
+
+/** Returns a context as the commands print it. @throws KvError KV_USAGE if it is unknown */
+export function contextView(contexts: Contexts, name: string) {
+  const { endpoints, ca, cert, user, ...files } = contexts.named(name);
+  const { 'cert-key': certKey, 'password-file': passwordFile } = files;
+  return {
+    name,
+    current: name === contexts.current,
+    endpoints,
+    ca,
+    cert,
+    certKey,
+    user,
+    passwordFile,
+  };
+}
+
+type ContextView = ReturnType<typeof contextView>;
+
+const COLUMNS: readonly Column<ContextView>[] = [
+  { title: 'CURRENT', cell: ({ current }) => (current ? '*' : '') },
+  { title: 'NAME', cell: ({ name }) => name },
+  { title: 'TLS', cell: ({ ca }) => (ca === undefined ? 'no' : 'yes') },
+  {
+    title: 'LOGIN',
+    cell: ({ user, cert = '-' }) => (user === undefined ? basename(cert) : `${user} (password)`),
+  },
+  { title: 'ENDPOINTS', cell: ({ endpoints }) => endpoints.join(',') },
+];
+
+export function renderContexts(views: readonly ContextView[], look: Look): string {
+  if (views.length > 0) return document(renderTable(COLUMNS, views, look));
+  return document(['no contexts', ...adviceLines(['kv help context add'], look)]);
+}
+
+export function renderContext(view: ContextView, look: Look): string {
+  const rows = Object.entries({
+    endpoints: view.endpoints.join(','),
+    ca: view.ca ?? 'none: connections are not encrypted',
+    cert: view.cert,
+    'cert-key': view.certKey,
+    user: view.user,
+    'password-file': view.passwordFile,
+  });
+  return document([
+    look.paint('bold', view.name) + (view.current ? ' (current)' : ''),
+    ...rows.flatMap(([key, text]) =>
+      text === undefined ? [] : `  ${key.padEnd(15)}${cleanText(text)}`,
+    ),
+  ]);
+}

@@ -1,0 +1,181 @@
+import type { NodeView } from '../../core/views/node-views.js';
+import {
+  anonymousHosts,
+  securityReports,
+  securitySummary,
+  someOf,
+  type AuthorityUse,
+} from '../../core/views/security-summary.js';
+import type { AnonymousClient, SecurityReport } from '../../core/views/security-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import { UNKNOWN } from '../../stdx/figures.js';
+import { shellQuote } from '../../stdx/shell-words.js';
+import { countOf } from '../../stdx/wording.js';
+import { nodeRole } from '../node/render-node-state.js';
+import { adviceLines, document, flow } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { fewOf, isTooLong, renderLongTable, SUMMARY_ROWS } from '../output/many-rows.js';
+import { cleanText } from '../output/show-key.js';
+import { renderTable, type Column } from '../output/table.js';
+import { wrapText } from '../output/text-width.js';
+
+const MEANINGS: ReadonlyMap<string, string> = new Map([
+  ['off', 'nodes talk in plain, and clients need no login'],
+  ['optional', 'nodes use TLS, but plain connections are accepted'],
+  ['required', 'every connection needs TLS, and every client a login'],
+]);
+
+/** Renders the stage, each node's certificate, the authorities and the anonymous clients. */
+export function renderSecurity(view: StatusView, look: Look): string {
+  const { stage, authorities, anonymousClients } = securitySummary(view.nodes);
+  const title = `${cleanText(view.cluster)}  stage ${stageText(stage, look)}`;
+  const sections = [
+    flow([title, MEANINGS.get(stage) ?? ''], look.width, ': '),
+    renderLongTable(
+      { columns: NODE_COLUMNS, rank: exposure, first: 'the least secure' },
+      view.nodes,
+      look,
+    ),
+    authorities.length === 0 ? [] : renderTable(AUTHORITY_COLUMNS, authorities, look),
+    anonymousLines(anonymousClients, look),
+    stage === 'required' ? [] : nextSteps(view, look),
+  ];
+  return sections
+    .filter((lines) => lines.length > 0)
+    .map(document)
+    .join('\n');
+}
+
+/** The security lines of `kv status`. A cluster without certificates has none. */
+export function securityLines({ nodes }: StatusView, look: Look): readonly string[] {
+  const summary = securitySummary(nodes);
+  const { stage, authorities, anonymousConnections: count } = summary;
+  if (authorities.length === 0) return [];
+  const anonymous =
+    count === 0 ? '' : `${countOf(count, 'anonymous connection')} from ${anonymousHosts(summary)}`;
+  const uses = authorities.map(
+    (use) =>
+      `authority ${use.name}: ${countOf(use.nodes.length, 'node')}, ${countOf(use.connections, 'connection')}`,
+  );
+  const parts = [anonymous, ...(uses.length > 1 ? uses : [])].map(cleanText);
+  return flow([`security: ${stageText(stage, look)}`, ...parts], look.width);
+}
+
+export function anonymousLines(clients: readonly AnonymousClient[], look: Look): readonly string[] {
+  return clients.length === 0 ? [] : renderTable(CLIENT_COLUMNS, clients, look);
+}
+
+export function renderStageChange(
+  {
+    from,
+    stage,
+    dryRun,
+  }: { readonly from: string; readonly stage: string; readonly dryRun: boolean },
+  look: Look,
+): string {
+  if (from === stage) return `The stage is already ${stage}.\n`;
+  if (dryRun) return `The cluster is ready for stage ${stage}. Nothing was changed.\n`;
+  const lines = [`The stage is now ${stage}: ${MEANINGS.get(stage) ?? ''}.`];
+  if (stage === 'required')
+    lines.push("/metrics needs a user's certificate, unless --metrics-access is open.");
+  const next = stage === 'optional' ? ['kv security status'] : [];
+  return document([
+    ...lines.flatMap((line) => wrapText(line, look.width)),
+    ...adviceLines(next, look),
+  ]);
+}
+
+export function renderRevoked(
+  { node, member }: { readonly node: string; readonly member: boolean },
+  look: Look,
+): string {
+  const next = member ? 'Issue and install a new one.' : 'No member has that name.';
+  return document([
+    ...flow([`Revoked the certificates of ${node}.`, next], look.width, ' '),
+    ...adviceLines(member ? [`kv cert node ${node}`] : [], look),
+  ]);
+}
+
+function stageText(stage: string, { paint }: Look): string {
+  return paint(stage === 'required' ? 'ok' : 'warn', cleanText(stage));
+}
+
+function exposure({ report }: NodeView): number {
+  const security = report?.security;
+  if (security?.certificate === undefined) return report === undefined ? 1 : 3;
+  return security.plainPeers.length + security.anonymousConnections > 0 ? 2 : 0;
+}
+
+function nextSteps({ cluster, nodes }: StatusView, look: Look): readonly string[] {
+  const answered = nodes.filter(({ report }) => report !== undefined);
+  if (answered.some(({ report }) => report?.security === undefined))
+    return ['Some nodes are too old for TLS.', ...adviceLines(['kv cluster upgrade'], look)];
+  const lacking = answered.filter(({ report }) => report?.security?.certificate === undefined);
+  const commands = [
+    ...(lacking.length === answered.length ? [`kv cert init --name ${cluster}`] : []),
+    ...lacking
+      .slice(0, isTooLong(lacking.length, look) ? SUMMARY_ROWS : undefined)
+      .map(({ name, address }) => `kv cert node ${name} ${shellQuote(hostOf(address))}`),
+    'kv security stage required',
+  ];
+  const places = securityReports(lacking).map(({ name, directory }) =>
+    cleanText(`${name} needs a certificate in ${directory}`),
+  );
+  return [
+    ...fewOf(
+      places.map((line) => [line]),
+      look,
+    ),
+    ...adviceLines(commands, look),
+  ];
+}
+
+function hostOf(address: string): string {
+  return address.replaceAll(/^\[|\]?:\d+$/g, '');
+}
+
+function dayOf(atMs: number): string {
+  return new Date(atMs).toISOString().slice(0, 10);
+}
+
+function reported(title: string, cell: (report: SecurityReport) => string): Column<NodeView> {
+  return {
+    title,
+    cell: ({ report }) => (report?.security === undefined ? UNKNOWN : cell(report.security)),
+  };
+}
+
+function issuerOf({ certificate, authorities }: SecurityReport): string {
+  return (
+    authorities.find(({ fingerprint }) => fingerprint === certificate?.authority)?.name ?? UNKNOWN
+  );
+}
+
+const NODE_COLUMNS: readonly Column<NodeView>[] = [
+  { title: 'NODE', cell: ({ name }) => name },
+  { title: 'STATE', cell: ({ state }) => state, role: nodeRole },
+  reported('STAGE', ({ stage }) => stage),
+  reported('CERTIFICATE', ({ certificate }) =>
+    certificate === undefined ? 'none' : `until ${dayOf(certificate.expiresAtMs)}`,
+  ),
+  { ...reported('CLIENTS', (report) => String(report.clientConnections)), align: 'right', drop: 1 },
+  { ...reported('ANONYMOUS', (report) => String(report.anonymousConnections)), align: 'right' },
+  reported('PLAIN PEERS', ({ plainPeers }) => someOf(plainPeers) || 'none'),
+  { ...reported('AUTHORITY', issuerOf), wide: true },
+  { ...reported('DIRECTORY', ({ directory }) => directory), wide: true },
+];
+
+const AUTHORITY_COLUMNS: readonly Column<AuthorityUse>[] = [
+  { title: 'AUTHORITY', cell: ({ name }) => name },
+  { title: 'EXPIRES', cell: ({ expiresAtMs }) => dayOf(expiresAtMs), drop: 1 },
+  { title: 'TRUSTED BY', cell: ({ trustedBy }) => countOf(trustedBy.length, 'node') },
+  { title: 'NODES', cell: ({ nodes }) => String(nodes.length), align: 'right' },
+  { title: 'CONNECTIONS', cell: ({ connections }) => String(connections), align: 'right' },
+  { title: 'SHA-256', cell: ({ fingerprint }) => fingerprint, wide: true },
+];
+
+const CLIENT_COLUMNS: readonly Column<AnonymousClient>[] = [
+  { title: 'ANONYMOUS CLIENT', cell: ({ host }) => host },
+  { title: 'TLS', cell: ({ tls }) => (tls ? 'yes' : 'no') },
+  { title: 'CONNECTIONS', cell: ({ connections }) => String(connections), align: 'right' },
+];

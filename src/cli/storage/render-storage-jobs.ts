@@ -1,0 +1,123 @@
+import type { StorageJobView } from '../../core/views/storage-views.js';
+import { hex32 } from '../../stdx/bytes.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { formatShare, UNKNOWN } from '../../stdx/figures.js';
+import { formatSize } from '../../stdx/size.js';
+import { document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { fewOf, isTooLong, renderLongTable } from '../output/many-rows.js';
+import { cleanText } from '../output/show-key.js';
+import type { Column } from '../output/table.js';
+import { wrapText } from '../output/text-width.js';
+
+const BAR = 24;
+
+/**
+ * Formats a job's progress as one line: `n1 compact [#####.....]  1.2 GiB of 4.0 GiB  30%  eta 2m`.
+ */
+export function progressOf(job: StorageJobView): string {
+  const { node, kind, totalBytes, doneBytes, parts, doneParts } = job;
+  if (parts === 0) return `${node} ${kind} starting`;
+  const share = shareOf(job);
+  const full = Math.floor(share * BAR);
+  const bar = '#'.repeat(full) + '.'.repeat(BAR - full);
+  const of =
+    totalBytes === 0
+      ? `${doneParts} of ${parts} parts`
+      : `${formatSize(doneBytes)} of ${formatSize(totalBytes)}`;
+  return `${node} ${kind} [${bar}]  ${of}  ${Math.floor(share * 100)}%${etaOf(job, share)}`;
+}
+
+function etaOf({ tookMs }: StorageJobView, share: number): string {
+  return share < 0.02 ? '' : `  eta ${formatDuration((tookMs * (1 - share)) / share)}`;
+}
+
+function shareOf({ totalBytes, doneBytes, parts, doneParts }: StorageJobView): number {
+  if (totalBytes > 0) return Math.min(1, doneBytes / totalBytes);
+  return parts === 0 ? 0 : doneParts / parts;
+}
+
+/** Renders jobs of one kind, one row per node. */
+export function renderJobs(jobs: readonly StorageJobView[], look: Look): string {
+  const failures = jobs.flatMap(({ node, reason }) => (reason === '' ? [] : `${node}: ${reason}`));
+  return document([
+    ...renderLongTable(
+      {
+        columns: COLUMNS,
+        rank: ({ state }) => Number(state === 'running') + 2 * Number(state === 'failed'),
+        first: 'failed and running jobs',
+      },
+      jobs,
+      look,
+    ),
+    ...fewOf(
+      failures.map((line) => failureLines(line, look)),
+      look,
+    ),
+  ]);
+}
+
+/** How a command words the outcomes of its jobs. */
+export interface OutcomeWording {
+  readonly lines: (job: StorageJobView) => readonly string[];
+  readonly isGood: (job: StorageJobView) => boolean;
+  /** One line for all good jobs. */
+  readonly summary: (jobs: readonly StorageJobView[]) => string;
+}
+
+/** Renders each node's outcome. In a long list, the good ones become a single line at the end. */
+export function renderOutcomes(
+  jobs: readonly StorageJobView[],
+  look: Look,
+  { lines, isGood, summary }: OutcomeWording,
+): string {
+  const shown = isTooLong(jobs.length, look)
+    ? [...fewOf(jobs.filter((job) => !isGood(job)).map(lines), look), summary(jobs.filter(isGood))]
+    : jobs.flatMap(lines);
+  return shown.map((line) => `${line}\n`).join('');
+}
+
+function failureLines(text: string, { width, paint }: Look): readonly string[] {
+  const [first, ...rest] = wrapText(cleanText(text), width - 2);
+  return ['', `${paint('bad', 'x')} ${first ?? ''}`, ...rest.map((line) => `  ${line}`)];
+}
+
+const COLUMNS: readonly Column<StorageJobView>[] = [
+  { title: 'NODE', cell: ({ node }) => node },
+  { title: 'STATE', cell: stateOf, role: roleOf },
+  { title: 'RANGE', cell: rangeOf, drop: 3 },
+  { title: 'DONE', align: 'right', cell: doneOf },
+  {
+    title: 'TOOK',
+    align: 'right',
+    cell: ({ state, tookMs }) => (state === 'none' ? UNKNOWN : formatDuration(tookMs)),
+    drop: 1,
+  },
+  {
+    title: 'BEFORE',
+    align: 'right',
+    cell: ({ beforeBytes }) => sizeOf(beforeBytes),
+    drop: 2,
+  },
+  { title: 'AFTER', align: 'right', cell: ({ afterBytes }) => sizeOf(afterBytes), drop: 2 },
+];
+
+function stateOf({ state }: StorageJobView): string {
+  return state === 'none' ? 'never' : state;
+}
+
+function roleOf({ state }: StorageJobView): 'bad' | 'info' | undefined {
+  return state === 'failed' ? 'bad' : state === 'running' ? 'info' : undefined;
+}
+
+function rangeOf({ range }: StorageJobView): string {
+  return range === undefined ? 'all' : `0x${hex32(range.start)}..0x${hex32(range.end)}`;
+}
+
+function doneOf(job: StorageJobView): string {
+  return job.state === 'none' ? UNKNOWN : formatShare(job.state === 'done' ? 1 : shareOf(job));
+}
+
+function sizeOf(bytes: number): string {
+  return bytes === 0 ? UNKNOWN : formatSize(bytes);
+}

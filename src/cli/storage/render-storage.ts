@@ -1,0 +1,240 @@
+import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.js';
+import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
+import {
+  migrationText,
+  rebuiltText,
+  stuckText,
+  type LogFigures,
+} from '../../core/views/log-views.js';
+import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
+import type { ScrubView, ShardView, StorageView } from '../../core/views/storage-views.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { formatCount, formatShare, UNKNOWN } from '../../stdx/figures.js';
+import { formatSize } from '../../stdx/size.js';
+import { document, flow } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { fewOf, renderLongTable } from '../output/many-rows.js';
+import { cleanText } from '../output/show-key.js';
+import { renderTable, type Column } from '../output/table.js';
+import { wrapText } from '../output/text-width.js';
+import { progressOf } from './render-storage-jobs.js';
+
+/** One of a node's stores. */
+interface Row extends ShardView {
+  readonly view: StorageView;
+  readonly nowMs: number;
+}
+
+/**
+ * Renders one row per store, followed by any problems. For a single node, also shows the levels.
+ */
+export function renderStorage(views: readonly StorageView[], look: Look, nowMs: number): string {
+  const rows = views.flatMap((view) => view.shards.map((shard) => ({ ...shard, view, nowMs })));
+  const levels = views.length === 1 || look.wide ? rows : [];
+  return document([
+    ...renderLongTable(
+      { columns: COLUMNS, rank: fullness, first: 'the fullest disks' },
+      rows,
+      look,
+    ),
+    ...levels.flatMap((row) => ['', ...levelLines(row, look)]),
+    ...withGap(
+      fewOf(
+        views.map((view) => pinnedLines(view, look)),
+        look,
+      ),
+    ),
+    ...withGap(
+      fewOf(
+        rows.map((row) => troubleLines(row, look)),
+        look,
+      ),
+    ),
+    ...withGap(
+      fewOf(
+        views.flatMap(({ jobs }) =>
+          jobs.filter(isRunning).map((job) => wrapText(progressOf(job), look.width)),
+        ),
+        look,
+      ),
+    ),
+  ]);
+}
+
+function fullness({ view }: Row): number {
+  return -(view.diskFreeBytes ?? Number.MAX_SAFE_INTEGER);
+}
+
+const NOTABLE_BYTES = 1024 * 1024;
+
+function pinnedLines({ node, pinned }: StorageView, { width }: Look): readonly string[] {
+  // Every node has a few audit records, which are not worth a line.
+  if (pinnedBytes(pinned) < NOTABLE_BYTES) return [];
+  const text = `${node} also holds ${formatSize(pinnedBytes(pinned))}: ${pinnedTexts(pinned).join(', ')}`;
+  return wrapText(cleanText(text), width - 2).map((line, at) => (at === 0 ? line : `  ${line}`));
+}
+
+function withGap(lines: readonly string[]): readonly string[] {
+  return lines.length === 0 ? [] : ['', ...lines];
+}
+
+function isRunning({ state }: { readonly state: string }): boolean {
+  return state === 'running';
+}
+
+const COLUMNS: readonly Column<Row>[] = [
+  { title: 'NODE', cell: ({ view }) => view.node },
+  { title: 'SHARD', cell: ({ name }) => name, wide: true },
+  { title: 'LOAD', align: 'right', cell: ({ loadBytes }) => formatSize(loadBytes) },
+  {
+    title: 'LOG',
+    align: 'right',
+    cell: ({ log }) => (log === undefined ? UNKNOWN : formatSize(log.bytes)),
+  },
+  {
+    title: 'GARBAGE',
+    align: 'right',
+    cell: ({ log }) => (log === undefined ? UNKNOWN : formatShare(garbageShare(log))),
+    role: ({ log }) => (log !== undefined && log.stuckSegments > 0 ? 'warn' : undefined),
+    drop: 1,
+  },
+  { title: 'TABLES', align: 'right', cell: ({ levels }) => formatSize(sum(levels, 'bytes')) },
+  { title: 'FILES', align: 'right', cell: ({ levels }) => String(sum(levels, 'files')), drop: 4 },
+  { title: 'W AMP', align: 'right', cell: amplificationOf },
+  {
+    title: 'DELETES',
+    align: 'right',
+    cell: ({ tombstoneShare }) =>
+      tombstoneShare === undefined ? UNKNOWN : formatShare(tombstoneShare),
+  },
+  {
+    title: 'DISK FREE',
+    align: 'right',
+    cell: ({ view: { diskFreeBytes } }) =>
+      diskFreeBytes === undefined ? UNKNOWN : formatSize(diskFreeBytes),
+    role: ({ view }) => (view.writesRefused === '' ? undefined : 'bad'),
+  },
+  {
+    title: 'RESERVE',
+    align: 'right',
+    cell: ({ view }) => formatSize(view.diskReserveBytes),
+    drop: 3,
+  },
+  { title: 'SCRUB', cell: ({ scrub, nowMs }) => scrubOf(scrub, nowMs), drop: 2 },
+];
+
+function garbageShare({ bytes, neededBytes }: LogFigures): number {
+  return bytes === 0 ? 0 : (bytes - neededBytes) / bytes;
+}
+
+function amplificationOf({ writeAmplification }: Row): string {
+  return writeAmplification === undefined ? UNKNOWN : `${writeAmplification.toFixed(1)}x`;
+}
+
+function scrubOf({ progress, endedAtMs }: ScrubView, nowMs: number): string {
+  const last =
+    endedAtMs === undefined ? '' : `, last pass ${formatDuration(nowMs - endedAtMs)} ago`;
+  return progress === 1 ? `read${last}` : `${formatShare(progress)} read${last}`;
+}
+
+interface LevelRow {
+  readonly level: string;
+  readonly files: number;
+  readonly bytes: number;
+  readonly readBytes: number;
+  readonly writtenBytes: number;
+}
+
+function levelLines(
+  { levels, memoryBytes, writtenBytes, log, ...row }: Row,
+  look: Look,
+): readonly string[] {
+  const memory = { level: 'memory', files: 0, bytes: memoryBytes, readBytes: 0 };
+  const rows: readonly LevelRow[] = [
+    ...(log === undefined ? [] : [logRow(log)]),
+    { ...memory, writtenBytes: log?.indexedBytes ?? writtenBytes },
+    ...levels.map((level) => ({ ...level, level: String(level.level) })),
+  ];
+  const { scrub, sequence, nowMs } = row;
+  return [
+    ...renderTable(LEVEL_COLUMNS, rows, look),
+    '',
+    ...flow(
+      [
+        ...(log === undefined ? [] : logFacts(log)),
+        `batch ${sequence}`,
+        `scrub: ${scrubOf(scrub, nowMs)}`,
+        `scrubbed since startup: ${formatCount(scrub.records)} records, ${formatCount(scrub.rotten)} corrupt`,
+      ],
+      look.width,
+    ),
+  ];
+}
+
+/** The record log holds the values; the levels hold their locations. */
+function logRow({ segments, bytes, movedBytes, writtenBytes }: LogFigures): LevelRow {
+  return { level: 'log', files: segments, bytes, readBytes: movedBytes, writtenBytes };
+}
+
+function logFacts({
+  neededBytes,
+  movedBytes,
+  freedBytes,
+  freedSegments,
+}: LogFigures): readonly string[] {
+  return [
+    `log: ${formatSize(neededBytes)} live`,
+    `freed since startup: ${formatSize(freedBytes)} in ${formatCount(freedSegments)} segments`,
+    `relocated: ${formatSize(movedBytes)}`,
+  ];
+}
+
+const LEVEL_COLUMNS: readonly Column<LevelRow>[] = [
+  { title: 'LEVEL', cell: ({ level }) => level },
+  { title: 'FILES', align: 'right', cell: ({ files }) => String(files) },
+  { title: 'SIZE', align: 'right', cell: ({ bytes }) => formatSize(bytes) },
+  { title: 'READ', align: 'right', cell: ({ readBytes }) => formatSize(readBytes) },
+  { title: 'WRITTEN', align: 'right', cell: ({ writtenBytes }) => formatSize(writtenBytes) },
+];
+
+function troubleLines(
+  { view, scrub, rotten, gridComplete, log }: Row,
+  { width, paint }: Look,
+): readonly string[] {
+  const { node, writesRefused, recovery } = view;
+  const lines: (readonly ['bad' | 'warn', string])[] = [];
+  if (writesRefused !== '')
+    lines.push(['bad', `${node} rejects writes: ${cleanText(writesRefused)}`]);
+  if (recovery !== undefined) lines.push(['bad', `${node} ${recoveryText(recovery)}`]);
+  const forGood = recovery === undefined ? '' : lostForGoodText(recovery);
+  if (forGood !== '') lines.push(['bad', `${node}: ${cleanText(forGood)}`]);
+  if (scrub.unreadable > 0) lines.push(['bad', `${node} ${unreadableText(scrub.unreadable, log)}`]);
+  if (rotten.rotten > 0)
+    lines.push([rotten.unhealed > 0 ? 'bad' : 'warn', `${node} ${corruptionText(rotten)}`]);
+  if (log !== undefined) lines.push(...logTrouble(node, log));
+  if (!gridComplete)
+    lines.push([
+      'warn',
+      `${node} is still building its hash tree: repair starts when it is complete`,
+    ]);
+  return lines.flatMap(([role, text]) => {
+    const [first, ...rest] = wrapText(text, width - 2);
+    return [
+      `${paint(role, role === 'bad' ? 'x' : '!')} ${first ?? ''}`,
+      ...rest.map((line) => `  ${line}`),
+    ];
+  });
+}
+
+function logTrouble(node: string, log: LogFigures): readonly (readonly ['warn', string])[] {
+  const texts = [
+    log.stuckSegments > 0 ? stuckText(log) : '',
+    log.rebuilt === undefined ? '' : rebuiltText(cleanText(log.rebuilt)),
+    log.migration === undefined ? '' : migrationText(log.migration),
+  ];
+  return texts.filter((text) => text !== '').map((text) => ['warn', `${node} ${text}`]);
+}
+
+function sum(levels: ShardView['levels'], figure: 'bytes' | 'files'): number {
+  return levels.reduce((all, level) => all + level[figure], 0);
+}

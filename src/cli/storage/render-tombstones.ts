@@ -1,0 +1,127 @@
+import type {
+  HeldRange,
+  NamespaceTombstones,
+  TombstonesView,
+} from '../../core/views/storage-views.js';
+import { hex32 } from '../../stdx/bytes.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { formatCount, UNKNOWN } from '../../stdx/figures.js';
+import { document } from '../output/lines.js';
+import type { Look } from '../output/look.js';
+import { renderLongTable } from '../output/many-rows.js';
+import { renderTable, type Column } from '../output/table.js';
+
+type Row = NamespaceTombstones & Pick<TombstonesView, 'node' | 'atMs' | 'graceMs'>;
+type RangeRow = HeldRange & Pick<TombstonesView, 'atMs' | 'graceMs'>;
+
+/** Number of ranges to show. */
+const RANGES = 5;
+
+/**
+ * Renders tombstone counts per node and namespace. For a single node, also shows the ranges with
+ * the lowest purge watermarks.
+ */
+export function renderTombstones(views: readonly TombstonesView[], look: Look): string {
+  const all = views.map(({ node, atMs, graceMs, namespaces }) =>
+    namespaces.map((one) => ({ ...one, node, atMs, graceMs })),
+  );
+  const rows = all.flatMap((ofNode) => (look.wide ? ofNode : withDeletes(ofNode)));
+  const ranges = views.length === 1 || look.wide ? rows : [];
+  return document([
+    ...renderLongTable(
+      { columns: COLUMNS, rank: ({ tombstones }) => tombstones, first: 'the most tombstones' },
+      rows,
+      look,
+    ),
+    ...leftOut(all.flat().length - rows.length, look),
+    ...ranges.flatMap((row) => ['', ...rangeLines(row, look)]),
+  ]);
+}
+
+/**
+ * Keeps the namespaces that may have tombstones, and at least one row so that every node appears.
+ */
+function withDeletes(rows: readonly Row[]): readonly Row[] {
+  const kept = rows.filter(({ tombstones, isCounted }) => tombstones > 0 || !isCounted);
+  return kept.length === 0 ? rows.slice(0, 1) : kept;
+}
+
+function leftOut(count: number, { paint }: Look): readonly string[] {
+  if (count === 0) return [];
+  const rows = count === 1 ? '1 row' : `${count} rows`;
+  return [paint('dim', `${rows} without tombstones hidden: use -o wide`)];
+}
+
+const COLUMNS: readonly Column<Row>[] = [
+  { title: 'NODE', cell: ({ node }) => node },
+  { title: 'NAMESPACE', cell: ({ namespace }) => namespace },
+  {
+    title: 'TOMBSTONES',
+    align: 'right',
+    cell: ({ tombstones, isCounted }) => `${isCounted ? '' : '>='}${formatCount(tombstones)}`,
+  },
+  {
+    title: 'OLDEST',
+    align: 'right',
+    cell: ({ oldestMs, atMs }) =>
+      oldestMs === undefined ? UNKNOWN : formatDuration(Math.max(0, atMs - oldestMs)),
+    drop: 2,
+  },
+  { title: 'WATERMARK AGE', align: 'right', cell: floorAge, drop: 1 },
+  {
+    title: 'UNSET',
+    align: 'right',
+    cell: ({ slots, slotsAtZero }) =>
+      slots === 0 ? UNKNOWN : `${Math.round((slotsAtZero / slots) * 100)}%`,
+    drop: 3,
+  },
+  { title: 'HELD BACK BY', cell: heldBack },
+];
+
+/**
+ * Formats a purge watermark's age. All owners have every write up to the watermark, so older
+ * tombstones are purged.
+ */
+function floorAge({ floorMs, atMs }: { readonly floorMs: number; readonly atMs: number }): string {
+  return floorMs === 0 ? 'none' : formatDuration(Math.max(0, atMs - floorMs));
+}
+
+function heldBack({ ranges, graceMs, atMs }: Row): string {
+  const [first] = ranges;
+  return first === undefined ? UNKNOWN : reasonOf({ ...first, graceMs, atMs });
+}
+
+function reasonOf({ heldBy, away, graceMs }: RangeRow): string {
+  switch (heldBy) {
+    case 'owner-away':
+      return `${away.join(' ')} not up`;
+    case 'not-repaired':
+      return 'not repaired yet';
+    case 'grace':
+      return `grace period ${formatDuration(graceMs)}`;
+  }
+}
+
+function rangeLines({ ranges, atMs, graceMs }: Row, look: Look): readonly string[] {
+  const shown = look.wide ? ranges : ranges.slice(0, RANGES);
+  return renderTable(
+    RANGE_COLUMNS,
+    shown.map((range) => ({ ...range, atMs, graceMs })),
+    look,
+  );
+}
+
+const RANGE_COLUMNS: readonly Column<RangeRow>[] = [
+  { title: 'LOWEST WATERMARKS', cell: ({ start, end }) => `0x${hex32(start)}..0x${hex32(end)}` },
+  { title: 'RANGES', align: 'right', cell: ({ ranges }) => String(ranges), drop: 2 },
+  { title: 'OWNERS', cell: ({ owners }) => owners.join(' ') },
+  { title: 'AGE', align: 'right', cell: floorAge },
+  {
+    title: 'REPAIRED',
+    align: 'right',
+    cell: ({ repairedAtMs, atMs }) =>
+      repairedAtMs === undefined ? UNKNOWN : formatDuration(Math.max(0, atMs - repairedAtMs)),
+    drop: 1,
+  },
+  { title: 'HELD BACK BY', cell: reasonOf },
+];

@@ -1,0 +1,161 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Flags } from '@oclif/core';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { StorageJobRequest, StorageJobView } from '../../core/views/storage-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import { namesText } from '../../stdx/wording.js';
+import { ClientCommand, type ConnectionFlags } from '../client-command.js';
+import { askEach, askNodes, type AskedNode, type NodeAnswers } from '../each-node.js';
+import { Interrupted } from '../errors/exit-codes.js';
+import { missingWarnings, type Facts } from '../output/envelope.js';
+import { Progress } from '../sim/progress.js';
+import { progressOf } from './render-storage-jobs.js';
+import { tokenRangeFlag } from './token-range.js';
+
+/** Limits a command to one node. */
+export const NODE_FLAG = {
+  node: Flags.string({ helpValue: 'NODE', summary: 'only this node (name or id)' }),
+};
+
+/** Limits a command to a token range. */
+export const RANGE_FLAG = {
+  range: tokenRangeFlag({
+    summary:
+      'only this token range, such as 0x6b210000..0x6b44a000; the end is exclusive, and 5..3 wraps around the ring',
+  }),
+};
+
+/** Sets how many nodes run a job at the same time. */
+export const PARALLEL_FLAG = {
+  parallel: Flags.integer({
+    helpValue: 'N',
+    min: 1,
+    max: LIMITS.adminForwards,
+    summary: `nodes to work on at a time [default: 1, or ${VIEW_LIMITS.nodesAtOnce} above ${VIEW_LIMITS.completeMembers} members]`,
+  }),
+};
+
+interface JobFlags extends ConnectionFlags {
+  readonly parallel?: number | undefined;
+  readonly node?: string | undefined;
+}
+
+/** A command that contacts each node about its own storage. */
+export abstract class StorageCommand extends ClientCommand {
+  /** Runs a job on all nodes, a few at a time, or only on the named node, and prints progress. */
+  protected async work(
+    flags: JobFlags,
+    request: Pick<StorageJobRequest, 'kind' | 'range'>,
+    onInterrupt: (nodes: string, count: number) => string,
+  ): Promise<NodeAnswers<StorageJobView>> {
+    const progress = new Progress(
+      process.stderr,
+      () => performance.now(),
+      (text) => (this.wantsJson || this.quiet ? Promise.resolve() : this.output.note(text)),
+    );
+    const working = new Set<string>();
+    try {
+      return await this.withClient(flags, async (client, signal) => {
+        const status = await client.status();
+        const isLarge = status.nodes.length > VIEW_LIMITS.completeMembers;
+        const atOnce = flags.parallel ?? (isLarge ? VIEW_LIMITS.nodesAtOnce : 1);
+        const total = status.nodes.filter(({ report }) => report !== undefined).length;
+        const isCounted = flags.node === undefined && (isLarge || atOnce > 1);
+        let ended = 0;
+        const seen = async (job: StorageJobView): Promise<void> => {
+          // One line follows the job that started first.
+          if (job.node !== [...working][0]) return;
+          const count = isCounted ? `${ended}/${total} nodes  ` : '';
+          await progress.say(() => `${count}${progressOf(job)}`);
+        };
+        const asked = { among: status.nodes, name: flags.node, atOnce };
+        const found = await askEach(asked, async ({ name, endpoint }) => {
+          if (signal.aborted) throw new Interrupted();
+          working.add(name);
+          const ask = (action: StorageJobRequest['action']): Promise<StorageJobView> =>
+            client.askNode(endpoint, (node, ms) => node.storageJob({ ...request, action }, ms));
+          return await followJob({ range: request.range, ask }, signal, seen).finally(() => {
+            if (!signal.aborted) working.delete(name);
+            ended += 1;
+          });
+        });
+        return { status, ...found };
+      });
+    } catch (error) {
+      await progress.end();
+      // No job can be running before the first node is contacted.
+      if (error instanceof Interrupted && working.size > 0)
+        await this.note(onInterrupt(namesText([...working]), working.size));
+      throw error;
+    } finally {
+      await progress.end();
+    }
+  }
+
+  /** Sends a quick request to every node, or only to the named node. */
+  protected async askEach<T>(
+    flags: JobFlags,
+    ask: (node: AskedNode, client: Parameters<typeof askNodes>[0]) => Promise<T>,
+  ): Promise<NodeAnswers<T>> {
+    return await this.withClient(flags, (client) =>
+      askNodes(client, flags.node, (node) => ask(node, client)),
+    );
+  }
+
+  /** Builds the result fields shared by storage commands. */
+  protected factsOf(
+    { status, missing }: Omit<NodeAnswers<unknown>, 'answers'>,
+    result: object,
+  ): Facts {
+    return {
+      cluster: status.cluster,
+      viewedFrom: status.viewedFrom,
+      result,
+      partial: missing,
+      warnings: missingWarnings(missing),
+    };
+  }
+}
+
+const ASK_MS = 300;
+
+/** A job's token range and the function that sends its requests. */
+interface FollowedJob extends Pick<StorageJobRequest, 'range'> {
+  readonly ask: (action: StorageJobRequest['action']) => Promise<StorageJobView>;
+}
+
+/**
+ * Starts a job and polls until it finishes.
+ * @throws KvError, KV_NOT_READY if the node is running the job on another range, Interrupted on
+ * abort
+ */
+export async function followJob(
+  { range, ask }: FollowedJob,
+  signal: AbortSignal,
+  seen: (job: StorageJobView) => Promise<void>,
+): Promise<StorageJobView> {
+  for (let action: StorageJobRequest['action'] = 'start'; ; action = 'status') {
+    if (signal.aborted) throw new Interrupted();
+    const job = await ask(action);
+    refuseOther(job, range);
+    if (job.state !== 'running') return job;
+    await seen(job);
+    await sleep(ASK_MS);
+  }
+}
+
+/**
+ * Rejects a job for a different range. Older nodes return any running job, and another job may have
+ * started after ours finished.
+ */
+function refuseOther(
+  { node, kind, state, range: at }: StorageJobView,
+  range: StorageJobRequest['range'],
+): void {
+  if (state === 'none' || (at?.start === range?.start && at?.end === range?.end)) return;
+  throw new KvError(
+    'KV_NOT_READY',
+    `${node} is running a ${kind} job on another range: try again later`,
+  );
+}
