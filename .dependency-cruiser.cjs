@@ -2,18 +2,21 @@
  * Layer rules: which layers may import each other, and where each package may be used. See
  * docs/architecture.md.
  *
- * Imports go one way: stdx < core < env < procedures (the node services) < {io, sim} < {cli,
- * commands}. The client and tui layers are independent of the node.
+ * Imports go one way: stdx < core < env < procedures (the node services) < {io, sim, restore} <
+ * {cli, commands}. The host, client and tui layers are independent of the node.
  */
 const layers = {
   stdx: '^src/stdx/',
   core: '^src/core/',
   env: '^src/env/',
   rpc: '^src/rpc/',
-  procedures: '^src/node/(?!io/)',
+  host: '^src/host/',
+  procedures: '^src/node/(?!(io|backup/io|security/io)/)',
   client: '^src/client/(?!grpc/)',
   clientGrpc: '^src/client/grpc/',
-  io: '^src/node/io/',
+  io: '^src/node/(io|backup/io|security/io)/',
+  restore: '^src/restore/(?!io/)',
+  restoreIo: '^src/restore/io/',
   sim: '^src/sim/',
   generated: '^src/generated/',
   tui: '^src/tui/',
@@ -27,15 +30,29 @@ const allowed = {
   core: ['stdx'],
   env: ['core', 'stdx'],
   rpc: ['generated', 'env', 'core', 'stdx'],
+  host: ['env', 'core', 'stdx'],
   procedures: ['env', 'core', 'stdx'],
   client: ['clientGrpc', 'env', 'core', 'stdx'],
   clientGrpc: ['client', 'rpc', 'generated', 'env', 'core', 'stdx'],
-  io: ['procedures', 'rpc', 'generated', 'env', 'core', 'stdx'],
+  io: ['procedures', 'host', 'rpc', 'generated', 'env', 'core', 'stdx'],
+  restore: ['procedures', 'env', 'core', 'stdx'],
+  restoreIo: ['restore', 'io', 'procedures', 'host', 'env', 'core', 'stdx'],
   sim: ['procedures', 'client', 'env', 'core', 'stdx'],
   generated: [],
   tui: ['client', 'clientGrpc', 'core', 'stdx'],
-  cli: ['client', 'clientGrpc', 'tui', 'io', 'sim', 'env', 'core', 'stdx'],
-  commands: ['cli', 'client', 'clientGrpc', 'tui', 'io', 'sim', 'core', 'stdx'],
+  cli: ['client', 'clientGrpc', 'tui', 'restoreIo', 'io', 'host', 'sim', 'env', 'core', 'stdx'],
+  commands: [
+    'cli',
+    'client',
+    'clientGrpc',
+    'tui',
+    'restoreIo',
+    'io',
+    'host',
+    'sim',
+    'core',
+    'stdx',
+  ],
 };
 
 const why = {
@@ -43,10 +60,14 @@ const why = {
   core: 'core is pure, so a property test or an oracle can check every decision.',
   env: 'env defines the interfaces to the outside world in terms of core.',
   rpc: 'rpc serves both ends of a connection, so it depends on neither.',
+  host: 'host holds what both a node and the CLI need from the machine, so it depends on neither.',
   procedures: 'node services do all I/O through env, so they also run in the simulator.',
   client: 'the client library uses the types in core and does not depend on node internals.',
   clientGrpc: 'the gRPC client depends on the client transport interface and the wire format.',
   io: 'io holds the real I/O adapters of a node and does not depend on the user interfaces.',
+  restore:
+    'restore merges the logs of a backup through injected files, so it runs in the simulator.',
+  restoreIo: 'restore/io gives the merge real files, and does not depend on the user interfaces.',
   sim: 'sim drives nodes and clients in memory; it never opens a socket or a file.',
   generated: 'generated code imports only its runtime.',
   tui: 'the dashboard is an ordinary client.',
@@ -63,7 +84,9 @@ const layerRules = Object.entries(allowed).map(([layer, others]) => ({
   to: { path: '^src/', pathNot: [layer, ...others].map((name) => layers[name]) },
 }));
 
-const deterministic = ['stdx', 'core', 'env', 'procedures', 'client', 'sim'].map((l) => layers[l]);
+const deterministic = ['stdx', 'core', 'env', 'procedures', 'restore', 'client', 'sim'].map(
+  (l) => layers[l],
+);
 
 /** Forbids importing a package from outside the paths in `from`. */
 const packageRule = (name, comment, [packages, from]) => ({
@@ -120,7 +143,10 @@ const otherRules = [
     comment: 'The simulator must be deterministic, so it may not load I/O code, even indirectly.',
     severity: 'error',
     from: { path: layers.sim },
-    to: { path: [layers.clientGrpc, layers.rpc, layers.io, layers.generated], reachable: true },
+    to: {
+      path: [layers.clientGrpc, layers.rpc, layers.io, layers.host, layers.generated],
+      reachable: true,
+    },
   },
   {
     name: 'dashboard-on-demand',

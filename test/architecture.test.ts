@@ -56,6 +56,15 @@ const breaches: readonly Breach[] = [
   ['src/client/grpc/a.ts', '../../node/io/target.js', 'layer-clientGrpc'],
   ['src/node/io/a.ts', '../../cli/target.js', 'layer-io'],
   ['src/node/io/b.ts', '../../sim/target.js', 'layer-io'],
+  ['src/node/backup/a.ts', './io/target.js', 'layer-procedures'],
+  ['src/node/backup/b.ts', '../../host/target.js', 'layer-procedures'],
+  ['src/node/security/io/a.ts', '../../../cli/target.js', 'layer-io'],
+  ['src/node/io/n.ts', '../../restore/target.js', 'layer-io'],
+  ['src/host/a.ts', '../node/io/target.js', 'layer-host'],
+  ['src/restore/a.ts', './io/target.js', 'layer-restore'],
+  ['src/restore/b.ts', 'node:fs', 'nothing-but-source'],
+  ['src/node/security/a.ts', 'node:tls', 'nothing-but-source'],
+  ['src/restore/io/a.ts', '../../cli/target.js', 'layer-restoreIo'],
   ['src/sim/a.ts', '../cli/target.js', 'layer-sim'],
   ['src/generated/a.ts', '../stdx/target.js', 'layer-generated'],
   ['src/tui/a.ts', '../cli/target.js', 'layer-tui'],
@@ -88,6 +97,7 @@ const allowed: readonly (readonly [path: string, imports: string])[] = [
   ['src/node/io/level/ok.ts', 'classic-level'],
   ['src/node/io/grpc/ok.ts', '@grpc/grpc-js'],
   ['src/client/grpc/ok.ts', '../../generated/target.js'],
+  ['src/node/backup/io/ok.ts', 'node:fs'],
   ['src/commands/ok.ts', '@oclif/core'],
   ['src/tui/ok.ts', 'ink'],
   ['src/node/store/ok.ts', '../../env/target.js'],
@@ -114,7 +124,8 @@ async function plant(folder: string): Promise<void> {
   }
 
   const layers = ['stdx', 'core', 'env', 'rpc', 'node/store', 'node/io', 'client', 'client/grpc'];
-  for (const layer of [...layers, 'sim', 'generated', 'tui', 'cli', 'commands']) {
+  const features = ['host', 'node/backup/io', 'restore', 'restore/io'];
+  for (const layer of [...layers, ...features, 'sim', 'generated', 'tui', 'cli', 'commands']) {
     await write(`src/${layer}/target.ts`, 'export const target = 1;\n');
   }
   await write('test/target.ts', 'export const target = 1;\n');

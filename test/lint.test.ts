@@ -68,6 +68,8 @@ describe('lint rules', () => {
     'src/core/limits.ts',
     'src/env/clock.ts',
     'src/node/node.ts',
+    'src/node/backup/backup-job.ts',
+    'src/restore/spool.ts',
     'src/sim/wire.ts',
     'src/client/client.ts',
   ])('forbid for-in loops in %s', async (path) => {
@@ -75,10 +77,13 @@ describe('lint rules', () => {
     expect(await lint(path, loop)).toEqual(['2 no-restricted-syntax']);
   });
 
-  it('let the I/O layers read clocks and paths', async () => {
-    const text = 'export const now = Date.now();\nexport const here = import.meta.url;\n';
-    expect(await lint('src/node/io/turn.ts', text)).toEqual([]);
-  });
+  it.each(['src/node/io/seeds.ts', 'src/restore/io/open-backup.ts', 'src/host/turn.ts'])(
+    'let %s read clocks and paths',
+    async (path) => {
+      const text = 'export const now = Date.now();\nexport const here = import.meta.url;\n';
+      expect(await lint(path, text)).toEqual([]);
+    },
+  );
 
   it.each<readonly [what: string, rule: string, text: string]>([
     [

@@ -14,6 +14,9 @@ import {
 import { canonicalJson } from '../../src/core/metadata/canonical-json.js';
 import type { ClusterMetadata } from '../../src/core/metadata/cluster-metadata.js';
 import type { Transfer } from '../../src/env/backup-files.js';
+import { manifestPath, nodeFolder, segmentPath } from '../../src/host/backup/layout.js';
+import { readBackups } from '../../src/host/backup/read-backups.js';
+import { eachTurn } from '../../src/host/turn.js';
 import { BackupJob, type JobEnv } from '../../src/node/backup/backup-job.js';
 import {
   encodePartMessage,
@@ -21,10 +24,7 @@ import {
   type PartState,
 } from '../../src/node/backup/part-messages.js';
 import { DiskBackupFiles } from '../../src/node/io/backup/disk-backup-files.js';
-import { manifestPath, nodeFolder, segmentPath } from '../../src/node/io/backup/layout.js';
-import { readBackups } from '../../src/node/io/backup/read-backups.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
-import { eachTurn } from '../../src/node/io/turn.js';
 import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
 import { LOG_FOLDER } from '../../src/node/store/log/log-disk.js';
 import { segmentName } from '../../src/node/store/log/segment.js';

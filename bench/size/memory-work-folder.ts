@@ -1,4 +1,4 @@
-import type { KeptFile, ScratchFile, WorkFolder } from '../../src/node/restore/work-folder.js';
+import type { KeptFile, ScratchFile, WorkFolder } from '../../src/restore/work-folder.js';
 
 /** One process's view of a restore's temporary files. It counts the bytes that pass through it. */
 export class MemoryWorkFolder implements WorkFolder {

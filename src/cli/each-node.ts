@@ -5,7 +5,7 @@ import { unknownNode } from '../core/metadata/unknown-node.js';
 import type { NodeView } from '../core/views/node-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { VIEW_LIMITS } from '../core/views/view-limits.js';
-import { parseAddress } from '../node/io/config/host-port.js';
+import { parseAddress } from '../host/host-port.js';
 import { eachAtOnce } from '../stdx/at-once.js';
 import type { MissingPart } from './output/envelope.js';
 

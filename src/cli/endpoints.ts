@@ -1,6 +1,6 @@
 import { parseEndpoints } from '../client/parse-endpoints.js';
 import type { Endpoint } from '../client/transport.js';
-import { parseAddress } from '../node/io/config/host-port.js';
+import { parseAddress } from '../host/host-port.js';
 import { devDir, devPaths } from './dev/dev-dir.js';
 import { isAlive, readDevState } from './dev/dev-state.js';
 

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { CONSISTENCY_LEVELS, knownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
-import { parsePath } from '../node/io/config/paths.js';
+import { parsePath } from '../host/paths.js';
 import { parseDuration } from '../stdx/duration.js';
 import { KEY_ENCODINGS } from './keys/keys.js';
 

@@ -2,7 +2,7 @@ import type { KvClient } from '../client/client.js';
 import type { Endpoint } from '../client/transport.js';
 import { KvError } from '../core/errors.js';
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
-import { parseAddress } from '../node/io/config/host-port.js';
+import { parseAddress } from '../host/host-port.js';
 import { assert } from '../stdx/assert.js';
 
 type Connect = (endpoints: readonly Endpoint[]) => Promise<KvClient>;

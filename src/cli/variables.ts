@@ -1,4 +1,4 @@
-import { isOfService } from '../node/io/config/kubernetes.js';
+import { isOfService } from '../host/kubernetes.js';
 import { variableOf } from '../node/io/config/node-settings.js';
 import { nearest } from '../stdx/nearest.js';
 import { readVariable, type Variables } from '../stdx/variables.js';

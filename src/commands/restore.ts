@@ -113,7 +113,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
       share: shareOf(flags),
     };
     const endpoints = this.endpoints();
-    const { withBackup } = await import('../node/io/restore/open-backup.js');
+    const { withBackup } = await import('../restore/io/open-backup.js');
     await withBackup(request, async (source) => {
       const { connect } = await import('../cli/connect.js');
       const { onWarning, clusterChoice } = this.clusterOptions();

@@ -1,14 +1,14 @@
 import { LIMITS } from '../core/limits.js';
 import type { DataKey } from '../core/version/data-key.js';
 import type { ByteBudget } from './admission/byte-budget.js';
+import { RestoreService } from './backup/restore-service.js';
 import { Coordinator } from './coordinator/coordinator.js';
 import { HintService, type HintServiceParts } from './hints/hint-service.js';
 import type { NodeFoundation } from './node-foundation.js';
 import type { Recovery } from './repair/recovery.js';
 import { Replica } from './replica/replica-service.js';
-import { RestoreService } from './restore/restore-service.js';
-import type { HintKeeper } from './services.js';
 import { wireSerial, type SerialParts, type SerialServices } from './serial/wire-serial.js';
+import type { HintKeeper } from './services.js';
 
 type DataParts = Omit<
   ConstructorParameters<typeof Coordinator>[0],

@@ -1,4 +1,4 @@
-import { eachTurn } from '../../src/node/io/turn.js';
+import { eachTurn } from '../../src/host/turn.js';
 import { SimNetwork } from '../../src/sim/network.js';
 import { Scheduler } from '../../src/sim/scheduler.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';

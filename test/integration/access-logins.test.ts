@@ -10,7 +10,7 @@ import type { User } from '../../src/core/metadata/security-state.js';
 import { AdminService } from '../../src/generated/kv/v1/admin.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
 import { UsersService } from '../../src/generated/kv/v1/users.js';
-import { hashPassword } from '../../src/node/io/access/scrypt.js';
+import { hashPassword } from '../../src/host/security/scrypt.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { Deferred } from '../../src/stdx/deferred.js';
 import { EXPIRED, NOT_YET_VALID, testAuthority } from '../fixtures/certificates.js';

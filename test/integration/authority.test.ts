@@ -6,8 +6,8 @@ import { authoritiesDir, findAuthority } from '../../src/cli/security/find-autho
 import { certificateHost, checkedName } from '../../src/cli/security/names.js';
 import { advanceRotation, nextStep } from '../../src/cli/security/rotation.js';
 import { isRevoked } from '../../src/core/access/certificate-times.js';
-import { createAuthority } from '../../src/node/io/certificates/issue.js';
-import { readCertificates } from '../../src/node/io/certificates/pem-files.js';
+import { createAuthority } from '../../src/host/security/issue-certificate.js';
+import { readCertificates } from '../../src/host/security/pem-files.js';
 import { EXPIRED } from '../fixtures/certificates.js';
 import { temporaryDir } from '../fixtures/temporary-dir.js';
 

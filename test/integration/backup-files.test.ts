@@ -23,20 +23,20 @@ import {
 } from '../../src/core/backup/manifest.js';
 import type { ClusterMetadata } from '../../src/core/metadata/cluster-metadata.js';
 import type { BackupPlace, Transfer } from '../../src/env/backup-files.js';
-import { deleteParts } from '../../src/node/io/backup/delete-parts.js';
-import { DiskBackupFiles } from '../../src/node/io/backup/disk-backup-files.js';
+import { deleteParts } from '../../src/host/backup/delete-parts.js';
 import {
   manifestPath,
   nodeFolder,
   segmentPath,
   segmentsFolder,
-} from '../../src/node/io/backup/layout.js';
-import { readBackups } from '../../src/node/io/backup/read-backups.js';
-import { UncachedFile } from '../../src/node/io/backup/uncached-file.js';
-import { verifySegment } from '../../src/node/io/backup/verify-segment.js';
+} from '../../src/host/backup/layout.js';
+import { readBackups } from '../../src/host/backup/read-backups.js';
+import { UncachedFile } from '../../src/host/backup/uncached-file.js';
+import { DiskBackupFiles } from '../../src/node/io/backup/disk-backup-files.js';
 import { PinnedFiles } from '../../src/node/io/files/pinned-files.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { segmentName } from '../../src/node/store/log/segment.js';
+import { verifySegment } from '../../src/restore/io/verify-segment.js';
 import { MemoryDisk } from '../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
 import { BootedCluster } from '../scenarios/cluster/booted-cluster.js';

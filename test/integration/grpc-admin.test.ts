@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { WatchTick } from '../../src/core/views/event-views.js';
-import { nextTurn } from '../../src/node/io/turn.js';
+import { nextTurn } from '../../src/host/turn.js';
 import { exampleJobs, exampleStorage, exampleTombstones } from '../unit/cli/example-storage.js';
 import { NAMESPACE_CHANGED, NAMESPACE_CHANGES, NAMESPACES } from './example-namespaces.js';
 import { TOPOLOGY, TOPOLOGY_ORDERS } from './example-topology.js';

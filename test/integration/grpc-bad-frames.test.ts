@@ -3,7 +3,7 @@ import { LIMITS } from '../../src/core/limits.js';
 import type { DataReply } from '../../src/core/messages.js';
 import { PeerService } from '../../src/generated/kv/peer/v1/peer.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
-import { nextTurn } from '../../src/node/io/turn.js';
+import { nextTurn } from '../../src/host/turn.js';
 import { cutIntoChunks } from '../../src/rpc/wire/chunk.js';
 import { SESSION_CHUNK_FIELD, writeClientOp } from '../../src/rpc/wire/client-frame.js';
 import { encodeHello } from '../../src/rpc/wire/peer-frame.js';

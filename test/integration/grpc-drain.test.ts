@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ClientRequest } from '../../src/core/operations.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
-import { nextTurn } from '../../src/node/io/turn.js';
+import { nextTurn } from '../../src/host/turn.js';
 import { writeClientOp } from '../../src/rpc/wire/client-frame.js';
 import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
 import { decodeServerFrame } from '../../src/rpc/wire/server-frame.js';

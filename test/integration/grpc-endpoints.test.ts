@@ -5,8 +5,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport.js';
 import type { ClientRequest } from '../../src/core/operations.js';
 import type { Clock } from '../../src/env/clock.js';
+import { nextTurn } from '../../src/host/turn.js';
 import { GrpcClientServer } from '../../src/node/io/grpc/grpc-client-server.js';
-import { nextTurn } from '../../src/node/io/turn.js';
 import { assert } from '../../src/stdx/assert.js';
 import { openPeer, realEnv } from './grpc-fixtures.js';
 

@@ -4,7 +4,7 @@ import { ChannelCredentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { AdminService } from '../../src/generated/kv/v1/admin.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
-import { nextTurn } from '../../src/node/io/turn.js';
+import { nextTurn } from '../../src/host/turn.js';
 import { Connection } from '../../src/rpc/connection.js';
 import { DialCredentials } from '../../src/rpc/dial-credentials.js';
 import { StreamLink } from '../../src/rpc/stream-link.js';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { AdminService, type DrainResponse } from '../../src/generated/kv/v1/admin.js';
-import { nextTurn } from '../../src/node/io/turn.js';
+import { nextTurn } from '../../src/host/turn.js';
 import { Connection } from '../../src/rpc/connection.js';
 import { openClientPort, realEnv, type ClientPort } from './grpc-fixtures.js';
 

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
 import type { DataReply } from '../../src/core/messages.js';
 import type { PeerLink } from '../../src/env/transport.js';
-import { nextTurn } from '../../src/node/io/turn.js';
+import { nextTurn } from '../../src/host/turn.js';
 import { openPeer, READ, type OpenPeer } from './grpc-fixtures.js';
 
 function ask(link: PeerLink, remainingMs: number): Promise<DataReply> {

@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { loadLogin, loadTls } from '../../src/cli/security/load-login.js';
 import { askPassword, readPasswordFile } from '../../src/cli/security/password.js';
-import { isPrivate } from '../../src/node/io/files/secret-file.js';
+import { isPrivate } from '../../src/host/secret-file.js';
 import { testAuthority, writeTlsDir } from '../fixtures/certificates.js';
 import { temporaryDir } from '../fixtures/temporary-dir.js';
 

@@ -7,8 +7,8 @@ import { orderOf } from '../../src/cli/backup/backup-flags.js';
 import { writeAtomically } from '../../src/cli/data/atomic-file.js';
 import { Authority } from '../../src/cli/security/authority.js';
 import { saveFile } from '../../src/cli/security/save-file.js';
-import { deleteParts } from '../../src/node/io/backup/delete-parts.js';
-import { parsePath } from '../../src/node/io/config/paths.js';
+import { deleteParts } from '../../src/host/backup/delete-parts.js';
+import { parsePath } from '../../src/host/paths.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { temporaryDir } from '../fixtures/temporary-dir.js';
 

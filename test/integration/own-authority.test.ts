@@ -7,7 +7,7 @@ import { Authority, certificatesIn } from '../../src/cli/security/authority.js';
 import { openAuthority } from '../../src/cli/security/find-authority.js';
 import { loadTls } from '../../src/cli/security/load-login.js';
 import { advanceRotation, nextStep } from '../../src/cli/security/rotation.js';
-import { readCertificates } from '../../src/node/io/certificates/pem-files.js';
+import { readCertificates } from '../../src/host/security/pem-files.js';
 import { checkNodeFiles, readNodeFiles } from '../../src/node/io/tls/node-files.js';
 import { assert } from '../../src/stdx/assert.js';
 import { temporaryDir } from '../fixtures/temporary-dir.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { eachTurn } from '../../src/node/io/turn.js';
+import { eachTurn } from '../../src/host/turn.js';
 import { Scheduler } from '../../src/sim/scheduler.js';
 import { SimCluster } from '../../src/sim/sim-cluster.js';
 import { utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';

@@ -9,8 +9,8 @@ import {
 import { canonicalJson } from '../../src/core/metadata/canonical-json.js';
 import { encodeSnapshot } from '../../src/core/metadata/metadata-codec.js';
 import { pause } from '../../src/env/pause.js';
+import { eachTurn } from '../../src/host/turn.js';
 import { CopyPace } from '../../src/node/backup/copy-pace.js';
-import { eachTurn } from '../../src/node/io/turn.js';
 import { Scheduler } from '../../src/sim/scheduler.js';
 import { SimProcess } from '../../src/sim/sim-process.js';
 import { utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';

@@ -7,7 +7,7 @@ import type { ClientConnection } from '../../src/client/transport.js';
 import { GOSSIP_LIMITS } from '../../src/core/gossip-limits.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { DescribeView } from '../../src/core/views/describe-views.js';
-import { eachTurn } from '../../src/node/io/turn.js';
+import { eachTurn } from '../../src/host/turn.js';
 import { ClockOffsets } from '../../src/node/membership/clock-offset.js';
 import { Membership } from '../../src/node/membership/membership.js';
 import { addressesOf, helloOf, idOf, metadataOf } from '../../src/sim/gossip/gossip-members.js';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { eachTurn } from '../../src/node/io/turn.js';
+import { eachTurn } from '../../src/host/turn.js';
 import { Collector } from '../../src/node/store/log/collector.js';
 import { KeyFiles } from '../../src/node/store/log/key-files.js';
 import { LOG_LIMITS as limits } from '../../src/node/store/log/log-limits.js';

@@ -2,7 +2,7 @@ import { posix, resolve } from 'node:path';
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import { BACKUP_LIMITS, checkOrder, type BackupOrder } from '../../core/backup/backup-order.js';
 import { KvError } from '../../core/errors.js';
-import { parsePath } from '../../node/io/config/paths.js';
+import { parsePath } from '../../host/paths.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
 import { pathFlag } from '../flags.js';
 

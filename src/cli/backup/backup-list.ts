@@ -1,5 +1,5 @@
-import { addedBytesOf } from '../../node/io/backup/added-bytes.js';
-import type { StoredBackup } from '../../node/io/backup/read-backups.js';
+import { addedBytesOf } from '../../host/backup/added-bytes.js';
+import type { StoredBackup } from '../../host/backup/read-backups.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import type { Look } from '../output/look.js';

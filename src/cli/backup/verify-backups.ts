@@ -1,17 +1,17 @@
 import { stat } from 'node:fs/promises';
 import type { BackupSegment } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
-import { addedBytesOf } from '../../node/io/backup/added-bytes.js';
-import { fileFailure, unlessMissing } from '../../node/io/backup/file-errors.js';
-import { manifestPath, segmentFileName, segmentPath } from '../../node/io/backup/layout.js';
-import { readSegmentList } from '../../node/io/backup/manifest-files.js';
+import { addedBytesOf } from '../../host/backup/added-bytes.js';
+import { fileFailure, unlessMissing } from '../../host/backup/file-errors.js';
+import { manifestPath, segmentFileName, segmentPath } from '../../host/backup/layout.js';
+import { readSegmentList } from '../../host/backup/manifest-files.js';
 import {
   backupCalled,
   partsByFolder,
   type StoredBackup,
   type StoredPart,
-} from '../../node/io/backup/read-backups.js';
-import { verifySegment } from '../../node/io/backup/verify-segment.js';
+} from '../../host/backup/read-backups.js';
+import { verifySegment } from '../../restore/io/verify-segment.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { shortened } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';

@@ -9,7 +9,7 @@ import type { HintsAction, HintsDone } from '../../core/views/hint-views.js';
 import type { RepairAnswer, RepairCall, RepairJobView } from '../../core/views/repair-views.js';
 import type { OwnersView } from '../../core/views/ring-views.js';
 import type { TopologyView } from '../../core/views/topology-views.js';
-import { parseAddress } from '../../node/io/config/host-port.js';
+import { parseAddress } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../../tui/source.js';
 import { askOwners } from '../ring/ask-owners.js';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { parseAddress } from '../../node/io/config/host-port.js';
+import { parseAddress } from '../../host/host-port.js';
 import { connect } from '../connect.js';
 import { loadTls } from '../security/load-login.js';
 import { devLogin } from './dev-dir.js';

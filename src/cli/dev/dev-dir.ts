@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { KvError } from '../../core/errors.js';
-import { parsePath } from '../../node/io/config/paths.js';
+import { parsePath } from '../../host/paths.js';
 import { readVariable } from '../../stdx/variables.js';
 import { adminFiles } from '../security/config-dir.js';
 

@@ -1,9 +1,9 @@
 import { KvError } from '../../core/errors.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { shellQuote } from '../../stdx/shell-words.js';
+import { machineMemoryBytes } from '../../host/machine-limits.js';
 import { sharedMemoryBytes } from '../../node/io/config/node-sizes.js';
-import { machineMemoryBytes } from '../../node/io/process/machine-limits.js';
+import { shellQuote } from '../../stdx/shell-words.js';
 import { claim, type Claim } from './claim.js';
 import type { ControlRequest } from './control-socket.js';
 import { prepareCertificates, requireSecure, tlsFlags } from './dev-certificates.js';

@@ -5,7 +5,7 @@ import { KvError } from '../../core/errors.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { RepairJobView } from '../../core/views/repair-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { parseAddress } from '../../node/io/config/host-port.js';
+import { parseAddress } from '../../host/host-port.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { ClientCommand } from '../client-command.js';
 import { Interrupted } from '../errors/exit-codes.js';

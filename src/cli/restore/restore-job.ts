@@ -4,7 +4,7 @@ import { on } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { systemEnv } from '../../client/grpc/system-env.js';
 import { KvError } from '../../core/errors.js';
-import { withBackup, type BackupRequest } from '../../node/io/restore/open-backup.js';
+import { withBackup, type BackupRequest } from '../../restore/io/open-backup.js';
 import { asError } from '../../stdx/as-error.js';
 import { connect } from '../connect.js';
 import { RestoreWriter } from './restore-writer.js';

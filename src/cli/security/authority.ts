@@ -3,14 +3,14 @@ import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
-import type { CertificateRequest, KeyPair } from '../../node/io/certificates/issue.js';
+import { isAuthority, pathOf } from '../../host/security/certificate-chain.js';
+import type { CertificateRequest, KeyPair } from '../../host/security/issue-certificate.js';
 import {
   certificatesPem,
   keyPem,
   readCertificates,
   readPrivateKey,
-} from '../../node/io/certificates/pem-files.js';
-import { isAuthority, pathOf } from '../../node/io/tls/chain.js';
+} from '../../host/security/pem-files.js';
 import { asError } from '../../stdx/as-error.js';
 import { certificateView, fieldOf, type CertificateView } from './certificate-view.js';
 import { saveFile } from './save-file.js';
@@ -123,7 +123,7 @@ export class Authority {
         { hints: ['kv help cert rotate'] },
       );
     if (!isAuthority(this.signer)) throw this.#unusable('may not sign certificates');
-    const { issueCertificate } = await import('../../node/io/certificates/issue.js');
+    const { issueCertificate } = await import('../../host/security/issue-certificate.js');
     const { trialHandshake } = await import('../../node/io/certificates/trial-handshake.js');
     const issued = await issueCertificate(this.pair, { ...request, cluster: this.cluster, endMs });
     const cert = issued.cert + certificatesPem(this.chain.filter((one) => !isRoot(one)));
@@ -155,7 +155,7 @@ export class Authority {
 
 /** Loads the X.509 library only now, because it is slow to load. */
 export async function newAuthority(cluster: string): Promise<KeyPair> {
-  const { createAuthority } = await import('../../node/io/certificates/issue.js');
+  const { createAuthority } = await import('../../host/security/issue-certificate.js');
   return await createAuthority({ cluster, nowMs: Date.now() });
 }
 

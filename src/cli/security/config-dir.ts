@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { KvError } from '../../core/errors.js';
-import { parsePath } from '../../node/io/config/paths.js';
+import { parsePath } from '../../host/paths.js';
 import { readVariable, type Variables } from '../../stdx/variables.js';
 
 /** The name that selects no context. */

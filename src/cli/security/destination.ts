@@ -1,6 +1,6 @@
 import { parseEndpoints } from '../../client/parse-endpoints.js';
 import type { Endpoint } from '../../client/transport.js';
-import { parsePath } from '../../node/io/config/paths.js';
+import { parsePath } from '../../host/paths.js';
 import { formatAddress } from '../../stdx/address.js';
 import { readVariable, type Variables } from '../../stdx/variables.js';
 import { devDir, devLogin } from '../dev/dev-dir.js';

@@ -2,14 +2,14 @@ import { existsSync } from 'node:fs';
 import type { SecurityOptions, TlsOptions } from '../../client/credentials.js';
 import { KvError } from '../../core/errors.js';
 import { checkUserName } from '../../core/metadata/security-changes.js';
+import { readTextFile } from '../../host/secret-file.js';
+import { isAuthority } from '../../host/security/certificate-chain.js';
 import {
   certificatesPem,
   keyPem,
   readCertificates,
   readPrivateKey,
-} from '../../node/io/certificates/pem-files.js';
-import { readTextFile } from '../../node/io/files/secret-file.js';
-import { isAuthority } from '../../node/io/tls/chain.js';
+} from '../../host/security/pem-files.js';
 import type { Variables } from '../../stdx/variables.js';
 import { hasUser } from '../confirm.js';
 import type { Login } from './login-flags.js';

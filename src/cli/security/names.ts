@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { domainToASCII } from 'node:url';
 import { KvError } from '../../core/errors.js';
 import { NAME_RULE } from '../../core/metadata/names.js';
-import { isWildcard } from '../../node/io/config/host-port.js';
+import { isWildcard } from '../../host/host-port.js';
 import { isName } from '../../node/io/config/setting-values.js';
 import { shortened } from '../../stdx/nearest.js';
 

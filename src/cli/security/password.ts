@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
 import { KvError } from '../../core/errors.js';
-import { readSecretFile } from '../../node/io/files/secret-file.js';
+import { readSecretFile } from '../../host/secret-file.js';
 import type { Terminal } from '../confirm.js';
 import { Interrupted } from '../errors/exit-codes.js';
 

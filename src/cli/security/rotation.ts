@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { BACKDATE_MS } from '../../core/access/certificate-times.js';
 import { KvError } from '../../core/errors.js';
-import { certificatesPem, keyPem, readPrivateKey } from '../../node/io/certificates/pem-files.js';
+import { certificatesPem, keyPem, readPrivateKey } from '../../host/security/pem-files.js';
 import { Authority, certificatesIn, issueTime, newAuthority, type Holder } from './authority.js';
 import type { CertificateView } from './certificate-view.js';
 import { saveFile } from './save-file.js';

@@ -3,8 +3,8 @@ import { statSync } from 'node:fs';
 import { open, rm, type FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { KvError } from '../../core/errors.js';
-import { makeDirectory, trySyncDirectory } from '../../node/io/files/directories.js';
-import { isExposed, isPrivate } from '../../node/io/files/secret-file.js';
+import { makeDirectory, trySyncDirectory } from '../../host/directories.js';
+import { isExposed, isPrivate } from '../../host/secret-file.js';
 import { asError } from '../../stdx/as-error.js';
 import { closeDraft, createFrom, replaceWith } from '../output/draft-file.js';
 

@@ -1,5 +1,5 @@
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
-import { eachTurn } from '../../node/io/turn.js';
+import { eachTurn } from '../../host/turn.js';
 import { FullExchange } from '../../sim/gossip/full-exchange.js';
 import {
   figuresBetween,

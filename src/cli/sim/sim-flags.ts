@@ -2,17 +2,17 @@ import { readFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { Flags } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
-import { parsePath } from '../../node/io/config/paths.js';
+import { parsePath } from '../../host/paths.js';
 import { endOf, machinesOf } from '../../sim/faults/fault-parts.js';
 import { formatFault } from '../../sim/faults/format-scenario.js';
 import type { Intensity } from '../../sim/faults/random-schedule.js';
-import { parseScenario } from '../../sim/faults/scenario-file.js';
 import {
   durationOf,
   SCENARIO_DEFAULTS,
   SCENARIO_LIMITS,
   type Scenario,
 } from '../../sim/faults/scenario.js';
+import { parseScenario } from '../../sim/faults/scenario-file.js';
 import { decodeText } from '../../stdx/decode-text.js';
 import { nearest } from '../../stdx/nearest.js';
 import { wholeWithin, within } from './within.js';

@@ -1,5 +1,5 @@
+import { eachTurn } from '../../host/turn.js';
 import { VIEW_ROUND_TRIP } from '../../node/io/grpc/view-round-trip.js';
-import { eachTurn } from '../../node/io/turn.js';
 import type { SimHost } from '../../sim/run/sim-options.js';
 import { Interrupted } from '../errors/exit-codes.js';
 

@@ -3,7 +3,7 @@ import { backupRows, backupTable } from '../../cli/backup/backup-list.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { readBackups } from '../../node/io/backup/read-backups.js';
+import { readBackups } from '../../host/backup/read-backups.js';
 
 /** Lists the backups in a directory. */
 export default class BackupList extends BaseCommand {

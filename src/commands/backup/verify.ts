@@ -5,8 +5,8 @@ import { BaseCommand } from '../../cli/base-command.js';
 import { document } from '../../cli/output/lines.js';
 import { Progress } from '../../cli/sim/progress.js';
 import { KvError } from '../../core/errors.js';
-import { readBackups } from '../../node/io/backup/read-backups.js';
-import { loadNativeChecksum } from '../../node/io/process/native-checksum.js';
+import { readBackups } from '../../host/backup/read-backups.js';
+import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 

@@ -7,7 +7,7 @@ import { Contexts } from '../../cli/security/contexts.js';
 import { ISSUE_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
 import { certificateHost, checkedName } from '../../cli/security/names.js';
 import { issuedLines } from '../../cli/security/render-certificates.js';
-import { splitList } from '../../node/io/config/host-port.js';
+import { splitList } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 
 /** Issues a node's certificate. */

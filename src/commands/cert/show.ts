@@ -7,7 +7,7 @@ import { certificatesIn } from '../../cli/security/authority.js';
 import { certificateView } from '../../cli/security/certificate-view.js';
 import { AUTHORITY_FLAGS, findAuthority } from '../../cli/security/find-authority.js';
 import { certificateTable } from '../../cli/security/render-certificates.js';
-import { readCertificates } from '../../node/io/certificates/pem-files.js';
+import { readCertificates } from '../../host/security/pem-files.js';
 
 /** Lists certificates on this machine. */
 export default class CertShow extends BaseCommand {

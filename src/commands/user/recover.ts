@@ -34,7 +34,7 @@ export default class UserRecover extends BaseCommand {
     const { name } = args;
     const { 'data-dir': dataDir, timeout: timeoutMs = WAIT_MS } = flags;
     const { checkDataDir, requestRecovery } = await import('../../node/io/access/user-recovery.js');
-    const { hashPassword } = await import('../../node/io/access/scrypt.js');
+    const { hashPassword } = await import('../../host/security/scrypt.js');
     checkUserName(name);
     checkDataDir(dataDir);
     const password = await hashPassword(await newPassword(name, flags));

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
+import type { HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';
-import type { HostPort } from './config/host-port.js';
 import { askSeeds, clusterIn, type FoundCluster, type SeedAnswer, type SeedEnv } from './seeds.js';
 
 /** On first start, a node may have to wait for machines that are still being provisioned. */

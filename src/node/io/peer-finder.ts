@@ -1,10 +1,10 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { pause } from '../../env/pause.js';
+import type { HostPort } from '../../host/host-port.js';
 import { describeAt } from '../../rpc/grpc-admin-calls.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { KvNode } from '../node.js';
-import type { HostPort } from './config/host-port.js';
 import type { SeedEnv } from './seeds.js';
 
 export interface PeerFinderParts {

@@ -2,9 +2,9 @@ import { accessSync, constants, renameSync, rmSync, writeFileSync } from 'node:f
 import { dirname } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
+import type { HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { KvNode } from '../node.js';
-import type { HostPort } from './config/host-port.js';
 import type { NodeConfig } from './config/node-config.js';
 import { asKvError } from './process/as-kv-error.js';
 

@@ -1,5 +1,6 @@
 import type { DestinationStream } from 'pino';
 import { KvError } from '../../core/errors.js';
+import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { readIdentity } from '../identity/identity-file.js';
 import { LateTableDamage } from '../store/loss/late-damage.js';
 import type { RawSettings } from './config/gather-settings.js';
@@ -8,7 +9,6 @@ import { LevelDisk } from './level/level-disk.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from './process/daemon.js';
 import { letHeapGrow } from './process/heap.js';
 import { logLines } from './process/log-lines.js';
-import { loadNativeChecksum } from './process/native-checksum.js';
 import { loadNativeSnappy } from './process/native-snappy.js';
 import { PinoLogger } from './process/pino-logger.js';
 import { pretty } from './process/pretty-log.js';

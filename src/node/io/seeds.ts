@@ -5,11 +5,11 @@ import { LIMITS } from '../../core/limits.js';
 import { clustersText, type DescribeView } from '../../core/views/describe-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { PeerAddress } from '../../env/transport.js';
+import type { HostPort } from '../../host/host-port.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { describeAt } from '../../rpc/grpc-admin-calls.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';
-import type { HostPort } from './config/host-port.js';
 
 /** A cluster discovered through the --join addresses. */
 export interface FoundCluster {

@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { BackupJobView } from '../../../src/core/views/backup-views.js';
-import { segmentPath } from '../../../src/node/io/backup/layout.js';
-import { readBackups, readSegments } from '../../../src/node/io/backup/read-backups.js';
+import { segmentPath } from '../../../src/host/backup/layout.js';
+import { readBackups, readSegments } from '../../../src/host/backup/read-backups.js';
 import { RealCluster } from '../real-cluster.js';
 import { Stage, type CommandEnd } from '../stage.js';
 

@@ -14,7 +14,7 @@ import type {
   RetentionScope,
   Transfer,
 } from '../../../src/env/backup-files.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { onAbort } from '../../../src/stdx/on-abort.js';

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { assert, expect, it } from 'vitest';
 import { encodeManifest } from '../../../src/core/backup/manifest.js';
-import { manifestPath, segmentPath, segmentsFolder } from '../../../src/node/io/backup/layout.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { manifestPath, segmentPath, segmentsFolder } from '../../../src/host/backup/layout.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
 import { segmentName } from '../../../src/node/store/log/segment.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

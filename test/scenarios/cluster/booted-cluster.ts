@@ -3,7 +3,7 @@ import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import type { Version } from '../../../src/core/version/version.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import type { ClusterView } from '../../../src/node/services.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

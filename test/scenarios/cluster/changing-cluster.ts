@@ -4,7 +4,7 @@ import type {
   TopologyOrder,
   TopologyView,
 } from '../../../src/core/views/topology-views.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import type { SimCluster } from '../../../src/sim/sim-cluster.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { BootedCluster } from './booted-cluster.js';

@@ -9,7 +9,7 @@ import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { EventView } from '../../../src/core/views/event-views.js';
 import type { LivenessState } from '../../../src/core/views/node-views.js';
 import type { Transport } from '../../../src/env/transport.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { formatAddresses } from '../../../src/node/membership/address-fact.js';
 import { FACT } from '../../../src/node/membership/fact-names.js';
 import type { PeerSeen } from '../../../src/node/membership/gossip-events.js';

@@ -1,4 +1,4 @@
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import type { ClusterView } from '../../../src/node/services.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SimNetwork } from '../../../src/sim/network.js';

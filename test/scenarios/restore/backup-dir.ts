@@ -33,11 +33,11 @@ import {
   nodeFolder,
   segmentPath,
   segmentsFolder,
-} from '../../../src/node/io/backup/layout.js';
-import { withBackup, type BackupRequest } from '../../../src/node/io/restore/open-backup.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+} from '../../../src/host/backup/layout.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
 import { decodeSegmentHeader, SEGMENT_HEADER } from '../../../src/node/store/log/segment.js';
+import { withBackup, type BackupRequest } from '../../../src/restore/io/open-backup.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
 import { replacing } from '../../../src/sim/run/replacing.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

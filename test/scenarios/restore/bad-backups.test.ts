@@ -2,8 +2,8 @@ import { readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { manifestPath } from '../../../src/node/io/backup/layout.js';
-import { withBackup, type BackupRequest } from '../../../src/node/io/restore/open-backup.js';
+import { manifestPath } from '../../../src/host/backup/layout.js';
+import { withBackup, type BackupRequest } from '../../../src/restore/io/open-backup.js';
 import { BackupDir, loggedCluster, READ } from './backup-dir.js';
 
 const NODES = ['n1', 'n2', 'n3'];

@@ -4,7 +4,7 @@ import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import type { PeerLink } from '../../../src/env/transport.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { repairReplyBytes } from '../../../src/node/repair/repair-size.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

@@ -9,7 +9,7 @@ import { applyWrite, EMPTY_SET } from '../../../src/core/siblings/sibling-set.js
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import type { Version } from '../../../src/core/version/version.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { STATE_KEY } from '../../../src/node/store/hash-tree/tree-keys.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { watermarkOnDisk } from '../../../src/sim/run/watermark-on-disk.js';

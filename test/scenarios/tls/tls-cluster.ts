@@ -4,6 +4,7 @@ import type { KvError } from '../../../src/core/errors.js';
 import type { Hello } from '../../../src/core/messages.js';
 import { stageOf, type SecurityStage } from '../../../src/core/metadata/security-state.js';
 import type { StageChanged, TlsReport } from '../../../src/core/views/security-views.js';
+import { RedialPacer } from '../../../src/env/redial-pacer.js';
 import type {
   LinkOptions,
   NodeCertificate,
@@ -12,11 +13,10 @@ import type {
   TlsOwner,
 } from '../../../src/env/tls.js';
 import type { PeerAddress, PeerHandler, Transport } from '../../../src/env/transport.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
 import { delegating } from '../../../src/sim/run/handler-tap.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
-import { RedialPacer } from '../../../src/env/redial-pacer.js';
 import { SimLink } from '../../../src/sim/sim-link.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import type { Listener } from '../../../src/sim/wire.js';

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type * as FencingModule from '../../../src/core/topology/fencing.js';
 import type { Owners } from '../../../src/core/topology/owners.js';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { GroupRepairs, type GroupRepairOrder } from '../../../src/node/repair/group-repair.js';
 import { RepairCycle } from '../../../src/node/repair/repair-cycle.js';
 import { UnownedRangeCleaner } from '../../../src/node/store/clear/unowned-range-cleaner.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { askEach, askNodes } from '../../../src/cli/each-node.js';
 import { unreachableError } from '../../../src/cli/errors/unreachable-error.js';
 import { ERRORS, KvError } from '../../../src/core/errors.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { healthyStatus } from './example-views.js';

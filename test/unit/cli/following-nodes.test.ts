@@ -3,7 +3,7 @@ import { DashboardSource } from '../../../src/cli/cluster/dashboard-source.js';
 import { RoamingClient } from '../../../src/cli/roaming-client.js';
 import type { Endpoint } from '../../../src/client/transport.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';

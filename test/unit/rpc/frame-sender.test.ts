@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { nextTurn } from '../../../src/node/io/turn.js';
+import { nextTurn } from '../../../src/host/turn.js';
 import { FrameSender, type FrameFormat } from '../../../src/rpc/frame-sender.js';
 import { ChunkAssembly, readChunk } from '../../../src/rpc/wire/chunk.js';
 import { ProtoReader } from '../../../src/rpc/wire/proto-reader.js';

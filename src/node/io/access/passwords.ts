@@ -3,10 +3,10 @@ import { KvError } from '../../../core/errors.js';
 import type { PasswordHash } from '../../../core/metadata/security-state.js';
 import type { Clock } from '../../../env/clock.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
+import { DECOY_HASH, hashPassword, matchesPassword } from '../../../host/security/scrypt.js';
 import { LruCache } from '../../../stdx/lru-cache.js';
 import { Semaphore } from '../../../stdx/semaphore.js';
 import { LoginAttempts, networkOf } from './login-attempts.js';
-import { DECOY_HASH, hashPassword, matchesPassword } from './scrypt.js';
 
 const WAITING_MAX = 32;
 /** One network must not fill the queue for everybody. */

@@ -1,6 +1,6 @@
 import { open, readdir, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
-import { makeDirectory, syncDirectory } from '../files/directories.js';
+import { makeDirectory, syncDirectory } from '../../../host/directories.js';
 import { volumeOf } from '../files/volume.js';
 
 /** A position is `file number * FILE_SPAN + offset`. Files are never renamed, so it stays valid. */

@@ -1,9 +1,9 @@
 import type { Clock, Timer } from '../../../env/clock.js';
 import type { Logger } from '../../../env/log.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
+import { fullDiskAdvice } from '../../../host/full-disk.js';
 import { asError } from '../../../stdx/as-error.js';
 import { countOf } from '../../../stdx/wording.js';
-import { fullDiskAdvice } from '../files/full-disk.js';
 import type { AuditFiles } from './audit-files.js';
 import { formatLine, type DatedFact } from './audit-line.js';
 

@@ -12,18 +12,8 @@ import type {
 } from '../../../env/backup-files.js';
 import type { NodeEnv } from '../../../env/env.js';
 import { pause } from '../../../env/pause.js';
-import { toHex } from '../../../stdx/bytes.js';
-import { formatSize } from '../../../stdx/size.js';
-import { LOG_FOLDER } from '../../store/log/log-disk.js';
-import { LOG_LIMITS } from '../../store/log/log-limits.js';
-import { segmentName } from '../../store/log/segment.js';
-import { makeDirectory, syncDirectory } from '../files/directories.js';
-import { volumeOf } from '../files/volume.js';
-import { nextTurn } from '../turn.js';
-import { copySegment } from './copy-segment.js';
-import { deleteParts, unlistedFiles } from './delete-parts.js';
-import { fileFailure, systemCode, unlessMissing } from './file-errors.js';
-import { noteBackupDir } from './known-dirs.js';
+import { deleteParts, unlistedFiles } from '../../../host/backup/delete-parts.js';
+import { fileFailure, systemCode, unlessMissing } from '../../../host/backup/file-errors.js';
 import {
   manifestPath,
   nodeFolder,
@@ -32,10 +22,25 @@ import {
   segmentFileName,
   segmentPath,
   segmentsFolder,
-} from './layout.js';
-import { readManifests, readSegmentList, readSummary, writeManifest } from './manifest-files.js';
+} from '../../../host/backup/layout.js';
+import {
+  readManifests,
+  readSegmentList,
+  readSummary,
+  writeManifest,
+} from '../../../host/backup/manifest-files.js';
+import { eachFileName, poolNames } from '../../../host/backup/segment-pool.js';
+import { makeDirectory, syncDirectory } from '../../../host/directories.js';
+import { nextTurn } from '../../../host/turn.js';
+import { toHex } from '../../../stdx/bytes.js';
+import { formatSize } from '../../../stdx/size.js';
+import { LOG_FOLDER } from '../../store/log/log-disk.js';
+import { LOG_LIMITS } from '../../store/log/log-limits.js';
+import { segmentName } from '../../store/log/segment.js';
+import { volumeOf } from '../files/volume.js';
+import { copySegment } from './copy-segment.js';
+import { noteBackupDir } from './known-dirs.js';
 import { pruneBackups } from './prune-backups.js';
-import { eachFileName, poolNames } from './segment-pool.js';
 
 /** Errors of `link` after which a copy may work. */
 const NOT_LINKABLE = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS', 'EEXIST'];

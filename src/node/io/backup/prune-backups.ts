@@ -2,10 +2,16 @@ import { rm, rmdir, writeFile } from 'node:fs/promises';
 import { coversNamespaces, type ManifestHead } from '../../../core/backup/manifest.js';
 import { KvError } from '../../../core/errors.js';
 import type { BackupPlace, Pruned, Retention, RetentionScope } from '../../../env/backup-files.js';
-import { deleteParts } from './delete-parts.js';
-import { fileFailure, isMissing, systemCode } from './file-errors.js';
-import { draftPath, expiredPath, nodeFolder, PRIVATE_FILE, segmentsFolder } from './layout.js';
-import { readManifests } from './manifest-files.js';
+import { deleteParts } from '../../../host/backup/delete-parts.js';
+import { fileFailure, isMissing, systemCode } from '../../../host/backup/file-errors.js';
+import {
+  draftPath,
+  expiredPath,
+  nodeFolder,
+  PRIVATE_FILE,
+  segmentsFolder,
+} from '../../../host/backup/layout.js';
+import { readManifests } from '../../../host/backup/manifest-files.js';
 
 /**
  * Deletes expired backups from a node's folder, and from the folders of departed nodes beside it. A

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { KvError } from '../../../core/errors.js';
+import { ConfigFile, type FileEntry } from '../../../host/config-file.js';
+import { isOfService } from '../../../host/kubernetes.js';
 import { nearest } from '../../../stdx/nearest.js';
 import { readVariable, type Variables } from '../../../stdx/variables.js';
-import { ConfigFile, type FileEntry } from './config-file.js';
-import { isOfService } from './kubernetes.js';
 import {
   isSetting,
   NODE_SETTINGS,

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { KvError } from '../../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
+import { isWildcard, parsePort, type HostPort } from '../../../host/host-port.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
 import type { RawSettings } from './gather-settings.js';
-import { isWildcard, parsePort, type HostPort } from './host-port.js';
 import type { NodeSettingName } from './node-settings.js';
 import { isName, type LogLevel, type SettingValue } from './setting-values.js';
 

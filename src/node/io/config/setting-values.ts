@@ -1,11 +1,11 @@
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
-import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { LIMITS } from '../../../core/limits.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import { isWildcard, parseAddress, splitList, type HostPort } from '../../../host/host-port.js';
+import { parsePath } from '../../../host/paths.js';
 import { formatDuration, parseDuration } from '../../../stdx/duration.js';
 import { formatSize, parseSize } from '../../../stdx/size.js';
-import { isWildcard, parseAddress, splitList, type HostPort } from './host-port.js';
 import type { NodeSettingName } from './node-settings.js';
-import { parsePath } from './paths.js';
 
 const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];

@@ -1,7 +1,7 @@
 import { closeSync, openSync } from 'node:fs';
 import { devNull } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { descriptorLimit } from '../process/machine-limits.js';
+import { descriptorLimit } from '../../../host/machine-limits.js';
 
 /** How long to wait for a descriptor. Another replica can serve a read; a failed change stops the store. */
 const PATIENCE_MS = { read: 100, change: 10 * 60_000 };

@@ -6,11 +6,11 @@ import { promisify } from 'node:util';
 import { KvError } from '../../../core/errors.js';
 import type { LogFile, LogFolder } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
+import { makeDirectory, syncDirectory } from '../../../host/directories.js';
+import { withLimitAdvice } from '../../../host/full-disk.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import type { Eventually } from '../../../stdx/eventually.js';
 import { withDescriptor } from './descriptors.js';
-import { makeDirectory, syncDirectory } from './directories.js';
-import { withLimitAdvice } from './full-disk.js';
 import { InlineReads } from './inline-reads.js';
 import { OpenFiles, WRITES_ARE_SYNCED } from './open-files.js';
 

@@ -1,7 +1,7 @@
 import { open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { syncDirectory } from '../files/directories.js';
+import { syncDirectory } from '../../../host/directories.js';
 import { failed } from './level-errors.js';
 
 /** LevelDB ignores files with other names than its own. */

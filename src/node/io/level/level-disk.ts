@@ -11,12 +11,12 @@ import type {
   TableCheck,
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { planCut } from './cut-damage.js';
+import { makeDirectory, syncDirectory, SyncUnsupported } from '../../../host/directories.js';
+import { fullDiskAdvice } from '../../../host/full-disk.js';
 import { withDescriptor } from '../files/descriptors.js';
-import { makeDirectory, syncDirectory, SyncUnsupported } from '../files/directories.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
-import { fullDiskAdvice } from '../files/full-disk.js';
 import { volumeOf } from '../files/volume.js';
+import { planCut } from './cut-damage.js';
 import { clearDamageNote } from './damage-note.js';
 import { isHeadless } from './headless.js';
 import { LevelStorage } from './level-storage.js';

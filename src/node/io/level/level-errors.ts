@@ -1,6 +1,6 @@
 import { KvError } from '../../../core/errors.js';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { withLimitAdvice } from '../files/full-disk.js';
+import { withLimitAdvice } from '../../../host/full-disk.js';
 
 /** Describes why LevelDB did not open. */
 export function openError(path: string, error: unknown): KvError {

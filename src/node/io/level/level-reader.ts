@@ -1,8 +1,8 @@
 import type { KeyRange, StorageEntry } from '../../../env/storage.js';
-import { eachOfPages } from '../../../stdx/each-of-pages.js';
+import { nextTurn } from '../../../host/turn.js';
 import { asError } from '../../../stdx/as-error.js';
+import { eachOfPages } from '../../../stdx/each-of-pages.js';
 import type { Eventually } from '../../../stdx/eventually.js';
-import { nextTurn } from '../turn.js';
 import type { Found } from './cursor.js';
 import type { Memtable, Visible } from './memtable.js';
 import { mergeCursors, type OnDeletions } from './merge-cursors.js';

@@ -1,5 +1,5 @@
 import type { KeyRange, StorageEntry } from '../../../env/storage.js';
-import { nextTurn } from '../turn.js';
+import { nextTurn } from '../../../host/turn.js';
 import { compareKey, copyOf, type Cursor } from './cursor.js';
 
 /**

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { authorityOf } from '../../../host/security/certificate-chain.js';
 import {
   certificateError,
   holderOf,
   type CertificateError,
   type VerifiedCertificate,
 } from './certificate.js';
-import { authorityOf } from './chain.js';
 
 /** An accepted connection. There is one such object for the life of a socket. */
 export interface Inbound {

@@ -4,13 +4,14 @@ import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { KvError } from '../../../core/errors.js';
 import type { AuthorityReport } from '../../../core/views/security-views.js';
-import { asError } from '../../../stdx/as-error.js';
+import { rootOf } from '../../../host/security/certificate-chain.js';
 import {
   certificatesPem,
   keyPem,
   readCertificates,
   readPrivateKey,
-} from '../certificates/pem-files.js';
+} from '../../../host/security/pem-files.js';
+import { asError } from '../../../stdx/as-error.js';
 import type { TlsFiles } from './acceptor.js';
 import {
   certificateError,
@@ -18,7 +19,6 @@ import {
   type Holder,
   type VerifiedCertificate,
 } from './certificate.js';
-import { rootOf } from './chain.js';
 
 /** A node's certificate files, as text and parsed. */
 export interface ReadFiles extends TlsFiles {

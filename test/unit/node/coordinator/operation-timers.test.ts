@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { eachTurn } from '../../../../src/host/turn.js';
 import {
   OperationTimer,
   OperationTimers,
 } from '../../../../src/node/coordinator/operation-timers.js';
-import { eachTurn } from '../../../../src/node/io/turn.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 

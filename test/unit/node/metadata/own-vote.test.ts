@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { EMPTY_LOG } from '../../../../src/core/metadata/metadata-log.js';
 import { FRESH_ACCEPTOR } from '../../../../src/core/paxos/acceptor.js';
-import { eachTurn } from '../../../../src/node/io/turn.js';
+import { eachTurn } from '../../../../src/host/turn.js';
 import { LogService } from '../../../../src/node/metadata/metadata-service.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { LogRecorder, MetricsRecorder } from '../../../../src/sim/recorders.js';

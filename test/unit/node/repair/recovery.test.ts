@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
-import { eachTurn } from '../../../../src/node/io/turn.js';
+import { eachTurn } from '../../../../src/host/turn.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { Recovery } from '../../../../src/node/repair/recovery.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
-import { eachTurn } from '../../../../src/node/io/turn.js';
+import { eachTurn } from '../../../../src/host/turn.js';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { SourceLimit, StreamPace } from '../../../../src/node/repair/stream-pace.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { ExternalSort } from '../../../../src/node/restore/external-sort.js';
-import type { Item } from '../../../../src/node/restore/spool.js';
-import type { Scratch } from '../../../../src/node/restore/work-folder.js';
+import { ExternalSort } from '../../../../src/restore/external-sort.js';
+import type { Item } from '../../../../src/restore/spool.js';
+import type { Scratch } from '../../../../src/restore/work-folder.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { concatBytes, toHex } from '../../../../src/stdx/bytes.js';
 

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
-import { eachTurn } from '../../../../src/node/io/turn.js';
+import { eachTurn } from '../../../../src/host/turn.js';
 import { DiskReserve } from '../../../../src/node/store/disk-reserve.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { LogRecorder, MetricsRecorder } from '../../../../src/sim/recorders.js';

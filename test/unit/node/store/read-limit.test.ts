@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { expected } from '../../../../src/core/errors.js';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
-import { eachTurn } from '../../../../src/node/io/turn.js';
+import { eachTurn } from '../../../../src/host/turn.js';
 import { ReadLimit, type ReadCost } from '../../../../src/node/store/read-limit.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';

@@ -2,9 +2,9 @@ import type { KvError } from '../../../../src/core/errors.js';
 import { tokenOf } from '../../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import { encodeDataKey } from '../../../../src/core/version/data-key.js';
-import { decodeRecord, encodeRecord } from '../../../../src/core/version/record-codec.js';
 import type { StoredRecord } from '../../../../src/core/version/record.js';
-import { eachTurn } from '../../../../src/node/io/turn.js';
+import { decodeRecord, encodeRecord } from '../../../../src/core/version/record-codec.js';
+import { eachTurn } from '../../../../src/host/turn.js';
 import type {
   ApplyOutcome,
   Mutation,

@@ -1,5 +1,5 @@
 import { read } from 'node:fs';
-import { nextTurn } from '../../turn.js';
+import { nextTurn } from '../../../../host/turn.js';
 import { FileDamage, type FileCheck } from './file-check.js';
 
 /**

@@ -1,7 +1,7 @@
 import { basename, dirname } from 'node:path';
 import { KvError } from '../../../../core/errors.js';
 import { StoreDamage } from '../../../../env/store-damage.js';
-import { withLimitAdvice } from '../../files/full-disk.js';
+import { withLimitAdvice } from '../../../../host/full-disk.js';
 import { FileDamage } from './file-check.js';
 
 /** Describes why a file of a LevelDB cannot be read. Only lasting damage is a StoreDamage. */

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { loadNativeChecksum } from '../../../../../src/node/io/process/native-checksum.js';
+import { loadNativeChecksum } from '../../../../../src/host/native-checksum.js';
 import { LogRecorder } from '../../../../../src/sim/recorders.js';
 import { crc32c, useNativeCrc32c } from '../../../../../src/stdx/crc32c.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { eachTurn } from '../../../../../src/node/io/turn.js';
+import { eachTurn } from '../../../../../src/host/turn.js';
 import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
 import { Scheduler } from '../../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../../src/sim/sim-process.js';

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import type { LogFigures } from '../../../../../src/core/views/log-views.js';
 import type { Disk } from '../../../../../src/env/storage.js';
-import { eachTurn } from '../../../../../src/node/io/turn.js';
+import { eachTurn } from '../../../../../src/host/turn.js';
 import { DiskReserve } from '../../../../../src/node/store/disk-reserve.js';
 import { LOG_FOLDER, LogDisk } from '../../../../../src/node/store/log/log-disk.js';
 import { LOG_LIMITS, type LogLimits } from '../../../../../src/node/store/log/log-limits.js';
 import type { ApplyOutcome } from '../../../../../src/node/store/mutation.js';
-import { STORE_OPTIONS } from '../../../../../src/node/store/store-options.js';
 import { Store } from '../../../../../src/node/store/store.js';
+import { STORE_OPTIONS } from '../../../../../src/node/store/store-options.js';
 import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
 import { LogRecorder, MetricsRecorder } from '../../../../../src/sim/recorders.js';
 import { Scheduler } from '../../../../../src/sim/scheduler.js';

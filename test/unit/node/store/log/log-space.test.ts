@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { BatchOperation } from '../../../../../src/env/storage.js';
-import { eachTurn } from '../../../../../src/node/io/turn.js';
+import { eachTurn } from '../../../../../src/host/turn.js';
 import { LOG_LIMITS, type LogLimits } from '../../../../../src/node/store/log/log-limits.js';
 import type { LogStorage } from '../../../../../src/node/store/log/log-storage.js';
 import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';

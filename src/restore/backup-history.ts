@@ -1,0 +1,142 @@
+import { LIMITS } from '../core/limits.js';
+import { frameEntries, type FrameOperation } from '../node/store/log/frame.js';
+import { decodeSegments, SEGMENTS_KEY, WHOLE_KEY } from '../node/store/log/own-keys.js';
+import type { SegmentTable } from '../node/store/log/segment-table.js';
+import { LOSS_KEY } from '../node/store/system-keys.js';
+import { equalBytes } from '../stdx/bytes.js';
+import { framesOf, type BackupLog, type SegmentName } from './backup-log.js';
+import { ceilingOf } from './log-reader.js';
+
+/** Segments that hold the state of every moment from `fromMs` to `toMs`. */
+export interface HistoryWindow {
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly segments: readonly SegmentName[];
+}
+
+interface HistoryOrder {
+  /** The node's parts in all backups. */
+  readonly parts: readonly BackupLog[];
+  readonly skewMs: number;
+  /** The search ends here, so its cost depends on the bytes written since, not on the whole log. */
+  readonly sinceMs: number;
+  readonly onSegment: () => void;
+}
+
+/** A point in a log at which older versions may have disappeared. */
+interface Break {
+  /** The segment that was dropped. Undefined for the end of a migration or of a data loss. */
+  readonly dropped: SegmentName | undefined;
+  readonly ceilingMs: number;
+}
+
+interface SegmentNotes {
+  /** Newest first. */
+  readonly breaks: readonly Break[];
+  readonly firstCeilingMs: number;
+  readonly lastCeilingMs: number;
+  /** The older segments that the log still had at the end of this one. */
+  readonly kept: readonly SegmentName[] | undefined;
+}
+
+/**
+ * Finds the moments that a series of backups can restore for one node. The windows do not overlap,
+ * and the newest is first.
+ *
+ * A log keeps overwritten versions until the collector drops their segment. Its history is
+ * therefore complete since the last drop of a segment that no backup holds. Segments that were
+ * dropped before that point must not be read: the removals of their records may be gone. The same
+ * holds for the log as it was just before each missing segment, which can give earlier windows.
+ * @throws KvError KV_BACKUP_DAMAGED
+ */
+export async function windowsOfLog(
+  log: BackupLog,
+  order: HistoryOrder,
+): Promise<readonly HistoryWindow[]> {
+  const { parts, skewMs, sinceMs, onSegment } = order;
+  const known = new Map<string, SegmentName>();
+  for (const part of parts) for (const one of await part.segments()) known.set(idOf(one), one);
+  const segments = await log.segments();
+  let window = await extend(segments, { log, known, ...order });
+  const windows = [window];
+  const present = new Set(segments.map(({ number }) => number));
+  for (const last of segments.slice(0, -1).reverse()) {
+    if (window.fromMs <= sinceMs) break;
+    if (last.number >= window.firstRead || present.has(last.number + 1)) continue;
+    onSegment();
+    const { kept, lastCeilingMs } = await readNotes(log, last);
+    const toMs = Math.min(window.fromMs - 1, lastCeilingMs - LIMITS.hlcReserveMs - skewMs);
+    if (lastCeilingMs > 0 && toMs < sinceMs) break;
+    const older = kept?.flatMap((one) => known.get(idOf(one)) ?? []);
+    if (older === undefined || older.length !== kept?.length) continue;
+    window = { ...(await extend([...older, last], { log, known, ...order })), toMs };
+    windows.push(window);
+  }
+  return windows;
+}
+
+interface Search extends HistoryOrder {
+  readonly log: BackupLog;
+  readonly known: ReadonlyMap<string, SegmentName>;
+}
+
+/** Walks a log backwards, and undoes each drop for as long as a backup has the segment. */
+async function extend(
+  newest: readonly SegmentName[],
+  { log, known, skewMs, sinceMs, onSegment }: Search,
+): Promise<HistoryWindow & { readonly firstRead: number }> {
+  const used = new Map(newest.map((one) => [one.number, one]));
+  let breakMs: number | undefined;
+  let beginMs = Infinity;
+  let firstRead = Infinity;
+  const numbers = new Set([...known.values()].map(({ number }) => number));
+  for (const number of [...numbers].sort((a, b) => b - a)) {
+    const segment = used.get(number);
+    if (segment === undefined || breakMs !== undefined) continue;
+    onSegment();
+    const { breaks, firstCeilingMs } = await readNotes(log, segment);
+    firstRead = number;
+    beginMs = Math.min(beginMs, firstCeilingMs - LIMITS.hlcReserveMs);
+    for (const { dropped, ceilingMs } of breaks) {
+      const kept = dropped && known.get(idOf(dropped));
+      if (kept === undefined) breakMs ??= ceilingMs + skewMs;
+      else if (breakMs === undefined) used.set(kept.number, kept);
+    }
+    // Stopping is the same as finding a break just before this segment.
+    if (firstCeilingMs + skewMs <= sinceMs) breakMs ??= firstCeilingMs + skewMs;
+  }
+  const segments = [...used.values()].sort((a, b) => a.number - b.number);
+  return { fromMs: breakMs ?? beginMs, toMs: Infinity, segments, firstRead };
+}
+
+/** A node that has lost its log uses its segment numbers again. */
+function idOf({ number, seed, bytes }: SegmentName): string {
+  return `${number} ${seed} ${bytes}`;
+}
+
+async function readNotes(log: BackupLog, segment: SegmentName): Promise<SegmentNotes> {
+  const breaks: Break[] = [];
+  let older: SegmentTable | undefined;
+  let ceilingMs = 0;
+  let firstCeilingMs = Infinity;
+  for await (const { frame } of framesOf(log, segment))
+    for (const { operation } of frameEntries(frame)) {
+      ceilingMs = ceilingOf(operation) ?? ceilingMs;
+      if (ceilingMs > 0) firstCeilingMs = Math.min(firstCeilingMs, ceilingMs);
+      if (operation.kind === 'put-raw' && equalBytes(operation.key, SEGMENTS_KEY))
+        older = decodeSegments(operation.value);
+      else if (operation.kind === 'drop')
+        breaks.push({ dropped: older?.get(operation.segment), ceilingMs });
+      else if (!frame.isFirst && ceilingMs > 0 && endsGap(operation))
+        breaks.push({ dropped: undefined, ceilingMs });
+    }
+  const gone = new Set(breaks.map(({ dropped }) => dropped?.number));
+  const kept = older?.all().filter(({ number }) => number < segment.number && !gone.has(number));
+  return { breaks: breaks.reverse(), firstCeilingMs, lastCeilingMs: ceilingMs, kept };
+}
+
+/** Whether the log lacked records before this operation. */
+function endsGap(operation: FrameOperation): boolean {
+  if (operation.kind !== 'put-raw' && operation.kind !== 'remove-raw') return false;
+  return equalBytes(operation.key, WHOLE_KEY) || equalBytes(operation.key, LOSS_KEY);
+}

@@ -1,0 +1,202 @@
+import { KvError } from '../../core/errors.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { unfinishedRestore } from '../../core/restore/restore-state.js';
+import type { NamespaceSnapshot, RestoreSource, Share } from '../../core/restore/snapshot.js';
+import { readBackups, type StoredBackup } from '../../host/backup/read-backups.js';
+import { loadNativeChecksum } from '../../host/native-checksum.js';
+import { formatShare } from '../../stdx/figures.js';
+import { shellQuote } from '../../stdx/shell-words.js';
+import { countOf, namesText } from '../../stdx/wording.js';
+import type { BackupLogs } from '../backup-log.js';
+import { logsAt } from '../backup-moment.js';
+import { BackupOwners } from '../backup-owners.js';
+import { mergeLogs } from '../merge-logs.js';
+import { TaskRunner } from '../task-runner.js';
+import {
+  chooseBackup,
+  chooseNamespaces,
+  type BackupChoice,
+  type ReadableBackup,
+} from './choose-backup.js';
+import { DiskWorkFolder } from './disk-work-folder.js';
+import { RestoreFiles } from './restore-files.js';
+
+export interface BackupRequest extends BackupChoice {
+  readonly tempDir: string;
+  readonly share: Share;
+  readonly dryRun: boolean;
+  /** Goes on even if the parts that are read may lack acknowledged writes. */
+  readonly acceptsLoss: boolean;
+  /** The least bytes of the backup that are worth a piece of their own. */
+  readonly pieceBytes?: number | undefined;
+}
+
+interface OpenParts {
+  readonly files: RestoreFiles;
+  readonly folder: DiskWorkFolder;
+  readonly complete: () => void;
+}
+
+/** The layout of the temporary files, and the rule that divides the work. */
+const WORK_FORMAT = 1;
+const PIECE_BYTES = 16 * 1024 * 1024;
+/** Every piece reads a section from the file of every other piece, so their number is limited. */
+const PIECES_MAX = { ofWorker: 64, inAll: 32_768 };
+
+/**
+ * Chooses and checks a backup, and keeps its files open while `use` runs. The temporary files stay
+ * for as long as another run can use them. @throws KvError
+ */
+export async function withBackup<T>(
+  request: BackupRequest,
+  use: (source: RestoreSource) => Promise<T>,
+): Promise<T> {
+  const { tempDir, share, dryRun } = request;
+  const [files, folder] = [new RestoreFiles(), new DiskWorkFolder(tempDir, share)];
+  const state = { isComplete: false };
+  const complete = (): void => void (state.isComplete = true);
+  // Without the addon a restore is only slower.
+  await loadNativeChecksum({ warn: () => undefined });
+  try {
+    const result = await use(await openBackup(request, { files, folder, complete }));
+    if (share.job === 0 && state.isComplete) await folder.delete();
+    else if (share.job === 0 && dryRun) await folder.leave();
+    return result;
+  } catch (error) {
+    const isFinal = error instanceof KvError && !error.row.retryable && error.outcome !== 'unknown';
+    if (isFinal && share.job === 0 && share.workers === 1) await folder.delete();
+    throw error;
+  } finally {
+    await Promise.all([files.close(), folder.close()]);
+  }
+}
+
+async function openBackup(
+  request: BackupRequest,
+  { files, folder, complete }: OpenParts,
+): Promise<RestoreSource> {
+  const { dir, atMs, without, pieceBytes = PIECE_BYTES } = request;
+  const all = await readBackups(dir);
+  const found = chooseBackup(all, request);
+  const namespaces = chooseNamespaces(found, request);
+  const series = found.series.map(({ id, summary: { upToMs, metadata }, parts }) => {
+    const logs = parts
+      .filter(({ node }) => !without.includes(node.name))
+      .map((part) => files.logOf(part));
+    return { id, upToMs, metadata, logs };
+  });
+  const chosen = series[found.series.indexOf(found.chosen)]!;
+  const losses = checkCoverage(chosen, namespaces, request);
+  const { workers, jobs } = request.share;
+  const workerBytes = chosen.logs.reduce((sum, { bytes }) => sum + bytes, 0) / workers;
+  const piecesEach = Math.min(
+    Math.ceil(workerBytes / pieceBytes) || 1,
+    PIECES_MAX.ofWorker,
+    Math.floor(PIECES_MAX.inAll / workers),
+  );
+  const pieces = piecesEach * workers;
+  const share = { ...request.share, jobs: Math.min(jobs, piecesEach) };
+  // A backup's own moment needs no history, and includes acknowledged writes with later versions.
+  const earlierMs = atMs === chosen.upToMs ? undefined : atMs;
+  const options = [
+    `backup ${chosen.id}`,
+    countOf(workers, 'worker'),
+    `the moment ${timeText(atMs ?? chosen.upToMs)}`,
+    `the namespaces ${namespaces.map(({ name }) => name).join()}`,
+    without.length === 0 ? 'all nodes' : `--without ${[...new Set(without)].sort().join()}`,
+    request.dryRun ? '--dry-run' : 'no --dry-run',
+    `format ${WORK_FORMAT} and ${countOf(pieces, 'piece')}`,
+  ];
+  return {
+    id: chosen.id,
+    cluster: chosen.metadata.clusterName,
+    atMs: atMs ?? chosen.upToMs,
+    namespaces,
+    share,
+    warnings: [...surprisesOf(all, found.chosen, request), ...losses],
+    prepare: (target) => folder.join([...options, ...target]),
+    read: async ({ nowMs, onProgress, wait }) => {
+      const parts = { runner: new TaskRunner(folder, share, wait), onProgress };
+      const hints = [`kv backup list ${shellQuote(dir)}`];
+      const backup =
+        earlierMs === undefined
+          ? chosen
+          : await logsAt({ series, backup: chosen, atMs: earlierMs, hints, timeText, ...parts });
+      const order = { backup, namespaces, atMs: earlierMs, pieces, nowMs, folder, ...parts };
+      const merged = await mergeLogs(order);
+      return { ...merged, namespaces: existing(merged.namespaces, backup, request) };
+    },
+    complete,
+  };
+}
+
+function timeText(ms: number): string {
+  return new Date(ms).toISOString();
+}
+
+/** Returns warnings about absent nodes. @throws KvError if they may have had the only copies */
+function checkCoverage(
+  backup: BackupLogs,
+  namespaces: readonly Namespace[],
+  { acceptsLoss }: BackupRequest,
+): readonly string[] {
+  const present = new Set(backup.logs.map(({ nodeId }) => nodeId));
+  const absent = backup.metadata.members.filter(
+    ({ nodeId, state }) => state !== 'removed' && !present.has(nodeId),
+  );
+  if (absent.length === 0) return [];
+  const lead = `without the data of ${namesText(absent.map(({ name }) => name))}`;
+  const owners = new BackupOwners(backup);
+  const gaps = namespaces.flatMap((namespace) => {
+    const share = owners.uncoveredShare(namespace);
+    return share === 0 ? [] : [`${formatShare(share)} of ${namespace.name}`];
+  });
+  if (gaps.length === 0)
+    return [`${lead}, writes that were acknowledged below quorum may be missing`];
+  const loss = `${lead}, acknowledged writes and deletes may be missing in ${gaps.join(', ')}`;
+  if (acceptsLoss) return [loss];
+  throw new KvError('KV_BACKUP_DAMAGED', `${loss}: choose another backup, or add --accept-loss`);
+}
+
+/** Warns if the choice is not the whole of the newest backup, or that lacks keys. */
+function surprisesOf(
+  all: readonly StoredBackup[],
+  chosen: ReadableBackup,
+  request: BackupRequest,
+): readonly string[] {
+  const { summary } = chosen;
+  const warnings: string[] = [];
+  const newest = all.at(-1) ?? chosen;
+  if (newest !== chosen && (request.id ?? request.atMs) === undefined) {
+    const why = newest.state === 'unfinished' ? 'is unfinished' : 'lacks a chosen namespace';
+    warnings.push(`the newest backup, ${newest.id}, ${why}, so ${chosen.id} is used`);
+  }
+  if (
+    request.namespaces.length === 0 &&
+    summary.namespaces.length < summary.metadata.namespaces.length
+  )
+    warnings.push(`backup ${chosen.id} was limited to ${summary.namespaces.join(', ')}`);
+  for (const one of summary.metadata.namespaces) {
+    const names = request.namespaces.length === 0 ? summary.namespaces : request.namespaces;
+    if (names.includes(one.name) && unfinishedRestore(one) !== undefined)
+      warnings.push(`backup ${chosen.id} was taken during an unfinished restore of ${one.name}`);
+  }
+  return warnings;
+}
+
+/** Metadata has no times, so a dropped namespace counts as existing at a moment if it had keys. */
+function existing(
+  merged: readonly NamespaceSnapshot[],
+  { metadata }: BackupLogs,
+  request: BackupRequest,
+): readonly NamespaceSnapshot[] {
+  const byName = new Map<string, NamespaceSnapshot>();
+  for (const one of merged) {
+    const { id, name } = one.namespace;
+    const isExpected =
+      request.namespaces.includes(name) || metadata.namespaces.some((kept) => kept.id === id);
+    if (one.whole.keys + one.whole.unreadable > 0 || (isExpected && !byName.has(name)))
+      byName.set(name, one);
+  }
+  return [...byName.values()];
+}

@@ -1,0 +1,116 @@
+import { RING_SIZE } from '../core/ring/token.js';
+import { FieldReader, FieldWriter } from '../core/serial/fields.js';
+import type { Vote } from '../core/serial/serial-messages.js';
+import type { DataKey } from '../core/version/data-key.js';
+import type { RecordHead } from '../core/version/record.js';
+import { decodeRecordHead, decodeVerifiedRecord } from '../core/version/record-codec.js';
+import type { Version } from '../core/version/version.js';
+import { assert } from '../stdx/assert.js';
+import type { SegmentName } from './backup-log.js';
+
+/** A removal is first, because it can have the same position as the value after it. */
+const KINDS = ['removed', 'stored', 'corrupt', 'hinted', 'proposed'] as const;
+const BALLOT_BYTES = 16;
+
+/** What one node's log says about one key. Encoded events sort by node, then in log order. */
+export interface KeyEvent {
+  /** The index of the node's log. */
+  readonly source: number;
+  readonly segment: number;
+  readonly position: number;
+  readonly kind: (typeof KINDS)[number];
+  /** The length of the record at that position. */
+  readonly length: number;
+  /** The record, or only its head if it is large. */
+  readonly bytes: Uint8Array;
+  /** The version of the proposal, or the version that a corrupt record claims. */
+  readonly version?: Version | undefined;
+  /** Completes the name of a large record's segment, so that reading it needs no manifest. */
+  readonly file?: Omit<SegmentName, 'number'> | undefined;
+}
+
+/** A node's vote in a serial partition. Encoded votes sort by ballot, highest first. */
+export interface VoteEvent extends Vote {
+  readonly source: number;
+}
+
+/** A key, or a partition if `isVote`. A token's partitions sort before its keys. */
+export interface Subject extends DataKey {
+  readonly isVote: boolean;
+}
+
+/** Returns the first token of one of the ring's equal pieces. */
+export function firstTokenOf(piece: number, pieces: number): number {
+  return Math.ceil((piece * RING_SIZE) / pieces);
+}
+
+/** The result starts with the token's piece, as u16be. */
+export function encodeSubject(
+  { namespace, token, key }: DataKey,
+  isVote: boolean,
+  pieces: number,
+): Uint8Array {
+  return new FieldWriter()
+    .u16(Math.floor((token * pieces) / RING_SIZE))
+    .u32(namespace)
+    .u32(token)
+    .u8(isVote ? 0 : 1)
+    .raw(key)
+    .copy();
+}
+
+export function decodeSubject(bytes: Uint8Array): Subject {
+  const fields = new FieldReader(bytes.subarray(2));
+  return {
+    namespace: fields.u32(),
+    token: fields.u32(),
+    isVote: fields.u8() === 0,
+    key: fields.raw(),
+  };
+}
+
+/** The result is valid only until the next call of an encoder. */
+export function encodeKeyEvent(event: KeyEvent): Uint8Array {
+  const fields = new FieldWriter().u16(event.source).u32(event.segment).u32(event.position);
+  fields.u8(KINDS.indexOf(event.kind)).u32(event.length);
+  return fields
+    .optional(event.version, (one) => fields.version(one))
+    .optional(event.file, ({ seed, bytes }) => fields.u32(seed).u32(bytes))
+    .raw(event.bytes)
+    .view();
+}
+
+export function decodeKeyEvent(bytes: Uint8Array): KeyEvent {
+  const fields = new FieldReader(bytes);
+  return {
+    source: fields.u16(),
+    segment: fields.u32(),
+    position: fields.u32(),
+    kind: KINDS[fields.u8()]!,
+    length: fields.u32(),
+    version: fields.optional(() => fields.version()),
+    file: fields.optional(() => ({ seed: fields.u32(), bytes: fields.u32() })),
+    bytes: fields.raw(),
+  };
+}
+
+/** Returns the head of an event's intact record. */
+export function headOfEvent({ bytes, length }: KeyEvent): RecordHead {
+  const head =
+    bytes.length === length ? decodeVerifiedRecord(bytes) : decodeRecordHead(bytes, length);
+  assert(typeof head === 'object', 'the record was verified when the log was read');
+  return head;
+}
+
+export function encodeVote({ ballot, version, source }: VoteEvent): Uint8Array {
+  return withInvertedBallot(new FieldWriter().version(ballot).version(version).u16(source).view());
+}
+
+export function decodeVote(bytes: Uint8Array): VoteEvent {
+  const fields = new FieldReader(withInvertedBallot(bytes));
+  return { ballot: fields.version(), version: fields.version(), source: fields.u16() };
+}
+
+function withInvertedBallot(bytes: Uint8Array): Uint8Array {
+  return bytes.map((byte, at) => (at < BALLOT_BYTES ? ~byte : byte));
+}

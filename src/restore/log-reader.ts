@@ -1,0 +1,239 @@
+import { KvError } from '../core/errors.js';
+import type { ValuedRun } from '../core/repair/slot-map.js';
+import type { Vote } from '../core/serial/serial-messages.js';
+import {
+  decodeHead,
+  decodeOpen,
+  decodeStateKey,
+  STATE_KIND,
+  STATE_PREFIX,
+} from '../core/serial/state-format.js';
+import {
+  decodeDataKey,
+  encodeDataKey,
+  namespaceOfData,
+  type DataKey,
+} from '../core/version/data-key.js';
+import { decodeRecord, RECORD_OVERHEAD, versionOfRecord } from '../core/version/record-codec.js';
+import { decodeHint, decodeHintKey } from '../node/hints/hint.js';
+import {
+  FRAME_HEADER,
+  frameEntries,
+  type Frame,
+  type FrameOperation,
+  type Origin,
+} from '../node/store/log/frame.js';
+import { headOf, type Place } from '../node/store/log/index-entry.js';
+import { isDataKey } from '../node/store/log/record-keys.js';
+import type { SegmentReader } from '../node/store/log/segment-reader.js';
+import { unsealRuns } from '../node/store/sealed-runs.js';
+import { CEILING_KEY, FLOORS, namespaceOfKey, unsealU48 } from '../node/store/system-keys.js';
+import { equalBytes } from '../stdx/bytes.js';
+import type { SegmentName } from './backup-log.js';
+import type { ExternalSort } from './external-sort.js';
+import { encodeKeyEvent, encodeSubject, encodeVote, type KeyEvent } from './log-events.js';
+
+/** Larger records are not sorted. They are read from the backup again if they win. */
+const INLINE_BYTES = 512;
+const NO_BYTES = new Uint8Array(0);
+
+interface LogReaderParts {
+  readonly source: number;
+  readonly sort: ExternalSort;
+  readonly namespaces: ReadonlySet<number>;
+  /** Later changes are left out. Infinity reads everything. */
+  readonly atMs: number;
+  readonly pieces: number;
+}
+
+/** What a run of segments says about one node's log as a whole. */
+export interface LogNotes {
+  readonly source: number;
+  /**
+   * The frame in which the clock ceiling passed `atMs`. Removals and watermarks have no version, so
+   * they are ignored from here. That is slightly early, which only keeps a purged tombstone.
+   */
+  readonly passedAt?: Origin | undefined;
+  /** The last purge watermarks before it, by namespace. Absent if no frame came before it. */
+  readonly watermarks?: Readonly<Record<number, readonly ValuedRun[]>> | undefined;
+  readonly corruptValues: number;
+}
+
+/** Joins the notes of two runs of one log. Each segment's first frame repeats the watermarks. */
+export function joinNotes(earlier: LogNotes, later: LogNotes): LogNotes {
+  const { source, passedAt, watermarks } = earlier;
+  return {
+    source,
+    passedAt: passedAt ?? later.passedAt,
+    watermarks: passedAt === undefined ? (later.watermarks ?? watermarks) : watermarks,
+    corruptValues: earlier.corruptValues + later.corruptValues,
+  };
+}
+
+/** A value in the log. */
+interface Logged {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly place: Place;
+}
+
+/** Returns the clock ceiling that an operation stores. It is a few seconds ahead of the time. */
+export function ceilingOf(operation: FrameOperation): number | undefined {
+  if (operation.kind !== 'put-raw' || !equalBytes(operation.key, CEILING_KEY)) return undefined;
+  return unsealU48(CEILING_KEY, operation.value);
+}
+
+/** Verifies a run of one node's segments, and turns it into events for the sort. */
+export class LogReader {
+  readonly #parts: LogReaderParts;
+  #watermarks: Record<number, readonly ValuedRun[]> | undefined;
+  #passedAt: Origin | undefined;
+  #corruptValues = 0;
+  #segment: SegmentName | undefined;
+
+  constructor(parts: LogReaderParts) {
+    this.#parts = parts;
+  }
+
+  notes(): LogNotes {
+    return {
+      source: this.#parts.source,
+      passedAt: this.#passedAt,
+      watermarks: this.#watermarks,
+      corruptValues: this.#corruptValues,
+    };
+  }
+
+  /** Adds the next frame. @throws KvError */
+  async add(frame: Frame, reader: SegmentReader, segment: SegmentName): Promise<void> {
+    this.#segment = segment;
+    const entries = [...frameEntries(frame)];
+    if (entries.some(({ operation }) => (ceilingOf(operation) ?? 0) > this.#parts.atMs))
+      this.#passedAt ??= { segment: frame.segment, position: frame.position };
+    if (frame.isFirst && this.#passedAt === undefined) this.#watermarks = {};
+    const bodyAt = frame.position + FRAME_HEADER + frame.directory.length;
+    const body = await reader.bytes(bodyAt, frame.end - bodyAt);
+    let position = bodyAt;
+    for (const { operation, place } of entries) {
+      if (operation.kind === 'put' && place !== undefined) {
+        position += place.length;
+        const value = body.subarray(place.position - bodyAt, position - bodyAt);
+        this.#put({ key: operation.key, value, place });
+      } else if (operation.kind === 'remove')
+        this.#remove(operation.key, { segment: frame.segment, position });
+      else if (operation.kind === 'carried') this.#remove(operation.key, operation.origin);
+      else if (operation.kind === 'put-raw') this.#setRaw(operation.key, operation.value);
+      else if (operation.kind === 'remove-raw') this.#setRaw(operation.key, NO_BYTES);
+    }
+  }
+
+  #setRaw(key: Uint8Array, value: Uint8Array): void {
+    if (this.#passedAt !== undefined || key[0] !== FLOORS.gte[0] || key[1] !== FLOORS.gte[1])
+      return;
+    const namespace = namespaceOfKey(key);
+    if (this.#parts.namespaces.has(namespace))
+      (this.#watermarks ??= {})[namespace] = unsealRuns(key, value) ?? [];
+  }
+
+  #remove(key: Uint8Array, { segment, position }: Origin): void {
+    const { source, namespaces } = this.#parts;
+    if (!isDataKey(key) || !namespaces.has(namespaceOfData(key))) return;
+    this.#emit(key, { source, segment, position, kind: 'removed', length: 0, bytes: NO_BYTES });
+  }
+
+  #put(logged: Logged): void {
+    if (isDataKey(logged.key)) this.#putRecord(logged);
+    else if (logged.key[0] === STATE_PREFIX) this.#putState(logged);
+    else this.#putHint(logged);
+  }
+
+  #putRecord(logged: Logged): void {
+    const { source, namespaces, atMs } = this.#parts;
+    const { key, value, place } = logged;
+    if (!namespaces.has(namespaceOfData(key)) || this.#copy(logged, logged, { kind: 'stored' }))
+      return;
+    const { segment, position, head } = place;
+    // Only the head of a large value is protected by the frame's checksum.
+    if (head !== undefined && versionOfRecord(head).ms > atMs) return;
+    const version =
+      value.length < RECORD_OVERHEAD.plain ? undefined : versionOfRecord(head ?? value);
+    this.#emit(key, {
+      source,
+      segment,
+      position,
+      kind: 'corrupt',
+      length: 0,
+      bytes: NO_BYTES,
+      version,
+    });
+  }
+
+  #putHint(logged: Logged): void {
+    const { namespace, token } = decodeHintKey(logged.key);
+    if (!this.#parts.namespaces.has(namespace)) return;
+    const hint = decodeHint(logged.key, logged.value);
+    if (hint === undefined) {
+      this.#corruptValues += 1;
+      return;
+    }
+    const key = encodeDataKey({ namespace, token, key: hint.key });
+    this.#copy(logged, { key, value: hint.record }, { kind: 'hinted' });
+  }
+
+  #putState(logged: Logged): void {
+    const address = decodeStateKey(logged.key);
+    if (address === undefined || !this.#parts.namespaces.has(address.namespace)) return;
+    const { kind, namespace, token } = address;
+    const partition = { namespace, token, key: address.partition };
+    if (kind === STATE_KIND.head) this.#vote(partition, decodeHead(logged.key, logged.value));
+    if (kind !== STATE_KIND.open) return;
+    const open = decodeOpen(logged.key, logged.value);
+    this.#vote(partition, open && { ballot: open.ballot, version: open.proposal.version });
+    for (const { key, value } of open?.proposal.records ?? []) {
+      const record = { key: encodeDataKey({ namespace, token, key }), value };
+      this.#copy(logged, record, { kind: 'proposed', version: open?.proposal.version });
+    }
+  }
+
+  #vote(partition: DataKey, vote: Vote | undefined): void {
+    const { sort, source, atMs, pieces } = this.#parts;
+    if (vote === undefined) this.#corruptValues += 1;
+    else if (vote.version.ms <= atMs)
+      sort.add({
+        key: encodeSubject(partition, true, pieces),
+        value: encodeVote({ source, ...vote }),
+      });
+  }
+
+  /** Emits a record, which is a view of `within` if it is large. Returns whether it is intact. */
+  #copy(
+    within: Logged,
+    { key, value }: Pick<Logged, 'key' | 'value'>,
+    { kind, version }: Pick<KeyEvent, 'kind' | 'version'>,
+  ): boolean {
+    const { source, atMs } = this.#parts;
+    const record = decodeRecord(key, value);
+    if (record === 'unknown-format')
+      throw new KvError(
+        'KV_FORMAT_UNKNOWN',
+        'the backup has records from a newer version of kv: restore it with that version',
+      );
+    if (record === 'corrupt') this.#corruptValues += 1;
+    else if (record.version.ms <= atMs) {
+      const { length } = value;
+      const isLarge = length > INLINE_BYTES;
+      const { segment } = within.place;
+      const position =
+        within.place.position + (isLarge ? value.byteOffset - within.value.byteOffset : 0);
+      const bytes = isLarge ? headOf(value) : value;
+      const file = isLarge ? this.#segment : undefined;
+      this.#emit(key, { source, segment, position, kind, length, bytes, version, file });
+    }
+    return record !== 'corrupt';
+  }
+
+  #emit(dataKey: Uint8Array, event: KeyEvent): void {
+    const key = encodeSubject(decodeDataKey(dataKey), false, this.#parts.pieces);
+    this.#parts.sort.add({ key, value: encodeKeyEvent(event) });
+  }
+}

@@ -1,0 +1,304 @@
+import { LIMITS } from '../core/limits.js';
+import type { Namespace } from '../core/metadata/cluster-metadata.js';
+import { SlotMap } from '../core/repair/slot-map.js';
+import type {
+  KeyCounts,
+  Piece,
+  Snapshot,
+  SnapshotKey,
+  SnapshotValue,
+} from '../core/restore/snapshot.js';
+import { partitionOf, slotOf } from '../core/ring/token.js';
+import { recordOfSet, setOf } from '../core/siblings/set-codec.js';
+import { visibleValues } from '../core/siblings/sibling-set.js';
+import { decodeDataKey, encodeDataKey } from '../core/version/data-key.js';
+import type { StoredRecord } from '../core/version/record.js';
+import { decodeRecord, isSetRecord } from '../core/version/record-codec.js';
+import { forgottenAgeMs } from '../node/repair/forgotten-age.js';
+import type { Origin } from '../node/store/log/frame.js';
+import { assert } from '../stdx/assert.js';
+import { byteText } from '../stdx/byte-text.js';
+import { equalBytes, fromHex, toHex } from '../stdx/bytes.js';
+import { damagedPart, type BackupLogs } from './backup-log.js';
+import { BackupOwners } from './backup-owners.js';
+import { ExternalSort } from './external-sort.js';
+import { KeyMerge } from './key-merge.js';
+import {
+  decodeKeyEvent,
+  decodeSubject,
+  decodeVote,
+  encodeKeyEvent,
+  firstTokenOf,
+  type KeyEvent,
+  type Subject,
+} from './log-events.js';
+import { PartitionCut } from './partition-cut.js';
+import { eventsFile, sortLogs, type ReadParts, type SortedLogs } from './sort-logs.js';
+import { openSection, SectionWriter } from './spool.js';
+import { damagedWork } from './work-folder.js';
+
+interface MergeOrder extends ReadParts {
+  /** Values that have expired by this time are left out. */
+  readonly nowMs: number;
+}
+
+/** The counts of a namespace, and its first unreadable keys in hex. */
+type Tally = Record<keyof KeyCounts, number> & { readonly unreadableKeys: string[] };
+
+const UNREADABLE_KEYS_KEPT = 100;
+
+/**
+ * Merges the logs of a backup into the value of each key, in bounded memory. Each worker sorts a
+ * part of the segments, and then merges a part of the ring from what all have sorted. It resolves
+ * when every frame and value is verified, so a restore finds damage before its first write.
+ * @throws KvError KV_BACKUP_DAMAGED, KV_FORMAT_UNKNOWN, KV_IO_FAILED
+ */
+export async function mergeLogs(parts: MergeOrder): Promise<Snapshot> {
+  const order = { ...parts, namespaces: parts.namespaces.toSorted((a, b) => a.id - b.id) };
+  const { backup, namespaces, pieces, folder, runner } = order;
+  const sorted = await sortLogs(order);
+  const merge = new LogMerge(order, sorted);
+  const results = await runner.own({ name: 'merge', tasks: pieces, run: (at) => merge.run(at) });
+  const own = sumOf(results, namespaces);
+  const whole = sumOf(await runner.exchange('merge', own), namespaces);
+  for (const task of runner.ofJob(pieces)) await folder.remove(eventsFile(task));
+  const pieceOf = (index: number): Piece => ({
+    index,
+    fromToken: firstTokenOf(index, pieces),
+    toToken: firstTokenOf(index + 1, pieces),
+    keysBefore: results
+      .slice(0, runner.ofWorker(pieces).indexOf(index))
+      .flat()
+      .reduce((sum, { keys }) => sum + keys, 0),
+  });
+  const total = (size: 'count' | 'bytes'): number =>
+    backup.logs.reduce((sum, log) => sum + log[size], 0);
+  return {
+    files: { nodes: backup.logs.length, segments: total('count'), bytes: total('bytes') },
+    namespaces: namespaces.map((namespace, at) => ({
+      namespace,
+      own: own[at]!,
+      whole: whole[at]!,
+      unreadableKeys: whole[at]!.unreadableKeys.flatMap((hex) => fromHex(hex) ?? []),
+      read: ({ index }) => keysOf(order, index, at),
+    })),
+    corrupt: sorted.notes
+      .map(({ source, corruptValues: values }) => ({ node: backup.logs[source]!.name, values }))
+      .filter(({ values }) => values > 0),
+    eachPiece: (name, run) => runner.own({ name, tasks: pieces, run: (at) => run(pieceOf(at)) }),
+    forget: (name, { index }) => runner.forget(name, index),
+  };
+}
+
+/** Adds up lists that have one tally for each namespace. */
+function sumOf(lists: readonly (readonly Tally[])[], namespaces: readonly Namespace[]): Tally[] {
+  return namespaces.map((_, at) => {
+    const tallies = lists.map((list) => list[at]!);
+    const sum = (count: keyof KeyCounts): number =>
+      tallies.reduce((total, tally) => total + tally[count], 0);
+    return {
+      keys: sum('keys'),
+      sizeBytes: sum('sizeBytes'),
+      expired: sum('expired'),
+      unreadable: sum('unreadable'),
+      unreadableKeys: tallies.flatMap((one) => one.unreadableKeys).slice(0, UNREADABLE_KEYS_KEPT),
+    };
+  });
+}
+
+/** Names the file of a piece's winning records, with one section for each namespace. */
+function keysFile(piece: number): string {
+  return `keys-${piece}`;
+}
+
+/** The key or partition whose events are being merged. */
+interface Group {
+  readonly sortKey: Uint8Array;
+  readonly subject: Subject;
+  /** The index of its namespace. */
+  readonly section: number;
+  readonly merge: KeyMerge | PartitionCut;
+}
+
+class LogMerge {
+  readonly #order: MergeOrder;
+  readonly #events: number;
+  readonly #owners: BackupOwners;
+  readonly #sections: ReadonlyMap<number, number>;
+  /** By the index of the log. */
+  readonly #passedAt = new Map<number, Origin | undefined>();
+  readonly #watermarks = new Map<number, ReadonlyMap<number, SlotMap>>();
+  /** The serial partitions of the current token. */
+  readonly #cuts = new Map<string, PartitionCut>();
+
+  constructor(order: MergeOrder, { events, notes }: SortedLogs) {
+    this.#order = order;
+    this.#events = events;
+    this.#owners = new BackupOwners(order.backup);
+    this.#sections = new Map(order.namespaces.map(({ id }, section) => [id, section]));
+    for (const { source, passedAt, watermarks = {} } of notes) {
+      this.#passedAt.set(source, passedAt);
+      const maps = Object.entries(watermarks).map(
+        ([id, runs]) => [Number(id), new SlotMap(runs)] as const,
+      );
+      this.#watermarks.set(source, new Map(maps));
+    }
+  }
+
+  /** Merges one piece into its file. */
+  async run(piece: number): Promise<readonly Tally[]> {
+    const { namespaces, pieces, folder, runner, onProgress } = this.#order;
+    const tasks = runner.ofWorker(pieces);
+    const total = (tasks.length * this.#events) / pieces;
+    let done = (tasks.indexOf(piece) * this.#events) / pieces;
+    const sort = new ExternalSort(folder.scratch);
+    for (let task = 0; task < pieces; task++) {
+      const run = await openSection(folder, eventsFile(task), { section: piece, sections: pieces });
+      if (run !== undefined) await sort.addRun(run);
+    }
+    const tallies = sumOf([], namespaces);
+    const file = new SectionWriter(await folder.create(keysFile(piece)), namespaces.length);
+    const finish = async (ended: Group): Promise<void> => {
+      const kept = await this.#finish(ended, tallies[ended.section]!);
+      if (kept === undefined) return;
+      if (file.needsFlush(ended.section)) await file.flush(ended.section);
+      const [key, tally] = [encodeDataKey(ended.subject), tallies[ended.section]!];
+      tally.keys += 1;
+      tally.sizeBytes += key.length + kept.length;
+      file.add({ key, value: encodeKeyEvent(kept) });
+    };
+    let group: Group | undefined;
+    for await (const page of sort.sorted()) {
+      for (const { key, value } of page) {
+        if (group === undefined || !equalBytes(group.sortKey, key)) {
+          if (group !== undefined) await finish(group);
+          group = this.#begin(key, group);
+        }
+        const { merge, subject, section } = group;
+        if (merge instanceof PartitionCut) {
+          merge.add(decodeVote(value));
+          continue;
+        }
+        const event = decodeKeyEvent(value);
+        if (event.kind === 'hinted' && namespaces[section]!.mode === 'siblings')
+          merge.addHintedSet(await load(this.#order.backup, encodeDataKey(subject), event));
+        else if (!this.#isLateRemoval(event)) merge.add(event);
+      }
+      done += page.length;
+      onProgress('merging', done, Math.max(done, total, 1));
+    }
+    if (group !== undefined) await finish(group);
+    await file.commit();
+    return tallies;
+  }
+
+  #isLateRemoval({ kind, source, segment, position }: KeyEvent): boolean {
+    const passed = kind === 'removed' ? this.#passedAt.get(source) : undefined;
+    return passed !== undefined && (segment - passed.segment || position - passed.position) >= 0;
+  }
+
+  #begin(sortKey: Uint8Array, previous: Group | undefined): Group {
+    const subject = decodeSubject(sortKey);
+    const section = this.#sections.get(subject.namespace);
+    assert(section !== undefined, 'only the chosen namespaces are sorted');
+    const isSameToken = section === previous?.section && subject.token === previous.subject.token;
+    if (!isSameToken && this.#cuts.size > 0) this.#cuts.clear();
+    const merge = this.#mergeOf(subject, this.#order.namespaces[section]!);
+    return { sortKey, subject, section, merge };
+  }
+
+  #mergeOf(subject: Subject, namespace: Namespace): Group['merge'] {
+    const { backup, atMs = backup.upToMs } = this.#order;
+    const { settings } = backup.metadata;
+    const { writers, voters, needed } = this.#owners.of(namespace, subject.token);
+    const owners = writers.map((source) => ({
+      source,
+      watermarkMs: this.#watermarks.get(source)?.get(namespace.id)?.at(slotOf(subject.token)) ?? 0,
+      isComplete: voters.includes(source),
+    }));
+    const watermarkMs = owners.reduce((ms, owner) => Math.max(ms, owner.watermarkMs), 0);
+    if (namespace.mode !== 'serial') {
+      const staleHintMs = Math.max(watermarkMs, atMs - forgottenAgeMs(settings));
+      return new KeyMerge({ owners, needed, staleHintMs, cut: undefined });
+    }
+    if (!subject.isVote) {
+      const cut = this.#cuts.get(byteText(partitionOf(subject.key)));
+      // A hint holds only one record of a transaction, and the votes hold all of them.
+      return new KeyMerge({ owners, needed, staleHintMs: Infinity, cut });
+    }
+    const settledMs = atMs - settings.clockSkewMaxMs - LIMITS.clientTotalMs;
+    const cut = new PartitionCut({ voters, settledMs, watermarkMs });
+    this.#cuts.set(byteText(subject.key), cut);
+    return cut;
+  }
+
+  /** Returns the record to restore, or counts why there is none. */
+  async #finish({ subject, section, merge }: Group, tally: Tally): Promise<KeyEvent | undefined> {
+    if (merge instanceof PartitionCut) return undefined;
+    if (merge.isUnreadable()) {
+      tally.unreadable += 1;
+      if (tally.unreadable <= UNREADABLE_KEYS_KEPT) tally.unreadableKeys.push(toHex(subject.key));
+      return undefined;
+    }
+    const kept =
+      this.#order.namespaces[section]!.mode === 'siblings'
+        ? await this.#unionOf(encodeDataKey(subject), merge)
+        : this.#winnerOf(merge);
+    if (kept !== 'expired') return kept;
+    tally.expired += 1;
+    return undefined;
+  }
+
+  #winnerOf(merge: KeyMerge): KeyEvent | 'expired' | undefined {
+    const winner = merge.winner();
+    if (winner === undefined || winner.head.tombstone) return undefined;
+    return (winner.head.expiresAtMs ?? Infinity) <= this.#order.nowMs ? 'expired' : winner.event;
+  }
+
+  async #unionOf(dataKey: Uint8Array, merge: KeyMerge): Promise<KeyEvent | 'expired' | undefined> {
+    const { backup, nowMs } = this.#order;
+    const set = await merge.union((event) => load(backup, dataKey, event));
+    // Expired siblings stay, so that each sibling has the same index when a restore resumes.
+    const values = visibleValues(set, 0);
+    if (values.length === 0) return undefined;
+    if (values.every(({ expiresAtMs = Infinity }) => expiresAtMs <= nowMs)) return 'expired';
+    const bytes = recordOfSet(dataKey, { clock: set.clock, values, receipts: [] }).encoded;
+    return { source: 0, segment: 0, position: 0, kind: 'stored', length: bytes.length, bytes };
+  }
+}
+
+async function* keysOf(
+  { backup, namespaces, folder }: MergeOrder,
+  piece: number,
+  section: number,
+): AsyncGenerator<SnapshotKey, void, undefined> {
+  const run = await openSection(folder, keysFile(piece), { section, sections: namespaces.length });
+  if (run === undefined) return;
+  try {
+    for await (const block of run.blocks())
+      for (const { key: dataKey, value } of block) {
+        const { token, key } = decodeDataKey(dataKey);
+        const event = decodeKeyEvent(value);
+        const values = async (): Promise<readonly SnapshotValue[]> => {
+          const record = await load(backup, dataKey, event);
+          return isSetRecord(record) ? setOf(record).values : [record];
+        };
+        yield { token, key, sizeBytes: dataKey.length + event.length, values };
+      }
+  } finally {
+    await run.close();
+  }
+}
+
+async function load(
+  { logs }: BackupLogs,
+  dataKey: Uint8Array,
+  { source, segment: number, position, length, bytes, file }: KeyEvent,
+): Promise<StoredRecord> {
+  const log = logs[source]!;
+  const segment = file && { number, seed: file.seed, bytes: file.bytes };
+  const record = decodeRecord(dataKey, segment ? await log.read(segment, position, length) : bytes);
+  if (typeof record === 'object') return record;
+  if (segment === undefined) throw damagedWork();
+  throw damagedPart(log.name, `${log.pathOf(segment)} changed during the restore`);
+}
