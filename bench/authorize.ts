@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
-import { authorize } from '../src/core/access/authorize.js';
-import { Caller } from '../src/core/access/caller.js';
-import type { Proof } from '../src/core/access/rights.js';
+import { authorize } from '../src/core/security/authorize.js';
+import { Caller } from '../src/core/security/caller.js';
+import type { Proof } from '../src/core/security/rights.js';
 import { assert } from '../src/stdx/assert.js';
 import { medianOf } from '../src/stdx/median.js';
 import { createNamespace, putUser } from '../test/fixtures/users.js';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { KvClient } from '../src/client/client.js';
-import { planProgress } from '../src/core/topology/plan-progress.js';
+import { planProgress } from '../src/core/rebalance/plan-progress.js';
 import { formatSize } from '../src/stdx/size.js';
 import { sizeOf } from './flags.js';
 import { plainCopyRate } from './join/plain-copy.js';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KvClient } from '../src/client/client.js';
 import { KvError } from '../src/core/errors.js';
-import type { TopologyChange, TopologyView } from '../src/core/views/topology-views.js';
+import type { TopologyChange, TopologyView } from '../src/core/rebalance/topology-views.js';
 
 export async function order(client: KvClient, change: TopologyChange): Promise<TopologyView> {
   return await client.askAny((node, ms) =>

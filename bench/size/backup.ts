@@ -18,12 +18,12 @@ import { manifestPath, nodeFolder, segmentPath } from '../../src/host/backup/lay
 import { readBackups } from '../../src/host/backup/read-backups.js';
 import { eachTurn } from '../../src/host/turn.js';
 import { BackupJob, type JobEnv } from '../../src/node/backup/backup-job.js';
+import { DiskBackupFiles } from '../../src/node/backup/io/disk-backup-files.js';
 import {
   encodePartMessage,
   NOTHING_YET,
   type PartState,
 } from '../../src/node/backup/part-messages.js';
-import { DiskBackupFiles } from '../../src/node/io/backup/disk-backup-files.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
 import { LOG_FOLDER } from '../../src/node/store/log/log-disk.js';

@@ -5,7 +5,7 @@ import {
   encodeEntry,
   encodeSnapshot,
 } from '../../src/core/metadata/metadata-codec.js';
-import { movingRanges } from '../../src/core/topology/owner-ranges.js';
+import { movingRanges } from '../../src/core/rebalance/owner-ranges.js';
 import type { EndpointState } from '../../src/node/membership/endpoint-state.js';
 import { EndpointTable } from '../../src/node/membership/endpoint-table.js';
 import {

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
+import type { Wait } from '../../src/core/backup/snapshot.js';
 import { DEFAULT_NAMESPACE } from '../../src/core/metadata/namespaces.js';
-import type { Wait } from '../../src/core/restore/snapshot.js';
 import { tokenOf } from '../../src/core/ring/token.js';
 import { encodeDataKey } from '../../src/core/version/data-key.js';
 import { encodeRecord } from '../../src/core/version/record-codec.js';

@@ -7,10 +7,10 @@ import {
   type MetadataChange,
 } from '../../src/core/metadata/cluster-metadata.js';
 import { applyEntry } from '../../src/core/metadata/transformations.js';
+import type { PlanReport } from '../../src/core/rebalance/plan-views.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
 import { DEFAULT_SETTINGS } from '../../src/core/settings.js';
 import type { LivenessState, NodeReport, SightingView } from '../../src/core/views/node-views.js';
-import type { PlanReport } from '../../src/core/views/plan-views.js';
 import type { Clock } from '../../src/env/clock.js';
 import type { NodeTls } from '../../src/env/tls.js';
 import type { PeerAddress } from '../../src/env/transport.js';
@@ -22,8 +22,8 @@ import { ClusterReports, reportsIn } from '../../src/node/admin/cluster-reports.
 import { EventLog } from '../../src/node/admin/event-log.js';
 import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
 import { TopologyAdmin } from '../../src/node/rebalance/topology-admin.js';
+import { SecurityAdmin } from '../../src/node/security/security-admin.js';
 import type { ClusterView } from '../../src/node/services.js';
-import { SecurityAdmin } from '../../src/node/tls/security-admin.js';
 import {
   metaReplyBody,
   metaReplyOf,

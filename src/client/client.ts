@@ -4,6 +4,7 @@ import type { AdminCalls } from '../core/admin-calls.js';
 import { expected, KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { errorForCaller, type ClientRequest, type ClientResult } from '../core/operations.js';
+import type { RepairAnswer } from '../core/repair/repair-views.js';
 import { RetryBudget } from '../core/retry-budget.js';
 import { Hlc } from '../core/version/hlc.js';
 import type { Version } from '../core/version/version.js';
@@ -13,7 +14,6 @@ import type { GossipView } from '../core/views/gossip-views.js';
 import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
 import type { NamespacesView } from '../core/views/namespace-views.js';
 import type { NodeDetailView } from '../core/views/node-views.js';
-import type { RepairAnswer } from '../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import { formatAddress } from '../stdx/address.js';
@@ -37,8 +37,8 @@ import { entriesOf, keysOf, runMany, type GivenKey } from './many-keys.js';
 import type { Merge } from './merges.js';
 import { NodeCalls, type NodeEndpoint, type NodeRequest } from './node-calls.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
-import { OperationWindow } from './operation-window.js';
 import { runOperation, type ClientStats, type OperationContext } from './operation.js';
+import { OperationWindow } from './operation-window.js';
 import {
   CLIENT_OPTIONS,
   ENDPOINT,
@@ -60,8 +60,8 @@ import { requestRefusal, transactRequest, writeRequest } from './requests.js';
 import { RingCopy } from './ring-copy.js';
 import { Scan, type ScanOptions } from './scan.js';
 import { StallDetector } from './stall-detector.js';
-import { transactionOf, type TransactionInput } from './transaction-input.js';
 import { runTransaction, type TransactionParts, type TransactionScope } from './transaction.js';
+import { transactionOf, type TransactionInput } from './transaction-input.js';
 import type { Endpoint } from './transport.js';
 
 export type { ClientOptions, ReadOptions, WriteOptions };

@@ -1,5 +1,5 @@
-import { HandshakeError } from '../core/access/handshake-error.js';
 import { ERRORS, KvError } from '../core/errors.js';
+import { HandshakeError } from '../core/security/handshake-error.js';
 
 /** Maximum number of errors to quote. Further errors rarely add information. */
 const TOLD = 5;

@@ -1,4 +1,3 @@
-import { HandshakeError } from '../core/access/handshake-error.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import {
@@ -10,6 +9,7 @@ import {
   type WriteRequest,
 } from '../core/operations.js';
 import type { RetryBudget } from '../core/retry-budget.js';
+import { HandshakeError } from '../core/security/handshake-error.js';
 import { formatVersion, type Version } from '../core/version/version.js';
 import type { TraceStep } from '../core/views/trace-views.js';
 import type { Clock, Timer } from '../env/clock.js';

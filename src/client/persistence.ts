@@ -1,6 +1,6 @@
-import { HandshakeError } from '../core/access/handshake-error.js';
 import { expected, KvError } from '../core/errors.js';
 import { NoResponse } from '../core/no-response.js';
+import { HandshakeError } from '../core/security/handshake-error.js';
 import { pause } from '../env/pause.js';
 import { Backoff } from '../stdx/backoff.js';
 import type { ClientOptions } from './options.js';

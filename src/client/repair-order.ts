@@ -1,4 +1,4 @@
-import type { RepairCall, RepairScope } from '../core/views/repair-views.js';
+import type { RepairCall, RepairScope } from '../core/repair/repair-views.js';
 import { bytesOf, type BytesLike } from './arguments.js';
 
 /** A repair request as callers pass it: the scope's key may be a string. */

@@ -15,8 +15,8 @@ import { RestoreRun, type RestoreOrder } from '../cli/restore/restore-run.js';
 import { shareOf } from '../cli/restore/share-flags.js';
 import type { KvClient } from '../client/client.js';
 import { systemEnv } from '../client/grpc/system-env.js';
+import { workersText } from '../core/backup/restore-state.js';
 import { KvError } from '../core/errors.js';
-import { workersText } from '../core/restore/restore-state.js';
 
 /** Batches are spread over this many of the endpoints. */
 const COORDINATORS = 6;

@@ -1,15 +1,22 @@
-import type { RestoreCalls } from './restore/restore-calls.js';
-import type { AuditChange, AuditPage, AuditQuery, AuditSettingView } from './views/audit-views.js';
-import type { BackupAnswer, BackupCall } from './views/backup-views.js';
+import type { BackupAnswer, BackupCall } from './backup/backup-views.js';
+import type { RestoreCalls } from './backup/restore-calls.js';
+import type { TopologyOrder, TopologyView } from './rebalance/topology-views.js';
+import type { RepairAnswer, RepairCall } from './repair/repair-views.js';
+import type {
+  AuditChange,
+  AuditPage,
+  AuditQuery,
+  AuditSettingView,
+} from './security/audit-views.js';
+import type { SecurityCalls } from './security/security-views.js';
+import type { UserCalls } from './security/user-views.js';
 import type { DescribeView } from './views/describe-views.js';
 import type { EventsQuery, EventView, WatchTick } from './views/event-views.js';
 import type { GossipView } from './views/gossip-views.js';
 import type { HintsAction, HintsDone } from './views/hint-views.js';
 import type { NamespaceChange, NamespaceChanged, NamespacesView } from './views/namespace-views.js';
 import type { DrainView, NodeDetailView } from './views/node-views.js';
-import type { RepairAnswer, RepairCall } from './views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from './views/ring-views.js';
-import type { SecurityCalls } from './views/security-views.js';
 import type { StatusQuery, StatusView } from './views/status-views.js';
 import type {
   StorageJobRequest,
@@ -17,8 +24,6 @@ import type {
   StorageView,
   TombstonesView,
 } from './views/storage-views.js';
-import type { TopologyOrder, TopologyView } from './views/topology-views.js';
-import type { UserCalls } from './views/user-views.js';
 
 /** The admin API, which any node serves for the whole cluster. */
 export interface AdminCalls {

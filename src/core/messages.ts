@@ -1,4 +1,5 @@
 import type { ErrorCode } from './errors.js';
+import type { KvError } from './errors.js';
 import type {
   ClusterMetadata,
   MetadataEntry,
@@ -6,14 +7,13 @@ import type {
   NodeId,
 } from './metadata/cluster-metadata.js';
 import type { LogHistory } from './metadata/recoveries.js';
-import type { VerifiedLogin } from './access/rights.js';
-import type { KvError } from './errors.js';
-import type { Author } from './metadata/security-state.js';
 import type { Ballot } from './paxos/ballot.js';
+import type { VerifiedLogin } from './security/rights.js';
+import type { Author } from './security/security-state.js';
+import type { TlsCheck } from './security/security-views.js';
+import type { SerialReply, SerialRequest } from './serial/serial-messages.js';
 import type { Stamp, Version } from './version/version.js';
 import type { NodeReport } from './views/node-views.js';
-import type { SerialReply, SerialRequest } from './serial/serial-messages.js';
-import type { TlsCheck } from './views/security-views.js';
 
 /**
  * The supported wire versions, sent in every hello.

@@ -1,5 +1,5 @@
 import type { MetadataEntry } from '../core/metadata/cluster-metadata.js';
-import type { AuditFact } from '../core/views/audit-views.js';
+import type { AuditFact } from '../core/security/audit-views.js';
 
 /** The audit log, as the deterministic part of a node sees it. */
 export interface AuditSink {

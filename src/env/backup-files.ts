@@ -1,5 +1,5 @@
+import type { PartProgress } from '../core/backup/backup-views.js';
 import type { BackupSegment, Manifest } from '../core/backup/manifest.js';
-import type { PartProgress } from '../core/views/backup-views.js';
 
 /** One node's place in a backup directory. */
 export interface BackupPlace {

@@ -1,7 +1,7 @@
 import type { KvError } from '../core/errors.js';
 import type { Hello } from '../core/messages.js';
+import type { TlsReport } from '../core/security/security-views.js';
 import type { EventView } from '../core/views/event-views.js';
-import type { TlsReport } from '../core/views/security-views.js';
 import type { PeerAddress, PeerLink } from './transport.js';
 
 /** A verified certificate of a node of this cluster. */

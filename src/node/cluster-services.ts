@@ -11,7 +11,7 @@ import { FACT, FAILED } from './membership/fact-names.js';
 import { Membership } from './membership/membership.js';
 import { LogService } from './metadata/metadata-service.js';
 import type { NodeFoundation } from './node-foundation.js';
-import { SecurityAdmin } from './tls/security-admin.js';
+import { SecurityAdmin } from './security/security-admin.js';
 
 /** The services that track the cluster and its members. */
 export interface ClusterServices {

@@ -17,8 +17,8 @@ import type { PeerAdmission } from './identity/peer-admission.js';
 import type { Membership } from './membership/membership.js';
 import type { LogService } from './metadata/metadata-service.js';
 import type { RepairReplica } from './repair/repair-replica.js';
+import type { SecurityAdmin } from './security/security-admin.js';
 import type { AnswerAdminCall, EventSink, Readiness, ReplicaService } from './services.js';
-import type { SecurityAdmin } from './tls/security-admin.js';
 
 export interface DispatchParts {
   readonly membership: Membership;

@@ -1,5 +1,5 @@
 import type { KvError } from '../core/errors.js';
-import type { SecurityReport } from '../core/views/security-views.js';
+import type { SecurityReport } from '../core/security/security-views.js';
 import type { BackupFiles } from '../env/backup-files.js';
 import type { NodeEnv } from '../env/env.js';
 import type { MeasurePinnedFiles } from '../env/pinned-files.js';

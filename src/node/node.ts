@@ -19,11 +19,11 @@ import { FACT } from './membership/fact-names.js';
 import type { NodeOptions } from './node-options.js';
 import { wireServices, type NodeServices } from './node-services.js';
 import { openNode, type OpenedNode } from './open-node.js';
+import { PeerSecurity } from './security/peer-security.js';
 import type { MetadataService } from './services.js';
 import { DroppedCleaner } from './store/clear/dropped-cleaner.js';
-import type { HashTree } from './store/hash-tree/hash-tree.js';
 import { Sweeper } from './store/expiry-sweeper.js';
-import { PeerSecurity } from './tls/peer-security.js';
+import type { HashTree } from './store/hash-tree/hash-tree.js';
 
 const HOUSEKEEPING_MS = 1_000;
 /** Timeout for announcing shutdown to peers. */

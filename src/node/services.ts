@@ -1,4 +1,3 @@
-import type { Requester } from '../core/access/requester.js';
 import type { KvError } from '../core/errors.js';
 import type { AdminCall, DataReply, DataRequest } from '../core/messages.js';
 import type {
@@ -8,10 +7,11 @@ import type {
   NodeId,
   NodeAddresses,
 } from '../core/metadata/cluster-metadata.js';
+import type { OwnerMap, Owners } from '../core/rebalance/owners.js';
 import type { Placement } from '../core/ring/placement.js';
 import type { Ring } from '../core/ring/ring.js';
 import type { Token } from '../core/ring/token.js';
-import type { OwnerMap, Owners } from '../core/topology/owners.js';
+import type { Requester } from '../core/security/requester.js';
 import type { Stamp, Version } from '../core/version/version.js';
 import type { EventView } from '../core/views/event-views.js';
 import type { LivenessState, SightingView } from '../core/views/node-views.js';

@@ -1,6 +1,6 @@
+import type { OnProgress } from '../core/backup/snapshot.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { OnProgress } from '../core/restore/snapshot.js';
 import { windowsOfLog, type HistoryWindow } from './backup-history.js';
 import type { BackupLogs, SegmentName } from './backup-log.js';
 import type { TaskRunner } from './task-runner.js';

@@ -1,13 +1,13 @@
-import { LIMITS } from '../core/limits.js';
-import type { Namespace } from '../core/metadata/cluster-metadata.js';
-import { SlotMap } from '../core/repair/slot-map.js';
 import type {
   KeyCounts,
   Piece,
   Snapshot,
   SnapshotKey,
   SnapshotValue,
-} from '../core/restore/snapshot.js';
+} from '../core/backup/snapshot.js';
+import { LIMITS } from '../core/limits.js';
+import type { Namespace } from '../core/metadata/cluster-metadata.js';
+import { SlotMap } from '../core/repair/slot-map.js';
 import { partitionOf, slotOf } from '../core/ring/token.js';
 import { recordOfSet, setOf } from '../core/siblings/set-codec.js';
 import { visibleValues } from '../core/siblings/sibling-set.js';

@@ -1,5 +1,5 @@
+import type { OnProgress } from '../core/backup/snapshot.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
-import type { OnProgress } from '../core/restore/snapshot.js';
 import { readU16be } from '../stdx/bytes.js';
 import { framesOf, type BackupLogs, type SegmentName } from './backup-log.js';
 import { ExternalSort } from './external-sort.js';

@@ -1,4 +1,4 @@
-import type { Share, Wait } from '../core/restore/snapshot.js';
+import type { Share, Wait } from '../core/backup/snapshot.js';
 import { readU32be, utf8Decode, utf8Encode, writeU32be } from '../stdx/bytes.js';
 import { crc32c } from '../stdx/crc32c.js';
 import { damagedWork, type WorkFolder } from './work-folder.js';

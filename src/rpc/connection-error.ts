@@ -1,6 +1,6 @@
 import { status as codes, type StatusObject } from '@grpc/grpc-js';
-import { isTlsRequired, tlsRequiredAt } from '../core/access/tls-required.js';
 import { KvError } from '../core/errors.js';
+import { isTlsRequired, tlsRequiredAt } from '../core/security/tls-required.js';
 import { formatAddress } from '../stdx/address.js';
 import { decodeError, ERROR_TRAILER } from './wire/error-message.js';
 

@@ -7,7 +7,7 @@ import {
   type TLSSocket,
 } from 'node:tls';
 import { ChannelCredentials } from '@grpc/grpc-js';
-import { HandshakeError } from '../core/access/handshake-error.js';
+import { HandshakeError } from '../core/security/handshake-error.js';
 import type { Clock } from '../env/clock.js';
 import { certificateProblem, protocolProblem, type Handshake } from './handshake-problem.js';
 

@@ -1,13 +1,15 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
 import type { AdminCalls } from '../core/admin-calls.js';
+import type { BackupAnswer, BackupCall } from '../core/backup/backup-views.js';
 import { KvError } from '../core/errors.js';
+import type { TopologyOrder, TopologyView } from '../core/rebalance/topology-views.js';
+import type { RepairAnswer, RepairCall } from '../core/repair/repair-views.js';
 import type {
   AuditChange,
   AuditPage,
   AuditQuery,
   AuditSettingView,
-} from '../core/views/audit-views.js';
-import type { BackupAnswer, BackupCall } from '../core/views/backup-views.js';
+} from '../core/security/audit-views.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { EventsQuery, EventView, WatchTick } from '../core/views/event-views.js';
 import type { GossipView } from '../core/views/gossip-views.js';
@@ -18,7 +20,6 @@ import type {
   NamespacesView,
 } from '../core/views/namespace-views.js';
 import type { DrainView, NodeDetailView } from '../core/views/node-views.js';
-import type { RepairAnswer, RepairCall } from '../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import type {
@@ -27,7 +28,6 @@ import type {
   StorageView,
   TombstonesView,
 } from '../core/views/storage-views.js';
-import type { TopologyOrder, TopologyView } from '../core/views/topology-views.js';
 import type { Clock } from '../env/clock.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
 import { formatAddress } from '../stdx/address.js';

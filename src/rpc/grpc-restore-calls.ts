@@ -1,5 +1,5 @@
+import type { RestoreCalls } from '../core/backup/restore-calls.js';
 import { explainMissingMethod } from '../core/features.js';
-import type { RestoreCalls } from '../core/restore/restore-calls.js';
 import { formatAddress } from '../stdx/address.js';
 import type { Connection } from './connection.js';
 import { versionToBytes } from './wire/version-bytes.js';

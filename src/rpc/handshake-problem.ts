@@ -1,6 +1,6 @@
 import type { PeerCertificate } from 'node:tls';
-import { hostsIn } from '../core/access/certificate-hosts.js';
 import { isName } from '../core/metadata/names.js';
+import { hostsIn } from '../core/security/certificate-hosts.js';
 
 /** What is known about a failed handshake. */
 export interface Handshake {

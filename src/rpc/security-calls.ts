@@ -1,5 +1,5 @@
 import { explainMissingMethod } from '../core/features.js';
-import type { SecurityCalls } from '../core/views/security-views.js';
+import type { SecurityCalls } from '../core/security/security-views.js';
 import { SecurityService } from '../generated/kv/v1/security.js';
 import { formatAddress } from '../stdx/address.js';
 import type { Connection } from './connection.js';

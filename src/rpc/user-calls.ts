@@ -1,4 +1,4 @@
-import type { UserCalls } from '../core/views/user-views.js';
+import type { UserCalls } from '../core/security/user-views.js';
 import { UsersService } from '../generated/kv/v1/users.js';
 import type { Connection } from './connection.js';
 

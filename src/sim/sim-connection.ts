@@ -1,4 +1,5 @@
 import type { ClientConnection, Endpoint } from '../client/transport.js';
+import type { RestoreCalls } from '../core/backup/restore-calls.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import {
@@ -8,7 +9,8 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
-import type { RestoreCalls } from '../core/restore/restore-calls.js';
+import type { TopologyOrder, TopologyView } from '../core/rebalance/topology-views.js';
+import type { RepairAnswer, RepairCall } from '../core/repair/repair-views.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
@@ -20,7 +22,6 @@ import type {
   NamespacesView,
 } from '../core/views/namespace-views.js';
 import type { DrainView, NodeDetailView } from '../core/views/node-views.js';
-import type { RepairAnswer, RepairCall } from '../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import type {
@@ -29,7 +30,6 @@ import type {
   StorageView,
   TombstonesView,
 } from '../core/views/storage-views.js';
-import type { TopologyOrder, TopologyView } from '../core/views/topology-views.js';
 import type { AdminService } from '../node/admin/admin-service.js';
 import type { KvNode } from '../node/node.js';
 import type { SimNetwork } from './network.js';

@@ -1,4 +1,4 @@
-import { jobOf } from '../core/topology/topology-plan.js';
+import { jobOf } from '../core/rebalance/topology-plan.js';
 import type { NodeView } from '../core/views/node-views.js';
 import type { ActEnd, JobAct, PlanAct, RepairAct } from './act.js';
 import { messageOf, withDeadline } from './deadline.js';

@@ -1,4 +1,4 @@
-import { jobOf } from '../core/topology/topology-plan.js';
+import { jobOf } from '../core/rebalance/topology-plan.js';
 import type { HintsAction } from '../core/views/hint-views.js';
 import { clean } from './line.js';
 

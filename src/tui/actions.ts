@@ -1,5 +1,5 @@
+import type { TopologyView } from '../core/rebalance/topology-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
-import type { TopologyView } from '../core/views/topology-views.js';
 import type { Act, Question } from './act.js';
 import type { RepairsAnswer } from './job-facts.js';
 import type { Link, Lookup, Moment, Prompt, Size, ViewName } from './state.js';

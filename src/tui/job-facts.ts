@@ -1,5 +1,5 @@
-import type { RepairJobView } from '../core/views/repair-views.js';
-import type { TopologyView } from '../core/views/topology-views.js';
+import type { TopologyView } from '../core/rebalance/topology-views.js';
+import type { RepairJobView } from '../core/repair/repair-views.js';
 
 /** The repairs that one node last reported. */
 export interface NodeRepairs {

@@ -1,6 +1,6 @@
-import { jobOf } from '../core/topology/topology-plan.js';
-import type { RepairJobView } from '../core/views/repair-views.js';
-import type { PlanView } from '../core/views/topology-views.js';
+import { jobOf } from '../core/rebalance/topology-plan.js';
+import type { PlanView } from '../core/rebalance/topology-views.js';
+import type { RepairJobView } from '../core/repair/repair-views.js';
 import type { Command } from './actions.js';
 import type { JobRow } from './job-rows.js';
 import { askFor, refuse } from './question.js';

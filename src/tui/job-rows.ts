@@ -1,10 +1,10 @@
-import { planProgress } from '../core/topology/plan-progress.js';
-import { jobOf } from '../core/topology/topology-plan.js';
-import { changesText } from '../core/views/plan-words.js';
-import type { RepairJobView } from '../core/views/repair-views.js';
-import { repairProblem, repairState } from '../core/views/repair-words.js';
+import { planProgress } from '../core/rebalance/plan-progress.js';
+import { changesText } from '../core/rebalance/plan-words.js';
+import { jobOf } from '../core/rebalance/topology-plan.js';
+import type { PlannedChangeView, PlanView } from '../core/rebalance/topology-views.js';
+import type { RepairJobView } from '../core/repair/repair-views.js';
+import { repairProblem, repairState } from '../core/repair/repair-words.js';
 import type { StatusView } from '../core/views/status-views.js';
-import type { PlannedChangeView, PlanView } from '../core/views/topology-views.js';
 import { matches } from './rows.js';
 import { shownFacts, type Facts, type State } from './state.js';
 import { rateOf } from './tracks.js';

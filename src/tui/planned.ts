@@ -1,5 +1,5 @@
+import type { PlanNodeView, TopologyView } from '../core/rebalance/topology-views.js';
 import type { StatusView } from '../core/views/status-views.js';
-import type { PlanNodeView, TopologyView } from '../core/views/topology-views.js';
 import { shownFacts, type State } from './state.js';
 
 /** Whether a node becomes a new owner or gives up all its ranges. */

@@ -1,8 +1,8 @@
+import type { TopologyView } from '../core/rebalance/topology-views.js';
+import type { RepairJobView } from '../core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
-import type { RepairJobView } from '../core/views/repair-views.js';
 import type { OwnersView } from '../core/views/ring-views.js';
-import type { TopologyView } from '../core/views/topology-views.js';
 
 /** A node to query, taken from the latest cluster view. */
 export interface SourceNode {

@@ -1,7 +1,7 @@
-import { planProgress } from '../core/topology/plan-progress.js';
-import { jobOf } from '../core/topology/topology-plan.js';
-import type { PlanReport } from '../core/views/plan-views.js';
-import type { RepairJobView } from '../core/views/repair-views.js';
+import { planProgress } from '../core/rebalance/plan-progress.js';
+import type { PlanReport } from '../core/rebalance/plan-views.js';
+import { jobOf } from '../core/rebalance/topology-plan.js';
+import type { RepairJobView } from '../core/repair/repair-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import type { Sample } from './widgets/spark.js';
 

@@ -1,13 +1,13 @@
 import type { StatusCluster } from '../../bench/size/status-cluster.js';
 import { systemEnv } from '../../src/client/grpc/system-env.js';
+import type { BackupJobView } from '../../src/core/backup/backup-views.js';
 import type { Member } from '../../src/core/metadata/cluster-metadata.js';
-import type { AuditPage } from '../../src/core/views/audit-views.js';
-import type { BackupJobView } from '../../src/core/views/backup-views.js';
 import type {
   RepairJobView,
   RepairPlanView,
   RepairScope,
-} from '../../src/core/views/repair-views.js';
+} from '../../src/core/repair/repair-views.js';
+import type { AuditPage } from '../../src/core/security/audit-views.js';
 import type { StorageView, TombstonesView } from '../../src/core/views/storage-views.js';
 import { inBatches } from '../../src/env/incremental.js';
 import type { ServedAdminCalls } from '../../src/node/io/grpc/client-facade.js';

@@ -1,10 +1,10 @@
 import type { Client, ClientDuplexStream, StatusObject } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Requester } from '../../src/core/access/requester.js';
 import { KvError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { AdminCall } from '../../src/core/messages.js';
 import type { MetadataChange } from '../../src/core/metadata/cluster-metadata.js';
+import type { Requester } from '../../src/core/security/requester.js';
 import { AdminService, ForwardRequest } from '../../src/generated/kv/v1/admin.js';
 import { cheapHash, putUser } from '../fixtures/users.js';
 import { after } from '../unit/core/metadata/states.js';

@@ -6,7 +6,7 @@ import type { ClientConnection } from '../../src/client/transport.js';
 import { KvError } from '../../src/core/errors.js';
 import type { AdminCall } from '../../src/core/messages.js';
 import type { MetadataChange } from '../../src/core/metadata/cluster-metadata.js';
-import type { User } from '../../src/core/metadata/security-state.js';
+import type { User } from '../../src/core/security/security-state.js';
 import { AdminService } from '../../src/generated/kv/v1/admin.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
 import { UsersService } from '../../src/generated/kv/v1/users.js';

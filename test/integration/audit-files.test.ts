@@ -2,10 +2,10 @@ import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { AuditPage, AuditQuery } from '../../src/core/views/audit-views.js';
-import { AuditFiles } from '../../src/node/io/audit/audit-files.js';
-import { formatLine } from '../../src/node/io/audit/audit-line.js';
-import { readPage } from '../../src/node/io/audit/read-page.js';
+import type { AuditPage, AuditQuery } from '../../src/core/security/audit-views.js';
+import { AuditFiles } from '../../src/node/security/io/audit-files.js';
+import { formatLine } from '../../src/node/security/io/audit-line.js';
+import { readPage } from '../../src/node/security/io/audit-page.js';
 
 let folder: string;
 

@@ -5,7 +5,7 @@ import { Authority, certificatesIn, issueTime, pathsIn } from '../../src/cli/sec
 import { authoritiesDir, findAuthority } from '../../src/cli/security/find-authority.js';
 import { certificateHost, checkedName } from '../../src/cli/security/names.js';
 import { advanceRotation, nextStep } from '../../src/cli/security/rotation.js';
-import { isRevoked } from '../../src/core/access/certificate-times.js';
+import { isRevoked } from '../../src/core/security/certificate-times.js';
 import { createAuthority } from '../../src/host/security/issue-certificate.js';
 import { readCertificates } from '../../src/host/security/pem-files.js';
 import { EXPIRED } from '../fixtures/certificates.js';

@@ -32,7 +32,7 @@ import {
 } from '../../src/host/backup/layout.js';
 import { readBackups } from '../../src/host/backup/read-backups.js';
 import { UncachedFile } from '../../src/host/backup/uncached-file.js';
-import { DiskBackupFiles } from '../../src/node/io/backup/disk-backup-files.js';
+import { DiskBackupFiles } from '../../src/node/backup/io/disk-backup-files.js';
 import { PinnedFiles } from '../../src/node/io/files/pinned-files.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { segmentName } from '../../src/node/store/log/segment.js';

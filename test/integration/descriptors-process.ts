@@ -9,7 +9,7 @@ import { connect, createServer, type AddressInfo } from 'node:net';
 import { devNull } from 'node:os';
 import { StoreDamage } from '../../src/env/store-damage.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
-import { Acceptor } from '../../src/node/io/tls/acceptor.js';
+import { Acceptor } from '../../src/node/security/io/tls-acceptor.js';
 
 const BYTE = Uint8Array.of(7);
 const taken: number[] = [];

@@ -4,7 +4,7 @@ import type {
   TopologyChange,
   TopologyOrder,
   TopologyView,
-} from '../../src/core/views/topology-views.js';
+} from '../../src/core/rebalance/topology-views.js';
 
 const NOTHING = { node: '', replaces: '', namespace: '', replication: {} } as const;
 

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { RepairAnswer, RepairCall } from '../../src/core/views/repair-views.js';
+import type { RepairAnswer, RepairCall } from '../../src/core/repair/repair-views.js';
 import { openClientPort, type ClientPort } from './grpc-fixtures.js';
 
 const REPAIRS: RepairAnswer = {

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { DEFAULT_NAMESPACE } from '../../src/core/metadata/namespaces.js';
+import { OwnerMap } from '../../src/core/rebalance/owners.js';
 import { Placement } from '../../src/core/ring/placement.js';
 import { Ring } from '../../src/core/ring/ring.js';
 import { slotOf } from '../../src/core/ring/token.js';
-import { OwnerMap } from '../../src/core/topology/owners.js';
 import { findUnownedRanges } from '../../src/node/store/clear/find-unowned-ranges.js';
 import { Pace } from '../../src/node/store/pace.js';
 import { ClearUnderTest } from '../unit/node/store/clear/clear-harness.js';

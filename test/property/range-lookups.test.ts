@@ -2,16 +2,16 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { leafRunsOf } from '../../src/core/hash-tree/leaf-runs.js';
 import { DEFAULT_NAMESPACE } from '../../src/core/metadata/namespaces.js';
-import { Placement } from '../../src/core/ring/placement.js';
-import { Ring } from '../../src/core/ring/ring.js';
-import { distanceBetween, RING_SIZE, SLOT_SIZE } from '../../src/core/ring/token.js';
 import {
   movingRanges,
   ownedRanges,
   rangesOfOwner,
   type RangeView,
-} from '../../src/core/topology/owner-ranges.js';
-import { isMovingToken, OwnerMap } from '../../src/core/topology/owners.js';
+} from '../../src/core/rebalance/owner-ranges.js';
+import { isMovingToken, OwnerMap } from '../../src/core/rebalance/owners.js';
+import { Placement } from '../../src/core/ring/placement.js';
+import { Ring } from '../../src/core/ring/ring.js';
+import { distanceBetween, RING_SIZE, SLOT_SIZE } from '../../src/core/ring/token.js';
 import { repairGroups, type RepairGroup } from '../../src/node/repair/repair-groups.js';
 import { ringCase } from './arbitrary-rings.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PlanReport } from '../../src/core/views/plan-views.js';
+import type { PlanReport } from '../../src/core/rebalance/plan-views.js';
 import { PlanState } from '../../src/node/rebalance/plan-state.js';
 import { ProgressPoll } from '../../src/node/rebalance/progress-poll.js';
 

@@ -1,3 +1,4 @@
+import type { PlannedChangeView } from '../../src/core/rebalance/topology-views.js';
 import type { EventView, WatchTick } from '../../src/core/views/event-views.js';
 import type { GossipNodeView } from '../../src/core/views/gossip-views.js';
 import type { HintReport } from '../../src/core/views/hint-views.js';
@@ -11,7 +12,6 @@ import type {
 } from '../../src/core/views/node-views.js';
 import type { RingNodeView } from '../../src/core/views/ring-views.js';
 import type { AlertView, StatusView } from '../../src/core/views/status-views.js';
-import type { PlannedChangeView } from '../../src/core/views/topology-views.js';
 import { fakePlanReport, fakePlanView, type FakePlan } from './fake-plan.js';
 
 /** A fake cluster at one moment. The same description always produces the same tick. */

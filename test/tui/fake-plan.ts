@@ -1,11 +1,11 @@
-import type { PlanReport } from '../../src/core/views/plan-views.js';
-import type { RepairJobView } from '../../src/core/views/repair-views.js';
+import type { PlanReport } from '../../src/core/rebalance/plan-views.js';
 import type {
   PlannedChangeView,
   PlanNodeView,
   PlanView,
   TopologyView,
-} from '../../src/core/views/topology-views.js';
+} from '../../src/core/rebalance/topology-views.js';
+import type { RepairJobView } from '../../src/core/repair/repair-views.js';
 
 const GIB = 1024 ** 3;
 const MIB = 1024 ** 2;

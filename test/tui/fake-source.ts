@@ -1,8 +1,8 @@
+import type { TopologyView } from '../../src/core/rebalance/topology-views.js';
+import type { RepairJobView } from '../../src/core/repair/repair-views.js';
 import type { WatchTick } from '../../src/core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../../src/core/views/hint-views.js';
-import type { RepairJobView } from '../../src/core/views/repair-views.js';
 import type { OwnersView } from '../../src/core/views/ring-views.js';
-import type { TopologyView } from '../../src/core/views/topology-views.js';
 import type { SourceNode, TickOptions, TickSource } from '../../src/tui/source.js';
 import { fakeTick, type FakeCluster } from './fake-cluster.js';
 import { fakeTopology } from './fake-plan.js';

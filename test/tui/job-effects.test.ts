@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { TopologyView } from '../../src/core/views/topology-views.js';
+import type { TopologyView } from '../../src/core/rebalance/topology-views.js';
 import { Deferred } from '../../src/stdx/deferred.js';
 import { fakeTick, SIX_NODES } from './fake-cluster.js';
 import { fakeRepair, fakeTopology } from './fake-plan.js';

@@ -6,10 +6,10 @@ import { showKey } from '../../src/cli/output/show-key.js';
 import { renderTable } from '../../src/cli/output/table.js';
 import { auditLine } from '../../src/cli/security/render-audit.js';
 import { KvError } from '../../src/core/errors.js';
-import { formatLine, parseLine } from '../../src/node/io/audit/audit-line.js';
 import { PrometheusMetrics } from '../../src/node/io/metrics/prometheus-metrics.js';
 import { PinoLogger } from '../../src/node/io/process/pino-logger.js';
 import { pretty } from '../../src/node/io/process/pretty-log.js';
+import { formatLine, parseLine } from '../../src/node/security/io/audit-line.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { ACTIVE_TEXT as TEXT, TOOK_EFFECT } from '../fixtures/active-text.js';
 

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KvClient } from '../../client/client.js';
+import type { BackupAnswer, BackupCall, BackupJobView } from '../../core/backup/backup-views.js';
 import { isErrorCode, KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
-import type { BackupAnswer, BackupCall, BackupJobView } from '../../core/views/backup-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { askEach, type AskedNode } from '../each-node.js';
 import type { MissingPart } from '../output/envelope.js';

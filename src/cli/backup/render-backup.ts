@@ -4,7 +4,7 @@ import {
   type BackupJobView,
   type BackupPartView,
   type ScheduleView,
-} from '../../core/views/backup-views.js';
+} from '../../core/backup/backup-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatLasting } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';

@@ -1,11 +1,11 @@
+import { scheduleStateText } from '../../core/backup/backup-views.js';
 import { isLate, oldestRepair } from '../../core/repair/oldest-repair.js';
-import { scheduleStateText } from '../../core/views/backup-views.js';
+import { hasSteps } from '../../core/security/security-summary.js';
 import { hintsByTarget, unlistedHints, type TargetHints } from '../../core/views/hint-backlog.js';
 import { byHost, hostsOf, sharesHosts } from '../../core/views/hosts.js';
 import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import { refusedWritesText } from '../../core/views/refused-writes.js';
-import { hasSteps } from '../../core/views/security-summary.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts } from '../../core/views/usage-views.js';
 import { formatDuration } from '../../stdx/duration.js';

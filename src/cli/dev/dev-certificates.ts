@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { KvError } from '../../core/errors.js';
-import { ADMIN_USER } from '../../core/metadata/security-state.js';
+import { ADMIN_USER } from '../../core/security/security-state.js';
 import { Authority, type Holder } from '../security/authority.js';
 import { DEV_CLUSTER, devPaths, isSecure } from './dev-dir.js';
 

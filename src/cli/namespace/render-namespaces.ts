@@ -1,4 +1,4 @@
-import { restoreText, unfinishedRestore } from '../../core/restore/restore-state.js';
+import { restoreText, unfinishedRestore } from '../../core/backup/restore-state.js';
 import type {
   ModeView,
   NamespaceChanged,

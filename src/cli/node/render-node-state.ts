@@ -1,5 +1,5 @@
+import { percent } from '../../core/rebalance/plan-words.js';
 import type { LivenessState, NodeView, ShownState } from '../../core/views/node-views.js';
-import { percent } from '../../core/views/plan-words.js';
 import { formatLasting } from '../../stdx/figures.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { Paint, Role } from '../output/colour.js';

@@ -1,6 +1,6 @@
 import type { ReadResult, WriteResult } from '../../client/client.js';
 import type { GetResult } from '../../client/get-result.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { formatVersion } from '../../core/version/version.js';
 import { clustersText, type EndpointCluster } from '../../core/views/describe-views.js';
 import { silentObservers, type GossipView } from '../../core/views/gossip-views.js';

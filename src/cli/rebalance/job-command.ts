@@ -1,7 +1,11 @@
 import { Args } from '@oclif/core';
 import type { KvClient } from '../../client/client.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
-import type { PlanView, TopologyChange, TopologyView } from '../../core/views/topology-views.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type {
+  PlanView,
+  TopologyChange,
+  TopologyView,
+} from '../../core/rebalance/topology-views.js';
 import { EXIT } from '../errors/exit-codes.js';
 import { adviceLines, document } from '../output/lines.js';
 import type { Look } from '../output/look.js';

@@ -1,5 +1,5 @@
 import type { Interfaces } from '@oclif/core';
-import type { TopologyChange } from '../../core/views/topology-views.js';
+import type { TopologyChange } from '../../core/rebalance/topology-views.js';
 import type { ConnectionFlags } from '../client-command.js';
 import { confirmByName } from '../confirm.js';
 import { hostText, namesOnHost, type NodeTarget } from '../node/node-target.js';

@@ -1,6 +1,6 @@
+import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
 import type { DescribedNode } from '../../core/views/describe-views.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
-import type { PlannedChangeView } from '../../core/views/topology-views.js';
 import { unreachable } from '../../stdx/unreachable.js';
 
 export type PlanEnd = 'done' | 'cancelled';

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
   PlanSummary,
   PlannedChangeView,
   PlanView,
   TopologyView,
-} from '../../core/views/topology-views.js';
+} from '../../core/rebalance/topology-views.js';
 import type { MemberAsker } from '../member-asker.js';
 import { planEnd, type PlanEnd } from './plan-end.js';
 

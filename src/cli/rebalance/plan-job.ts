@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { EndedPlan } from '../../core/metadata/cluster-metadata.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
-import type { PlanSummary, PlanView, TopologyView } from '../../core/views/topology-views.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { PlanSummary, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { cleanText } from '../output/show-key.js';
 
 const JOB = /^p-(\d{1,15})$/;

@@ -1,5 +1,5 @@
-import { jobOf } from '../../core/topology/topology-plan.js';
-import type { PlanView, TopologyView } from '../../core/views/topology-views.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { OutputFormat } from '../flags.js';
 import { LiveText } from '../output/live-text.js';
 import type { Look } from '../output/look.js';

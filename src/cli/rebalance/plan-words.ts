@@ -1,6 +1,6 @@
-import type { PlanReport } from '../../core/views/plan-views.js';
-import * as words from '../../core/views/plan-words.js';
-import type { PlannedChangeView, PlanView } from '../../core/views/topology-views.js';
+import type { PlanReport } from '../../core/rebalance/plan-views.js';
+import * as words from '../../core/rebalance/plan-words.js';
+import type { PlannedChangeView, PlanView } from '../../core/rebalance/topology-views.js';
 import { document } from '../output/lines.js';
 import { cleanText } from '../output/show-key.js';
 import { wrapText } from '../output/text-width.js';

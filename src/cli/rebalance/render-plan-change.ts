@@ -1,5 +1,5 @@
-import { jobOf } from '../../core/topology/topology-plan.js';
-import type { PlanReport } from '../../core/views/plan-views.js';
+import type { PlanReport } from '../../core/rebalance/plan-views.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { flow } from '../output/lines.js';
 import type { Look } from '../output/look.js';

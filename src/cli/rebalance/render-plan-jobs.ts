@@ -1,7 +1,7 @@
-import { jobOf } from '../../core/topology/topology-plan.js';
-import { percent } from '../../core/views/plan-words.js';
-import type { RepairJobView } from '../../core/views/repair-views.js';
-import type { PlanView, TopologyView } from '../../core/views/topology-views.js';
+import { percent } from '../../core/rebalance/plan-words.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
+import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { document } from '../output/lines.js';
 import type { Look } from '../output/look.js';

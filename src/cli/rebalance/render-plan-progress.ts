@@ -1,6 +1,6 @@
-import { jobOf } from '../../core/topology/topology-plan.js';
-import { pausedText, percent, planWaits as waitsOf } from '../../core/views/plan-words.js';
-import type { PlanNodeView, PlanView, TopologyView } from '../../core/views/topology-views.js';
+import { pausedText, percent, planWaits as waitsOf } from '../../core/rebalance/plan-words.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { PlanNodeView, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { document } from '../output/lines.js';
 import type { Look } from '../output/look.js';

@@ -1,8 +1,7 @@
-import { blockersOf } from '../../core/topology/plan-blockers.js';
-import { planProgress } from '../../core/topology/plan-progress.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
-import { shownStateOf, type ShownState } from '../../core/views/node-views.js';
-import { copiedText, pausedText, percent } from '../../core/views/plan-words.js';
+import { blockersOf } from '../../core/rebalance/plan-blockers.js';
+import { planProgress } from '../../core/rebalance/plan-progress.js';
+import { copiedText, pausedText, percent } from '../../core/rebalance/plan-words.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
   PlanCheck,
   PlanChecks,
@@ -10,7 +9,8 @@ import type {
   PlanPreview,
   PlanView,
   TopologyView,
-} from '../../core/views/topology-views.js';
+} from '../../core/rebalance/topology-views.js';
+import { shownStateOf, type ShownState } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';

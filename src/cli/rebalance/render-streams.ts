@@ -1,6 +1,6 @@
-import { jobOf } from '../../core/topology/topology-plan.js';
-import type { PlanStream } from '../../core/views/plan-views.js';
-import { changesText, planWaits } from '../../core/views/plan-words.js';
+import type { PlanStream } from '../../core/rebalance/plan-views.js';
+import { changesText, planWaits } from '../../core/rebalance/plan-words.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';

@@ -1,10 +1,9 @@
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
-import { blockersOf } from '../../core/topology/plan-blockers.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
-import type { DescribeView } from '../../core/views/describe-views.js';
-import { commitCommand, laxerChecks } from '../../core/views/plan-words.js';
+import { blockersOf } from '../../core/rebalance/plan-blockers.js';
+import { commitCommand, laxerChecks } from '../../core/rebalance/plan-words.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
   PlanSummary,
   PlanCheck,
@@ -12,7 +11,8 @@ import type {
   PlanView,
   TopologyChange,
   TopologyView,
-} from '../../core/views/topology-views.js';
+} from '../../core/rebalance/topology-views.js';
+import type { DescribeView } from '../../core/views/describe-views.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
 import { hasUser } from '../confirm.js';
 import { EXIT, Interrupted } from '../errors/exit-codes.js';

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import type { PlanChecks } from '../../core/views/topology-views.js';
+import type { PlanChecks } from '../../core/rebalance/topology-views.js';
 
 const STRICTNESS = ['strict', 'enabled', 'skip'] as const satisfies readonly PlanChecks[];
 

@@ -1,6 +1,6 @@
 import type { NodeEndpoint } from '../../client/node-calls.js';
 import { KvError } from '../../core/errors.js';
-import type { RepairJobView } from '../../core/views/repair-views.js';
+import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { namesText } from '../../stdx/wording.js';
 import type { MissingPart } from '../output/envelope.js';
 

@@ -1,11 +1,11 @@
-import type { RepairJobView, RepairPlanView } from '../../core/views/repair-views.js';
+import type { RepairJobView, RepairPlanView } from '../../core/repair/repair-views.js';
 import {
   repairProblem,
   repairRestarts,
   repairSlowness,
   repairState,
   repairStep,
-} from '../../core/views/repair-words.js';
+} from '../../core/repair/repair-words.js';
 import { compareNames } from '../../stdx/compare-names.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';

@@ -1,5 +1,5 @@
-import { workersText } from '../../core/restore/restore-state.js';
-import type { RestoreSource, Snapshot } from '../../core/restore/snapshot.js';
+import { workersText } from '../../core/backup/restore-state.js';
+import type { RestoreSource, Snapshot } from '../../core/backup/snapshot.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';

@@ -1,4 +1,4 @@
-import type { RestoreStep } from '../../core/restore/snapshot.js';
+import type { RestoreStep } from '../../core/backup/snapshot.js';
 import { asError } from '../../stdx/as-error.js';
 import { ProgressLine } from '../data/progress-line.js';
 import type { LiveText } from '../output/live-text.js';

@@ -1,21 +1,17 @@
 import type { KvClient } from '../../client/client.js';
-import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import { quoteBytes } from '../../core/quote-bytes.js';
-import type { RestoreChange, RestoreChanged } from '../../core/restore/restore-calls.js';
-import {
-  hasWriter,
-  unfinishedRestore,
-  versionOfRestore,
-} from '../../core/restore/restore-state.js';
+import type { RestoreChange, RestoreChanged } from '../../core/backup/restore-calls.js';
+import { hasWriter, unfinishedRestore, versionOfRestore } from '../../core/backup/restore-state.js';
 import type {
   KeyCounts,
   NamespaceSnapshot,
   OnProgress,
   RestoreSource,
   Snapshot,
-} from '../../core/restore/snapshot.js';
+} from '../../core/backup/snapshot.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { quoteBytes } from '../../core/quote-bytes.js';
 import { formatVersion, type Version } from '../../core/version/version.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 import { pause } from '../../env/pause.js';

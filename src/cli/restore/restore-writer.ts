@@ -1,7 +1,7 @@
 import type { ClientOptions, KvClient } from '../../client/client.js';
+import type { LoadBatch, LoadedRecord, RestoreCalls } from '../../core/backup/restore-calls.js';
+import type { Share, SnapshotKey } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
-import type { LoadBatch, LoadedRecord, RestoreCalls } from '../../core/restore/restore-calls.js';
-import type { Share, SnapshotKey } from '../../core/restore/snapshot.js';
 import { asError } from '../../stdx/as-error.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';

@@ -1,7 +1,7 @@
 import type { KvClient, ReadOptions } from '../../client/client.js';
 import type { ScanEntry } from '../../client/scan-entry.js';
-import { SIBLING_BITS } from '../../core/restore/restore-calls.js';
-import type { Piece, SnapshotKey } from '../../core/restore/snapshot.js';
+import { SIBLING_BITS } from '../../core/backup/restore-calls.js';
+import type { Piece, SnapshotKey } from '../../core/backup/snapshot.js';
 import { RING_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
 import {
   decodeCursor,

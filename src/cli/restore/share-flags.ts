@@ -1,6 +1,6 @@
+import { WORKERS_MAX } from '../../core/backup/restore-state.js';
+import type { Share } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
-import { WORKERS_MAX } from '../../core/restore/restore-state.js';
-import type { Share } from '../../core/restore/snapshot.js';
 import { shortened } from '../../stdx/nearest.js';
 
 const JOBS_MAX = 64;

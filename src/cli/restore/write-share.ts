@@ -1,6 +1,6 @@
+import type { OnProgress, Piece, Snapshot } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
-import type { OnProgress, Piece, Snapshot } from '../../core/restore/snapshot.js';
 import { formatVersion, type Version } from '../../core/version/version.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';

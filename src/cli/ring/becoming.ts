@@ -1,4 +1,4 @@
-import type { PlannedChangeView } from '../../core/views/topology-views.js';
+import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
 
 /** A node's pending transition: gaining ranges or giving up all of them. */
 export type Becoming = 'joining' | 'leaving';

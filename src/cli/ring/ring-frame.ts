@@ -1,6 +1,8 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { PlannedChangeView, PlanView } from '../../core/rebalance/topology-views.js';
 import { ownerPieces, type OwnerPiece } from '../../core/ring/owner-pieces.js';
 import {
   type LayoutNamespace,
@@ -8,8 +10,6 @@ import {
   ringOf,
   type RingLayout,
 } from '../../core/ring/ring-layout.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
-import type { PlannedChangeView, PlanView } from '../../core/views/topology-views.js';
 import type { RingPicture } from './ring-picture.js';
 
 /** Replica count per data centre. */

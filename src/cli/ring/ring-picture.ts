@@ -1,12 +1,12 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { stateAfter } from '../../core/rebalance/planned-state.js';
+import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
+import type { PlannedChangeView, PlanView } from '../../core/rebalance/topology-views.js';
 import type { LayoutMember, RingLayout } from '../../core/ring/ring-layout.js';
-import { stateAfter } from '../../core/topology/planned-state.js';
-import type { PlannedChange } from '../../core/topology/topology-plan.js';
 import type { DescribedNode, DescribeView } from '../../core/views/describe-views.js';
 import type { NamespacesView } from '../../core/views/namespace-views.js';
 import type { ShownState } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import type { PlannedChangeView, PlanView } from '../../core/views/topology-views.js';
 import type { Warning } from '../output/envelope.js';
 
 /** One node's responses at a single epoch. */

@@ -7,7 +7,7 @@ import {
   type AuditPage,
   type AuditQuery,
   type AuditRecord,
-} from '../../core/views/audit-views.js';
+} from '../../core/security/audit-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { assert } from '../../stdx/assert.js';
 import { countOf, namesText } from '../../stdx/wording.js';

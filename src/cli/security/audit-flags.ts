@@ -1,6 +1,6 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
-import { AUDIT_OUTCOMES, type AuditFilter } from '../../core/views/audit-views.js';
+import { AUDIT_OUTCOMES, type AuditFilter } from '../../core/security/audit-views.js';
 import { KEY_ENCODINGS, parseKey } from '../keys/keys.js';
 
 const helpGroup = 'AUDIT';

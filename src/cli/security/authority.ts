@@ -124,7 +124,7 @@ export class Authority {
       );
     if (!isAuthority(this.signer)) throw this.#unusable('may not sign certificates');
     const { issueCertificate } = await import('../../host/security/issue-certificate.js');
-    const { trialHandshake } = await import('../../node/io/certificates/trial-handshake.js');
+    const { trialHandshake } = await import('../../node/security/io/trial-handshake.js');
     const issued = await issueCertificate(this.pair, { ...request, cluster: this.cluster, endMs });
     const cert = issued.cert + certificatesPem(this.chain.filter((one) => !isRoot(one)));
     const files = { ca: certificatesPem(this.trusted), cert, key: issued.key };

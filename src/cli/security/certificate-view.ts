@@ -1,7 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 // In Node.js 20, `toLegacyObject` leaves this module half loaded unless it was loaded before.
 import 'node:tls';
-import { hostsIn } from '../../core/access/certificate-hosts.js';
+import { hostsIn } from '../../core/security/certificate-hosts.js';
 import { isAuthority } from '../../host/security/certificate-chain.js';
 
 /** What a certificate says, and where it is stored. */

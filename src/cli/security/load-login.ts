@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import type { SecurityOptions, TlsOptions } from '../../client/credentials.js';
 import { KvError } from '../../core/errors.js';
-import { checkUserName } from '../../core/metadata/security-changes.js';
+import { checkUserName } from '../../core/security/security-changes.js';
 import { readTextFile } from '../../host/secret-file.js';
 import { isAuthority } from '../../host/security/certificate-chain.js';
 import {

@@ -2,7 +2,7 @@ import {
   ENTRY_ACTION,
   type AuditRecord,
   type AuditSettingView,
-} from '../../core/views/audit-views.js';
+} from '../../core/security/audit-views.js';
 import { inertLine } from '../../stdx/inert-text.js';
 import type { EventLine } from '../cluster/render-events.js';
 

@@ -1,12 +1,12 @@
-import type { NodeView } from '../../core/views/node-views.js';
 import {
   anonymousHosts,
   securityReports,
   securitySummary,
   someOf,
   type AuthorityUse,
-} from '../../core/views/security-summary.js';
-import type { AnonymousClient, SecurityReport } from '../../core/views/security-views.js';
+} from '../../core/security/security-summary.js';
+import type { AnonymousClient, SecurityReport } from '../../core/security/security-views.js';
+import type { NodeView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { shellQuote } from '../../stdx/shell-words.js';

@@ -1,4 +1,4 @@
-import type { CallerView, GrantView, UserView } from '../../core/views/user-views.js';
+import type { CallerView, GrantView, UserView } from '../../core/security/user-views.js';
 import { document } from '../output/lines.js';
 import type { Look } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { BACKDATE_MS } from '../../core/access/certificate-times.js';
 import { KvError } from '../../core/errors.js';
+import { BACKDATE_MS } from '../../core/security/certificate-times.js';
 import { certificatesPem, keyPem, readPrivateKey } from '../../host/security/pem-files.js';
 import { Authority, certificatesIn, issueTime, newAuthority, type Holder } from './authority.js';
 import type { CertificateView } from './certificate-view.js';

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import type { KvClient } from '../../client/client.js';
-import type { SecurityCalls } from '../../core/views/security-views.js';
+import type { SecurityCalls } from '../../core/security/security-views.js';
 import { assert } from '../../stdx/assert.js';
 import { namesText } from '../../stdx/wording.js';
 import type { Warning } from '../output/envelope.js';

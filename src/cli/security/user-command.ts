@@ -1,11 +1,11 @@
 import { explainMissingMethod } from '../../core/features.js';
-import { userNamed } from '../../core/metadata/security-changes.js';
+import { userNamed } from '../../core/security/security-changes.js';
 import type {
   UserCalls,
   UserChange,
   UserChanged,
   UserViewSource,
-} from '../../core/views/user-views.js';
+} from '../../core/security/user-views.js';
 import { assert } from '../../stdx/assert.js';
 import { namesText } from '../../stdx/wording.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';

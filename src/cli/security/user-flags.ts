@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
-import { checkPassword } from '../../core/access/password-rules.js';
 import { KvError } from '../../core/errors.js';
-import { ROLES } from '../../core/metadata/security-state.js';
+import { checkPassword } from '../../core/security/password-rules.js';
+import { ROLES } from '../../core/security/security-state.js';
 import { hasUser } from '../confirm.js';
 import { pathFlag } from '../flags.js';
 import { askPassword, readPasswordFile } from './password.js';

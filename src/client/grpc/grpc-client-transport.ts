@@ -1,11 +1,11 @@
 import '../../rpc/load-grpc.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
+import type { RestoreCalls } from '../../core/backup/restore-calls.js';
 import type { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
-import type { RestoreCalls } from '../../core/restore/restore-calls.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
-import type { SecurityCalls } from '../../core/views/security-views.js';
-import type { UserCalls } from '../../core/views/user-views.js';
+import type { SecurityCalls } from '../../core/security/security-views.js';
+import type { UserCalls } from '../../core/security/user-views.js';
 import { RedialPacer } from '../../env/redial-pacer.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';

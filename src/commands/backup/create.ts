@@ -6,7 +6,7 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { Interrupted } from '../../cli/errors/exit-codes.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import { Progress } from '../../cli/sim/progress.js';
-import type { BackupJobView } from '../../core/views/backup-views.js';
+import type { BackupJobView } from '../../core/backup/backup-views.js';
 import { assert } from '../../stdx/assert.js';
 
 /** Backs up the cluster. */

@@ -7,9 +7,9 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { durationFlag } from '../../cli/flags.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import { BACKUP_LIMITS } from '../../core/backup/backup-order.js';
+import type { BackupCall } from '../../core/backup/backup-views.js';
 import { checkSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
-import type { BackupCall } from '../../core/views/backup-views.js';
 
 const FLAGS = {
   every: durationFlag({ summary: 'time between backups, such as 6h or 1d' }),

@@ -10,7 +10,7 @@ import { authoritiesDir, AUTHORITY_FLAGS } from '../../cli/security/find-authori
 import { checkedName } from '../../cli/security/names.js';
 import { issuedLines } from '../../cli/security/render-certificates.js';
 import { contextView } from '../../cli/security/render-contexts.js';
-import { ADMIN_USER } from '../../core/metadata/security-state.js';
+import { ADMIN_USER } from '../../core/security/security-state.js';
 
 /** Creates a cluster's authority, its first certificate and a context. */
 export default class CertInit extends BaseCommand {

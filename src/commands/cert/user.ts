@@ -5,7 +5,7 @@ import { cleanText } from '../../cli/output/show-key.js';
 import { issueTime } from '../../cli/security/authority.js';
 import { ISSUE_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
 import { issuedLines } from '../../cli/security/render-certificates.js';
-import { checkUserName } from '../../core/metadata/security-changes.js';
+import { checkUserName } from '../../core/security/security-changes.js';
 
 /** Issues a user's certificate. */
 export default class CertUser extends BaseCommand {

@@ -4,7 +4,7 @@ import { changesText, discardedText } from '../../cli/rebalance/plan-words.js';
 import { TopologyCommand, topologyResult } from '../../cli/rebalance/topology-command.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
-import type { PlannedChangeView, TopologyView } from '../../core/views/topology-views.js';
+import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';
 
 /** Discards staged changes. */
 export default class ClusterDiscard extends TopologyCommand {

@@ -2,9 +2,9 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { renderPlan } from '../../cli/rebalance/render-plan.js';
 import { topologyResult } from '../../cli/rebalance/topology-command.js';
 import { CHECKS_FLAG } from '../../cli/rebalance/topology-flags.js';
-import { blockersOf } from '../../core/topology/plan-blockers.js';
-import { planCommands, stagedCommands } from '../../core/views/plan-words.js';
-import type { PlanChecks, TopologyView } from '../../core/views/topology-views.js';
+import { blockersOf } from '../../core/rebalance/plan-blockers.js';
+import { planCommands, stagedCommands } from '../../core/rebalance/plan-words.js';
+import type { PlanChecks, TopologyView } from '../../core/rebalance/topology-views.js';
 
 /** Shows staged or running ring changes. */
 export default class ClusterPlan extends ClientCommand {

@@ -4,7 +4,7 @@ import { endedOfJob, interruptedOfJob, planOfJob } from '../../cli/rebalance/pla
 import { changesText } from '../../cli/rebalance/plan-words.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import type { KvClient } from '../../client/client.js';
-import type { PlanSummary, PlanView } from '../../core/views/topology-views.js';
+import type { PlanSummary, PlanView } from '../../core/rebalance/topology-views.js';
 
 /** Cancels a plan. */
 export default class JobCancel extends JobCommand {

@@ -3,7 +3,7 @@ import { missingWarnings } from '../../cli/output/envelope.js';
 import { endedText } from '../../cli/rebalance/plan-job.js';
 import { jobRows, renderJobRows } from '../../cli/rebalance/render-plan-jobs.js';
 import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
-import type { TopologyView } from '../../core/views/topology-views.js';
+import type { TopologyView } from '../../core/rebalance/topology-views.js';
 
 /** Lists running jobs. */
 export default class JobList extends ClientCommand {

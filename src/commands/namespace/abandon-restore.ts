@@ -2,9 +2,9 @@ import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { callRestore } from '../../cli/restore/restore-writer.js';
+import { unfinishedRestore } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import { unfinishedRestore } from '../../core/restore/restore-state.js';
 
 /** Makes the cluster forget an unfinished restore. */
 export default class NamespaceAbandonRestore extends ClientCommand {

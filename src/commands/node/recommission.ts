@@ -1,8 +1,8 @@
 import { Args } from '@oclif/core';
 import { TopologyCommand, topologyResult } from '../../cli/rebalance/topology-command.js';
 import { KvError } from '../../core/errors.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
-import type { PlannedChangeView, TopologyView } from '../../core/views/topology-views.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';
 
 /** Cancels a node's staged departure. */
 export default class NodeRecommission extends TopologyCommand {

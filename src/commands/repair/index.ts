@@ -11,8 +11,8 @@ import { endpointOf, RepairCommand } from '../../cli/repair/repair-command.js';
 import { tokenRangeFlag } from '../../cli/storage/token-range.js';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
+import type { RepairAnswer, RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
 import { scopeText } from '../../core/repair/scope-text.js';
-import type { RepairAnswer, RepairPlanView, RepairScope } from '../../core/views/repair-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 
 /** Repairs ranges now. */

@@ -4,7 +4,7 @@ import { describedEndpoint } from '../../cli/member-asker.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import { auditSettingLines } from '../../cli/security/render-audit.js';
 import { waitsForUpgrade } from '../../core/features.js';
-import { AUDITED_DATA, AUDITED_KEYS } from '../../core/views/audit-views.js';
+import { AUDITED_DATA, AUDITED_KEYS } from '../../core/security/audit-views.js';
 import { assert } from '../../stdx/assert.js';
 
 /** Shows or changes which data operations are audited. */

@@ -3,13 +3,13 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { confirmYes, hasUser } from '../../cli/confirm.js';
 import { anonymousLines, renderStageChange } from '../../cli/security/render-security.js';
 import { askSecurity, unconfirmed } from '../../cli/security/security-change.js';
-import { SECURITY_STAGES, type SecurityStage } from '../../core/metadata/security-state.js';
+import { SECURITY_STAGES, type SecurityStage } from '../../core/security/security-state.js';
 import {
   anonymousHosts,
   securitySummary,
   type SecuritySummary,
-} from '../../core/views/security-summary.js';
-import type { StageChanged } from '../../core/views/security-views.js';
+} from '../../core/security/security-summary.js';
+import type { StageChanged } from '../../core/security/security-views.js';
 
 /** Long enough for the test dials, and for plain links to drain. */
 const STEP_MS = 30_000;

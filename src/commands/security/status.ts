@@ -1,7 +1,7 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { statusFacts } from '../../cli/output/results.js';
 import { renderSecurity } from '../../cli/security/render-security.js';
-import { SECURITY_ALERTS, securitySummary } from '../../core/views/security-summary.js';
+import { SECURITY_ALERTS, securitySummary } from '../../core/security/security-summary.js';
 
 /** Shows the security stage, the certificates and the remaining anonymous clients. */
 export default class SecurityStatus extends ClientCommand {

@@ -17,11 +17,11 @@ import {
   SCOPE_FLAG,
   USER_ARGS,
 } from '../../cli/security/user-flags.js';
-import { userExists } from '../../core/access/user-entry.js';
 import { KvError } from '../../core/errors.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
-import { checkUserName } from '../../core/metadata/security-changes.js';
 import { defaultLevelOf } from '../../core/mode-rules.js';
+import { checkUserName } from '../../core/security/security-changes.js';
+import { userExists } from '../../core/security/user-entry.js';
 
 /** Creates a user with a password or a certificate. */
 export default class UserCreate extends UserCommand {

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { UserCommand } from '../../cli/security/user-command.js';
 import { NEW_PASSWORD_FLAGS, newPassword, USER_ARGS } from '../../cli/security/user-flags.js';
-import { checkUserName, userNamed } from '../../core/metadata/security-changes.js';
+import { checkUserName, userNamed } from '../../core/security/security-changes.js';
 
 /** Sets or removes a user's password. */
 export default class UserPasswd extends UserCommand {

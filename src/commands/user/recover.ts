@@ -3,7 +3,7 @@ import { untilInterrupted } from '../../cli/client-command.js';
 import { durationFlag, pathFlag } from '../../cli/flags.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import { NEW_PASSWORD_FLAGS, newPassword, USER_ARGS } from '../../cli/security/user-flags.js';
-import { checkUserName } from '../../core/metadata/security-changes.js';
+import { checkUserName } from '../../core/security/security-changes.js';
 
 const WAIT_MS = 10_000;
 
@@ -33,7 +33,8 @@ export default class UserRecover extends BaseCommand {
     const { flags, args } = await this.parse(UserRecover);
     const { name } = args;
     const { 'data-dir': dataDir, timeout: timeoutMs = WAIT_MS } = flags;
-    const { checkDataDir, requestRecovery } = await import('../../node/io/access/user-recovery.js');
+    const { checkDataDir, requestRecovery } =
+      await import('../../node/security/io/user-recovery.js');
     const { hashPassword } = await import('../../host/security/scrypt.js');
     checkUserName(name);
     checkDataDir(dataDir);

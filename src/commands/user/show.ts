@@ -1,7 +1,7 @@
 import { renderUser } from '../../cli/security/render-users.js';
 import { UserCommand } from '../../cli/security/user-command.js';
 import { USER_ARGS } from '../../cli/security/user-flags.js';
-import { userNamed } from '../../core/metadata/security-changes.js';
+import { userNamed } from '../../core/security/security-changes.js';
 
 /** Shows one user. */
 export default class UserShow extends UserCommand {

@@ -1,7 +1,12 @@
 import type { BackupChange, ScheduleState } from '../backup/schedule.js';
+import type { PlannedChange, PlanStep, TopologyPlan } from '../rebalance/topology-plan.js';
+import type {
+  Author,
+  SecurityChange,
+  SecurityStage,
+  SecurityState,
+} from '../security/security-state.js';
 import type { ClusterSettings } from '../settings.js';
-import type { PlannedChange, PlanStep, TopologyPlan } from '../topology/topology-plan.js';
-import type { Author, SecurityChange, SecurityStage, SecurityState } from './security-state.js';
 
 /** 16 random hex digits, never reused after a removal. */
 export type NodeId = string;

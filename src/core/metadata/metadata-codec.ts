@@ -9,6 +9,23 @@ import {
 import { KvError } from '../errors.js';
 import type { AcceptorState } from '../paxos/acceptor.js';
 import type { Ballot } from '../paxos/ballot.js';
+import {
+  isPlanKind,
+  PLAN_KINDS,
+  readEndedPlan,
+  readRecovery,
+  readPlan,
+  readPlannedChange,
+  readPlanEntry,
+} from '../rebalance/plan-json.js';
+import {
+  isSecurityKind,
+  readAuthor,
+  readSecurity,
+  readSecurityChange,
+  SECURITY_KINDS,
+} from '../security/security-json.js';
+import { SECURITY_STAGES } from '../security/security-state.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../settings.js';
 import { canonicalJson } from './canonical-json.js';
 import {
@@ -27,23 +44,6 @@ import {
 import { JsonReader } from './json-reader.js';
 import { formatOfEntry } from './metadata-format.js';
 import { readIds, readNode, readNodeFields, NODE_FIELDS, readTokens } from './node-json.js';
-import {
-  isPlanKind,
-  PLAN_KINDS,
-  readEndedPlan,
-  readRecovery,
-  readPlan,
-  readPlannedChange,
-  readPlanEntry,
-} from './plan-json.js';
-import {
-  isSecurityKind,
-  readAuthor,
-  readSecurity,
-  readSecurityChange,
-  SECURITY_KINDS,
-} from './security-json.js';
-import { SECURITY_STAGES } from './security-state.js';
 
 /** Encodes an entry for disk and wire as canonical JSON, so that equal entries have equal bytes. */
 export function encodeEntry(entry: MetadataEntry): Uint8Array {

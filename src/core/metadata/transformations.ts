@@ -1,9 +1,9 @@
 import { unreachable } from '../../stdx/unreachable.js';
-import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { changeSchedule } from '../backup/schedule.js';
+import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
-import { forgetMembers, revisePlan } from '../topology/forget-entries.js';
-import { interruptPlan } from '../topology/interrupt-plan.js';
+import { forgetMembers, revisePlan } from '../rebalance/forget-entries.js';
+import { interruptPlan } from '../rebalance/interrupt-plan.js';
 import {
   beginPlan,
   discardStaged,
@@ -14,7 +14,10 @@ import {
   stageRebalance,
   stageReplication,
   stepPlan,
-} from '../topology/plan-entries.js';
+} from '../rebalance/plan-entries.js';
+import { changeSecurity, revokeRemoved } from '../security/security-changes.js';
+import { SECURITY_KINDS } from '../security/security-json.js';
+import { securityOf } from '../security/security-state.js';
 import type {
   ChangeOf,
   ClusterMetadata,
@@ -41,9 +44,6 @@ import {
   dropNamespace,
   setRestore,
 } from './namespaces.js';
-import { changeSecurity, revokeRemoved } from './security-changes.js';
-import { SECURITY_KINDS } from './security-json.js';
-import { securityOf } from './security-state.js';
 
 /** The change kinds that this release can apply. Any other kind must stop the node. */
 const KINDS: ReadonlySet<string> = new Set([

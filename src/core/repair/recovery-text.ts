@@ -1,6 +1,6 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { namesText } from '../../stdx/wording.js';
-import type { RecoveryReport } from '../views/repair-views.js';
+import type { RecoveryReport } from './repair-views.js';
 
 /** Describes a node's data loss and recovery progress. The text follows the node's name. */
 export function recoveryText({ forMs, ranges, back }: RecoveryReport): string {

@@ -1,5 +1,5 @@
 import type { NodeId } from '../metadata/cluster-metadata.js';
-import { cutsOf } from '../topology/owner-ranges.js';
+import { cutsOf } from '../rebalance/owner-ranges.js';
 import type { PlacedRing } from './ring-layout.js';
 import { distanceBetween, RING_SIZE, type Token } from './token.js';
 

@@ -1,5 +1,5 @@
 import type { NodeId } from '../metadata/cluster-metadata.js';
-import { stateAfter } from '../topology/planned-state.js';
+import { stateAfter } from '../rebalance/planned-state.js';
 import { type LayoutMember, ringOf, type RingLayout } from './ring-layout.js';
 import { allocateTokens } from './token-allocation.js';
 import type { Place } from './topology.js';

@@ -1,11 +1,11 @@
 import type { MembershipState } from '../metadata/cluster-metadata.js';
+import type { PlanReport } from '../rebalance/plan-views.js';
+import type { RepairReport } from '../repair/repair-views.js';
+import type { SecurityReport } from '../security/security-views.js';
 import type { DamageReport } from './damage-views.js';
 import type { HintReport } from './hint-views.js';
 import type { LogFigures } from './log-views.js';
 import type { PinnedSpace } from './pinned-views.js';
-import type { PlanReport } from './plan-views.js';
-import type { RepairReport } from './repair-views.js';
-import type { SecurityReport } from './security-views.js';
 import type { UsageView } from './usage-views.js';
 
 /**

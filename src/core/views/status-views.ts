@@ -1,6 +1,6 @@
-import type { ScheduleView } from './backup-views.js';
+import type { ScheduleView } from '../backup/backup-views.js';
+import type { PlannedChangeView, PlanView } from '../rebalance/topology-views.js';
 import type { NodeView, OperationView } from './node-views.js';
-import type { PlannedChangeView, PlanView } from './topology-views.js';
 import type { UsageView } from './usage-views.js';
 
 export type Health = 'HEALTHY' | 'DEGRADED' | 'CRITICAL' | 'UNKNOWN';

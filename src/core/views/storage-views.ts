@@ -1,7 +1,7 @@
+import type { RecoveryReport } from '../repair/repair-views.js';
 import type { CorruptionReport } from './damage-views.js';
 import type { LogFigures } from './log-views.js';
 import type { PinnedSpace } from './pinned-views.js';
-import type { RecoveryReport } from './repair-views.js';
 
 /** A node's report on its store. */
 export interface StorageView {

@@ -1,8 +1,8 @@
 import { createPrivateKey, KeyObject, randomBytes, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
-import { BACKDATE_MS } from '../../core/access/certificate-times.js';
 import { KvError } from '../../core/errors.js';
+import { BACKDATE_MS } from '../../core/security/certificate-times.js';
 
 /** A certificate and its private key, both as PEM text. */
 export interface KeyPair {

@@ -1,5 +1,5 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
-import type { PasswordHash } from '../../core/metadata/security-state.js';
+import type { PasswordHash } from '../../core/security/security-state.js';
 
 type Work = Pick<PasswordHash, 'cost' | 'blockSize' | 'parallelism'>;
 

@@ -8,6 +8,7 @@ import {
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
+import type { RepairAnswer, RepairCall } from '../../core/repair/repair-views.js';
 import { afterMoves } from '../../core/ring/rebalance.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { DescribedNode, DescribeView } from '../../core/views/describe-views.js';
@@ -16,7 +17,6 @@ import type { GossipView } from '../../core/views/gossip-views.js';
 import type { HintReport, HintsAction, HintsDone } from '../../core/views/hint-views.js';
 import { modeView } from '../../core/views/namespace-views.js';
 import type { DrainView, NodeDetailView, NodeReport } from '../../core/views/node-views.js';
-import type { RepairAnswer, RepairCall } from '../../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../../core/views/ring-views.js';
 import type { StatusQuery, StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
@@ -28,6 +28,7 @@ import type { Inspection } from '../coordinator/inspect.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
 import type { TopologyAdmin } from '../rebalance/topology-admin.js';
 import type { RepairJobs } from '../repair/repair-jobs.js';
+import { UserAdmin } from '../security/user-admin.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { DATA_FORMAT_NUMBER } from '../store/format.js';
 import { ClusterReports, isLargeCluster, type ReportsQuery } from './cluster-reports.js';
@@ -42,7 +43,6 @@ import { allRanges, ringView } from './ring-view.js';
 import { prepareShares, sharesOf } from './shares.js';
 import { nodeView, statusView } from './status-view.js';
 import type { StorageAdmin } from './storage-admin.js';
-import { UserAdmin } from './user-admin.js';
 
 export interface AdminServiceParts {
   readonly clock: Clock;

@@ -1,20 +1,20 @@
+import { restoreText, unfinishedRestore } from '../../core/backup/restore-state.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre } from '../../core/metadata/replication.js';
 import { majority } from '../../core/metadata/voters.js';
+import { changesText } from '../../core/rebalance/plan-words.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
 import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.js';
-import { restoreText, unfinishedRestore } from '../../core/restore/restore-state.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
+import type { RepairReport } from '../../core/repair/repair-views.js';
+import { securityReports } from '../../core/security/security-summary.js';
 import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
 import { stuckText } from '../../core/views/log-views.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
-import { changesText } from '../../core/views/plan-words.js';
-import type { RepairReport } from '../../core/views/repair-views.js';
-import { securityReports } from '../../core/views/security-summary.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { mapped } from '../../env/incremental.js';
@@ -26,11 +26,11 @@ import { namesText } from '../../stdx/wording.js';
 import { backupAlerts } from '../backup/schedule-status.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
-import { securityAlerts } from '../tls/security-alerts.js';
+import { securityAlerts } from '../security/security-alerts.js';
+import { recoveredUserAlerts } from '../security/user-admin.js';
 import { agreement, nameOf, type ViewContext } from './context.js';
 import { diskAlerts } from './disk-alerts.js';
 import { hostAlerts } from './host-alerts.js';
-import { recoveredUserAlerts } from './user-admin.js';
 
 /** Returns the active alerts, most severe first. */
 export function* alertsOf(

@@ -1,4 +1,3 @@
-import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
@@ -8,6 +7,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { createNamespace, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
+import type { Requester } from '../../core/security/requester.js';
 import type {
   NamespaceChange,
   NamespaceChanged,

@@ -1,9 +1,9 @@
 import type { KvError } from '../../core/errors.js';
+import type { PlanReport } from '../../core/rebalance/plan-views.js';
+import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
 import type { NodeReport, OperationView } from '../../core/views/node-views.js';
-import type { PlanReport } from '../../core/views/plan-views.js';
-import type { RepairReport } from '../../core/views/repair-views.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { Clock } from '../../env/clock.js';
 import type { ProcessFacts } from '../../env/process-facts.js';

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { ownerQuorums, type OwnerQuorum } from '../../core/rebalance/owner-quorums.js';
 import { tokenOf } from '../../core/ring/token.js';
-import { ownerQuorums, type OwnerQuorum } from '../../core/topology/owner-quorums.js';
 import { formatVersion } from '../../core/version/version.js';
 import { modeView } from '../../core/views/namespace-views.js';
 import type { OwnersView, OwnerView } from '../../core/views/ring-views.js';

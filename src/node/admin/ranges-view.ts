@@ -1,6 +1,6 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { isCountedByCentre, ownerQuorums } from '../../core/rebalance/owner-quorums.js';
 import type { Token } from '../../core/ring/token.js';
-import { isCountedByCentre, ownerQuorums } from '../../core/topology/owner-quorums.js';
 import type { RangesView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { Incremental } from '../../env/incremental.js';

@@ -2,8 +2,8 @@ import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metada
 import { missingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre, type CentreCopies } from '../../core/metadata/replication.js';
+import { SECURITY_ALERTS } from '../../core/security/security-summary.js';
 import type { NodeReport, NodeView, OperationView } from '../../core/views/node-views.js';
-import { SECURITY_ALERTS } from '../../core/views/security-summary.js';
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { mapped } from '../../env/incremental.js';

@@ -1,6 +1,6 @@
+import type { RecoveryReport } from '../../core/repair/repair-views.js';
 import { DATA_KEYS } from '../../core/version/data-key.js';
 import type { LogFigures } from '../../core/views/log-views.js';
-import type { RecoveryReport } from '../../core/views/repair-views.js';
 import type { ShardView, StorageView } from '../../core/views/storage-views.js';
 import type { StorageFigures } from '../../env/storage.js';
 import type { DiskReserve } from '../store/disk-reserve.js';

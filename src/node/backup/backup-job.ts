@@ -1,9 +1,9 @@
 import type { BackupOrder } from '../../core/backup/backup-order.js';
+import type { BackupJobView } from '../../core/backup/backup-views.js';
 import { encodeManifest, type AbsentNode, type BackupSummary } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import type { BackupJobView } from '../../core/views/backup-views.js';
 import type { Retention } from '../../env/backup-files.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';

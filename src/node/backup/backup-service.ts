@@ -1,11 +1,11 @@
-import type { Requester } from '../../core/access/requester.js';
 import { checkOrder, type BackupOrder } from '../../core/backup/backup-order.js';
+import type { BackupAnswer, BackupCall } from '../../core/backup/backup-views.js';
 import { checkSchedule, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import type { BackupAnswer, BackupCall } from '../../core/views/backup-views.js';
+import type { Requester } from '../../core/security/requester.js';
 import type { Disk } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import type { AdminForwarder } from '../admin/admin-forwarder.js';
@@ -14,6 +14,7 @@ import type { ClusterView, PeerDirectory } from '../services.js';
 import { BackupJob, type JobEnv, type JobSpec } from './backup-job.js';
 import type { BackupPart } from './backup-part.js';
 import { BackupScheduler, type SchedulerEnv } from './backup-scheduler.js';
+import { askAbout, type NamedNode } from './part-fate.js';
 import {
   decodePartReply,
   decodePartRequest,
@@ -23,7 +24,6 @@ import {
   type PartReply,
   type PartRequest,
 } from './part-messages.js';
-import { askAbout, type NamedNode } from './part-fate.js';
 import { PartRecordFile } from './part-record.js';
 import { PartServer, stillRunning, type PartServerEnv } from './part-server.js';
 import { scheduleView } from './schedule-status.js';

@@ -1,8 +1,8 @@
 import type { AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
-import { ownerQuorums } from '../../core/topology/owner-quorums.js';
-import { rangesOfOwner } from '../../core/topology/owner-ranges.js';
+import { ownerQuorums } from '../../core/rebalance/owner-quorums.js';
+import { rangesOfOwner } from '../../core/rebalance/owner-ranges.js';
 import { namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
 

@@ -1,11 +1,11 @@
 import { checkOrder, readOrder, type BackupOrder } from '../../core/backup/backup-order.js';
+import type { PartProgress } from '../../core/backup/backup-views.js';
 import { isBackupId, readAbsentNodes, type AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { JsonReader } from '../../core/metadata/json-reader.js';
-import type { PartProgress } from '../../core/views/backup-views.js';
 import type { Retention } from '../../env/backup-files.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 

@@ -1,3 +1,5 @@
+import type { RestoreChange } from '../../core/backup/restore-calls.js';
+import { hasWriter, unfinishedRestore, versionOfRestore } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import type {
   ClusterMetadata,
@@ -5,12 +7,6 @@ import type {
   Namespace,
   NamespaceRestore,
 } from '../../core/metadata/cluster-metadata.js';
-import type { RestoreChange } from '../../core/restore/restore-calls.js';
-import {
-  hasWriter,
-  unfinishedRestore,
-  versionOfRestore,
-} from '../../core/restore/restore-state.js';
 import { countOf } from '../../stdx/wording.js';
 
 /**

@@ -1,14 +1,4 @@
-import type { Requester } from '../../core/access/requester.js';
 import { isBackupId } from '../../core/backup/manifest.js';
-import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import type {
-  ClusterMetadata,
-  MetadataChange,
-  Namespace,
-} from '../../core/metadata/cluster-metadata.js';
-import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
-import { majority } from '../../core/metadata/voters.js';
 import {
   LOAD_RECORDS_MAX,
   SIBLING_BITS,
@@ -18,17 +8,27 @@ import {
   type RestoreChange,
   type RestoreChanged,
   type RestoreMark,
-} from '../../core/restore/restore-calls.js';
+} from '../../core/backup/restore-calls.js';
 import {
   unfinishedRestore,
   versionOfRestore,
   WORKERS_MAX,
-} from '../../core/restore/restore-state.js';
+} from '../../core/backup/restore-state.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type {
+  ClusterMetadata,
+  MetadataChange,
+  Namespace,
+} from '../../core/metadata/cluster-metadata.js';
+import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
+import { majority } from '../../core/metadata/voters.js';
 import { tokenOf } from '../../core/ring/token.js';
+import type { Requester } from '../../core/security/requester.js';
 import { recordOfSet } from '../../core/siblings/set-codec.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
-import { makeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
+import { makeRecord } from '../../core/version/record-codec.js';
 import {
   formatVersion,
   parseVersion,

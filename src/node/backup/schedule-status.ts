@@ -1,6 +1,6 @@
+import type { ScheduleView } from '../../core/backup/backup-views.js';
 import { isOverdue, nextAttemptMs, type ScheduleState } from '../../core/backup/schedule.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
-import type { ScheduleView } from '../../core/views/backup-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { formatLasting } from '../../stdx/figures.js';

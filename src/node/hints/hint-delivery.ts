@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest, WriteRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { Owners } from '../../core/topology/owners.js';
+import type { Owners } from '../../core/rebalance/owners.js';
 import type { ClusterView, LivenessService, MetadataService } from '../services.js';
 import type { StoredHint } from './hint-store.js';
 

@@ -1,7 +1,7 @@
-import { HandshakeError } from '../../core/access/handshake-error.js';
-import { isTlsRequired } from '../../core/access/tls-required.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { HandshakeError } from '../../core/security/handshake-error.js';
+import { isTlsRequired } from '../../core/security/tls-required.js';
 import { clustersText, type DescribeView } from '../../core/views/describe-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { PeerAddress } from '../../env/transport.js';

@@ -1,25 +1,26 @@
 import { collectDefaultMetrics } from 'prom-client';
-import type { MetadataSource } from '../../core/access/caller.js';
 import { KvError } from '../../core/errors.js';
 import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
-import { stageOf } from '../../core/metadata/security-state.js';
+import type { MetadataSource } from '../../core/security/caller.js';
+import { stageOf } from '../../core/security/security-state.js';
+import { openNotice, stepsText } from '../../core/security/security-summary.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
-import { openNotice, stepsText } from '../../core/views/security-summary.js';
 import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import type { HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Deferred } from '../../stdx/deferred.js';
+import { DiskBackupFiles } from '../backup/io/disk-backup-files.js';
 import { readIdentity, type Identity } from '../identity/identity-file.js';
 import { KvNode } from '../node.js';
 import type { NodeIntent } from '../open-directory.js';
+import { auditCalls } from '../security/io/audit-calls.js';
+import { AuditLog } from '../security/io/audit-log.js';
+import { PortSecurity } from '../security/io/port-security.js';
+import { keepMetadataPrivate } from '../security/io/private-metadata.js';
+import { serveRecoveries } from '../security/io/user-recovery.js';
 import { LogDisk } from '../store/log/log-disk.js';
-import { keepMetadataPrivate } from './access/private-metadata.js';
-import { serveRecoveries } from './access/user-recovery.js';
 import { adminFacade } from './admin-calls.js';
-import { auditCalls } from './audit/audit-calls.js';
-import { AuditLog } from './audit/audit-log.js';
-import { DiskBackupFiles } from './backup/disk-backup-files.js';
 import { tlsDirOf, type NodeConfig } from './config/node-config.js';
 import type { NodeSizes } from './config/node-sizes.js';
 import { memoryWarning, sizeNode, sizesText, type SizedNode } from './config/size-node.js';
@@ -41,7 +42,6 @@ import { clearReadyFile, readyFacts, writeReadyFile, type ReadyFacts } from './r
 import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
 import { SystemClock } from './system-clock.js';
 import { SystemRandom } from './system-random.js';
-import { PortSecurity } from './tls/port-security.js';
 import { tellWaiting, type WaitingHow } from './waiting-node.js';
 
 /** A node running in this process. */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
-import type { PlannedChangeView } from '../../core/views/topology-views.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
 import type { KvNode } from '../node.js';
 
 /** Options for a node that is waiting to join a cluster that holds data. */

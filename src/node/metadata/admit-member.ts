@@ -5,8 +5,8 @@ import type { ClusterMetadata, MetadataChange } from '../../core/metadata/cluste
 import { checkAdmission } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { checkDescriptor } from '../../core/metadata/member-rules.js';
-import { afterStaged } from '../../core/topology/later-changes.js';
-import { duringPlanOf } from '../../core/topology/plan-entries.js';
+import { afterStaged } from '../../core/rebalance/later-changes.js';
+import { duringPlanOf } from '../../core/rebalance/plan-entries.js';
 import type { Random } from '../../env/random.js';
 import type { ChangeDriver } from './change-driver.js';
 import { chooseTokens } from './token-choice.js';

@@ -1,4 +1,3 @@
-import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
@@ -7,6 +6,7 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import { formatOf } from '../../core/metadata/metadata-format.js';
+import type { Requester } from '../../core/security/requester.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
 import type { Counter, Metrics } from '../../env/metrics.js';

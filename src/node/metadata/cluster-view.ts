@@ -1,9 +1,9 @@
 import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
 import { effectiveReplication, ringMembers } from '../../core/metadata/replication.js';
+import { OwnerMap } from '../../core/rebalance/owners.js';
+import { homeAfter, stateAfter } from '../../core/rebalance/planned-state.js';
 import { Placement } from '../../core/ring/placement.js';
 import { Ring } from '../../core/ring/ring.js';
-import { OwnerMap } from '../../core/topology/owners.js';
-import { homeAfter, stateAfter } from '../../core/topology/planned-state.js';
 import type { ClusterView, PlannedView } from '../services.js';
 
 /**

@@ -1,3 +1,4 @@
+import { restoreText } from '../../core/backup/restore-state.js';
 import { describeBackupChange } from '../../core/backup/schedule.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
@@ -6,8 +7,7 @@ import type {
   MetadataEntry,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
-import { describePlan, describeStep } from '../../core/topology/describe-plan.js';
-import { restoreText } from '../../core/restore/restore-state.js';
+import { describePlan, describeStep } from '../../core/rebalance/describe-plan.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';

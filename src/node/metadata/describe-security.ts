@@ -1,5 +1,5 @@
 import type { ChangeOf } from '../../core/metadata/cluster-metadata.js';
-import type { SecurityChange } from '../../core/metadata/security-state.js';
+import type { SecurityChange } from '../../core/security/security-state.js';
 import { unreachable } from '../../stdx/unreachable.js';
 
 const EDITS: Readonly<Record<ChangeOf<'put-user'>['edit'], string>> = {

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
-import type { SecurityStage } from '../../core/metadata/security-state.js';
+import type { SecurityStage } from '../../core/security/security-state.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
 import { toHex } from '../../stdx/bytes.js';

@@ -1,7 +1,7 @@
-import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { MetadataEntry, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Requester } from '../../core/security/requester.js';
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';

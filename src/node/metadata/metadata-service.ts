@@ -1,4 +1,3 @@
-import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Hello, MetaReply, MetaRequest } from '../../core/messages.js';
@@ -10,6 +9,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { refuseRequest } from '../../core/metadata/peer-rights.js';
 import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
+import type { Requester } from '../../core/security/requester.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Storage } from '../../env/storage.js';
 import type { PeerLink } from '../../env/transport.js';

@@ -1,4 +1,3 @@
-import type { Requester } from '../../core/access/requester.js';
 import type {
   ClusterMetadata,
   MetadataChange,
@@ -6,6 +5,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { attributed } from '../../core/metadata/metadata-format.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
+import type { Requester } from '../../core/security/requester.js';
 import type { Random } from '../../env/random.js';
 import { toHex } from '../../stdx/bytes.js';
 import { clusterWallMs, type ClusterClocks } from './cluster-time.js';

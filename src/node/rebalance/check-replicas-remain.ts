@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
-import { lackOfReplicas } from '../../core/topology/later-changes.js';
-import { stateAfter } from '../../core/topology/planned-state.js';
+import { lackOfReplicas } from '../../core/rebalance/later-changes.js';
+import { stateAfter } from '../../core/rebalance/planned-state.js';
 
 /**
  * Rejects staged changes or a plan that would leave a namespace without replicas, stranding its

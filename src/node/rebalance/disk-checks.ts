@@ -1,8 +1,8 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
+import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import type { PlanCheck } from '../../core/views/topology-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';

@@ -1,10 +1,10 @@
 import { KvError } from '../../core/errors.js';
 import type { ChangeOf, ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
-import { forgottenBy, forgottenMembers } from '../../core/topology/forgotten.js';
-import { refusedAsFinal } from '../../core/topology/plan-entries.js';
-import { stateAfter } from '../../core/topology/planned-state.js';
-import { jobOf, type TopologyPlan } from '../../core/topology/topology-plan.js';
+import { forgottenBy, forgottenMembers } from '../../core/rebalance/forgotten.js';
+import { refusedAsFinal } from '../../core/rebalance/plan-entries.js';
+import { stateAfter } from '../../core/rebalance/planned-state.js';
+import { jobOf, type TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import { memberNamed } from './order-entries.js';
 import { deadCheck } from './plan-checks.js';
 import type { PlanKnowledge } from './plan-preview.js';

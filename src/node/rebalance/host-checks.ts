@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { PlanCheck } from '../../core/views/topology-views.js';
+import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import type { ClusterView } from '../services.js';
 import type { MovedPiece } from './plan-preview.js';
 

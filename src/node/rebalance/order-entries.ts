@@ -4,11 +4,11 @@ import type {
   Member,
   MetadataChange,
 } from '../../core/metadata/cluster-metadata.js';
-import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
-import { duringPlanOf, goingIn } from '../../core/topology/plan-entries.js';
-import { isUrgent, jobOf, type PlannedChange } from '../../core/topology/topology-plan.js';
-import type { HostChange, TopologyChange } from '../../core/views/topology-views.js';
+import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { duringPlanOf, goingIn } from '../../core/rebalance/plan-entries.js';
+import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
+import type { HostChange, TopologyChange } from '../../core/rebalance/topology-views.js';
 
 /** A topology change that is made through ordinary log entries. */
 export type LoggedChange = Exclude<TopologyChange, { action: 'recover' }>;

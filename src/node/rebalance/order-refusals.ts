@@ -4,11 +4,11 @@ import type {
   MetadataChange,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
-import { describePlanned } from '../../core/topology/describe-plan.js';
-import { ownerQuorums, type OwnerQuorum } from '../../core/topology/owner-quorums.js';
-import { rangesOfOwner } from '../../core/topology/owner-ranges.js';
-import { isUrgent, jobOf, type PlannedChange } from '../../core/topology/topology-plan.js';
-import type { TopologyChange } from '../../core/views/topology-views.js';
+import { describePlanned } from '../../core/rebalance/describe-plan.js';
+import { ownerQuorums, type OwnerQuorum } from '../../core/rebalance/owner-quorums.js';
+import { rangesOfOwner } from '../../core/rebalance/owner-ranges.js';
+import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
+import type { TopologyChange } from '../../core/rebalance/topology-views.js';
 import type { ClusterView } from '../services.js';
 import { memberNamed, stagedFor } from './order-entries.js';
 import type { PlanKnowledge } from './plan-preview.js';

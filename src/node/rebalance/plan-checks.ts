@@ -1,12 +1,12 @@
 import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { copiesByCentre, effectiveReplication } from '../../core/metadata/replication.js';
-import { isCovered } from '../../core/topology/fencing.js';
-import { forgottenBy } from '../../core/topology/forgotten.js';
-import { adaptChanges } from '../../core/topology/later-changes.js';
-import { stateAfter } from '../../core/topology/planned-state.js';
-import type { PlannedChange } from '../../core/topology/topology-plan.js';
+import { isCovered } from '../../core/rebalance/fencing.js';
+import { forgottenBy } from '../../core/rebalance/forgotten.js';
+import { adaptChanges } from '../../core/rebalance/later-changes.js';
+import { stateAfter } from '../../core/rebalance/planned-state.js';
+import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
+import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { livenessIn } from '../../core/views/node-views.js';
-import type { PlanCheck } from '../../core/views/topology-views.js';
 import { namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';

@@ -6,12 +6,12 @@ import type {
   Namespace,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
-import { isFenced } from '../../core/topology/fencing.js';
-import { forgottenBy, forgottenMembers } from '../../core/topology/forgotten.js';
-import { movingRanges } from '../../core/topology/owner-ranges.js';
-import type { TopologyPlan } from '../../core/topology/topology-plan.js';
+import { isFenced } from '../../core/rebalance/fencing.js';
+import { forgottenBy, forgottenMembers } from '../../core/rebalance/forgotten.js';
+import { movingRanges } from '../../core/rebalance/owner-ranges.js';
+import type { PlanReport } from '../../core/rebalance/plan-views.js';
+import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import type { PlanReport } from '../../core/views/plan-views.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { namesText } from '../../stdx/wording.js';

@@ -1,10 +1,10 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
+import type { PlanNodeView, PlanPreview } from '../../core/rebalance/topology-views.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
 import { changedPieces, RingPieces } from '../../core/ring/ring-pieces.js';
 import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
 import type { LivenessState, NodeReport } from '../../core/views/node-views.js';
-import type { PlanNodeView, PlanPreview } from '../../core/views/topology-views.js';
 import { safeSum } from '../../stdx/size.js';
 import type { ClusterView } from '../services.js';
 import { streamRateOf } from './planned-views.js';

@@ -1,8 +1,8 @@
 import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { ChangeOf, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { forgottenNextOwners, revisePlan } from '../../core/topology/forget-entries.js';
-import { movingRanges, rangesWithin } from '../../core/topology/owner-ranges.js';
-import { perView } from '../../core/topology/per-view.js';
+import { forgottenNextOwners, revisePlan } from '../../core/rebalance/forget-entries.js';
+import { movingRanges, rangesWithin } from '../../core/rebalance/owner-ranges.js';
+import { perView } from '../../core/rebalance/per-view.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { keepsReplicas } from './check-replicas-remain.js';

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
-import type { TopologyPlan } from '../../core/topology/topology-plan.js';
-import type { PlanReport, PlanStream } from '../../core/views/plan-views.js';
+import type { PlanReport, PlanStream } from '../../core/rebalance/plan-views.js';
+import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 
 /** One node's progress in one plan step. It is reset for each step and on restart. */
 export class PlanState {

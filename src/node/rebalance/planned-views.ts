@@ -1,9 +1,9 @@
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { describePlanned } from '../../core/topology/describe-plan.js';
-import type { PlannedChange } from '../../core/topology/topology-plan.js';
+import { describePlanned } from '../../core/rebalance/describe-plan.js';
+import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
+import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import type { PlannedChangeView, TopologyView } from '../../core/views/topology-views.js';
 import { assert } from '../../stdx/assert.js';
 import type { LivenessService } from '../services.js';
 import { leadOf } from './lead.js';

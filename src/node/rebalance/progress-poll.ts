@@ -1,8 +1,8 @@
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { TopologyPlan } from '../../core/topology/topology-plan.js';
+import type { PlanReport } from '../../core/rebalance/plan-views.js';
+import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import type { PlanReport } from '../../core/views/plan-views.js';
 
 type AskReports = (
   nodeIds: readonly NodeId[],

@@ -1,8 +1,8 @@
 import { memberOf } from '../../core/metadata/member-of.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
-import { stateAfter } from '../../core/topology/planned-state.js';
-import type { PlannedChange } from '../../core/topology/topology-plan.js';
-import type { PlanCheck } from '../../core/views/topology-views.js';
+import { stateAfter } from '../../core/rebalance/planned-state.js';
+import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
+import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';

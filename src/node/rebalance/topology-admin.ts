@@ -1,4 +1,3 @@
-import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import type {
   ChangeOf,
@@ -9,17 +8,18 @@ import type {
 import { formatOf } from '../../core/metadata/metadata-format.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import { majority, targetVoters } from '../../core/metadata/voters.js';
-import { forgottenIn } from '../../core/topology/forgotten.js';
-import { blockersOf } from '../../core/topology/plan-blockers.js';
-import { beginPlan } from '../../core/topology/plan-entries.js';
-import type { TopologyPlan } from '../../core/topology/topology-plan.js';
-import type { NodeReport } from '../../core/views/node-views.js';
+import { forgottenIn } from '../../core/rebalance/forgotten.js';
+import { blockersOf } from '../../core/rebalance/plan-blockers.js';
+import { beginPlan } from '../../core/rebalance/plan-entries.js';
+import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type {
   PlanPreview,
   TopologyChange,
   TopologyOrder,
   TopologyView,
-} from '../../core/views/topology-views.js';
+} from '../../core/rebalance/topology-views.js';
+import type { Requester } from '../../core/security/requester.js';
+import type { NodeReport } from '../../core/views/node-views.js';
 import type { Clock } from '../../env/clock.js';
 import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';

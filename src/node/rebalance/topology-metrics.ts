@@ -1,5 +1,5 @@
-import type { TopologyPlan } from '../../core/topology/topology-plan.js';
-import type { PlanReport } from '../../core/views/plan-views.js';
+import type { PlanReport } from '../../core/rebalance/plan-views.js';
+import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { Metrics } from '../../env/metrics.js';
 
 /** The sources of the plan metrics, read on each scrape. */

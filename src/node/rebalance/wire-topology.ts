@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import type { PlanReport } from '../../core/views/plan-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { ClusterReports, reportsIn } from '../admin/cluster-reports.js';
 import type { GroupRepairs } from '../repair/group-repair.js';

@@ -1,9 +1,9 @@
+import { watermarkLimitMs } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
-import { watermarkLimitMs } from '../../core/restore/restore-state.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';

@@ -1,8 +1,8 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { lostForGoodText } from '../../core/repair/recovery-text.js';
+import type { RecoveryReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { slotOf, type Token } from '../../core/ring/token.js';
-import type { RecoveryReport } from '../../core/views/repair-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { EventSink, LivenessService, MetadataService } from '../services.js';
 import { writePatiently, type BackgroundStore } from '../store/background-store.js';

@@ -1,8 +1,8 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
-import type { RepairReport } from '../../core/views/repair-views.js';
 import type { Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { ClusterView, EventSink, MetadataService, PeerDirectory } from '../services.js';

@@ -1,9 +1,9 @@
 import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { ClusterMetadata, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { OwnedRange, RangeView } from '../../core/rebalance/owner-ranges.js';
+import { isMovingToken, type OwnerMap, type Owners } from '../../core/rebalance/owners.js';
 import { RingPieces, type RingPiece } from '../../core/ring/ring-pieces.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
-import type { OwnedRange, RangeView } from '../../core/topology/owner-ranges.js';
-import { isMovingToken, type OwnerMap, type Owners } from '../../core/topology/owners.js';
 import { mapped } from '../../env/incremental.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';

@@ -5,7 +5,7 @@ import {
   REPAIR_JOB_STATES,
   type RepairJobState,
   type RepairScope,
-} from '../../core/views/repair-views.js';
+} from '../../core/repair/repair-views.js';
 import { fromHex, toHex, utf8Encode } from '../../stdx/bytes.js';
 import { keptCursor, type RepairCursor } from './repair-cursor.js';
 

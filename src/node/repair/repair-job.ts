@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
-import type { RepairJobView } from '../../core/views/repair-views.js';
 import { nextTurn } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import { hex32 } from '../../stdx/bytes.js';

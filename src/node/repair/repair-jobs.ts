@@ -1,14 +1,14 @@
 import { KvError } from '../../core/errors.js';
-import type { RepairJobView, RepairPlanView, RepairScope } from '../../core/views/repair-views.js';
+import type { RepairJobView, RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
 import { inBatches } from '../../env/incremental.js';
 import type { Random } from '../../env/random.js';
 import type { ClusterView } from '../services.js';
 import { NOTHING_DONE } from './range-result.js';
 import { cursorAt } from './repair-cursor.js';
 import type { RepairGroup } from './repair-groups.js';
+import { RepairJob, type RepairJobParts } from './repair-job.js';
 import type { RepairJobRecord } from './repair-job-record.js';
 import type { KeptRepairJob } from './repair-job-store.js';
-import { RepairJob, type RepairJobParts } from './repair-job.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { groupsInScope, planOf } from './repair-scope.js';
 import { rangesOf, resumedRepair } from './resume-repair.js';

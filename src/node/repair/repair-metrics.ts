@@ -1,4 +1,4 @@
-import type { RepairReport } from '../../core/views/repair-views.js';
+import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import type { ReadLimit } from '../store/read-limit.js';
 import { REPAIR_LIMITS } from './repair-limits.js';

@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { emptyLeaves, xorAt } from '../../core/hash-tree/leaf-hashes.js';
 import { splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { isMovingToken } from '../../core/rebalance/owners.js';
 import type {
   ClientLoad,
   DroppedCopy,
@@ -12,7 +13,6 @@ import type {
 } from '../../core/repair/repair-messages.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
-import { isMovingToken } from '../../core/topology/owners.js';
 import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
 import { versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { Clock } from '../../env/clock.js';

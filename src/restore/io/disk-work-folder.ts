@@ -12,8 +12,8 @@ import {
   type FileHandle,
 } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { Share } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
-import type { Share } from '../../core/restore/snapshot.js';
 import { fileFailure, unlessMissing } from '../../host/backup/file-errors.js';
 import { PRIVATE_FILE, PRIVATE_FOLDER } from '../../host/backup/layout.js';
 import { assert } from '../../stdx/assert.js';

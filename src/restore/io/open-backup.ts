@@ -1,7 +1,7 @@
+import { unfinishedRestore } from '../../core/backup/restore-state.js';
+import type { NamespaceSnapshot, RestoreSource, Share } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
-import { unfinishedRestore } from '../../core/restore/restore-state.js';
-import type { NamespaceSnapshot, RestoreSource, Share } from '../../core/restore/snapshot.js';
 import { readBackups, type StoredBackup } from '../../host/backup/read-backups.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { formatShare } from '../../stdx/figures.js';

@@ -1,12 +1,12 @@
 import { BACKUP_LIMITS, type BackupOrder } from '../../core/backup/backup-order.js';
-import { KvError } from '../../core/errors.js';
 import {
   BACKUP_STATES,
   type BackupAnswer,
   type BackupCall,
   type BackupJobView,
   type ScheduleView,
-} from '../../core/views/backup-views.js';
+} from '../../core/backup/backup-views.js';
+import { KvError } from '../../core/errors.js';
 import type {
   BackupJob,
   BackupRequest,

@@ -5,7 +5,7 @@ import {
   type RepairCall,
   type RepairJobView,
   type RepairScope,
-} from '../../core/views/repair-views.js';
+} from '../../core/repair/repair-views.js';
 import type {
   RepairRequest as RequestMessage,
   RepairResponse as ResponseMessage,

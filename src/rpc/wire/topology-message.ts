@@ -6,7 +6,7 @@ import type {
   TopologyChange,
   TopologyOrder,
   TopologyView,
-} from '../../core/views/topology-views.js';
+} from '../../core/rebalance/topology-views.js';
 import type {
   ChangeTopologyRequest,
   TopologyPlan,

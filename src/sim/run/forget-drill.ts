@@ -1,6 +1,6 @@
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
-import { forgottenIn } from '../../core/topology/forgotten.js';
-import type { TopologyChange } from '../../core/views/topology-views.js';
+import { forgottenIn } from '../../core/rebalance/forgotten.js';
+import type { TopologyChange } from '../../core/rebalance/topology-views.js';
 import type { Random } from '../../env/random.js';
 import { newestViewOf } from '../newest-view.js';
 import { pick } from '../workload/key-space.js';

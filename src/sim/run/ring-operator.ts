@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
-import { isUrgent, type PlannedChange } from '../../core/topology/topology-plan.js';
-import type { TopologyChange, TopologyOrder } from '../../core/views/topology-views.js';
+import { isUrgent, type PlannedChange } from '../../core/rebalance/topology-plan.js';
+import type { TopologyChange, TopologyOrder } from '../../core/rebalance/topology-views.js';
 import type { Random } from '../../env/random.js';
 import type { ClusterView } from '../../node/services.js';
 import { newestViewOf } from '../newest-view.js';

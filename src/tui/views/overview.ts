@@ -1,7 +1,7 @@
-import { scheduleStateText } from '../../core/views/backup-views.js';
+import { scheduleStateText } from '../../core/backup/backup-views.js';
+import { hasSteps, stepsText } from '../../core/security/security-summary.js';
 import { hintsByTarget } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
-import { hasSteps, stepsText } from '../../core/views/security-summary.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { pasted } from '../advice-line.js';
 import { trendOf } from '../history.js';

@@ -1,8 +1,8 @@
-import { describeStep } from '../../core/topology/describe-plan.js';
-import { planProgress } from '../../core/topology/plan-progress.js';
-import { jobOf } from '../../core/topology/topology-plan.js';
-import { copiedText, percent, planWaits } from '../../core/views/plan-words.js';
-import type { PlanPreview, PlanView, TopologyView } from '../../core/views/topology-views.js';
+import { describeStep } from '../../core/rebalance/describe-plan.js';
+import { planProgress } from '../../core/rebalance/plan-progress.js';
+import { copiedText, percent, planWaits } from '../../core/rebalance/plan-words.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { PlanPreview, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 import { clean, joinFitting, span, type Line } from '../line.js';

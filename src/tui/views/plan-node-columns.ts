@@ -1,8 +1,8 @@
-import { jobOf } from '../../core/topology/topology-plan.js';
+import type { PlanReport } from '../../core/rebalance/plan-views.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { PlanNodeView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { ShownState } from '../../core/views/node-views.js';
-import type { PlanReport } from '../../core/views/plan-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import type { PlanNodeView, TopologyView } from '../../core/views/topology-views.js';
 import { formatCount, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { clean, span, type Line } from '../line.js';

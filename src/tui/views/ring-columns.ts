@@ -1,5 +1,5 @@
+import type { PlanNodeView } from '../../core/rebalance/topology-views.js';
 import type { RingNodeView } from '../../core/views/ring-views.js';
-import type { PlanNodeView } from '../../core/views/topology-views.js';
 import { formatShare } from '../../stdx/figures.js';
 import { ROOMY_COLUMNS } from '../layout.js';
 import { clean, padText, span, type Line, type Role } from '../line.js';

@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
-import type { PlanView, TopologyView } from '../../../src/core/views/topology-views.js';
+import type { PlanView, TopologyView } from '../../../src/core/rebalance/topology-views.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { RealCluster } from '../real-cluster.js';
 import { Stage } from '../stage.js';

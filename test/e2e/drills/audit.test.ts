@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/grpc/connect.js';
-import type { AuditRecord } from '../../../src/core/views/audit-views.js';
+import type { AuditRecord } from '../../../src/core/security/audit-views.js';
 import { ACTIVE_TEXT, TOOK_EFFECT } from '../../fixtures/active-text.js';
 import { testAuthority, writeTlsDir } from '../../fixtures/certificates.js';
 import { startNode, type RealNode } from '../real-node.js';

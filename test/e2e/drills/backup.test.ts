@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { BackupJobView } from '../../../src/core/views/backup-views.js';
+import type { BackupJobView } from '../../../src/core/backup/backup-views.js';
 import { segmentPath } from '../../../src/host/backup/layout.js';
 import { readBackups, readSegments } from '../../../src/host/backup/read-backups.js';
 import { RealCluster } from '../real-cluster.js';

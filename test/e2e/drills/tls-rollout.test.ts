@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { KvClient } from '../../../src/client/client.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
-import { securitySummary } from '../../../src/core/views/security-summary.js';
+import { securitySummary } from '../../../src/core/security/security-summary.js';
 import { testAuthority, writeTlsDir, type TlsFiles } from '../../fixtures/certificates.js';
 import { QuorumLoad } from '../quorum-load.js';
 import { nodeArguments, startNode, type RealNode } from '../real-node.js';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import type * as FencingModule from '../../../src/core/topology/fencing.js';
+import type * as FencingModule from '../../../src/core/rebalance/fencing.js';
 import type * as RequirementModule from '../../../src/node/coordinator/requirement.js';
 import { movingHistories } from './moving-histories.js';
 import { MovingModel, type MoveEvent } from './moving-model.js';
@@ -15,7 +15,7 @@ type Mistake =
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/core/topology/fencing.js', async (importOriginal) => {
+vi.mock('../../../src/core/rebalance/fencing.js', async (importOriginal) => {
   const original = await importOriginal<typeof FencingModule>();
   const isCovered: typeof original.isCovered = (owners, facts) => {
     const { old, next, write } = owners;

@@ -1,11 +1,11 @@
 import type { BackupOrder } from '../../../src/core/backup/backup-order.js';
-import type { BackupSegment, Manifest } from '../../../src/core/backup/manifest.js';
-import { KvError } from '../../../src/core/errors.js';
 import type {
   BackupAnswer,
   BackupCall,
   BackupJobView,
-} from '../../../src/core/views/backup-views.js';
+} from '../../../src/core/backup/backup-views.js';
+import type { BackupSegment, Manifest } from '../../../src/core/backup/manifest.js';
+import { KvError } from '../../../src/core/errors.js';
 import type {
   BackupFiles,
   BackupPlace,

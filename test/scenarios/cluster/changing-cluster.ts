@@ -1,9 +1,9 @@
-import { decodeDataKey, DATA_KEYS } from '../../../src/core/version/data-key.js';
 import type {
   TopologyChange,
   TopologyOrder,
   TopologyView,
-} from '../../../src/core/views/topology-views.js';
+} from '../../../src/core/rebalance/topology-views.js';
+import { decodeDataKey, DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

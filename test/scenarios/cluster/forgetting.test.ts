@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { WIRE_VERSION } from '../../../src/core/messages.js';
 import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
-import type { TopologyChange } from '../../../src/core/views/topology-views.js';
-import { createNamespace, perform } from '../../../src/sim/serial/serial-calls.js';
+import type { TopologyChange } from '../../../src/core/rebalance/topology-views.js';
 import type { SerialOutcome } from '../../../src/sim/serial/check-serial.js';
+import { createNamespace, perform } from '../../../src/sim/serial/serial-calls.js';
 import { ChangingCluster, KEYS } from './changing-cluster.js';
 import { olderNodes, type Known } from './older-node.js';
 

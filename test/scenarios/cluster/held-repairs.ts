@@ -1,10 +1,10 @@
 import { vi } from 'vitest';
-import type { NamespaceChange } from '../../../src/core/views/namespace-views.js';
 import type {
   RepairCall,
   RepairJobView,
   RepairScope,
-} from '../../../src/core/views/repair-views.js';
+} from '../../../src/core/repair/repair-views.js';
+import type { NamespaceChange } from '../../../src/core/views/namespace-views.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
 import type { RepairGroup } from '../../../src/node/repair/repair-groups.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';

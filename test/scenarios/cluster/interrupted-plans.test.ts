@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { WIRE_VERSION } from '../../../src/core/messages.js';
+import type { TopologyChange } from '../../../src/core/rebalance/topology-views.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
-import type { TopologyChange } from '../../../src/core/views/topology-views.js';
 import { ChangingCluster, KEYS, MOVE_MS } from './changing-cluster.js';
 import { olderNodes } from './older-node.js';
 import { fill, heldBytes, limit, slotKeys, StreamCounter } from './streaming-cluster.js';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { TopologyChange } from '../../../src/core/views/topology-views.js';
+import type { TopologyChange } from '../../../src/core/rebalance/topology-views.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { ChangingCluster, KEYS } from './changing-cluster.js';
 import { olderNodes, VERSION_1, type Known } from './older-node.js';

@@ -1,5 +1,5 @@
 import { KvError } from '../../../src/core/errors.js';
-import type { TopologyChange } from '../../../src/core/views/topology-views.js';
+import type { TopologyChange } from '../../../src/core/rebalance/topology-views.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { blockersOf } from '../../../src/core/topology/plan-blockers.js';
-import type { PlanCheck, TopologyChange } from '../../../src/core/views/topology-views.js';
+import { blockersOf } from '../../../src/core/rebalance/plan-blockers.js';
+import type { PlanCheck, TopologyChange } from '../../../src/core/rebalance/topology-views.js';
 import { ChangingCluster, KEYS, MOVE_MS } from './changing-cluster.js';
 
 let cluster: ChangingCluster;

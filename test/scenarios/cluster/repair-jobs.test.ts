@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { SLOT_SIZE } from '../../../src/core/ring/token.js';
 import type {
   RepairCall,
   RepairJobView,
   RepairScope,
-} from '../../../src/core/views/repair-views.js';
+} from '../../../src/core/repair/repair-views.js';
+import { SLOT_SIZE } from '../../../src/core/ring/token.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';

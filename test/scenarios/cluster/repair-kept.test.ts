@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import type { RepairJobView } from '../../../src/core/views/repair-views.js';
+import type { RepairJobView } from '../../../src/core/repair/repair-views.js';
 import { RepairJobStore } from '../../../src/node/repair/repair-job-store.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';

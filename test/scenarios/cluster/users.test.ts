@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { authorize, userChangeNeed } from '../../../src/core/access/authorize.js';
-import { Caller } from '../../../src/core/access/caller.js';
-import { admittedCaller } from '../../../src/core/access/requester.js';
-import type { UserOrder } from '../../../src/core/access/user-entry.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
-import { certsSinceOf } from '../../../src/core/metadata/security-state.js';
+import { authorize, userChangeNeed } from '../../../src/core/security/authorize.js';
+import { Caller } from '../../../src/core/security/caller.js';
+import { admittedCaller } from '../../../src/core/security/requester.js';
+import { certsSinceOf } from '../../../src/core/security/security-state.js';
+import type { UserOrder } from '../../../src/core/security/user-entry.js';
 import { cheapHash, createNamespace, putUser } from '../../fixtures/users.js';
 import { BootedCluster } from './booted-cluster.js';
 

@@ -15,8 +15,6 @@ import {
   type BackupSegment,
   type Manifest,
 } from '../../../src/core/backup/manifest.js';
-import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
-import { defaultLevelOf } from '../../../src/core/mode-rules.js';
 import type {
   NamespaceSnapshot,
   Piece,
@@ -25,7 +23,9 @@ import type {
   Share,
   Snapshot,
   SnapshotKey,
-} from '../../../src/core/restore/snapshot.js';
+} from '../../../src/core/backup/snapshot.js';
+import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
+import { defaultLevelOf } from '../../../src/core/mode-rules.js';
 import { RING_SIZE } from '../../../src/core/ring/token.js';
 import type { LogUpkeep } from '../../../src/env/storage.js';
 import {

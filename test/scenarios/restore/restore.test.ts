@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
+import type { LoadBatch } from '../../../src/core/backup/restore-calls.js';
+import type { Piece } from '../../../src/core/backup/snapshot.js';
 import {
   NAMESPACE_MODES,
   type NamespaceSpec,
 } from '../../../src/core/metadata/cluster-metadata.js';
-import type { LoadBatch } from '../../../src/core/restore/restore-calls.js';
-import type { Piece } from '../../../src/core/restore/snapshot.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import type { ChangingCluster } from '../cluster/changing-cluster.js';

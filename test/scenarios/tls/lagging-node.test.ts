@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Caller } from '../../../src/core/access/caller.js';
-import { admittedCaller, type Requester } from '../../../src/core/access/requester.js';
-import type { Proof } from '../../../src/core/access/rights.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
-import { certsSinceOf } from '../../../src/core/metadata/security-state.js';
+import { Caller } from '../../../src/core/security/caller.js';
+import { admittedCaller, type Requester } from '../../../src/core/security/requester.js';
+import type { Proof } from '../../../src/core/security/rights.js';
+import { certsSinceOf } from '../../../src/core/security/security-state.js';
 import { admitMember } from '../../../src/node/metadata/admit-member.js';
 import type { KvNode } from '../../../src/node/node.js';
 import { cheapHash, putUser } from '../../fixtures/users.js';

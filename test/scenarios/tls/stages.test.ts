@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LeftCluster } from '../../../src/core/left-cluster.js';
-import { stageOf } from '../../../src/core/metadata/security-state.js';
+import { stageOf } from '../../../src/core/security/security-state.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { QuorumLoad } from '../../e2e/quorum-load.js';
 import { olderNodes } from '../cluster/older-node.js';

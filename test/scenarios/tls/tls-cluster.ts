@@ -1,9 +1,9 @@
-import { BACKDATE_MS } from '../../../src/core/access/certificate-times.js';
-import { isTlsRequired } from '../../../src/core/access/tls-required.js';
 import type { KvError } from '../../../src/core/errors.js';
 import type { Hello } from '../../../src/core/messages.js';
-import { stageOf, type SecurityStage } from '../../../src/core/metadata/security-state.js';
-import type { StageChanged, TlsReport } from '../../../src/core/views/security-views.js';
+import { BACKDATE_MS } from '../../../src/core/security/certificate-times.js';
+import { stageOf, type SecurityStage } from '../../../src/core/security/security-state.js';
+import type { StageChanged, TlsReport } from '../../../src/core/security/security-views.js';
+import { isTlsRequired } from '../../../src/core/security/tls-required.js';
 import { RedialPacer } from '../../../src/env/redial-pacer.js';
 import type {
   LinkOptions,

@@ -1,11 +1,11 @@
 import { it, vi } from 'vitest';
-import type * as Entries from '../../../src/core/topology/plan-entries.js';
+import type * as Entries from '../../../src/core/rebalance/plan-entries.js';
 import type * as Orders from '../../../src/node/rebalance/forget-orders.js';
 import { expectCaught, named } from './find-violation.js';
 
 const planted = vi.hoisted((): { mistake: 'cancels' | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/core/topology/plan-entries.js', async (importOriginal) => {
+vi.mock('../../../src/core/rebalance/plan-entries.js', async (importOriginal) => {
   const original = await importOriginal<typeof Entries>();
   const stepPlan: typeof original.stepPlan = (state, change) => {
     if (planted.mistake === undefined || change.to !== 'cancelled' || state.plan === undefined)

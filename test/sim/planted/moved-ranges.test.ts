@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type * as FencingModule from '../../../src/core/rebalance/fencing.js';
+import type { Owners } from '../../../src/core/rebalance/owners.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
-import type * as FencingModule from '../../../src/core/topology/fencing.js';
-import type { Owners } from '../../../src/core/topology/owners.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { GroupRepairs, type GroupRepairOrder } from '../../../src/node/repair/group-repair.js';
 import { RepairCycle } from '../../../src/node/repair/repair-cycle.js';
@@ -17,7 +17,7 @@ import { keepNoHints } from './keep-no-hints.js';
  */
 const asked = vi.hoisted((): { owners: Owners | undefined } => ({ owners: undefined }));
 
-vi.mock('../../../src/core/topology/fencing.js', async (importOriginal) => {
+vi.mock('../../../src/core/rebalance/fencing.js', async (importOriginal) => {
   const original = await importOriginal<typeof FencingModule>();
   const isCovered: typeof original.isCovered = (owners, facts) => {
     asked.owners = owners;

@@ -1,11 +1,11 @@
-import type { PlanReport } from '../../../src/core/views/plan-views.js';
+import type { PlanReport } from '../../../src/core/rebalance/plan-views.js';
 import type {
   PlanNodeView,
   PlanPreview,
   PlanView,
   PlannedChangeView,
   TopologyView,
-} from '../../../src/core/views/topology-views.js';
+} from '../../../src/core/rebalance/topology-views.js';
 
 const GIB = 1024 ** 3;
 const NOTHING = { node: '', replaces: '', namespace: '', replication: {} } as const;

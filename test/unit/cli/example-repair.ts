@@ -1,4 +1,4 @@
-import type { RepairJobState, RepairJobView } from '../../../src/core/views/repair-views.js';
+import type { RepairJobState, RepairJobView } from '../../../src/core/repair/repair-views.js';
 
 /** A repair job with no ranges. */
 export function repairJob(id: string, state: RepairJobState): RepairJobView {

@@ -1,8 +1,8 @@
 import type { RingAnswers } from '../../../src/cli/ring/ring-picture.js';
+import type { PlannedChangeView, PlanView } from '../../../src/core/rebalance/topology-views.js';
 import { growingRing } from '../../../src/core/ring/ring-growth.js';
 import { allocateTokens } from '../../../src/core/ring/token-allocation.js';
 import type { DescribedNode } from '../../../src/core/views/describe-views.js';
-import type { PlannedChangeView, PlanView } from '../../../src/core/views/topology-views.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { NAMESPACES } from '../../integration/example-namespaces.js';

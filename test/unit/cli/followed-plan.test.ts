@@ -2,8 +2,8 @@ import { describe, expect, it, vi } from 'vitest';
 import type { ClientConnection } from '../../../src/client/transport.js';
 import JobWatch from '../../../src/commands/job/watch.js';
 import { KvError } from '../../../src/core/errors.js';
+import type { TopologyView } from '../../../src/core/rebalance/topology-views.js';
 import type { DescribeView } from '../../../src/core/views/describe-views.js';
-import type { TopologyView } from '../../../src/core/views/topology-views.js';
 import { noPlan, runningPlan } from './example-plans.js';
 import { runCommand } from './run-command.js';
 

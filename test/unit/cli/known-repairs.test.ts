@@ -6,7 +6,7 @@ import {
   type KnownRepairs,
 } from '../../../src/cli/repair/known-repairs.js';
 import { KvError } from '../../../src/core/errors.js';
-import type { RepairJobState } from '../../../src/core/views/repair-views.js';
+import type { RepairJobState } from '../../../src/core/repair/repair-views.js';
 import { repairJob } from './example-repair.js';
 
 const SILENT = [{ node: 'n1', error: { code: 'KV_UNREACHABLE', message: 'it is normal' } }];

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { shareOf } from '../../../src/cli/restore/share-flags.js';
-import { workersText } from '../../../src/core/restore/restore-state.js';
+import { workersText } from '../../../src/core/backup/restore-state.js';
 
 it('reads a share and a number of jobs', () => {
   expect(shareOf({})).toEqual({ worker: 1, workers: 1, job: 0, jobs: 1 });

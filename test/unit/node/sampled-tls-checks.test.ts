@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest';
-import { dialTargets, missingTrust, type NodeTrust } from '../../../src/node/tls/sampled-checks.js';
+import {
+  dialTargets,
+  missingTrust,
+  type NodeTrust,
+} from '../../../src/node/security/sampled-checks.js';
 
 it.each([33, 300, 1_200])('each of %i nodes dials 16 others, and is dialled by 16', (count) => {
   const nodes = [...Array.from({ length: count }).keys()];

@@ -5,10 +5,10 @@ import type { PinnedSpace } from '../../../core/views/pinned-views.js';
 import type { MeasurePinnedFiles } from '../../../env/pinned-files.js';
 import { systemCode } from '../../../host/backup/file-errors.js';
 import { nodeFolder, segmentsFolder } from '../../../host/backup/layout.js';
+import { knownBackupDirs } from '../../backup/io/known-dirs.js';
 import { LOG_FOLDER } from '../../store/log/log-disk.js';
 import { segmentName } from '../../store/log/segment.js';
 import { SHARD_FOLDER } from '../../store/store.js';
-import { knownBackupDirs } from '../backup/known-dirs.js';
 
 /** The most neighbours of the data directory that are searched for backups. */
 const NEIGHBOURS = 256;

@@ -1,6 +1,6 @@
-import { userChangeNeed, type Need } from '../../../core/access/authorize.js';
-import type { Action } from '../../../core/access/rights.js';
 import { DEFAULT_NAMESPACE } from '../../../core/metadata/namespaces.js';
+import { userChangeNeed, type Need } from '../../../core/security/authorize.js';
+import type { Action } from '../../../core/security/rights.js';
 import { AdminService } from '../../../generated/kv/v1/admin.js';
 import { KvService } from '../../../generated/kv/v1/kv.js';
 import { RestoreService } from '../../../generated/kv/v1/restore.js';

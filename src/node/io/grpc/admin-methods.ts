@@ -5,9 +5,9 @@ import type {
   ServerUnaryCall,
   UntypedHandleCall,
 } from '@grpc/grpc-js';
-import type { AdmittedCaller } from '../../../core/access/requester.js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import type { AdmittedCaller } from '../../../core/security/requester.js';
 import type { HintsAction } from '../../../core/views/hint-views.js';
 import type {
   NamespaceChanged,
@@ -32,7 +32,7 @@ import {
   repairCallFromMessage,
 } from '../../../rpc/wire/repair-job-message.js';
 import { orderFromMessage, topologyToMessage } from '../../../rpc/wire/topology-message.js';
-import type { AuditCalls } from '../audit/audit-calls.js';
+import type { AuditCalls } from '../../security/io/audit-calls.js';
 import { remainingOf } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';

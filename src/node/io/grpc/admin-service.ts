@@ -3,9 +3,9 @@ import type {
   ServiceDefinition,
   UntypedHandleCall,
 } from '@grpc/grpc-js';
-import { authorOf } from '../../../core/access/caller.js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import { authorOf } from '../../../core/security/caller.js';
 import {
   AdminService,
   type ForwardRequest,

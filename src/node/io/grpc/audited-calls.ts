@@ -1,4 +1,4 @@
-import type { Action } from '../../../core/access/rights.js';
+import type { Action } from '../../../core/security/rights.js';
 import { AdminService, type ChangeTopologyRequest } from '../../../generated/kv/v1/admin.js';
 import type { BackupRequest } from '../../../generated/kv/v1/backup.js';
 import { RestoreService } from '../../../generated/kv/v1/restore.js';

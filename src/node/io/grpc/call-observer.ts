@@ -1,7 +1,7 @@
-import type { Caller } from '../../../core/access/caller.js';
-import type { Action } from '../../../core/access/rights.js';
 import type { KvError } from '../../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
+import type { Caller } from '../../../core/security/caller.js';
+import type { Action } from '../../../core/security/rights.js';
 
 /** A call on the client port, and how it ended. */
 export interface ObservedCall {

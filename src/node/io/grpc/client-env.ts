@@ -1,4 +1,4 @@
-import type { AdmittedCaller } from '../../../core/access/requester.js';
+import type { AdmittedCaller } from '../../../core/security/requester.js';
 import type { Clock } from '../../../env/clock.js';
 import type { AccessGate } from './access-gate.js';
 import type { CallObserver } from './call-observer.js';

@@ -1,19 +1,19 @@
-import type { Requester } from '../../../core/access/requester.js';
-import type { Caller } from '../../../core/access/caller.js';
 import type { AdminCalls } from '../../../core/admin-calls.js';
+import type { BackupAnswer, BackupCall } from '../../../core/backup/backup-views.js';
 import type { KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
+import type { TopologyOrder, TopologyView } from '../../../core/rebalance/topology-views.js';
 import type { ScanRequest, ScanResult } from '../../../core/scan/scan-messages.js';
-import type { BackupAnswer, BackupCall } from '../../../core/views/backup-views.js';
+import type { Caller } from '../../../core/security/caller.js';
+import type { Requester } from '../../../core/security/requester.js';
 import type { WatchQuery, WatchTick } from '../../../core/views/event-views.js';
 import type { GossipView } from '../../../core/views/gossip-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../../core/views/namespace-views.js';
-import type { TopologyOrder, TopologyView } from '../../../core/views/topology-views.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
-import type { UserAdmin } from '../../admin/user-admin.js';
-import type { SecurityAdmin } from '../../tls/security-admin.js';
-import type { AuditCalls } from '../audit/audit-calls.js';
+import type { AuditCalls } from '../../security/io/audit-calls.js';
+import type { SecurityAdmin } from '../../security/security-admin.js';
+import type { UserAdmin } from '../../security/user-admin.js';
 
 /** The caller and its remaining timeout. */
 export interface CallContext {

@@ -1,6 +1,6 @@
-import { authorize } from '../../../core/access/authorize.js';
 import type { KvError } from '../../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
+import { authorize } from '../../../core/security/authorize.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { CallContext } from './client-facade.js';
 

@@ -1,6 +1,6 @@
-import type { Need } from '../../../core/access/authorize.js';
 import { KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
+import type { Need } from '../../../core/security/authorize.js';
 import { AdminService, type ForwardResponse } from '../../../generated/kv/v1/admin.js';
 import { errorFromMessage } from '../../../rpc/wire/error-message.js';
 import { ACCESS_RULES, needOf } from './access-rules.js';

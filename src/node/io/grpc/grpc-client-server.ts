@@ -1,9 +1,9 @@
-import type { MetadataSource } from '../../../core/access/caller.js';
 import type { KvError } from '../../../core/errors.js';
+import type { MetadataSource } from '../../../core/security/caller.js';
 import type { Clock } from '../../../env/clock.js';
+import { Passwords } from '../../security/io/passwords.js';
+import type { Inbound } from '../../security/io/tls-inbound.js';
 import type { AnswerAdminCall } from '../../services.js';
-import { Passwords } from '../access/passwords.js';
-import type { Inbound } from '../tls/inbound.js';
 import { AccessGate } from './access-gate.js';
 import { adminMethods, methodCalled } from './admin-methods.js';
 import { addAdminService, type Watches } from './admin-service.js';

@@ -7,8 +7,8 @@ import type { Logger } from '../../../env/log.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
 import { COMMON_OPTIONS } from '../../../rpc/channel-options.js';
 import { formatAddress } from '../../../stdx/address.js';
-import { Acceptor, type TlsSource } from '../tls/acceptor.js';
-import type { Inbound } from '../tls/inbound.js';
+import { Acceptor, type TlsSource } from '../../security/io/tls-acceptor.js';
+import type { Inbound } from '../../security/io/tls-inbound.js';
 
 /** A listener's log, metrics and certificates. */
 export interface ListenerEnv {

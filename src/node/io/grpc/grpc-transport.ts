@@ -1,8 +1,8 @@
-import { HandshakeError } from '../../../core/access/handshake-error.js';
-import { isTlsRequired } from '../../../core/access/tls-required.js';
 import type { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Hello } from '../../../core/messages.js';
+import { HandshakeError } from '../../../core/security/handshake-error.js';
+import { isTlsRequired } from '../../../core/security/tls-required.js';
 import type { Clock } from '../../../env/clock.js';
 import type { Random } from '../../../env/random.js';
 import { RedialPacer } from '../../../env/redial-pacer.js';
@@ -11,8 +11,8 @@ import type { PeerAddress, PeerHandler, PeerLink, Transport } from '../../../env
 import { WINDOW_BYTES } from '../../../rpc/channel-options.js';
 import { formatAddress } from '../../../stdx/address.js';
 import { assert } from '../../../stdx/assert.js';
-import type { Inbound } from '../tls/inbound.js';
-import type { PeerGate } from '../tls/peer-gate.js';
+import type { PeerGate } from '../../security/io/peer-gate.js';
+import type { Inbound } from '../../security/io/tls-inbound.js';
 import { GrpcListener, type ListenerEnv } from './grpc-listener.js';
 import { GrpcPeerLink } from './peer-link.js';
 import { addPeerService, type PeerNode } from './peer-serving.js';

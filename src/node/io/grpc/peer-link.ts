@@ -38,7 +38,7 @@ import type { ProtoWriter } from '../../../rpc/wire/proto-writer.js';
 import { repairReplyOf, repairRequestBody } from '../../../rpc/wire/repair-message.js';
 import { required } from '../../../rpc/wire/required.js';
 import { formatAddress } from '../../../stdx/address.js';
-import type { PeerDial } from '../tls/peer-gate.js';
+import type { PeerDial } from '../../security/io/peer-gate.js';
 
 export interface PeerLinkEnv extends PeerStreamEnv {
   /** Returns the identity checks for one connection. */

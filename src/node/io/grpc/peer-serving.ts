@@ -36,7 +36,7 @@ import {
 import { repairQuestionOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
 import { required } from '../../../rpc/wire/required.js';
 import { assert } from '../../../stdx/assert.js';
-import type { Sender } from '../tls/peer-gate.js';
+import type { Sender } from '../../security/io/peer-gate.js';
 import { failure, toKvError } from './failure.js';
 import type { Call } from './grpc-listener.js';
 import { rawMethod } from './raw-method.js';

@@ -1,5 +1,5 @@
+import type { RestoreCalls } from '../../../core/backup/restore-calls.js';
 import { KvError } from '../../../core/errors.js';
-import type { RestoreCalls } from '../../../core/restore/restore-calls.js';
 import { RestoreService, type RestoreServer } from '../../../generated/kv/v1/restore.js';
 import { versionFromBytes } from '../../../rpc/wire/version-bytes.js';
 import { unary } from './admin-methods.js';

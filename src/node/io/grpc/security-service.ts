@@ -1,12 +1,12 @@
 import { KvError } from '../../../core/errors.js';
 import { isName } from '../../../core/metadata/names.js';
-import { SECURITY_STAGES } from '../../../core/metadata/security-state.js';
+import { SECURITY_STAGES } from '../../../core/security/security-state.js';
 import {
   SecurityService,
   type RevokeNodeRequest,
   type SetStageRequest,
 } from '../../../generated/kv/v1/security.js';
-import type { SecurityAdmin } from '../../tls/security-admin.js';
+import type { SecurityAdmin } from '../../security/security-admin.js';
 import { unary } from './admin-methods.js';
 import type { ClientServiceEnv } from './client-env.js';
 

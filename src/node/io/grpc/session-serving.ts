@@ -1,8 +1,8 @@
 import { Metadata } from '@grpc/grpc-js';
-import type { Caller } from '../../../core/access/caller.js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { NAMESPACE_MODES } from '../../../core/metadata/cluster-metadata.js';
+import type { Caller } from '../../../core/security/caller.js';
 import { CLUSTER_HEADER, MODES_HEADER } from '../../../rpc/channel-options.js';
 import type { FrameFormat } from '../../../rpc/frame-sender.js';
 import { ChunkAssembly } from '../../../rpc/wire/chunk.js';

@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { Inbound } from '../tls/inbound.js';
+import type { Inbound } from '../../security/io/tls-inbound.js';
 
 /** Bounds the open streams of one method, so that a single connection cannot take them all. */
 export class StreamQuota {

@@ -1,15 +1,15 @@
-import { checkPassword } from '../../../core/access/password-rules.js';
 import { KvError } from '../../../core/errors.js';
-import { checkUserName } from '../../../core/metadata/security-changes.js';
-import { ROLES } from '../../../core/metadata/security-state.js';
-import { USER_ACTIONS, type UserChange } from '../../../core/views/user-views.js';
+import { checkPassword } from '../../../core/security/password-rules.js';
+import { checkUserName } from '../../../core/security/security-changes.js';
+import { ROLES } from '../../../core/security/security-state.js';
+import { USER_ACTIONS, type UserChange } from '../../../core/security/user-views.js';
 import {
   UsersService,
   type ChangeUserRequest,
   type UsersServer,
 } from '../../../generated/kv/v1/users.js';
-import type { UserAdmin } from '../../admin/user-admin.js';
-import type { Passwords } from '../access/passwords.js';
+import type { Passwords } from '../../security/io/passwords.js';
+import type { UserAdmin } from '../../security/user-admin.js';
 import { unary } from './admin-methods.js';
 import type { ClientServiceEnv } from './client-env.js';
 

@@ -2,8 +2,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo, Socket } from 'node:net';
 import { KvError } from '../../../core/errors.js';
 import { formatAddress } from '../../../stdx/address.js';
-import { Acceptor, type TlsSource } from '../tls/acceptor.js';
-import { remoteOf, type Inbound } from '../tls/inbound.js';
+import { Acceptor, type TlsSource } from '../../security/io/tls-acceptor.js';
+import { remoteOf, type Inbound } from '../../security/io/tls-inbound.js';
 
 /** The read-only data that the HTTP listener serves. */
 export interface HttpFacade {

@@ -1,8 +1,8 @@
-import { Caller, type MetadataSource } from '../../../core/access/caller.js';
-import { stageOf } from '../../../core/metadata/security-state.js';
+import { Caller, type MetadataSource } from '../../../core/security/caller.js';
+import { stageOf } from '../../../core/security/security-state.js';
+import type { PortSecurity } from '../../security/io/port-security.js';
+import type { Inbound } from '../../security/io/tls-inbound.js';
 import type { NodeConfig } from '../config/node-config.js';
-import type { Inbound } from '../tls/inbound.js';
-import type { PortSecurity } from '../tls/port-security.js';
 import type { HttpFacade } from './http-server.js';
 
 /** Applies `--metrics-access` to each scrape, and counts the refusals. */

@@ -13,9 +13,9 @@ import {
 } from '../../../../src/cli/rebalance/render-plan-change.js';
 import { jobRows, renderJobRows } from '../../../../src/cli/rebalance/render-plan-jobs.js';
 import { planFrame, planLine } from '../../../../src/cli/rebalance/render-plan-progress.js';
-import { stagedCommands } from '../../../../src/core/views/plan-words.js';
+import { stagedCommands } from '../../../../src/core/rebalance/plan-words.js';
+import type { PlanCheck } from '../../../../src/core/rebalance/topology-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
-import type { PlanCheck } from '../../../../src/core/views/topology-views.js';
 import { CHANGES, noPlan, report, runningPlan, stagedPlan } from '../example-plans.js';
 import { exampleStatus } from '../example-views.js';
 

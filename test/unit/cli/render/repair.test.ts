@@ -7,7 +7,7 @@ import {
   renderRepairPlan,
   repairProgress,
 } from '../../../../src/cli/repair/render-repair.js';
-import type { RepairJobView, RepairPlanView } from '../../../../src/core/views/repair-views.js';
+import type { RepairJobView, RepairPlanView } from '../../../../src/core/repair/repair-views.js';
 
 const PLAN: RepairPlanView = {
   ranges: 640,

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
 import { streamsFacts } from '../../../../src/cli/output/results.js';
 import { renderStreams } from '../../../../src/cli/rebalance/render-streams.js';
-import type { PlanReport } from '../../../../src/core/views/plan-views.js';
+import type { PlanReport } from '../../../../src/core/rebalance/plan-views.js';
+import type { PlanView } from '../../../../src/core/rebalance/topology-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
-import type { PlanView } from '../../../../src/core/views/topology-views.js';
 import { report, runningPlan } from '../example-plans.js';
 import { exampleStatus } from '../example-views.js';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { authorize } from '../../../../src/core/access/authorize.js';
-import { Caller } from '../../../../src/core/access/caller.js';
-import { BACKDATE_MS } from '../../../../src/core/access/certificate-times.js';
-import type { Proof } from '../../../../src/core/access/rights.js';
 import type { MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
+import { authorize } from '../../../../src/core/security/authorize.js';
+import { Caller } from '../../../../src/core/security/caller.js';
+import { BACKDATE_MS } from '../../../../src/core/security/certificate-times.js';
+import type { Proof } from '../../../../src/core/security/rights.js';
 import { createNamespace, putUser, TestMetadata } from '../../../fixtures/users.js';
 
 function certificate(name: string, atMs = 1_000_000, cluster = 'test'): Proof {

@@ -4,7 +4,7 @@ import type {
   MetadataChange,
 } from '../../../../src/core/metadata/cluster-metadata.js';
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/metadata-codec.js';
-import { ownedRanges } from '../../../../src/core/topology/owner-ranges.js';
+import { ownedRanges } from '../../../../src/core/rebalance/owner-ranges.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { revisionOf } from '../../../../src/node/rebalance/plan-revision.js';
 import { Prng } from '../../../../src/stdx/prng.js';

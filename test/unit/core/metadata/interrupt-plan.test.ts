@@ -11,7 +11,7 @@ import {
   encodeSnapshot,
 } from '../../../../src/core/metadata/metadata-codec.js';
 import { applyEntry } from '../../../../src/core/metadata/transformations.js';
-import { describePlan } from '../../../../src/core/topology/describe-plan.js';
+import { describePlan } from '../../../../src/core/rebalance/describe-plan.js';
 import { clusterOfSize, idOf, nextEntry, nodeOf } from './states.js';
 
 /** Applies changes as a peer would, with the entries and the result through their codecs. */

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { stateAfter } from '../../../../src/core/rebalance/planned-state.js';
 import { bytesOfRing } from '../../../../src/core/ring/bytes-of-ring.js';
 import { nodeShares } from '../../../../src/core/ring/node-shares.js';
 import { copiesMade, ownerMovements } from '../../../../src/core/ring/owner-movements.js';
@@ -8,7 +9,6 @@ import { ownershipOf } from '../../../../src/core/ring/ownership.js';
 import { movementBetween } from '../../../../src/core/ring/range-movement.js';
 import { placedRing, ringOf, type RingLayout } from '../../../../src/core/ring/ring-layout.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
-import { stateAfter } from '../../../../src/core/topology/planned-state.js';
 import { layoutMember, ringLayout } from './test-layout.js';
 
 const QUARTER = SLOT_COUNT / 4;

@@ -1,6 +1,6 @@
 import type { MetadataChange, NodeId } from '../../../../src/core/metadata/cluster-metadata.js';
+import type { PlanReport } from '../../../../src/core/rebalance/plan-views.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
-import type { PlanReport } from '../../../../src/core/views/plan-views.js';
 import { PlanDriver, type DriverReport } from '../../../../src/node/rebalance/plan-driver.js';
 import { PlanFollower } from '../../../../src/node/rebalance/plan-follower.js';
 import type { MetadataService } from '../../../../src/node/services.js';

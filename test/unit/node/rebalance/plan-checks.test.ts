@@ -3,7 +3,7 @@ import type {
   MetadataChange,
   NamespaceSpec,
 } from '../../../../src/core/metadata/cluster-metadata.js';
-import { blockersOf } from '../../../../src/core/topology/plan-blockers.js';
+import { blockersOf } from '../../../../src/core/rebalance/plan-blockers.js';
 import { diskChecks } from '../../../../src/node/rebalance/disk-checks.js';
 import { checksOf } from '../../../../src/node/rebalance/plan-checks.js';
 import { piecesOf } from '../../../../src/node/rebalance/plan-preview.js';

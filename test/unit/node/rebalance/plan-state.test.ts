@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { TopologyPlan } from '../../../../src/core/topology/topology-plan.js';
+import type { TopologyPlan } from '../../../../src/core/rebalance/topology-plan.js';
 import { PlanState } from '../../../../src/node/rebalance/plan-state.js';
 
 const PLAN: TopologyPlan = {

@@ -1,7 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import type { MetadataChange, NodeId } from '../../../../src/core/metadata/cluster-metadata.js';
-import type { TopologyChange, TopologyOrder } from '../../../../src/core/views/topology-views.js';
+import type {
+  TopologyChange,
+  TopologyOrder,
+} from '../../../../src/core/rebalance/topology-views.js';
 import { TopologyAdmin } from '../../../../src/node/rebalance/topology-admin.js';
 import type { MetadataService } from '../../../../src/node/services.js';
 import { after, clusterOf, idOf, nodeOf } from '../../core/metadata/states.js';

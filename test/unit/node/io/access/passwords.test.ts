@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { networkOf } from '../../../../../src/node/io/access/login-attempts.js';
-import { Passwords } from '../../../../../src/node/io/access/passwords.js';
+import { networkOf } from '../../../../../src/node/security/io/login-attempts.js';
+import { Passwords } from '../../../../../src/node/security/io/passwords.js';
 import { MetricsRecorder } from '../../../../../src/sim/recorders.js';
 import { asError } from '../../../../../src/stdx/as-error.js';
 import { cheapHash } from '../../../../fixtures/users.js';

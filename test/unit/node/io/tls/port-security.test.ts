@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { eachTurn } from '../../../../../src/host/turn.js';
 import { metricsGuard } from '../../../../../src/node/io/http/metrics-access.js';
-import type { Inbound } from '../../../../../src/node/io/tls/inbound.js';
-import { PortSecurity, type Ports } from '../../../../../src/node/io/tls/port-security.js';
+import { PortSecurity, type Ports } from '../../../../../src/node/security/io/port-security.js';
+import type { Inbound } from '../../../../../src/node/security/io/tls-inbound.js';
 import { LogRecorder, MetricsRecorder } from '../../../../../src/sim/recorders.js';
 import { Scheduler } from '../../../../../src/sim/scheduler.js';
 import {

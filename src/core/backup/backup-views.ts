@@ -1,0 +1,73 @@
+import { formatLasting } from '../../stdx/figures.js';
+import type { BackupOrder } from './backup-order.js';
+import type { BackupSchedule, LastBackup } from './schedule.js';
+
+export type BackupCall =
+  | { readonly action: 'create'; readonly order: BackupOrder }
+  /** Without an id, these apply to the latest backup that the receiving node drove. */
+  | { readonly action: 'status' | 'cancel'; readonly id?: string | undefined }
+  | { readonly action: 'schedule'; readonly schedule: BackupSchedule }
+  | { readonly action: 'unschedule' };
+
+export interface BackupAnswer {
+  readonly job?: BackupJobView | undefined;
+  /** The backup in which the node has an unfinished part, and the node that last drove it. */
+  readonly running?: { readonly id: string; readonly driver: string } | undefined;
+  readonly scheduled?: ScheduleView | undefined;
+}
+
+/** The bytes that a node has put into the backup's directories so far. */
+export interface PartProgress {
+  readonly linkedBytes: number;
+  readonly copiedBytes: number;
+  /** An earlier backup already holds these. */
+  readonly reusedBytes: number;
+}
+
+export interface BackupPartView extends PartProgress {
+  readonly node: string;
+  readonly segments: number;
+  readonly bytes: number;
+}
+
+export const BACKUP_STATES = ['running', 'done', 'failed', 'cancelled'] as const;
+
+/** One backup, as the node that drives it sees it. */
+export interface BackupJobView {
+  readonly id: string;
+  readonly driver: string;
+  readonly state: (typeof BACKUP_STATES)[number];
+  readonly order: BackupOrder;
+  readonly upToMs: number;
+  readonly tookMs: number;
+  readonly parts: readonly BackupPartView[];
+  readonly absent: readonly { readonly node: string; readonly reason: string }[];
+  /** The nodes of a running backup that do not respond. They continue when they are back. */
+  readonly waitingFor: readonly string[];
+  readonly error?: { readonly code: string; readonly message: string } | undefined;
+}
+
+/** The backup schedule and how its runs went. */
+export interface ScheduleView {
+  readonly schedule: BackupSchedule;
+  readonly nextAtMs: number;
+  readonly overdue: boolean;
+  /** The node that drives a scheduled backup now. */
+  readonly runningOn?: string | undefined;
+  readonly last?: LastBackup | undefined;
+  /** Why the latest attempt failed. */
+  readonly problem?: string | undefined;
+}
+
+/** Summarises the schedule's state: `last 3h ago, next in 21h`. */
+export function scheduleStateText(view: ScheduleView, nowMs: number): string {
+  const { last, runningOn, nextAtMs, problem, overdue } = view;
+  const past =
+    last === undefined ? 'none yet' : `last ${formatLasting(Math.max(0, nowMs - last.upToMs))} ago`;
+  const when = nextAtMs > nowMs ? `in ${formatLasting(nextAtMs - nowMs)}` : 'due now';
+  const next =
+    runningOn === undefined
+      ? `${problem === undefined ? 'next' : 'retry'} ${when}`
+      : `running on ${runningOn}`;
+  return `${overdue ? 'overdue, ' : ''}${past}, ${next}`;
+}

@@ -1,0 +1,153 @@
+import { formatSize } from '../../stdx/size.js';
+import { unreachable } from '../../stdx/unreachable.js';
+import { blockersOf } from './plan-blockers.js';
+import { planProgress } from './plan-progress.js';
+import type { PlanReport } from './plan-views.js';
+import { jobOf } from './topology-plan.js';
+import type {
+  PlanCheck,
+  PlanChecks,
+  PlannedChangeView,
+  PlanPreview,
+  PlanView,
+} from './topology-views.js';
+
+/**
+ * Plan texts shared by the CLI and the dashboard. Names are untrusted, so callers must strip
+ * control characters before display.
+ */
+
+/** Summarises the changes in one line: `n4 joins, n2 leaves`. */
+export function changesText(changes: readonly PlannedChangeView[]): string {
+  return changes.map(({ text }) => text).join(', ');
+}
+
+/** Summarises the staged changes: `n4 is staged to join`. */
+export function waitingText(changes: readonly PlannedChangeView[]): string {
+  return changes.map(waiting).join(', ');
+}
+
+function waiting({
+  kind,
+  node,
+  replaces,
+  namespace,
+  replication,
+  home,
+  text,
+}: PlannedChangeView): string {
+  switch (kind) {
+    case 'join':
+      return `${node} is staged to join`;
+    case 'replace':
+      return `${node} is staged to replace ${replaces}`;
+    case 'leave':
+      return `${node} is staged to leave`;
+    case 'remove':
+      return `${node} is staged to be removed`;
+    case 'rebalance':
+      return `${text} on commit`;
+    case 'replication':
+      return `namespace ${namespace} is staged to have ${copiesText(replication)} replicas${home === undefined ? '' : ` and home ${home}`}`;
+    default:
+      return unreachable(kind);
+  }
+}
+
+/** `dc1=3,dc2=2` */
+function copiesText(replication: Readonly<Record<string, number>>): string {
+  const entries = Object.entries(replication).sort(([a], [b]) => (a < b ? -1 : 1));
+  return entries.map(([dc, copies]) => `${dc}=${copies}`).join(',');
+}
+
+/**
+ * Returns the parts of a plan's status line: `plan p-12`, `write-both`, `62% of ranges`, `waiting
+ * for n4`.
+ */
+export function planParts(
+  plan: PlanView,
+  reports: readonly (PlanReport | undefined)[],
+): readonly string[] {
+  const { share } = planProgress(plan.id, reports);
+  return [
+    `plan ${jobOf(plan)}`,
+    plan.step,
+    ...(share === undefined ? [] : [`${percent(share)} of ranges`]),
+    ...(plan.paused ? [pausedText(plan)] : waitsParts(plan)),
+    ...(plan.interrupted === undefined ? [] : [`${jobOf(plan.interrupted)} is interrupted`]),
+  ];
+}
+
+/** Returns `paused`, with the node that caused the pause, if any. */
+export function pausedText({ pausedFor }: PlanView): string {
+  return pausedFor === '' ? 'paused' : `paused: ${pausedFor} is down`;
+}
+
+/** Formats progress, rounding down so that 100% means finished. */
+export function percent(share: number): string {
+  return `${Math.floor(100 * share)}%`;
+}
+
+function waitsParts({ waitsFor }: PlanView): readonly string[] {
+  return waitsFor === '' ? [] : [`waiting for ${waitsFor}`];
+}
+
+/** Suggests commands for a running plan. None of them stops it. */
+export function planCommands(plan: PlanView): readonly string[] {
+  const job = jobOf(plan);
+  // A plan paused for a node resumes automatically.
+  if (plan.pausedFor !== '') return [`kv node show ${plan.pausedFor}`, `kv job watch ${job}`];
+  return [...(plan.paused ? [`kv job resume ${job}`] : []), `kv job watch ${job}`];
+}
+
+/**
+ * Returns the strictest check level below `strict` that lets the plan start. Returns undefined if
+ * there is none, or if a quorum of owners is missing, because the plan would only stall.
+ */
+export function laxerChecks(found: readonly PlanCheck[]): PlanChecks | undefined {
+  if (found.some(({ name, passed }) => name === 'quorum' && !passed)) return undefined;
+  return (['enabled', 'skip'] as const).find((checks) => blockersOf(found, checks).length === 0);
+}
+
+/** Returns the commit command for the chosen check level, or undefined if it would be refused. */
+export function commitCommand(found: readonly PlanCheck[], checks: PlanChecks): string | undefined {
+  if (blockersOf(found, checks).length > 0) return undefined;
+  return checks === 'strict' ? 'kv cluster commit' : `kv cluster commit --checks ${checks}`;
+}
+
+/** Suggests commands for the staged changes. None of them discards anything. */
+export function stagedCommands(found: readonly PlanCheck[], checks: PlanChecks): readonly string[] {
+  return [commitCommand(found, checks) ?? 'kv status'];
+}
+
+/** A plan report with its node's name. */
+export interface PlanTold {
+  readonly node: string;
+  readonly report: PlanReport | undefined;
+}
+
+/** Returns what blocks a plan, as reported by its driver or else by the nodes. */
+export function planWaits(plan: PlanView, nodes: readonly PlanTold[]): readonly string[] {
+  if (plan.paused)
+    return [
+      plan.pausedFor === ''
+        ? 'paused by an operator'
+        : `paused: joining node ${plan.pausedFor} is down; start it or ${plan.isFinal === true ? 'remove it with --forget' : 'cancel the plan'}`,
+    ];
+  if (plan.waitsFor !== '') return plan.waitsFor.split('; ').map((text) => `waiting for ${text}`);
+  return nodes.flatMap(({ node, report }) =>
+    report?.plan === plan.id && report.waitsFor !== ''
+      ? [`waiting for ${node}: ${report.waitsFor}`]
+      : [],
+  );
+}
+
+/** Describes how much a plan copies. Sizes are known only for the first namespace. */
+export function copiedText({
+  copiedRanges,
+  movedBytes,
+}: Pick<PlanPreview, 'copiedRanges' | 'movedBytes'>): string {
+  if (copiedRanges === 0) return 'and nothing is copied';
+  if (copiedRanges !== undefined && movedBytes === 0) return `of which ${copiedRanges} are copied`;
+  return `about ${formatSize(movedBytes)}`;
+}

@@ -1,0 +1,165 @@
+import type { EndedPlan, MembershipState } from '../metadata/cluster-metadata.js';
+import type { LivenessState } from '../views/node-views.js';
+import type { PlanReport } from './plan-views.js';
+import type { PlanStep } from './topology-plan.js';
+
+/** One change that is staged or part of a plan. */
+export interface PlannedChangeView {
+  readonly kind: 'join' | 'replace' | 'leave' | 'remove' | 'replication' | 'rebalance';
+  /** Name of the node; empty for a replication change or rebalance. */
+  readonly node: string;
+  /** Name of the dead node being replaced, or empty. */
+  readonly replaces: string;
+  /** Name of the namespace; empty for a node change. */
+  readonly namespace: string;
+  /** The new replica count per data centre; empty for a node change. */
+  readonly replication: Readonly<Record<string, number>>;
+  /** The new home data centre of a serial namespace; absent to keep it. */
+  readonly home?: string | undefined;
+  /** A summary: `n4 joins`. */
+  readonly text: string;
+}
+
+/**
+ * How a plan affects one node. Shares are fractions of the ring, 0..1, in the `default` namespace.
+ */
+export interface PlanNodeView {
+  readonly node: string;
+  readonly membership: MembershipState;
+  readonly liveness: LivenessState;
+  /** Share of the keys that the node replicates, now and after the plan. */
+  readonly holds: number;
+  readonly holdsAfter: number;
+  /** Share of the keys that the node gains. */
+  readonly gains: number;
+  /** Record bytes that the node gains, estimated from current loads. */
+  readonly gainsBytes: number;
+  /** Stored bytes and free disk space; undefined if the node did not respond. */
+  readonly loadBytes: number | undefined;
+  readonly diskFreeBytes: number | undefined;
+  /** Progress in the running plan; undefined if not reported. */
+  readonly report: PlanReport | undefined;
+}
+
+/** A precondition for starting a plan. `maintenance` and `nodes` only warn. */
+export interface PlanCheck {
+  readonly name:
+    'running' | 'dead' | 'maintenance' | 'quorum' | 'up' | 'copies' | 'nodes' | 'disk' | 'release';
+  readonly passed: boolean;
+  readonly message: string;
+}
+
+/** The data movement of a staged or running plan. */
+export interface PlanPreview {
+  /** Total and moving ring pieces, across all namespaces. */
+  readonly ranges: number;
+  readonly movingRanges: number;
+  /**
+   * Ranges copied to a new owner. 0 if replicas are only removed or there is no data yet. Older
+   * nodes omit it.
+   */
+  readonly copiedRanges?: number | undefined;
+  /** Estimated bytes to move, and the time that takes at the maximum rate. */
+  readonly movedBytes: number;
+  readonly movedMs: number;
+  readonly nodes: readonly PlanNodeView[];
+  readonly checks: readonly PlanCheck[];
+}
+
+/** The running plan. */
+export interface PlanView {
+  readonly id: number;
+  readonly step: PlanStep;
+  readonly paused: boolean;
+  /**
+   * Name of the joining node whose outage paused the plan. Empty if the plan is running or an
+   * operator paused it.
+   */
+  readonly pausedFor: string;
+  readonly changes: readonly PlannedChangeView[];
+  /** What blocks the next step according to the driver, or empty. */
+  readonly waitsFor: string;
+  /** Name of the driver, as seen by the responding node. Empty while no voter is up. */
+  readonly driver: string;
+  /** Time since the last progress according to the driver; 0 while paused. */
+  readonly stalledMs: number;
+  /** Present if the plan has forgotten nodes, and therefore cannot be cancelled. */
+  readonly isFinal?: boolean | undefined;
+  /** The plan that this one interrupted, and that resumes when this one ends. */
+  readonly interrupted?: PlanSummary | undefined;
+}
+
+/** What identifies a plan, whether it is running or interrupted. */
+export interface PlanSummary {
+  readonly id: number;
+  readonly changes: readonly PlannedChangeView[];
+}
+
+/** Staged and running topology changes. */
+export interface TopologyView {
+  readonly viewedFrom: string;
+  readonly cluster: string;
+  readonly epoch: number;
+  readonly staged: readonly PlannedChangeView[];
+  readonly plan: PlanView | undefined;
+  /** Describes the running plan, or else the staged changes. Undefined if there are neither. */
+  readonly preview: PlanPreview | undefined;
+  /** The most recently ended plans, oldest first. */
+  readonly ended: readonly EndedPlan[];
+  /** Rate limit for streaming to a node that gains ranges. */
+  readonly streamBytesPerSecond: number;
+}
+
+/**
+ * The strictness of the checks before a plan starts. `enabled` requires only those that protect
+ * data. `skip` requires only that no other plan is in the way and that nodes declared dead are down.
+ */
+export type PlanChecks = 'strict' | 'enabled' | 'skip';
+
+/** A change for all nodes of one machine. */
+export interface HostChange {
+  readonly action: 'leave' | 'remove' | 'forget' | 'maintain' | 'serve';
+  readonly host: string;
+}
+
+/** A requested topology change. Nodes and namespaces are identified by name. */
+export type TopologyChange =
+  | HostChange
+  | { readonly action: HostChange['action']; readonly node: string }
+  | { readonly action: 'replace'; readonly node: string; readonly by: string }
+  | {
+      readonly action: 'replicate';
+      readonly namespace: string;
+      readonly replication: Readonly<Record<string, number>>;
+      /** The new home data centre of a serial namespace; absent to keep it. */
+      readonly home?: string | undefined;
+    }
+  | {
+      readonly action: 'rebalance';
+      readonly moves: readonly { readonly token: number; readonly to: string }[];
+    }
+  | { readonly action: 'discard'; readonly node: string | undefined }
+  | { readonly action: 'commit' }
+  /**
+   * Chooses new voters after a majority is permanently lost. Recovering with a minority of the
+   * nodes requires `isMinorityMeant`.
+   */
+  | { readonly action: 'recover'; readonly isMinorityMeant: boolean }
+  /** Sets the streaming rate limit; undefined for the default. */
+  | { readonly action: 'limit'; readonly bytesPerSecond: number | undefined }
+  | { readonly action: 'pause' | 'resume' | 'cancel'; readonly plan: number };
+
+/** A topology change with its options. */
+export interface TopologyOrder {
+  readonly change: TopologyChange;
+  readonly checks: PlanChecks;
+  /** Starts the change immediately. Refused if other changes are staged. */
+  readonly commit: boolean;
+  /** Returns the resulting view without changing anything. */
+  readonly dryRun: boolean;
+  /**
+   * The change summaries that the operator saw. The commit is refused if the changes differ.
+   * Defaults to the changes that were checked.
+   */
+  readonly expected?: readonly string[] | undefined;
+}

@@ -1,0 +1,67 @@
+import { KvError } from '../errors.js';
+import { isName } from '../metadata/names.js';
+import type { Caller } from './caller.js';
+import { ACTION_BITS, type Action } from './rights.js';
+import type { Role } from './security-state.js';
+
+/** The permission that a request needs. */
+export interface Need {
+  readonly action: Action;
+  /** If absent, the role must cover all namespaces. */
+  readonly namespace?: string | undefined;
+  /** A user who needs no role for this request after logging in with a password. */
+  readonly owner?: string | undefined;
+}
+
+const WORDS: Readonly<Record<Action, readonly [verb: string, role: Role]>> = {
+  describe: ['view', 'reader'],
+  'view-cluster': ['view', 'reader'],
+  read: ['read from', 'reader'],
+  write: ['write to', 'writer'],
+  'change-cluster': ['change', 'operator'],
+  administer: ['administer', 'admin'],
+  'change-security': ['manage the users and security of', 'admin'],
+};
+
+/**
+ * Returns undefined if the caller may perform the action, otherwise the error to reply with. All
+ * permission checks go through here. Without a namespace, the role must cover all of them.
+ */
+export function authorize(caller: Caller, action: Action, namespace?: string): KvError | undefined {
+  const { everywhere, byNamespace, refusal } = caller.rights();
+  const bit = ACTION_BITS[action];
+  if ((everywhere & bit) !== 0) return undefined;
+  if (namespace !== undefined && ((byNamespace.get(namespace) ?? 0) & bit) !== 0) return undefined;
+  return refusal ?? missingRole(caller, action, namespace);
+}
+
+/** Like `authorize`, for the result of an access rule. */
+export function authorizeNeed(caller: Caller, need: Need): KvError | undefined {
+  const isOwner = caller.auth === 'password' && caller.user === need.owner;
+  return authorize(caller, isOwner ? 'view-cluster' : need.action, need.namespace);
+}
+
+/** Changing a user takes an admin, except that users may change their own password. */
+export function userChangeNeed({
+  action,
+  name,
+}: Readonly<Record<'action' | 'name', string>>): Need {
+  return { action: 'change-security', owner: action === 'set-password' ? name : undefined };
+}
+
+function missingRole({ user }: Caller, action: Action, namespace: string | undefined): KvError {
+  if (user === undefined)
+    return new KvError(
+      'KV_FORBIDDEN',
+      'only an admin who has logged in over TLS may manage users and security',
+      { hints: ['kv context list', 'kv help cert init'] },
+    );
+  const [verb, role] = WORDS[action];
+  const message = `user ${user} may not ${verb} ${targetOf(namespace)} (missing role: ${role})`;
+  return new KvError('KV_FORBIDDEN', message, { hints: ['kv whoami'] });
+}
+
+function targetOf(namespace: string | undefined): string {
+  if (namespace === undefined) return 'the cluster';
+  return isName(namespace) ? `namespace ${namespace}` : 'that namespace';
+}

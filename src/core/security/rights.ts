@@ -1,0 +1,159 @@
+import { unreachable } from '../../stdx/unreachable.js';
+import { KvError } from '../errors.js';
+import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
+import { isRevoked } from './certificate-times.js';
+import { certsSinceOf, securityOf, stageOf, type Role, type User } from './security-state.js';
+import { TLS_REQUIRED_MESSAGE } from './tls-required.js';
+
+/** The kinds of request, with one bit each. */
+export const ACTION_BITS = {
+  /** Learn the cluster's nodes and namespaces, as a joining node must. */
+  describe: 1,
+  'view-cluster': 2,
+  read: 4,
+  write: 8,
+  'change-cluster': 16,
+  /** For admins, and for anonymous callers as long as the cluster accepts them. */
+  administer: 32,
+  /** For admins over TLS, at every stage. */
+  'change-security': 64,
+} as const;
+
+export type Action = keyof typeof ACTION_BITS;
+
+const ANY_USER = ACTION_BITS.describe | ACTION_BITS['view-cluster'];
+const EVERYTHING = Object.values<number>(ACTION_BITS).reduce((all, bit) => all | bit);
+
+const ROLE_BITS: Readonly<Record<Role, number>> = {
+  reader: ACTION_BITS.read,
+  writer: ACTION_BITS.read | ACTION_BITS.write,
+  operator: ACTION_BITS['change-cluster'],
+  admin: EVERYTHING,
+};
+
+/** The subject of a certificate that a trusted authority has signed. */
+interface Subject {
+  readonly cluster: string;
+  readonly kind: 'node' | 'user';
+  readonly name: string;
+  /** The start of its validity. */
+  readonly issuedMs: number;
+}
+
+/** How a user logged in to the node that forwards their call. */
+export interface VerifiedLogin {
+  /** The epoch at which that node accepted the login. */
+  readonly epoch: number;
+  /** For a certificate, the start of its validity. */
+  readonly issuedMs?: number | undefined;
+  /** For a password, its salt. */
+  readonly salt?: string | undefined;
+}
+
+/** What a caller has proved. It may stop being enough at any epoch. */
+export type Proof =
+  | { readonly kind: 'none'; readonly tls: boolean }
+  | { readonly kind: 'certificate'; readonly subject: Subject }
+  /** `salt` identifies the password that was verified. */
+  | { readonly kind: 'password'; readonly user: string; readonly salt: string }
+  /** A peer vouches for the user. Older releases do not say how the user logged in. */
+  | { readonly kind: 'peer'; readonly user: string; readonly login?: VerifiedLogin | undefined }
+  /** A login failed. `user` is only set for a user who exists. */
+  | { readonly kind: 'failed'; readonly user?: string | undefined; readonly error: KvError };
+
+/** A caller's permitted actions at one epoch, as sums of `ACTION_BITS`. */
+export interface Rights {
+  readonly everywhere: number;
+  /** Further rights, by namespace name. */
+  readonly byNamespace: ReadonlyMap<string, number>;
+  /** The answer to every other action, if the reason is not a missing role. */
+  readonly refusal: KvError | undefined;
+}
+
+const NOWHERE: Rights['byNamespace'] = new Map();
+const OPEN = only(EVERYTHING & ~ACTION_BITS['change-security']);
+
+/** Returns the rights that a proof gives at one epoch. */
+export function rightsOf(proof: Proof, metadata: ClusterMetadata | undefined): Rights {
+  if (proof.kind === 'failed') return only(0, proof.error);
+  // A node without metadata serves nothing, and its handlers say what it is waiting for.
+  if (metadata === undefined)
+    return only(OPEN.everywhere, new KvError('KV_NOT_READY', 'the node is starting'));
+  switch (proof.kind) {
+    case 'none':
+      if (stageOf(metadata) !== 'required') return OPEN;
+      if (!proof.tls) return refused(TLS_REQUIRED_MESSAGE);
+      return refused('this node requires a login: pass --cert, or --user with a password');
+    case 'certificate':
+      return ofCertificate(proof.subject, metadata);
+    case 'password': {
+      const user = findUser(metadata, proof.user);
+      if (user === undefined || user.password?.salt === proof.salt)
+        return ofUser(proof.user, metadata);
+      return refused(`the password of user ${user.name} has changed: log in with the new one`);
+    }
+    case 'peer':
+      return ofForwarded(proof, metadata);
+    default:
+      return unreachable(proof);
+  }
+}
+
+export function findUser(metadata: ClusterMetadata, name: string): User | undefined {
+  return securityOf(metadata).users.find((user) => user.name === name);
+}
+
+/** Checks a forwarded login again if this node knows more than the one that accepted it. */
+function ofForwarded(
+  { user, login }: Extract<Proof, { kind: 'peer' }>,
+  metadata: ClusterMetadata,
+): Rights {
+  if (login === undefined || login.epoch >= metadata.epoch) return ofUser(user, metadata);
+  const { salt, issuedMs } = login;
+  if (salt !== undefined) return rightsOf({ kind: 'password', user, salt }, metadata);
+  if (issuedMs === undefined) return ofUser(user, metadata);
+  return ofCertificate(
+    { cluster: metadata.clusterName, kind: 'user', name: user, issuedMs },
+    metadata,
+  );
+}
+
+function ofCertificate(subject: Subject, metadata: ClusterMetadata): Rights {
+  const { cluster, kind, name, issuedMs } = subject;
+  if (cluster !== metadata.clusterName)
+    return refused(
+      `the certificate is for cluster ${JSON.stringify(cluster)}, but this is ${metadata.clusterName}`,
+      ['kv context list'],
+    );
+  if (isRevoked(issuedMs, certsSinceOf(metadata, kind, name)))
+    return refused(`the certificate of ${kind} ${name} is revoked: a new one must be issued`, [
+      kind === 'user' ? 'kv help cert user' : 'kv help cert node',
+    ]);
+  if (kind === 'user') return ofUser(name, metadata);
+  const message = "a node's certificate is not a login: use a user's certificate or password";
+  return only(ACTION_BITS.describe, new KvError('KV_FORBIDDEN', message));
+}
+
+function ofUser(name: string, metadata: ClusterMetadata): Rights {
+  const user = findUser(metadata, name);
+  if (user === undefined)
+    return refused(`there is no user ${JSON.stringify(name)}: ask an admin to create it`);
+  if (user.disabled) return refused(`user ${name} is disabled: ask an admin to enable it`);
+  let everywhere = ANY_USER;
+  const byNamespace = new Map<string, number>();
+  for (const { role, namespaces } of user.grants) {
+    if (namespaces === undefined) everywhere |= ROLE_BITS[role];
+    const ids = new Set(namespaces);
+    for (const one of metadata.namespaces.filter(({ id }) => ids.has(id)))
+      byNamespace.set(one.name, (byNamespace.get(one.name) ?? 0) | ROLE_BITS[role]);
+  }
+  return { everywhere, byNamespace, refusal: undefined };
+}
+
+function only(everywhere: number, refusal?: KvError): Rights {
+  return { everywhere, byNamespace: NOWHERE, refusal };
+}
+
+function refused(message: string, hints: readonly string[] = []): Rights {
+  return only(0, new KvError('KV_FORBIDDEN', message, { hints }));
+}

@@ -1,0 +1,119 @@
+import { unreachable } from '../../stdx/unreachable.js';
+import { KvError } from '../errors.js';
+import type { ChangeOf, ClusterMetadata } from '../metadata/cluster-metadata.js';
+import { MAX_ITEMS } from '../metadata/json-reader.js';
+import { isName, NAME_RULE } from '../metadata/names.js';
+import { unknownNode } from '../metadata/unknown-node.js';
+import {
+  ADMIN_USER,
+  certsSinceOf,
+  securityOf,
+  type SecurityChange,
+  type SecurityState,
+  type User,
+} from './security-state.js';
+
+/** Every metadata snapshot holds all users. */
+const USERS_MAX = 1000;
+
+/** Applies a change of the stage, the users or the audit setting. @throws KvError KV_USAGE */
+export function changeSecurity(state: ClusterMetadata, change: SecurityChange): SecurityState {
+  const security = securityOf(state);
+  switch (change.kind) {
+    case 'set-stage':
+      return { ...security, stage: change.stage };
+    case 'set-audit':
+      return { ...security, audit: change.audit };
+    case 'put-user':
+      return putUser(security, change.user);
+    case 'delete-user': {
+      const gone = userNamed(security, change.name);
+      if (gone.name === ADMIN_USER) throw builtIn('be deleted');
+      const users = security.users.filter((user) => user !== gone);
+      return revoke({ ...security, users }, { ...change, holder: 'user' });
+    }
+    case 'revoke-certs': {
+      const nodes = state.members.map(({ name }) => name);
+      if (change.holder === 'user') userNamed(security, change.name);
+      else if (!nodes.includes(change.name)) throw unknownNode(change.name, nodes);
+      return revoke(security, change);
+    }
+    default:
+      return unreachable(change);
+  }
+}
+
+/** Revokes the certificates of the members that an entry removed: a new node may take the name. */
+export function revokeRemoved(
+  before: ClusterMetadata,
+  after: ClusterMetadata,
+  certsSince: number,
+): ClusterMetadata {
+  const earlier = new Set(
+    before.members.filter(({ state }) => state === 'removed').map(({ nodeId }) => nodeId),
+  );
+  const removed = after.members.filter(
+    ({ state, nodeId }) => state === 'removed' && !earlier.has(nodeId),
+  );
+  if (removed.length === 0) return after;
+  const security = removed.reduce(
+    (sofar, { name }) => revoke(sofar, { holder: 'node', name, certsSince }),
+    securityOf(after),
+  );
+  return { ...after, security };
+}
+
+/** @throws KvError KV_USAGE if there is no such user */
+export function userNamed<U extends Pick<User, 'name'>>(
+  { users }: { readonly users: readonly U[] },
+  name: string,
+): U {
+  checkUserName(name);
+  const user = users.find((one) => one.name === name);
+  if (user !== undefined) return user;
+  throw new KvError('KV_USAGE', `there is no user ${name}`, { hints: ['kv user list'] });
+}
+
+/** @throws KvError KV_USAGE */
+export function checkUserName(name: string): void {
+  if (!isName(name)) throw new KvError('KV_USAGE', `a user name must have ${NAME_RULE}`);
+}
+
+function putUser(security: SecurityState, user: User): SecurityState {
+  checkUserName(user.name);
+  const admin = user.grants.find(({ role }) => role === 'admin');
+  if (admin?.namespaces !== undefined)
+    throw new KvError('KV_USAGE', 'the role admin covers the whole cluster: omit --namespace');
+  if (user.name === ADMIN_USER && user.disabled) throw builtIn('be disabled');
+  if (user.name === ADMIN_USER && admin === undefined) throw builtIn('lose the role admin');
+  const others = security.users.filter(({ name }) => name !== user.name);
+  if (others.length === security.users.length) checkRoom(security, user.name);
+  return { ...security, users: [...others, user] };
+}
+
+/** Reserves a revocation for every user, so that deleting one never fails. */
+function checkRoom({ users, revocations }: SecurityState, name: string): void {
+  if (users.length >= USERS_MAX)
+    throw new KvError('KV_USAGE', `a cluster can have ${USERS_MAX} users: delete one first`);
+  const names = new Set([...users, ...revocations.user].map((one) => one.name)).add(name);
+  if (names.size > MAX_ITEMS)
+    throw new KvError(
+      'KV_USAGE',
+      `the cluster has used ${MAX_ITEMS} user names: reuse the name of a deleted user`,
+    );
+}
+
+function revoke(
+  security: SecurityState,
+  { holder, name, certsSince }: Omit<ChangeOf<'revoke-certs'>, 'kind'>,
+): SecurityState {
+  // A proposer with a slow clock must not make revoked certificates valid again.
+  const latest = Math.max(certsSince, certsSinceOf({ security }, holder, name));
+  const others = security.revocations[holder].filter((one) => one.name !== name);
+  const revoked = [...others, { name, certsSince: latest }];
+  return { ...security, revocations: { ...security.revocations, [holder]: revoked } };
+}
+
+function builtIn(what: string): KvError {
+  return new KvError('KV_USAGE', `the built-in user ${ADMIN_USER} cannot ${what}`);
+}

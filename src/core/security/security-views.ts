@@ -1,0 +1,82 @@
+import type { SecurityStage } from './security-state.js';
+
+/** A certificate authority that a node trusts. */
+export interface AuthorityReport {
+  readonly name: string;
+  /** SHA-256, as OpenSSL prints it. */
+  readonly fingerprint: string;
+  readonly expiresAtMs: number;
+  /** Inbound connections with a certificate from this authority. */
+  readonly connections: number;
+}
+
+/** Client connections from one host that stage `required` would refuse. */
+export interface AnonymousClient {
+  readonly host: string;
+  readonly tls: boolean;
+  readonly connections: number;
+}
+
+/** A node's certificates and inbound connections. */
+export interface TlsReport {
+  readonly directory: string;
+  /** Undefined if the node has no certificate. `authority` is a fingerprint. */
+  readonly certificate?: { readonly authority: string; readonly expiresAtMs: number } | undefined;
+  readonly authorities: readonly AuthorityReport[];
+  /** Why the files in `directory` were not loaded; otherwise empty. */
+  readonly loadError: string;
+  /** The listeners that other machines can reach. */
+  readonly exposed: readonly string[];
+  readonly clientConnections: number;
+  readonly anonymousConnections: number;
+  /** The hosts with the most anonymous connections. */
+  readonly anonymousClients: readonly AnonymousClient[];
+  /** Names of the peers that are connected without TLS. */
+  readonly plainPeers: readonly string[];
+}
+
+/** The security part of a node's report. */
+export interface SecurityReport extends TlsReport {
+  /** The stage that this node has applied. */
+  readonly stage: string;
+}
+
+/** A request to change the stage. */
+export interface StageOrder {
+  readonly stage: SecurityStage;
+  /** Leaves nodes that are down out of the checks. */
+  readonly skipDown: boolean;
+  /** Runs the checks without changing anything. */
+  readonly dryRun: boolean;
+}
+
+export interface StageChanged {
+  readonly epoch: number;
+  /** The nodes that were down and not checked. */
+  readonly skipped: readonly string[];
+}
+
+/** A request to revoke the certificates of a node name. */
+export interface RevokeOrder {
+  readonly name: string;
+  /** The caller's Unix time, which may be ahead of the cluster's. */
+  readonly nowMs?: number | undefined;
+}
+
+/** The calls that change how a cluster uses TLS. */
+export interface SecurityCalls {
+  setStage(order: StageOrder, timeoutMs: number): Promise<StageChanged>;
+  /** Refuses all certificates issued so far for a node name. */
+  revokeNode(
+    name: string,
+    timeoutMs: number,
+    nowMs?: RevokeOrder['nowMs'],
+  ): Promise<{ readonly epoch: number }>;
+}
+
+/** The outcome of one node's test of its peer connections. */
+export interface TlsCheck {
+  /** One sentence for each peer that the node could not reach over TLS. */
+  readonly failures: readonly string[];
+  readonly plainPeers: readonly string[];
+}

@@ -1,0 +1,123 @@
+import type { KeyObject, X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { createSecureContext } from 'node:tls';
+import { KvError } from '../../../core/errors.js';
+import type { AuthorityReport } from '../../../core/security/security-views.js';
+import { rootOf } from '../../../host/security/certificate-chain.js';
+import {
+  certificatesPem,
+  keyPem,
+  readCertificates,
+  readPrivateKey,
+} from '../../../host/security/pem-files.js';
+import { asError } from '../../../stdx/as-error.js';
+import {
+  certificateError,
+  holderOf,
+  type Holder,
+  type VerifiedCertificate,
+} from './certificate.js';
+import type { TlsFiles } from './tls-acceptor.js';
+
+/** A node's certificate files, as text and parsed. */
+export interface ReadFiles extends TlsFiles {
+  readonly trusted: readonly X509Certificate[];
+  /** The node's certificate, then any intermediate authorities. */
+  readonly chain: ReturnType<typeof readCertificates>;
+  readonly privateKey: KeyObject;
+}
+
+/** A node's certificate files, which have been checked against each other. */
+export interface NodeFiles extends ReadFiles {
+  readonly own: VerifiedCertificate;
+  readonly authorities: readonly Omit<AuthorityReport, 'connections'>[];
+}
+
+/** The node that the files in a directory must belong to. A new node may not know its cluster. */
+export interface Expected {
+  readonly directory: string;
+  readonly name: string;
+  readonly cluster: string | undefined;
+  readonly nowMs: number;
+}
+
+const CA = 'ca.crt';
+const CERT = 'node.crt';
+const KEY = 'node.key';
+/** The extended key usages serverAuth and clientAuth. */
+const NODE_USAGES = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
+
+/** Returns undefined if none of the files exists. @throws KvError KV_CONFIG_INVALID */
+export function readNodeFiles(directory: string): ReadFiles | undefined {
+  if (![CA, CERT, KEY].some((name) => existsSync(join(directory, name)))) return undefined;
+  const trusted = readCertificates(join(directory, CA));
+  const chain = readCertificates(join(directory, CERT));
+  const privateKey = readPrivateKey(join(directory, KEY));
+  const text = {
+    ca: certificatesPem(trusted),
+    cert: certificatesPem(chain),
+    key: keyPem(privateKey),
+  };
+  return { trusted, chain, privateKey, ...text };
+}
+
+/** Checks that the files belong together and to this node. @throws KvError KV_CONFIG_INVALID */
+export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles {
+  const path = (name: string): string => join(expected.directory, name);
+  const { trusted, chain, privateKey } = files;
+  const [leaf] = chain;
+  if (!leaf.checkPrivateKey(privateKey))
+    throw invalid(`${path(KEY)} is not the key of ${CERT}: install both files of one pair`);
+  const holder = checkHolder(leaf, expected);
+  const roots = new Map(
+    trusted.filter((one) => one.checkIssued(one)).map((one) => [one.fingerprint256, one]),
+  );
+  const root = rootOf(chain, trusted);
+  if (root === undefined)
+    throw invalid(`${path(CERT)} is from an authority that is not in ${CA}: add that authority`);
+  if (Date.parse(root.validTo) <= expected.nowMs)
+    throw invalid(`the authority of ${path(CERT)} has expired: issue it from a new authority`);
+  checkUsable(files, expected.directory);
+  const authorities = [...roots].map(([fingerprint, { subject, validTo }]) => ({
+    name: /^CN=(.*)$/m.exec(subject)?.[1] ?? fingerprint,
+    fingerprint,
+    expiresAtMs: Date.parse(validTo),
+  }));
+  return { own: { authority: root.fingerprint256, ...holder }, authorities, ...files };
+}
+
+function checkHolder(leaf: X509Certificate, { directory, name, cluster, nowMs }: Expected): Holder {
+  const path = join(directory, CERT);
+  const fields = leaf.toLegacyObject();
+  const wrong = (what: string): KvError => invalid(`${path}: ${what}; issue a new one`);
+  const holder = holderOf(fields);
+  if (holder === undefined) throw wrong(certificateError('BAD_SUBJECT', fields).message);
+  if (holder.kind !== 'node' || holder.name !== name)
+    throw wrong(`the certificate is for ${holder.kind} ${holder.name}, but this is node ${name}`);
+  if (cluster !== undefined && holder.cluster !== cluster)
+    throw invalid(
+      `${path} is for cluster ${holder.cluster}, not ${cluster}: issue it from an authority with that name`,
+    );
+  if (NODE_USAGES.some((usage) => fields.ext_key_usage?.includes(usage) === false))
+    throw wrong('the certificate must allow both server and client authentication');
+  if (holder.expiresMs <= nowMs) throw wrong(certificateError('CERT_HAS_EXPIRED', fields).message);
+  if (holder.issuedMs > nowMs)
+    throw invalid(
+      `${path}: ${certificateError('CERT_NOT_YET_VALID', fields).message}. Set the clock`,
+    );
+  return holder;
+}
+
+/** OpenSSL has rules of its own, such as a minimum key size. */
+function checkUsable({ ca, cert, key }: TlsFiles, directory: string): void {
+  try {
+    createSecureContext({ ca, cert, key });
+  } catch (error) {
+    throw invalid(`TLS cannot use the files in ${directory}: ${asError(error).message}`);
+  }
+}
+
+function invalid(message: string): KvError {
+  return new KvError('KV_CONFIG_INVALID', message, { hints: ['kv help cert node'] });
+}

@@ -1,0 +1,178 @@
+import { isIPv4 } from 'node:net';
+import { mergeClients } from '../../../core/security/security-summary.js';
+import type { TlsReport } from '../../../core/security/security-views.js';
+import type { Timer } from '../../../env/clock.js';
+import type { NodeEnv } from '../../../env/env.js';
+import type { LinkOptions, NodeTls, ReplaceableLink, TlsOwner } from '../../../env/tls.js';
+import type { PeerAddress } from '../../../env/transport.js';
+import type { HostPort } from '../../../host/host-port.js';
+import { formatAddress } from '../../../stdx/address.js';
+import { assert } from '../../../stdx/assert.js';
+import type { EventSink } from '../../services.js';
+import { PeerGate } from './peer-gate.js';
+import type { TlsFiles, TlsSource } from './tls-acceptor.js';
+import { TlsDirectory, type TlsDirectoryParts } from './tls-directory.js';
+import type { Inbound } from './tls-inbound.js';
+import { Refusals } from './tls-refusals.js';
+
+/** Where a node's certificates are, and whose they must be. */
+export interface TlsSettings extends Pick<TlsDirectoryParts, 'path' | 'isExplicit' | 'name'> {
+  /** The name given for a new cluster, if any. */
+  readonly cluster: string | undefined;
+}
+
+interface Port {
+  connections(): readonly Inbound[];
+}
+
+/** A node's listeners and the addresses that they are bound to. */
+export interface Ports {
+  readonly client: Port;
+  readonly peers: Port & Pick<NodeTls, 'link'>;
+  readonly http: Port;
+  /** The client and peer addresses. The HTTP port gives no access to the data. */
+  readonly bound: readonly HostPort[];
+}
+
+type SecurityEnv = Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'audit'>;
+
+const RELOAD_MS = 10_000;
+/** Bounds the size of a report. */
+const MOST_LISTED = 32;
+
+/** TLS on a node's three ports: its files, their reload, and the connections that rely on them. */
+export class PortSecurity implements NodeTls {
+  readonly directory: TlsDirectory;
+  readonly refusals: Refusals;
+  readonly gate: PeerGate;
+  readonly #env: SecurityEnv;
+  #owner: TlsOwner | undefined;
+  #ports: Ports | undefined;
+  #timer: Timer | undefined;
+
+  /** @throws KvError KV_CONFIG_INVALID if the files are unusable */
+  constructor(settings: TlsSettings, env: SecurityEnv) {
+    const events: EventSink = {
+      emit: (event) => {
+        if (this.#owner === undefined) env.log.warn(event.message);
+        else this.#owner.emit(event);
+      },
+    };
+    const cluster = (): string | undefined => this.#owner?.rules.cluster() ?? settings.cluster;
+    const directory = new TlsDirectory({ ...settings, cluster, events, clock: env.clock });
+    this.#env = env;
+    this.directory = directory;
+    this.refusals = new Refusals(env, events);
+    this.gate = new PeerGate({
+      directory,
+      refusals: this.refusals,
+      rules: () => this.#owner?.rules,
+    });
+    env.metrics.gaugesFrom(
+      {
+        name: 'kv_tls_expiry_timestamp_seconds',
+        help: "When the node's certificate and the first of its trusted authorities expire.",
+        label: 'certificate',
+      },
+      () => expiries(directory),
+    );
+  }
+
+  /** Returns what a listener needs to accept TLS. */
+  listener(name: Parameters<Refusals['add']>[0]): {
+    readonly tls: TlsSource;
+    readonly handshakeFailed: (host: string, why: string) => void;
+  } {
+    return {
+      tls: name === 'client' ? { current: () => this.#filesForClient() } : this.directory,
+      handshakeFailed: (host, why) => this.refusals.add(name, host, `no TLS 1.3 handshake: ${why}`),
+    };
+  }
+
+  /** Watches the files and the connections of these ports until `stop`. */
+  start(ports: Ports): void {
+    this.#ports = ports;
+    this.#timer = this.#env.clock.after(RELOAD_MS, () => {
+      this.reload();
+      this.start(ports);
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  attach(owner: TlsOwner): void {
+    this.#owner = owner;
+    this.directory.verify();
+  }
+
+  generation(): number {
+    return this.directory.generation();
+  }
+
+  reload(): void {
+    this.directory.reload();
+    this.#owner?.filesRead();
+  }
+
+  link(address: PeerAddress, options: LinkOptions): ReplaceableLink {
+    assert(!options.tls || this.generation() > 0, 'a TLS link has a certificate');
+    return this.#started().peers.link(address, options);
+  }
+
+  closeUntrusted(): void {
+    const { client, peers, http } = this.#started();
+    for (const inbound of peers.connections())
+      if (!this.gate.trusts(inbound.certificate)) inbound.end();
+    for (const inbound of [...client.connections(), ...http.connections()])
+      if (inbound.certificate && this.directory.hasLapsed(inbound.certificate)) inbound.end();
+  }
+
+  report(): TlsReport {
+    const { client, peers, http, bound } = this.#started();
+    const files = this.directory.current();
+    const clients = client.connections();
+    const all = [...clients, ...peers.connections(), ...http.connections()];
+    const anonymous = clients.filter(({ auth }) => auth === 'none');
+    const hosts = mergeClients(anonymous.map(({ host, tls }) => ({ host, tls, connections: 1 })));
+    return {
+      directory: this.directory.path,
+      certificate: files && { authority: files.own.authority, expiresAtMs: files.own.expiresMs },
+      authorities: (files?.authorities ?? []).slice(0, MOST_LISTED).map((one) => ({
+        ...one,
+        connections: all.filter((each) => each.certificate?.authority === one.fingerprint).length,
+      })),
+      loadError: this.directory.loadError(),
+      exposed: bound.filter(({ host }) => !isLoopback(host)).map(formatAddress),
+      clientConnections: clients.length,
+      anonymousConnections: anonymous.length,
+      anonymousClients: hosts.slice(0, MOST_LISTED),
+      plainPeers: this.gate.plainPeers(peers.connections()).slice(0, MOST_LISTED),
+    };
+  }
+
+  /** An operator who has just installed the first certificate need not wait for the next reload. */
+  #filesForClient(): TlsFiles | undefined {
+    if (this.generation() === 0 && this.directory.loadError() === '') this.directory.reload();
+    return this.directory.current();
+  }
+
+  #started(): Ports {
+    assert(this.#ports !== undefined, 'the ports open before the node starts');
+    return this.#ports;
+  }
+}
+
+function isLoopback(host: string): boolean {
+  return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
+}
+
+function expiries(directory: TlsDirectory): Map<string, number> {
+  const files = directory.current();
+  if (files === undefined) return new Map();
+  return new Map([
+    ['node', files.own.expiresMs / 1000],
+    ['authority', Math.min(...files.authorities.map(({ expiresAtMs }) => expiresAtMs)) / 1000],
+  ]);
+}

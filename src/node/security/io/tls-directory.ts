@@ -1,0 +1,108 @@
+import { resolve } from 'node:path';
+import { KvError } from '../../../core/errors.js';
+import type { Clock } from '../../../env/clock.js';
+import type { EventSink } from '../../services.js';
+import type { VerifiedCertificate } from './certificate.js';
+import {
+  checkNodeFiles,
+  readNodeFiles,
+  type Expected,
+  type NodeFiles,
+} from './node-certificates.js';
+import type { TlsSource } from './tls-acceptor.js';
+
+export interface TlsDirectoryParts {
+  readonly path: string;
+  /** The operator named the directory, so it is a mistake if it is empty. */
+  readonly isExplicit: boolean;
+  readonly name: string;
+  readonly cluster: () => string | undefined;
+  readonly clock: Clock;
+  readonly events: EventSink;
+}
+
+/** Holds the last usable set of files from `--tls-dir`. */
+export class TlsDirectory implements TlsSource {
+  readonly path: string;
+  readonly #parts: TlsDirectoryParts;
+  /** Fingerprints of the authorities that a reload has removed. */
+  readonly #removed = new Set<string>();
+  #files: NodeFiles | undefined;
+  #generation = 0;
+  #loadError = '';
+
+  /** @throws KvError KV_CONFIG_INVALID if the files are unusable */
+  constructor(parts: TlsDirectoryParts) {
+    this.path = resolve(parts.path);
+    this.#parts = parts;
+    this.#load();
+  }
+
+  current(): NodeFiles | undefined {
+    return this.#files;
+  }
+
+  /** Counts the sets loaded so far. */
+  generation(): number {
+    return this.#generation;
+  }
+
+  /** Why the last reload failed; empty if it did not. */
+  loadError(): string {
+    return this.#loadError;
+  }
+
+  /** Whether a certificate has expired or lost its authority since it was verified. */
+  hasLapsed({ authority, expiresMs }: VerifiedCertificate): boolean {
+    return this.#removed.has(authority) || expiresMs < this.#parts.clock.wallMs();
+  }
+
+  /** Checks the loaded set again, once the cluster is known. @throws KvError KV_CONFIG_INVALID */
+  verify(): void {
+    if (this.#files !== undefined) checkNodeFiles(this.#files, this.#expected());
+  }
+
+  /** Loads the files if they have changed. If they are unusable, keeps the old set and says so once. */
+  reload(): void {
+    const { events } = this.#parts;
+    try {
+      const loaded = this.#load();
+      this.#loadError = '';
+      if (loaded === undefined) return;
+      const until = new Date(loaded.own.expiresMs).toISOString().slice(0, 10);
+      const message = `loaded the certificates in ${this.path}, valid until ${until}`;
+      events.emit({ kind: 'transport', severity: 'info', message });
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      if (error.message === this.#loadError) return;
+      this.#loadError = error.message;
+      const message = `certificates not loaded: ${error.message}`;
+      events.emit({ kind: 'transport', severity: 'warn', message });
+    }
+  }
+
+  /** Returns the new set, or undefined if nothing has changed. */
+  #load(): NodeFiles | undefined {
+    const old = this.#files;
+    const read = readNodeFiles(this.path);
+    if (read === undefined) {
+      if (old === undefined && !this.#parts.isExplicit) return undefined;
+      throw new KvError(
+        'KV_CONFIG_INVALID',
+        `cannot find ca.crt, node.crt and node.key in ${this.path}: copy them there`,
+        { hints: ['kv help cert node'] },
+      );
+    }
+    if (read.ca === old?.ca && read.cert === old.cert && read.key === old.key) return undefined;
+    this.#files = checkNodeFiles(read, this.#expected());
+    this.#generation += 1;
+    for (const { fingerprint } of old?.authorities ?? []) this.#removed.add(fingerprint);
+    for (const { fingerprint } of this.#files.authorities) this.#removed.delete(fingerprint);
+    return this.#files;
+  }
+
+  #expected(): Expected {
+    const { name, cluster, clock } = this.#parts;
+    return { directory: this.path, name, cluster: cluster(), nowMs: clock.wallMs() };
+  }
+}

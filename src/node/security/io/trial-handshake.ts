@@ -1,0 +1,32 @@
+import { once } from 'node:events';
+import { Duplex, PassThrough } from 'node:stream';
+import { connect, createServer, type TLSSocket } from 'node:tls';
+import type { TlsFiles } from './tls-acceptor.js';
+
+const HANDSHAKE_MS = 30_000;
+
+/**
+ * Uses a certificate at both ends of a handshake in memory, and returns OpenSSL's objection to it,
+ * if any. Only a handshake applies all of an authority's limits, such as its name constraints.
+ */
+export async function trialHandshake(
+  files: TlsFiles,
+  kind: 'node' | 'user',
+): Promise<string | undefined> {
+  const options = { minVersion: 'TLSv1.3', rejectUnauthorized: false, ...files } as const;
+  const server = createServer({ requestCert: true, ...options });
+  const [up, down] = [new PassThrough(), new PassThrough()];
+  const socket = Duplex.from({ readable: down, writable: up });
+  const client = connect({ socket, checkServerIdentity: () => undefined, ...options });
+  const signal = AbortSignal.timeout(HANDSHAKE_MS);
+  const ends = Promise.all([
+    once(server, 'secureConnection', { signal }) as Promise<[TLSSocket]>,
+    once(client, 'secureConnect', { signal }),
+  ]);
+  server.emit('connection', Duplex.from({ readable: up, writable: down }));
+  // Neither end holds anything of the system, so neither needs to be closed.
+  const [[accepted]] = await ends;
+  const verifiers = kind === 'node' ? [accepted, client] : [accepted];
+  const objection = verifiers.find(({ authorized }) => !authorized)?.authorizationError;
+  return objection === undefined ? undefined : String(objection);
+}

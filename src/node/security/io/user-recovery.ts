@@ -1,0 +1,170 @@
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { open, readFile, rename, rm, stat, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isErrorCode, KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import { JsonReader } from '../../../core/metadata/json-reader.js';
+import { readPasswordHash } from '../../../core/security/security-json.js';
+import type { PasswordHash } from '../../../core/security/security-state.js';
+import type { Logger } from '../../../env/log.js';
+import { asError } from '../../../stdx/as-error.js';
+import { IDENTITY_FILE } from '../../identity/identity-file.js';
+import { asKvError } from '../../io/process/as-kv-error.js';
+import type { UserAdmin } from '../user-admin.js';
+
+/**
+ * Resets a password without a login. The proof of authority is write access to a node's data
+ * directory: the command leaves a request there, and the running node proposes it and answers.
+ */
+
+const REQUEST_FILE = 'recover-user.json';
+const ANSWER_FILE = 'recover-user.answer.json';
+const NODE_POLL_MS = 1_000;
+const ANSWER_POLL_MS = 100;
+
+interface Recovery {
+  readonly name: string;
+  readonly password: PasswordHash;
+}
+
+interface RecoveryParts {
+  readonly dataDir: string;
+  readonly users: Pick<UserAdmin, 'change'>;
+  readonly log: Logger;
+}
+
+/** Serves the requests that appear in the data directory, until `signal` aborts. */
+export function serveRecoveries(parts: RecoveryParts, signal: AbortSignal): void {
+  let isServing = false;
+  let lastProblem = '';
+  const timer = setInterval(() => {
+    if (isServing) return;
+    isServing = true;
+    serveRequest(parts)
+      .catch((error: unknown) => {
+        const problem = `cannot serve ${REQUEST_FILE}: ${asError(error).message}`;
+        if (problem !== lastProblem) parts.log.warn(problem);
+        lastProblem = problem;
+      })
+      .finally(() => {
+        isServing = false;
+      });
+  }, NODE_POLL_MS).unref();
+  signal.addEventListener('abort', () => clearInterval(timer));
+}
+
+async function serveRequest({ dataDir, users, log }: RecoveryParts): Promise<void> {
+  const path = join(dataDir, REQUEST_FILE);
+  const bytes = await readIfPresent(path);
+  if (bytes === undefined) return;
+  // This fails if the command has withdrawn the request, so only one of the two takes it.
+  await unlink(path);
+  const request = JsonReader.parse(bytes, 'it').object(['id', 'untilMs', 'name', 'password']);
+  // A command that was killed must not reset a password when the node starts, days later.
+  if (request.untilMs.count() < Date.now()) throw new KvError('KV_USAGE', 'it has expired');
+  const recovery = { name: request.name.text(), password: readPasswordHash(request.password) };
+  const answer = await users.change({ action: 'recover', ...recovery }, LIMITS.requestMs).then(
+    ({ epoch }) => {
+      log.warn(`the password of user ${recovery.name} was reset through the data directory`);
+      return { epoch };
+    },
+    (error: unknown) => {
+      const { code, message, outcome } = asKvError(error);
+      return { code, message, outcome };
+    },
+  );
+  await publish(dataDir, ANSWER_FILE, { id: request.id.text(), ...answer });
+}
+
+/** @throws KvError KV_DATA_DIR_UNUSABLE unless this is a node's data directory */
+export function checkDataDir(dataDir: string): void {
+  if (existsSync(join(dataDir, IDENTITY_FILE))) return;
+  throw new KvError(
+    'KV_DATA_DIR_UNUSABLE',
+    `found no ${IDENTITY_FILE} in ${dataDir}: pass a running node's --data-dir, as its owner or root`,
+  );
+}
+
+/**
+ * Asks the node that runs in a data directory to reset a password. Resolves to the new epoch.
+ * @throws KvError from the node, or KV_DATA_DIR_UNUSABLE, KV_UNREACHABLE, KV_ANSWER_LOST
+ */
+export async function requestRecovery(
+  dataDir: string,
+  recovery: Recovery,
+  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal },
+): Promise<number> {
+  const id = randomUUID();
+  const untilMs = Math.ceil(Date.now() + timeoutMs);
+  try {
+    await publish(dataDir, REQUEST_FILE, { id, untilMs, ...recovery });
+    while (Date.now() < untilMs && !signal.aborted) {
+      await sleep(ANSWER_POLL_MS);
+      const bytes = await readIfPresent(join(dataDir, ANSWER_FILE));
+      const answer = bytes && JsonReader.parse(bytes, ANSWER_FILE);
+      if (answer?.field('id').text() !== id) continue;
+      await rm(join(dataDir, ANSWER_FILE), { force: true });
+      return epochIn(answer);
+    }
+    throw await withdraw(dataDir);
+  } catch (cause) {
+    if (cause instanceof KvError) throw cause;
+    const message = `cannot use ${dataDir} (${asError(cause).message}): run this as its owner or root`;
+    throw new KvError('KV_DATA_DIR_UNUSABLE', message, { cause });
+  }
+}
+
+/** @throws KvError the node's refusal */
+function epochIn(answer: JsonReader): number {
+  const code = answer.field('code').optional((item) => item.text());
+  if (code === undefined) return answer.field('epoch').count();
+  throw new KvError(isErrorCode(code) ? code : 'KV_INTERNAL', answer.field('message').text(), {
+    outcome: answer.field('outcome').oneOf(['applied', 'not_applied', 'unknown'] as const),
+  });
+}
+
+/** Takes back an unanswered request, and returns the error to report. */
+async function withdraw(dataDir: string): Promise<KvError> {
+  try {
+    await unlink(join(dataDir, REQUEST_FILE));
+  } catch (error) {
+    if (!isMissing(error)) throw error;
+    const message = 'the node took the request but has not answered: try the new password';
+    return new KvError('KV_ANSWER_LOST', message, { outcome: 'unknown' });
+  }
+  return new KvError(
+    'KV_UNREACHABLE',
+    `no node took the request in ${dataDir}: start the node with this version of kv, then try again`,
+    { hints: ['kv help node start'] },
+  );
+}
+
+/** Makes a private file appear at once. If root writes it, the node's account still gets to read it. */
+async function publish(dataDir: string, name: string, contents: object): Promise<void> {
+  const { uid, gid } = await stat(join(dataDir, IDENTITY_FILE));
+  const temporary = join(dataDir, `${name}.${randomUUID()}`);
+  const file = await open(temporary, 'wx', 0o600);
+  try {
+    if (process.getuid?.() === 0) await file.chown(uid, gid);
+    await file.writeFile(JSON.stringify(contents));
+    await rename(temporary, join(dataDir, name));
+  } finally {
+    await file.close();
+    await rm(temporary, { force: true });
+  }
+}
+
+async function readIfPresent(path: string): Promise<Uint8Array | undefined> {
+  try {
+    return await readFile(path);
+  } catch (error) {
+    if (isMissing(error)) return undefined;
+    throw error;
+  }
+}
+
+function isMissing(error: unknown): boolean {
+  return error instanceof Error && 'code' in error && error.code === 'ENOENT';
+}

@@ -1,0 +1,95 @@
+import { KvError } from '../../core/errors.js';
+import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import { stageOf, type SecurityStage } from '../../core/security/security-state.js';
+import type { SecurityReport } from '../../core/security/security-views.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { NodeTls } from '../../env/tls.js';
+import type { Transport } from '../../env/transport.js';
+import type { EventSink } from '../services.js';
+import { peerRules } from './peer-rules.js';
+import { SwitchingLink } from './switching-link.js';
+
+export interface PeerSecurityParts {
+  readonly env: Pick<NodeEnv, 'clock' | 'transport' | 'tls'>;
+  readonly events: EventSink;
+  readonly metadata: () => ClusterMetadata | undefined;
+  /** False for a node that has yet to create or join its cluster. */
+  readonly isMember: boolean;
+}
+
+/** Makes a node's peer connections follow the stage and the revocations in the metadata log. */
+export class PeerSecurity {
+  /** The transport for all of the node's services. */
+  readonly transport: Transport;
+  readonly #parts: PeerSecurityParts;
+  readonly #links = new Set<SwitchingLink>();
+  #isMember: boolean;
+
+  constructor(parts: PeerSecurityParts) {
+    const { tls, transport } = parts.env;
+    this.#parts = parts;
+    this.#isMember = parts.isMember;
+    this.transport = tls === undefined ? transport : this.#switching(tls);
+  }
+
+  /** Call when the node has entered its cluster, and after each later entry of the log. */
+  applied(): void {
+    this.#isMember = true;
+    this.#follow();
+  }
+
+  report(): SecurityReport | undefined {
+    const { tls } = this.#parts.env;
+    return tls && { stage: this.#stage(), ...tls.report() };
+  }
+
+  #stage(): SecurityStage {
+    // A joining node replays the log from its start, so the stage in it may be long out of date.
+    if (!this.#isMember && this.#parts.env.tls?.generation() !== 0) return 'required';
+    return stageOf(this.#parts.metadata());
+  }
+
+  #follow(): void {
+    this.#parts.env.tls?.closeUntrusted();
+    for (const link of this.#links) link.follow();
+  }
+
+  #switching(tls: NodeTls): Transport {
+    const { clock, transport } = this.#parts.env;
+    return {
+      start: (handler, hello) => {
+        this.#attach(tls);
+        transport.start(handler, hello);
+      },
+      link: (address) => {
+        const link = new SwitchingLink(address, {
+          clock,
+          tls,
+          stage: () => this.#stage(),
+          closed: (closed) => this.#links.delete(closed),
+        });
+        this.#links.add(link);
+        return link;
+      },
+      close: () => {
+        for (const link of this.#links) link.close();
+        return transport.close();
+      },
+    };
+  }
+
+  #attach(tls: NodeTls): void {
+    const { events, metadata } = this.#parts;
+    if (this.#stage() !== 'off' && tls.generation() === 0)
+      throw new KvError(
+        'KV_CONFIG_INVALID',
+        `the cluster uses TLS, but ${tls.report().directory} holds no certificate: install one, or pass --tls-dir`,
+        { hints: ['kv help cert node'] },
+      );
+    tls.attach({
+      rules: peerRules(metadata, () => this.#stage()),
+      emit: (event) => events.emit(event),
+      filesRead: () => this.#follow(),
+    });
+  }
+}
