@@ -1,6 +1,6 @@
 /**
  * Layer rules: which layers may import each other, and where each package may be used. See
- * docs/architecture.md.
+ * docs/internals/architecture.md.
  *
  * Imports go one way: stdx < core < env < procedures (the node services) < {io, sim, restore} <
  * {cli, commands}. The host, client and tui layers are independent of the node.

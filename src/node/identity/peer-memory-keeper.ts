@@ -153,7 +153,7 @@ export class PeerMemoryKeeper {
   }
 }
 
-/** Key prefix in `meta/`; see docs/storage-format.md. */
+/** Key prefix in `meta/`; see docs/internals/storage-format.md. */
 const PEER = 0x70;
 const FORMAT = 1;
 

@@ -20,7 +20,7 @@ export interface AddressStore {
 
 /** Maximum number of addresses kept per node. */
 const ADDRESSES_MAX = 8;
-/** Key prefix in `meta/`; see docs/storage-format.md. */
+/** Key prefix in `meta/`; see docs/internals/storage-format.md. */
 const PREFIX = 0x6e;
 
 /**

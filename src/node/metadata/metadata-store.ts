@@ -21,7 +21,7 @@ import type { BatchOperation, Storage } from '../../env/storage.js';
 import { writeU48be } from '../../stdx/bytes.js';
 import { putSealed, unsealed } from './sealed-record.js';
 
-/** Key prefixes in `meta/`; see docs/storage-format.md. */
+/** Key prefixes in `meta/`; see docs/internals/storage-format.md. */
 const SNAPSHOT = 0x73;
 const ENTRY = 0x65;
 const ACCEPTOR = 0x61;

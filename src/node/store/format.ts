@@ -4,7 +4,7 @@ import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 
 /** The file that names the format of a data directory. */
 export const FORMAT_FILE = 'FORMAT';
-/** The current format, described in docs/storage-format.md. */
+/** The current format, described in docs/internals/storage-format.md. */
 export const DATA_FORMAT_NUMBER = 2;
 const DATA_FORMAT = `kv-data ${DATA_FORMAT_NUMBER}\n`;
 /**

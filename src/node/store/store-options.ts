@@ -2,7 +2,7 @@ import type { StorageOptions } from '../../env/storage.js';
 
 /**
  * Tuning for the store's ordered map. A large write buffer reduces write amplification, and small
- * tables keep each table write short (docs/adr/0014 has measurements). The buffer uses memory only
+ * tables keep each table write short (docs/internals/adr/0014 has measurements). The buffer uses memory only
  * while there are writes.
  */
 export const STORE_OPTIONS: StorageOptions = {

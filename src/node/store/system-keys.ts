@@ -11,7 +11,7 @@ export const SYSTEM_KEYS = {
   lt: Uint8Array.of(PREFIX + 1),
 } as const;
 
-/** System keys have the form `m | kind`. See docs/storage-format.md. */
+/** System keys have the form `m | kind`. See docs/internals/storage-format.md. */
 export const WRITER_KEY = Uint8Array.of(PREFIX, 0x77);
 export const CEILING_KEY = Uint8Array.of(PREFIX, 0x63);
 /** The expiry watermark, in Unix ms. */

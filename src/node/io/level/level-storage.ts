@@ -51,7 +51,7 @@ interface Opened {
 
 /**
  * Implements Storage on LevelDB, which writes, merges and compacts the tables. Reads never reach
- * it: `LevelReader` serves them (see docs/adr/0023-we-read-the-tables-ourselves.md).
+ * it: `LevelReader` serves them (see docs/internals/adr/0023-we-read-the-tables-ourselves.md).
  */
 export class LevelStorage implements Storage {
   readonly #path: string;

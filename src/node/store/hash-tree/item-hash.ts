@@ -37,7 +37,7 @@ export function itemHash(dataKey: Uint8Array, record: RecordHead): Hash64 {
   // Different sibling sets can share both version and expiry.
   const expiring = expiresAtMs !== undefined && !isSetRecord(record);
   input[0] = expiring ? EXPIRING : PLAIN;
-  // In this record format the expiry follows the version (docs/storage-format.md).
+  // In this record format the expiry follows the version (docs/internals/storage-format.md).
   const copied = expiring ? VERSION_BYTES + EXPIRY_BYTES : VERSION_BYTES;
   for (let i = 0; i < copied; i++) input[1 + i] = header[VERSION_AT + i] ?? 0;
   if (!expiring) {

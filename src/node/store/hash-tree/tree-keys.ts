@@ -20,7 +20,7 @@ const PAGE = 0x70;
 const STATE = 0x73;
 const UNKNOWN = 0x75;
 
-/** The key of the tree state, `g | s`. See docs/storage-format.md. */
+/** The key of the tree state, `g | s`. See docs/internals/storage-format.md. */
 export const STATE_KEY = Uint8Array.of(PREFIX, STATE);
 
 /** The key of the position of the search for large slots, `g | f`. */

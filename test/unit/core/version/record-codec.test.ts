@@ -6,7 +6,7 @@ import { toHex, utf8Encode } from '../../../../src/stdx/bytes.js';
 const key = encodeDataKey({ namespace: 1, token: 0x99426228, key: utf8Encode('user:1042') });
 const version = { ms: 0x0198_1b2c_3d4e, logical: 7, writerHi: 0xdeadbeef, writerLo: 0x01020304 };
 
-// These bytes appear in docs/storage-format.md. Changing them changes the format.
+// These bytes appear in docs/internals/storage-format.md. Changing them changes the format.
 it('a data key and its records have the documented bytes', () => {
   expect(toHex(key)).toBe('64' + '00000001' + '99426228' + '757365723a31303432');
   const content = { version, tombstone: false, value: utf8Encode('hi') };
