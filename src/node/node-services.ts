@@ -1,5 +1,4 @@
 import { LIMITS } from '../core/limits.js';
-import type { ClientLoad } from '../core/repair/repair-messages.js';
 import type { NodeDetailView } from '../core/views/node-views.js';
 import { AdminForwarder } from './admin/admin-forwarder.js';
 import { AdminService } from './admin/admin-service.js';
@@ -72,13 +71,14 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const data = wireData(foundation, { ...parts, recovery, peerMemory: peerMemory.memory }, budget);
   const { replica, coordinator, hints, serial, heal } = data;
   const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
-  const clients = (): ClientLoad => watch.load();
-  const common = { ...parts, ...foundation, serial, recovery, heal, clients };
+  const common = { ...parts, ...foundation, serial, recovery, heal, clients: () => watch.load() };
   const scans = new ScanReplica(common);
   const repair = wireRepair({ ...common, ...repairingOf(data), ...boot, scans });
   const report = reporter({
     ...common,
-    ...{ nodeId, boot: boot.boot, hints },
+    nodeId,
+    boot: boot.boot,
+    hints,
     repairs: () => repair.cycle.report(),
     damage: () => keeping.damage(),
     scrub: () => keeping.scrubber.report(),

@@ -46,7 +46,9 @@ export async function openNode(
     await disk.start();
     const refuses = disk.refuse.bind(disk);
     const { store, hashTree } = await openStore({
-      ...{ env, readiness, refuses },
+      env,
+      readiness,
+      refuses,
       options: { ...(options.storage ?? STORE_OPTIONS), reserveBytes },
       cacheBytes: options.cacheBytes,
       treeCacheBytes: options.treeCacheBytes,

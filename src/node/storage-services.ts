@@ -98,7 +98,12 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
   });
   const pinned = watchPinned(parts);
   const admin = new StorageAdmin({
-    ...{ ...parts, node, clock: env.clock, scrubber, jobs, pinned },
+    ...parts,
+    node,
+    clock: env.clock,
+    scrubber,
+    jobs,
+    pinned,
     repairedAtMs: ({ namespace, runs }) => repair.times.oldest(namespace, runs),
     recovery: () => repair.cycle.report().recovery,
   });

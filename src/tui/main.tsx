@@ -118,7 +118,7 @@ function draw(
   const onStrokes = dashboard.strokes;
   const onFrame = (lines: readonly string[]): void => terminal.writer.show(lines);
   const theme = themeOf(options);
-  return render(<App {...{ store, theme, onStrokes, onFrame }} />, {
+  return render(<App store={store} theme={theme} onStrokes={onStrokes} onFrame={onFrame} />, {
     stdin: options.stdin,
     stdout: inkOutput(() => terminal.size().columns),
     stderr: options.stderr,

@@ -36,13 +36,25 @@ export const STORED_FIELDS: ReadonlySet<string> = new Set([
 /** Adds the fields that other commands print only for information. */
 export const RECORD_FIELDS: ReadonlySet<string> = new Set([
   ...STORED_FIELDS,
-  ...['found', 'version', 'context', 'writtenAt', 'sizeBytes', 'coordinator', 'tookMs', 'trace'],
-  ...['acks', 'warnings'],
+  'found',
+  'version',
+  'context',
+  'writtenAt',
+  'sizeBytes',
+  'coordinator',
+  'tookMs',
+  'trace',
+  'acks',
+  'warnings',
 ]);
 
 const SIBLING_FIELDS: ReadonlySet<string> = new Set([
-  ...['value', 'valueEncoding', 'expiresAt', 'ttl'],
-  ...['version', 'writtenAt'],
+  'value',
+  'valueEncoding',
+  'expiresAt',
+  'ttl',
+  'version',
+  'writtenAt',
 ]);
 
 const TIME =

@@ -24,8 +24,11 @@ export abstract class NodeChangeCommand extends TopologyCommand {
           ? [change.host, hostText(change.host, namesOnHost(asked.described, change.host))]
           : [change.node, change.node];
       const wish = {
-        ...{ change, checks: flags.checks, stage: flags.stage },
-        ...{ dryRun: flags['dry-run'], detach: flags.detach },
+        change,
+        checks: flags.checks,
+        stage: flags.stage,
+        dryRun: flags['dry-run'],
+        detach: flags.detach,
         confirm: () =>
           confirmByName({
             name: change.action === 'forget' ? asked.described.cluster : name,

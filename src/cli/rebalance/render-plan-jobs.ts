@@ -44,7 +44,8 @@ function planRow(plan: PlanView, preview: TopologyView['preview']): JobRow {
     kind: 'plan',
     state: plan.paused ? 'paused' : 'running',
     step: plan.step,
-    ...{ ranges, rangesDone },
+    ranges,
+    rangesDone,
     about: changesText(plan.changes),
     node: plan.driver,
   };

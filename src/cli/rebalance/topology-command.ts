@@ -139,7 +139,9 @@ export abstract class TopologyCommand extends ClientCommand {
   protected async follow(asked: Described, plan: PlanSummary, signal: AbortSignal): Promise<void> {
     const asker = new MemberAsker(asked.client, asked.described);
     const teller = new PlanProgressPrinter({
-      ...{ format: this.format, quiet: this.quiet, look: () => this.noteLook },
+      format: this.format,
+      quiet: this.quiet,
+      look: () => this.noteLook,
       output: this.output,
     });
     this.#followed = jobOf(plan);

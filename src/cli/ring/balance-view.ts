@@ -99,15 +99,23 @@ export function balanceOf(parts: BalanceParts): Balance {
     const vnodes = vnodesOf(now, nodeId);
     const vnodesNext = next === undefined ? 0 : vnodesOf(next, nodeId);
     return {
-      ...{ node: name, state: parts.stateOf(nodeId), becomes: parts.becomes(name) },
-      ...{ dc, rack, vnodes },
-      ...{ primary: shares.primary, holds: shares.holds },
+      node: name,
+      state: parts.stateOf(nodeId),
+      becomes: parts.becomes(name),
+      dc,
+      rack,
+      vnodes,
+      primary: shares.primary,
+      holds: shares.holds,
       overMean: overMean(shares.holds, vnodes === 0 ? undefined : mean),
       loadBytes: parts.loadOf(nodeId),
       next: next && {
-        ...{ vnodes: vnodesNext, primary: shares.primaryNext, holds: shares.holdsNext },
+        vnodes: vnodesNext,
+        primary: shares.primaryNext,
+        holds: shares.holdsNext,
         overMean: overMean(shares.holdsNext, vnodesNext === 0 ? undefined : meanNext),
-        ...{ gains, loses },
+        gains,
+        loses,
       },
     };
   });
@@ -136,7 +144,8 @@ function groupsOf(
     const isIn = (one: LayoutMember): boolean =>
       one.dc === dc && (rack === undefined || one.rack === rack);
     return {
-      ...{ dc, rack },
+      dc,
+      rack,
       now: evennessOf(now, isIn),
       next: next && evennessOf(next, isIn),
     };

@@ -57,7 +57,8 @@ export function diffView(picture: RingPicture, namespace: string | undefined): D
   return {
     frame,
     moves: movesOf(ring.pieces, {
-      ...{ nameOf: ring.nameOf, bytes: bytesIn(picture, ring) },
+      nameOf: ring.nameOf,
+      bytes: bytesIn(picture, ring),
       bytesPerSecond: picture.streamBytesPerSecond,
     }),
     otherNamespaces: names.filter(

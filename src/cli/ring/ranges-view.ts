@@ -85,7 +85,9 @@ export function rangesView(picture: RingPicture, query: RangesQuery): RangesView
       const names = (ids: readonly NodeId[]): readonly string[] => ids.map(nameOf);
       const { start, end, share, now, next } = piece;
       return {
-        ...{ start, end, share },
+        start,
+        end,
+        share,
         replicas: names(now),
         kind: nodeId === undefined ? undefined : kindOf(nodeId, now),
         next: isPending
@@ -128,7 +130,8 @@ function heldBy(
     some.reduce((sum, { share }) => sum + share, 0);
   const [primary, replica] = [of('primary'), of('replica')];
   return {
-    ...{ primary: primary.length, replica: replica.length },
+    primary: primary.length,
+    replica: replica.length,
     primaryShare: shareOf(primary),
     share: shareOf(primary) + shareOf(replica),
   };

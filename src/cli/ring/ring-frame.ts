@@ -81,8 +81,11 @@ function frameOf(
 ): Omit<RingFrame, 'pending'> {
   const ring = ringOf(now);
   return {
-    ...{ viewedFrom, epoch },
-    ...{ hash: ring.hash, nodes: ring.members.length, vnodes: ring.size },
+    viewedFrom,
+    epoch,
+    hash: ring.hash,
+    nodes: ring.members.length,
+    vnodes: ring.size,
     namespace: namespace.name,
     copies: effectiveReplication(now, namespace),
   };
@@ -100,7 +103,8 @@ function pendingFrame(
     step: plan?.step,
     paused: plan?.paused === true,
     changes,
-    ...{ hash, vnodes: size },
+    hash,
+    vnodes: size,
     copies: effectiveReplication(layout, namespaceIn(layout, namespace)),
   };
 }

@@ -57,7 +57,9 @@ export function ringPicture({ described, namespaces, status }: RingAnswers): Rin
   const layout = stateAfter(now, planned);
   const nodes = new Map(status.nodes.map((node) => [node.nodeId, node]));
   return {
-    ...{ cluster: status.cluster, viewedFrom: status.viewedFrom, atMs: status.atMs },
+    cluster: status.cluster,
+    viewedFrom: status.viewedFrom,
+    atMs: status.atMs,
     epoch: described.epoch,
     now,
     streamBytesPerSecond: status.streamBytesPerSecond,

@@ -59,7 +59,9 @@ export function simulateView(picture: RingPicture, trial: Trial): SimulateView {
     add,
     remove: trial.remove,
     ...balanceOf({
-      ...{ pieces, now: base, next },
+      pieces,
+      now: base,
+      next,
       stateOf: (nodeId) => (isNew(nodeId) ? 'joining' : picture.stateOf(nodeId)),
       becomes: (name) => {
         if (isNew(name)) return 'joining';
@@ -68,7 +70,8 @@ export function simulateView(picture: RingPicture, trial: Trial): SimulateView {
       loadOf: picture.loadOf,
     }),
     moves: movesOf(pieces, {
-      ...{ nameOf: nameIn(next), bytes: bytesIn(picture, ring) },
+      nameOf: nameIn(next),
+      bytes: bytesIn(picture, ring),
       bytesPerSecond: picture.streamBytesPerSecond,
     }),
     copiesNext: effectiveReplication(next, namespace),

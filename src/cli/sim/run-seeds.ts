@@ -157,7 +157,11 @@ async function smallest(
   const start: Scenario = {
     name: `seed-${seed}`,
     description: `Breaks ${broken} with seed ${seed}.`,
-    ...{ nodes, racks, clients, minutes, graceMs },
+    nodes,
+    racks,
+    clients,
+    minutes,
+    graceMs,
     faults: schedule,
   };
   let tried = 0;

@@ -22,8 +22,10 @@ export default class ClusterCommit extends TopologyCommand {
     await this.withClient(flags, async (client, signal) => {
       const wish = {
         change: { action: 'commit' },
-        ...{ checks: flags.checks, stage: false },
-        ...{ dryRun: flags['dry-run'], detach: flags.detach },
+        checks: flags.checks,
+        stage: false,
+        dryRun: flags['dry-run'],
+        detach: flags.detach,
         confirm: () =>
           confirmYes({
             what: 'Start this plan',

@@ -59,8 +59,11 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
         return;
       }
       const wish = {
-        ...{ change: { action: 'rebalance', moves } as const, checks: flags.checks },
-        ...{ stage: flags.stage, dryRun: flags['dry-run'], detach: flags.detach },
+        change: { action: 'rebalance', moves } as const,
+        checks: flags.checks,
+        stage: flags.stage,
+        dryRun: flags['dry-run'],
+        detach: flags.detach,
         confirm: () =>
           confirmYes({
             what: flags.stage ? 'Stage this change' : 'Start this plan',

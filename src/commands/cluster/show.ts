@@ -23,7 +23,9 @@ export default class ClusterShow extends ClientCommand {
     const { epoch, hash } = ring;
     const { opened } = view;
     await this.print({
-      ...{ cluster, viewedFrom, atMs },
+      cluster,
+      viewedFrom,
+      atMs,
       result: { clusterId, epoch, hash, opened, replicationFactor, members, voters, staged, plan },
       text: (look) => renderCluster(view, replicationFactor, look),
     });

@@ -74,7 +74,10 @@ If the local cluster is already running, this command opens its dashboard and le
     if (running !== undefined) await this.#attach(running, wanted, closing.signal);
     if (running !== undefined || closing.signal.aborted) return;
     this.#supervisor = new Supervisor({
-      ...{ dir: wanted.dir, nodes, fresh, secure },
+      dir: wanted.dir,
+      nodes,
+      fresh,
+      secure,
       mode: 'foreground',
       binary: LAUNCHER,
       probe: clusterProbe(wanted.dir),

@@ -108,8 +108,10 @@ Changing replication or the home moves data. Like \`kv cluster commit\`, the com
       }
       const wish = {
         change: { action: 'replicate', namespace, replication, home },
-        ...{ checks: flags.checks, stage: flags.stage },
-        ...{ dryRun: flags['dry-run'], detach: flags.detach },
+        checks: flags.checks,
+        stage: flags.stage,
+        dryRun: flags['dry-run'],
+        detach: flags.detach,
         confirm: () =>
           confirmYes({
             what: flags.stage ? 'Stage this change' : 'Start this plan',

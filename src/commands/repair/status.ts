@@ -31,7 +31,9 @@ export default class RepairStatus extends RepairCommand {
       return;
     }
     await this.print({
-      ...{ cluster, viewedFrom, partial: all.missing },
+      cluster,
+      viewedFrom,
+      partial: all.missing,
       warnings: missingWarnings(all.missing),
       result: { repairs: [] },
       text: (look) => renderRepairJobs(all, look),

@@ -75,7 +75,9 @@ export function stageLeave(
   if (isStaged(state, member.nodeId))
     throw refused(`${member.name} is already staged to leave or be replaced`);
   const change: PlannedChange = {
-    ...{ kind: 'leave', nodeId: member.nodeId, isDead },
+    kind: 'leave',
+    nodeId: member.nodeId,
+    isDead,
     ...(isForgotten === true ? { isForgotten } : {}),
   };
   const after = stage(state, change, how.duringPlan);

@@ -51,7 +51,10 @@ export function judgeStart(
     return {
       verdict: 'plausible',
       seen: {
-        ...{ boot, nonce, sequence, clonedBoot: 0 },
+        boot,
+        nonce,
+        sequence,
+        clonedBoot: 0,
         ...(claim.epoch === undefined ? {} : { epoch: claim.epoch }),
       },
     };

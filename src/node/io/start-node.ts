@@ -96,11 +96,8 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   let node: KvNode | undefined;
   let starting = new KvError('KV_NOT_READY', 'the node is starting');
   const tellStarting = (answer: KvError): void => void (starting = answer);
-  const listeners = await openListeners(config, {
-    ...{ base, metrics },
-    node: () => node,
-    starting: () => starting,
-  });
+  const state = { node: () => node, starting: () => starting };
+  const listeners = await openListeners(config, { base, metrics, ...state });
   const files = new LevelDisk(config.dataDir, config.openSegments);
   const disk = new LogDisk({ ...base, tellStarting, disk: files });
   const ballast = new Ballast({ ...base, disk }, config);
@@ -127,7 +124,9 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       countsKeys: true,
       acceptLoss: context.acceptLoss,
       intent: await intentOf(config, {
-        ...{ env, known, tls: listeners.tls },
+        env,
+        known,
+        tls: listeners.tls,
         own: { host: config.advertise, port: listeners.addresses.clientPort },
         tellStarting,
       }),

@@ -41,8 +41,12 @@ export interface Proposal {
 /** Creates a proposal in the prepare phase. `voters` comes from the state before the entry. */
 export function propose(voters: readonly NodeId[], ballot: Ballot, own: MetadataEntry): Proposal {
   return {
-    ...{ voters, ballot, own, isRecovery: false },
-    ...{ phase: { kind: 'preparing' }, answers: new Map() },
+    voters,
+    ballot,
+    own,
+    isRecovery: false,
+    phase: { kind: 'preparing' },
+    answers: new Map(),
   };
 }
 

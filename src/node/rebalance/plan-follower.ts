@@ -246,8 +246,12 @@ export class PlanFollower {
       isCovered(owners, { dcOf, does: (id) => has(id) && partners.includes(id), isForgotten });
     const gainers = gainersOf(owners);
     const group = {
-      ...{ namespace, owners: owners.write.toSorted(), runs, ranges },
-      ...{ isMoving: true, gainers },
+      namespace,
+      owners: owners.write.toSorted(),
+      runs,
+      ranges,
+      isMoving: true,
+      gainers,
     };
     const key = keyOf({ namespace, owners, runs, ranges });
     const stream = this.#streamOf(view, { namespace, owners, runs, ranges });

@@ -169,7 +169,11 @@ export class RangeRepair {
     const add = this.#add.bind(this);
     return new RangeDiff({
       ...this.#parts,
-      ...{ partners: this.#plan.partners, gainers, pace, add, hasSpans: this.#hasSpans },
+      partners: this.#plan.partners,
+      gainers,
+      pace,
+      add,
+      hasSpans: this.#hasSpans,
     });
   }
 

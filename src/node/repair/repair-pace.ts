@@ -44,9 +44,14 @@ const BOUNDS = {
   most: REPAIR_LIMITS.bytesPerSecond,
 };
 const FRESH: Tracked = {
-  ...{ bytesPerSecond: BOUNDS.most, why: '', usualMs: undefined },
-  ...{ loweredMs: -Infinity, changedMs: -Infinity, heardMs: -Infinity },
-  ...{ pressedMs: -Infinity, peakPressure: 0 },
+  bytesPerSecond: BOUNDS.most,
+  why: '',
+  usualMs: undefined,
+  loweredMs: -Infinity,
+  changedMs: -Infinity,
+  heardMs: -Infinity,
+  pressedMs: -Infinity,
+  peakPressure: 0,
 };
 type MovedReply = Extract<RepairReply, { readonly kind: 'applied' | 'scanned' }>;
 type AppliedReply = Extract<RepairReply, { readonly kind: 'applied' }>;

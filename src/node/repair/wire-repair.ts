@@ -97,7 +97,13 @@ export function wireRepair(foundation: RepairFoundation): RepairServices {
   const recovery: Recovery = new Recovery({ ...foundation, clock, times });
   const cycle: RepairCycle = new RepairCycle({
     ...foundation,
-    ...{ clock, log, repairs, times, recovery, cycleMs, metrics },
+    clock,
+    log,
+    repairs,
+    times,
+    recovery,
+    cycleMs,
+    metrics,
   });
   const kept = new RepairJobStore({ store, clock, log });
   const jobs = new RepairJobs({ ...foundation, clock, log, random, repairs, metrics, kept });

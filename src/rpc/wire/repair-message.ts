@@ -315,7 +315,10 @@ function listedOf({ dataKey, version, ...digest }: ListedMessage): ListedCopy {
     dataKey: dataKeyOf(dataKey),
     digest: {
       version: required(versionFromBytes(version)),
-      ...{ checksum, tombstone, expiresAtMs, sizeBytes },
+      checksum,
+      tombstone,
+      expiresAtMs,
+      sizeBytes,
     },
   };
 }

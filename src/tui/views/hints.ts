@@ -177,7 +177,9 @@ function holderLines(
     id: 'node',
     title: 'ON',
     align: 'left',
-    ...{ min: names, max: names, drop: 0 },
+    min: names,
+    max: names,
+    drop: 0,
     cell: ({ node }) => [span(clean(node))],
   };
   const table = drawTable<Holder>(

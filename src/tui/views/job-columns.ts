@@ -103,21 +103,27 @@ function progressColumns({ width, glyphs }: JobColumnContext): readonly Column<J
       ...figure('ranges', 'RANGES', ({ ranges, rangesDone }) =>
         ranges === 0 ? undefined : `${formatCount(rangesDone)}/${formatCount(ranges)}`,
       ),
-      ...{ min: 11, max: 11, drop: 6 },
+      min: 11,
+      max: 11,
+      drop: 6,
       sort: ({ ranges }) => ranges,
     },
     {
       ...figure('moved', 'MOVED', ({ bytes, of }) =>
         of.kind === 'staged' ? undefined : formatSize(bytes),
       ),
-      ...{ min: 8, max: 8, drop: 3 },
+      min: 8,
+      max: 8,
+      drop: 3,
       sort: ({ bytes }) => bytes,
     },
     {
       ...figure('rate', 'RATE', ({ rate }) =>
         rate === undefined ? undefined : `${formatSize(rate)}/s`,
       ),
-      ...{ min: 10, max: 10, drop: 2 },
+      min: 10,
+      max: 10,
+      drop: 2,
       sort: ({ rate }) => rate,
     },
   ];

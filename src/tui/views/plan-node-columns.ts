@@ -36,7 +36,9 @@ export function planNodeRows(
     const said = report?.planReport;
     const isOfPlan = plan !== undefined && said?.plan === plan.id;
     return {
-      ...{ name, state, holds },
+      name,
+      state,
+      holds,
       planned: planned.get(name),
       moves: moves.get(name),
       report: isOfPlan ? said : undefined,
@@ -68,12 +70,18 @@ export function planNodeColumns(
   return [
     {
       ...left,
-      ...{ id: 'node', title: 'NODE', min: names, max: names },
+      id: 'node',
+      title: 'NODE',
+      min: names,
+      max: names,
       cell: ({ name }) => [span(clean(name))],
     },
     {
       ...left,
-      ...{ id: 'state', title: 'STATE', min: 7, max: 8 },
+      id: 'state',
+      title: 'STATE',
+      min: 7,
+      max: 8,
       cell: ({ state }) => [span(state, stateWord(state, 0).role)],
     },
     figure('HOLDS', 6, ({ holds, moves }) => formatShare(moves?.holds ?? holds)),
@@ -126,7 +134,12 @@ function figure(
   show: (row: PlanNodeRow) => string,
 ): Column<PlanNodeRow> {
   return {
-    ...{ id: title.toLowerCase(), title, align: 'right', min: width, max: width, drop: 0 },
+    id: title.toLowerCase(),
+    title,
+    align: 'right',
+    min: width,
+    max: width,
+    drop: 0,
     cell: (row) => {
       const shown = show(row);
       return shown === '' ? [span(UNKNOWN, 'dim')] : [span(shown)];

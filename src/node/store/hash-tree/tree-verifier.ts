@@ -75,8 +75,12 @@ export class TreeVerifier {
    */
   async verify(range?: VerifiedRange): Promise<TreeVerdict> {
     const tally: Tally = {
-      ...{ pages: 0, unreadable: 0, unknown: 0 },
-      ...{ differing: [], differingCount: 0, differingPages: [] },
+      pages: 0,
+      unreadable: 0,
+      unknown: 0,
+      differing: [],
+      differingCount: 0,
+      differingPages: [],
     };
     const { first, end } = pagesOf(range);
     let id = first;

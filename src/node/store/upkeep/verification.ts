@@ -36,7 +36,8 @@ export async function verify(
   const pieces = await Promise.all(
     namespaces.flatMap((namespace) =>
       splitRuns(runsOf(range), PARTS).map(async (runs) => ({
-        ...{ namespace, runs },
+        namespace,
+        runs,
         sizeBytes: await sizeOf(engine, namespace, runs),
       })),
     ),
