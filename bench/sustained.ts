@@ -1,12 +1,12 @@
 import { formatSize } from '../src/stdx/size.js';
+import type { Figures } from './mission/figures.js';
+import { GOAL_P99_MS } from './mission/rate-search.js';
 import { printReport } from './report.js';
 import { BoundedDirectory } from './sustained/disk-bound.js';
 import { probeDisk } from './sustained/disk-probe.js';
-import type { Figures } from './sustained/figures.js';
 import { LoadedStore, VALUE_BYTES } from './sustained/loaded-store.js';
 import { type Minute, Minutes } from './sustained/minutes.js';
 import { parseOptions, USAGE, type SustainedOptions } from './sustained/options.js';
-import { GOAL_P99_MS } from './sustained/rate-search.js';
 import { SustainedRun } from './sustained/sustained-run.js';
 
 /**

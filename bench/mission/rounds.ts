@@ -1,7 +1,7 @@
 import type { HistogramSnapshot } from '../../src/stdx/histogram.js';
-import { Figures } from '../sustained/figures.js';
-import { OpenLoop } from '../sustained/open-loop.js';
 import { coreWaitSeconds, cpuSeconds, stealMeter } from '../usage.js';
+import { Figures } from './figures.js';
+import { OpenLoop } from './open-loop.js';
 
 /** A store under test. Operation `n` chooses its key from `n`, and rejects if it fails. */
 export interface Target {

@@ -5,8 +5,8 @@ import type { LevelFigures } from '../../src/env/storage.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { openStore, type OpenedStore } from '../../src/node/store/open-store.js';
 import { Prng } from '../../src/stdx/prng.js';
+import type { Operation } from '../mission/open-loop.js';
 import { benchEnv } from '../store.js';
-import type { Operation } from './open-loop.js';
 import type { SustainedOptions } from './options.js';
 
 export const VALUE_BYTES = 10_240;

@@ -1,4 +1,4 @@
-import { Figures } from './figures.js';
+import { Figures } from '../mission/figures.js';
 
 /** Results for one minute. Latencies are assigned by scheduled start, stalls by end time. */
 export interface Minute {

@@ -1,10 +1,10 @@
+import { Figures } from '../mission/figures.js';
+import { OpenLoop, type Stretch } from '../mission/open-loop.js';
+import { RateSearch } from '../mission/rate-search.js';
 import type { BoundedDirectory } from './disk-bound.js';
-import { Figures } from './figures.js';
 import type { LoadedStore } from './loaded-store.js';
 import type { Minutes } from './minutes.js';
-import { OpenLoop, type Stretch } from './open-loop.js';
 import type { SustainedOptions } from './options.js';
-import { RateSearch } from './rate-search.js';
 
 /** The result of one window. */
 export interface WindowRow {

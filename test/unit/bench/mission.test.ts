@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { StallMeter } from '../../../bench/sustained/figures.js';
+import { StallMeter } from '../../../bench/mission/figures.js';
+import { RateSearch } from '../../../bench/mission/rate-search.js';
 import { parseOptions } from '../../../bench/sustained/options.js';
-import { RateSearch } from '../../../bench/sustained/rate-search.js';
 import { STORE_OPTIONS } from '../../../src/node/store/store-options.js';
 
 const MIB = 1024 ** 2;
