@@ -5,7 +5,7 @@ import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 import { DataSet } from './steady-load.js';
 
-interface Case {
+export interface Case {
   readonly operation: 'put' | 'get';
   readonly valueBytes: number;
   readonly inFlight: number;
@@ -38,7 +38,7 @@ export async function run(options: { readonly json: boolean }): Promise<void> {
   printReport('quorum operations, 3 processes and the client on this machine', rows, options);
 }
 
-interface Target {
+export interface Target {
   readonly client: KvClient;
   readonly pids: readonly number[];
 }

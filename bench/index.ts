@@ -1,5 +1,4 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /**
@@ -10,31 +9,25 @@ import { fileURLToPath } from 'node:url';
 const ALL = [
   'cluster',
   'store',
-  'grid',
   'repair',
   'allocation',
   'wire',
   'start',
   'dashboard',
-  'gossip',
-  'sustained',
   'expiry',
-  'join',
-  'clients',
   'mission',
   'node-share',
   'space',
   'refill',
   'scale',
   'size',
-  'puts',
+  'builds',
   'peers',
   'hot-key',
   'paused',
   'serial',
   'import',
   'backup',
-  'authorize',
   'scan',
   'tls',
 ];
@@ -56,7 +49,6 @@ if (unknown.length > 0) {
 }
 for (const name of named.length > 0 ? named : USUAL) {
   const file = fileURLToPath(new URL(`${name}.ts`, import.meta.url));
-  if (!existsSync(file)) continue;
   const { status } = spawnSync(process.execPath, ['--import', 'tsx', file, ...options], {
     stdio: 'inherit',
   });

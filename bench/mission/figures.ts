@@ -7,19 +7,16 @@ const STALL_MS = 100;
 export class Figures {
   readonly latencies = new Histogram();
   stalls = 0;
-  stalledMs = 0;
   longestStallMs = 0;
 
   stalled(ms: number): void {
     this.stalls += 1;
-    this.stalledMs += ms;
     this.longestStallMs = Math.max(this.longestStallMs, ms);
   }
 
   merge(other: Figures): void {
     this.latencies.merge(other.latencies);
     this.stalls += other.stalls;
-    this.stalledMs += other.stalledMs;
     this.longestStallMs = Math.max(this.longestStallMs, other.longestStallMs);
   }
 }

@@ -5,10 +5,10 @@ import { Figures, StallMeter } from './figures.js';
 const IN_FLIGHT = 2_048;
 
 /** Runs one operation and calls back when it is durable or rejected. */
-export type Operation = (done: (error: Error | undefined) => void) => void;
+type Operation = (done: () => void) => void;
 
 /** Results for the operations scheduled in one interval, regardless of when they completed. */
-export interface Stretch {
+interface Stretch {
   readonly figures: Figures;
   readonly beganMs: number;
   due: number;
@@ -16,13 +16,10 @@ export interface Stretch {
   closed: Deferred<void> | undefined;
 }
 
-export interface LoopParts {
+interface LoopParts {
   readonly operation: Operation;
   /** No operations are scheduled from this time on. */
   readonly endMs: number;
-  /** Called for each operation with its scheduled start and latency. */
-  readonly onLatency?: (dueMs: number, latencyMs: number) => void;
-  readonly onStall?: (endedMs: number, ms: number) => void;
 }
 
 /**
@@ -37,19 +34,11 @@ export class OpenLoop {
   #nextMs = 0;
   #underWay = 0;
   #stretch: Stretch = stretchAt(0);
-  #failure: Error | undefined;
   #stopped = false;
 
   constructor(parts: LoopParts) {
     this.#parts = parts;
-    this.#stalls = new StallMeter((ms) => {
-      this.#stretch.figures.stalled(ms);
-      parts.onStall?.(performance.now(), ms);
-    });
-  }
-
-  get failure(): Error | undefined {
-    return this.#failure;
+    this.#stalls = new StallMeter((ms) => this.#stretch.figures.stalled(ms));
   }
 
   /** How far the next operation is behind schedule. */
@@ -72,7 +61,6 @@ export class OpenLoop {
     if (this.#rate === 0) this.#nextMs = nowMs;
     for (; this.#nextMs < Math.min(nowMs, this.#parts.endMs); this.#nextMs += 1000 / this.#rate) {
       this.#stretch.figures.latencies.record(nowMs - this.#nextMs);
-      this.#parts.onLatency?.(this.#nextMs, nowMs - this.#nextMs);
     }
   }
 
@@ -89,9 +77,9 @@ export class OpenLoop {
     this.#stopped = true;
   }
 
-  /** Starts operations on schedule until the loop is stopped or an operation fails. */
+  /** Starts operations on schedule until the loop is stopped. */
   async run(): Promise<void> {
-    while (!this.#stopped && this.#failure === undefined) {
+    while (!this.#stopped) {
       const lastMs = Math.min(performance.now(), this.#parts.endMs);
       while (this.#nextMs < lastMs && this.#underWay < IN_FLIGHT) this.#issue();
       const waitMs = this.#nextMs - performance.now();
@@ -105,13 +93,11 @@ export class OpenLoop {
     this.#stalls.due(dueMs);
     this.#underWay += 1;
     stretch.due += 1;
-    this.#parts.operation((error) => {
+    this.#parts.operation(() => {
       const nowMs = performance.now();
       this.#underWay -= 1;
-      this.#failure ??= error;
       this.#stalls.acknowledged(nowMs);
       stretch.figures.latencies.record(nowMs - dueMs);
-      this.#parts.onLatency?.(dueMs, nowMs - dueMs);
       stretch.answered += 1;
       if (stretch.answered === stretch.due) stretch.closed?.resolve();
     });

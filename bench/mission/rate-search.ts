@@ -1,7 +1,7 @@
 /**
  * The result of one window at one rate. `behind` means that operations started far behind schedule.
  */
-export interface WindowShown {
+interface WindowShown {
   readonly p99Ms: number;
   readonly behind: boolean;
 }

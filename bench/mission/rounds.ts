@@ -100,13 +100,10 @@ async function issue(
   const loop = new OpenLoop({
     endMs: performance.now() + durationMs,
     operation: (done) => {
-      operate().then(
-        () => done(undefined),
-        () => {
-          failed += 1;
-          done(undefined);
-        },
-      );
+      operate().then(done, () => {
+        failed += 1;
+        done();
+      });
     },
   });
   loop.setRate(perSecond);

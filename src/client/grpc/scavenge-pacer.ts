@@ -8,7 +8,7 @@ const WINDOW_MS = 1_000;
 const WINDOW_MAX_BYTES = 48 * 1024 * 1024;
 
 /**
- * Makes V8 free dead buffers by scavenges, which take about a millisecond (docs/internals/adr/0015).
+ * Makes V8 free dead buffers by scavenges, which take about a millisecond (ADR 0015).
  *
  * V8 scavenges when the young generation is full, but the contents of buffers lie outside it and
  * count towards the next full collection. With a small heap, 8 MiB of them between two scavenges can

@@ -11,7 +11,7 @@ import { idOf } from './gossip-members.js';
 import { oneRoundLater, standingEndpoint } from './standing-endpoint.js';
 
 /** Bytes of the three messages of an exchange. */
-export interface ExchangeBytes {
+interface ExchangeBytes {
   readonly digests: number;
   readonly answer: number;
   readonly last: number;

@@ -1,40 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { StallMeter } from '../../../bench/mission/figures.js';
 import { RateSearch } from '../../../bench/mission/rate-search.js';
-import { parseOptions } from '../../../bench/sustained/options.js';
-import { STORE_OPTIONS } from '../../../src/node/store/store-options.js';
-
-const MIB = 1024 ** 2;
-
-describe('the sustained load benchmark options', () => {
-  it("default to 30 minutes and the store's sizes", () => {
-    const { cacheBytes, writeBufferBytes, maxFileBytes } = STORE_OPTIONS;
-    const sizes = { cacheBytes, writeBufferBytes, maxFileBytes };
-    const bounds = { dataBytes: 1024 * MIB, diskBytes: 6 * 1024 * MIB };
-    const expected = { minutes: 30, rate: undefined, ...sizes, ...bounds, json: false };
-    expect(parseOptions([])).toEqual(expected);
-  });
-
-  it('are parsed from flags', () => {
-    const words = '--minutes 0.5 --rate=200 --write-buffer 16MiB --max-file-size 8MiB --json';
-    const expected = {
-      ...{ minutes: 0.5, rate: 200, json: true },
-      ...{ writeBufferBytes: 16 * MIB, maxFileBytes: 8 * MIB },
-    };
-    expect(parseOptions(words.split(' '))).toMatchObject(expected);
-  });
-
-  it.each([
-    ['--minutes 0', '--minutes must be a number above 0'],
-    ['--rate quick', '--rate must be a number above 0'],
-    ['--write-buffer 64MB', '--write-buffer must be a size'],
-    ['--cache 512MiB', '--data must be at least 4 times the cache'],
-    ['--max-disk 2GiB', '--max-disk must be at least 4 times --data'],
-    ['--rounds 3', "Unknown option '--rounds'"],
-  ])('reject %s', (words, reason) => {
-    expect(() => parseOptions(words.split(' '))).toThrow(reason);
-  });
-});
 
 describe('the rate search', () => {
   /** Searches against a store that meets the p99 goal up to `capacity` puts per second. */

@@ -7,7 +7,7 @@ import v8 from 'node:v8';
 const GROWING_PERCENT = 300;
 
 /**
- * Lets the heap grow further between full garbage collections (docs/internals/adr/0015). A node's live heap
+ * Lets the heap grow further between full garbage collections (ADR 0015). A node's live heap
  * is small, so under load V8 would otherwise run several per second, each stalling all requests for
  * tens of milliseconds.
  */
