@@ -10,66 +10,21 @@ const WAITING: Options = { ...SHARED, maxWorkers: 3, sequence: { groupOrder: 1 }
 const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 
 /**
- * A test file belongs to the first project that matches it. The name starts with the tier:
+ * The folder under `test/` decides the project, and a project's name starts with its tier:
  * `npm run test:quick` runs `quick`, `npm test` adds `main`, and `full` and `slow` have their own
  * scripts.
  */
-const PROJECTS: readonly (readonly [name: string, options: Options, ...files: string[]])[] = [
-  ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, '**/*.slow'],
+const PROJECTS: readonly (readonly [name: string, options: Options, folders: string])[] = [
+  ['quick', SHARED, '{unit,property}'],
+  ['main-processes', WAITING, '{e2e,integration,conformance}'],
+  ['main-clusters', WAITING, '{scenarios,size}'],
   // Planted bugs replace modules, so each file needs its own.
-  ['full-planted', {}, 'sim/**/planted/**/*', '**/planted-*', '{architecture,lint}'],
-  [
-    'full-seeds',
-    SHARED,
-    'sim/**/*',
-    'scenarios/backup/{schedule,long-copy}',
-    'scenarios/cluster/{crash-moments,crashed-plans,slow-node}',
-    'unit/node/store/log/log-crash',
-    'unit/cli/run-seeds',
-    'unit/sim/**/*',
-    'property/{check-history,ring-allocation,linearizability/*}',
-    'e2e/{sim-*,test-count}',
-  ],
-  [
-    'full-exclusive',
-    EXCLUSIVE,
-    'e2e/start-up',
-    'e2e/dev/*',
-    'e2e/daemon/collections',
-    'e2e/cluster/{failures,kills}',
-  ],
-  [
-    'full-drills',
-    WAITING,
-    'e2e/{one-endpoint,commands-live,commands-refused}',
-    'e2e/drills/**/*',
-    'integration/{level-tables,slow-line,store-loss}',
-    'e2e/cluster/{identity,joining-together,moved,storage}',
-    'e2e/daemon/{lifecycle,refusals,same-command}',
-    'e2e/install/package',
-  ],
-  [
-    'main-processes',
-    WAITING,
-    '{e2e,integration}/**/*',
-    'conformance/!(memory-*)',
-    'tui/real-terminal',
-  ],
-  [
-    'main-clusters',
-    WAITING,
-    'scenarios/**/*',
-    'property/{paxos,repair-sums,store-model,quorum/*}',
-    'unit/node/store/log/{log-collection,log-full-disk,log-lives,log-space}',
-    'unit/node/repair/{bulk-copy,repair-cycle}',
-    'printed-advice',
-    'size/**/*',
-  ],
-  ['quick', SHARED, '**/*'],
+  ['full-planted', {}, 'planted'],
+  ['full-seeds', SHARED, '{sim,long}'],
+  ['full-drills', WAITING, 'drills/!(dev|timed)'],
+  ['full-exclusive', EXCLUSIVE, 'drills/{dev,timed}'],
+  ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, 'slow'],
 ];
-
-const globs = (files: readonly string[]): string[] =>
-  files.map((file) => `test/${file}.test.{ts,tsx}`);
 
 export default defineConfig({
   test: {
@@ -85,14 +40,9 @@ export default defineConfig({
     experimental: { fsModuleCache: true, fsModuleCachePath: '.cache/vitest' },
     reporters: ['./scripts/progress-reporter.mjs', 'minimal', './scripts/count-reporter.mjs'],
     coverage: { provider: 'v8', include: ['src/**'], exclude: ['src/generated/**'] },
-    projects: PROJECTS.map(([name, options, ...files], at) => ({
+    projects: PROJECTS.map(([name, options, folders]) => ({
       extends: true,
-      test: {
-        ...options,
-        name,
-        include: globs(files),
-        exclude: PROJECTS.slice(0, at).flatMap(([, , ...earlier]) => globs(earlier)),
-      },
+      test: { ...options, name, include: [`test/${folders}/**/*.test.{ts,tsx}`] },
     })),
   },
 });

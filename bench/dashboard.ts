@@ -12,8 +12,8 @@ import type { ViewName } from '../src/tui/state.js';
 process.env['NODE_ENV'] = 'production';
 
 const { runDashboard } = await import('../src/tui/main.js');
-const { fakeTick } = await import('../test/tui/fake-cluster.js');
-const { fakeOwners } = await import('../test/tui/fake-source.js');
+const { fakeTick } = await import('../test/support/tui/fake-cluster.js');
+const { fakeOwners } = await import('../test/support/tui/fake-source.js');
 
 const secondsPerView = Number(process.argv[2] ?? 20);
 const NODES = 300;

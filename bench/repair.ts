@@ -14,7 +14,7 @@ import { repairReplyBytes, repairRequestBytes } from '../src/node/repair/repair-
 import { RepairTimes } from '../src/node/repair/repair-times.js';
 import { openStore, type OpenedStore } from '../src/node/store/open-store.js';
 import { Prng } from '../src/stdx/prng.js';
-import { clusterOfSize, idOf } from '../test/unit/core/metadata/states.js';
+import { clusterOfSize, idOf } from '../test/support/metadata/states.js';
 import { printReport } from './report.js';
 import { benchEnv } from './store.js';
 

@@ -26,7 +26,7 @@ import { assert } from '../../src/stdx/assert.js';
 import { eachAtOnce } from '../../src/stdx/at-once.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { Prng } from '../../src/stdx/prng.js';
-import { clusterOfSize, idOf } from '../../test/unit/core/metadata/states.js';
+import { clusterOfSize, idOf } from '../../test/support/metadata/states.js';
 import { benchEnv } from '../store.js';
 import type { SizeRow } from './size-row.js';
 

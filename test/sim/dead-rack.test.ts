@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { parseScenario } from '../../src/sim/faults/scenario-file.js';
-import { brokenRules, runSeed } from './run-seed.js';
+import { brokenRules, runSeed } from '../support/sim/run-seed.js';
 
 /** Enough for prepared disks, brief reports and the closing of links to down peers. */
 const NODES = 51;

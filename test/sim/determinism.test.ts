@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { runSeed } from './run-seed.js';
+import { runSeed } from '../support/sim/run-seed.js';
 
 describe('a simulation', () => {
   it('produces the same trace each time a seed is run in one process', async () => {

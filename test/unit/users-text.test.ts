@@ -11,7 +11,7 @@ import { PinoLogger } from '../../src/node/io/process/pino-logger.js';
 import { pretty } from '../../src/node/io/process/pretty-log.js';
 import { formatLine, parseLine } from '../../src/node/security/io/audit-line.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
-import { ACTIVE_TEXT as TEXT, TOOK_EFFECT } from '../fixtures/active-text.js';
+import { ACTIVE_TEXT as TEXT, TOOK_EFFECT } from '../support/active-text.js';
 
 const PIPE = { ...PLAIN_LOOK, bounded: false };
 

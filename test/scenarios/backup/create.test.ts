@@ -4,10 +4,16 @@ import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
-import { olderNodes } from '../cluster/older-node.js';
-import { addNamespace } from '../restore/backup-dir.js';
-import { A, B, Stage, via, X, Y } from '../serial/stage.js';
-import { backUp, BackupCluster, endOfBackup, MemoryMount, ORDER } from './backup-cluster.js';
+import {
+  backUp,
+  BackupCluster,
+  endOfBackup,
+  MemoryMount,
+  ORDER,
+} from '../../support/backup/backup-cluster.js';
+import { olderNodes } from '../../support/cluster/older-node.js';
+import { addNamespace } from '../../support/restore/backup-dir.js';
+import { A, B, Stage, via, X, Y } from '../../support/serial/serial-cluster.js';
 
 describe('a backup of three nodes', () => {
   let cluster: BackupCluster;

@@ -2,7 +2,12 @@ import { beforeEach, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
-import { backUp, BackupCluster, ORDER, type MemoryMount } from './backup-cluster.js';
+import {
+  backUp,
+  BackupCluster,
+  ORDER,
+  type MemoryMount,
+} from '../../support/backup/backup-cluster.js';
 
 const ALL = ['n1', 'n2', 'n3'];
 let cluster: BackupCluster;

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
-import { BootedCluster, text } from '../cluster/booted-cluster.js';
+import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 
 let cluster: BootedCluster;
 

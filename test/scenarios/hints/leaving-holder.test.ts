@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ChangingCluster } from '../cluster/changing-cluster.js';
+import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 
 const OTHERS = ['n1', 'n3', 'n4'] as const;
 

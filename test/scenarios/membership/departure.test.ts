@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { FACT } from '../../../src/node/membership/fact-names.js';
-import { GossipCluster, idOf } from './gossip-cluster.js';
+import { GossipCluster, idOf } from '../../support/membership/gossip-cluster.js';
 
 const FOUR_DAYS_MS = 4 * 24 * 3_600_000;
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { GossipCluster } from './gossip-cluster.js';
+import { GossipCluster } from '../../support/membership/gossip-cluster.js';
 
 function cutBetween(
   cluster: GossipCluster,

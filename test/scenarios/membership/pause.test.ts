@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { GossipCluster } from './gossip-cluster.js';
+import { GossipCluster } from '../../support/membership/gossip-cluster.js';
 
 describe('a node that is paused', () => {
   it('for 4.9 s at any point in a round is never marked down and marks no peer down', async () => {

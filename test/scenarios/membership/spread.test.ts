@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { FACT } from '../../../src/node/membership/fact-names.js';
-import { GossipCluster } from './gossip-cluster.js';
+import { GossipCluster } from '../../support/membership/gossip-cluster.js';
 
 describe('an update', () => {
   it('reaches all 30 nodes within 6 rounds despite 5 % message loss', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { FACT } from '../../../src/node/membership/fact-names.js';
-import { GossipCluster, idOf } from './gossip-cluster.js';
+import { GossipCluster, idOf } from '../../support/membership/gossip-cluster.js';
 
 describe('a node that starts', () => {
   it('treats its peers as suspect until the first exchange', async () => {

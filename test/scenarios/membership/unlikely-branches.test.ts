@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { GOSSIP_LIMITS } from '../../../src/core/gossip-limits.js';
-import { GossipCluster } from './gossip-cluster.js';
+import { GossipCluster } from '../../support/membership/gossip-cluster.js';
 
 const sentBytes = (cluster: GossipCluster): number =>
   cluster.living().reduce((sum, node) => sum + node.metrics.value('kv_gossip_sent_bytes_total'), 0);

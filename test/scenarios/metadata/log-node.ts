@@ -7,8 +7,8 @@ import {
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { PeerHandler, Transport } from '../../../src/env/transport.js';
 import { countBoot, type Boot } from '../../../src/node/identity/boot-counter.js';
-import { writeIdentity } from '../../../src/node/identity/identity-file.js';
 import { settleIdentity, type StartIntent } from '../../../src/node/identity/identity.js';
+import { writeIdentity } from '../../../src/node/identity/identity-file.js';
 import { PeerAdmission } from '../../../src/node/identity/peer-admission.js';
 import { PeerMemory } from '../../../src/node/identity/peer-memory.js';
 import { FACT } from '../../../src/node/membership/fact-names.js';
@@ -25,7 +25,7 @@ import type { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { assert } from '../../../src/stdx/assert.js';
-import type { UnlikelyBranches } from '../../unit/node/unlikely-branches.js';
+import type { UnlikelyBranches } from '../../support/unlikely-branches.js';
 
 /** One run of a node without a data store. */
 export interface LogNode {

@@ -12,7 +12,7 @@ import {
   type VoterAnswer,
 } from '../../../src/node/metadata/proposer.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { descriptorOf, logOfMembers } from '../../property/paxos-schedule.js';
+import { descriptorOf, logOfMembers } from '../../support/metadata/paxos-schedule.js';
 
 interface Actor {
   readonly name: string;

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { manifestPath } from '../../../src/host/backup/layout.js';
 import { withBackup, type BackupRequest } from '../../../src/restore/io/open-backup.js';
-import { BackupDir, loggedCluster, READ } from './backup-dir.js';
+import { BackupDir, loggedCluster, READ } from '../../support/restore/backup-dir.js';
 
 const NODES = ['n1', 'n2', 'n3'];
 const CONTENT = { 'default/the-key': 'the-value' };

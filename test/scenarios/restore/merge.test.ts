@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import type { ChangingCluster } from '../cluster/changing-cluster.js';
-import { A, B, C, Stage, via, X, Y } from '../serial/stage.js';
-import { addNamespace, BackupDir, loggedCluster, nowOf } from './backup-dir.js';
+import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { addNamespace, BackupDir, loggedCluster, nowOf } from '../../support/restore/backup-dir.js';
+import { A, B, C, Stage, via, X, Y } from '../../support/serial/serial-cluster.js';
 
 const GRACE_MS = 16_000;
 

@@ -8,8 +8,14 @@ import {
 } from '../../../src/core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
-import type { ChangingCluster } from '../cluster/changing-cluster.js';
-import { addNamespace, BackupDir, loggedCluster, nowOf, READ } from './backup-dir.js';
+import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import {
+  addNamespace,
+  BackupDir,
+  loggedCluster,
+  nowOf,
+  READ,
+} from '../../support/restore/backup-dir.js';
 import { restore, type Order } from './run-restore.js';
 
 const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`);

@@ -1,8 +1,13 @@
 import { assert, expect, it } from 'vitest';
 import { NAMESPACE_MODES } from '../../../src/core/metadata/cluster-metadata.js';
-import { backUp, BackupCluster } from '../backup/backup-cluster.js';
-import type { ChangingCluster } from '../cluster/changing-cluster.js';
-import { addNamespace, BackupDir, loggedCluster, type Content } from './backup-dir.js';
+import { backUp, BackupCluster } from '../../support/backup/backup-cluster.js';
+import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import {
+  addNamespace,
+  BackupDir,
+  loggedCluster,
+  type Content,
+} from '../../support/restore/backup-dir.js';
 import { restore } from './run-restore.js';
 
 const STEPS = ['prepare', 'write-both', 'read-new'];

@@ -3,7 +3,7 @@ import {
   type RestoreOrder,
   type RestoreReport,
 } from '../../../src/cli/restore/restore-run.js';
-import type { ChangingCluster } from '../cluster/changing-cluster.js';
+import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 
 export type Order = Pick<RestoreOrder, 'source'> & Partial<RestoreOrder>;
 

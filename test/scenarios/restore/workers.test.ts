@@ -11,9 +11,9 @@ import { RestoreFiles } from '../../../src/restore/io/restore-files.js';
 import { mergeLogs } from '../../../src/restore/merge-logs.js';
 import { TaskRunner } from '../../../src/restore/task-runner.js';
 import { assert } from '../../../src/stdx/assert.js';
-import type { ChangingCluster } from '../cluster/changing-cluster.js';
-import { olderNodes } from '../cluster/older-node.js';
-import { addNamespace, BackupDir, loggedCluster } from './backup-dir.js';
+import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { olderNodes } from '../../support/cluster/older-node.js';
+import { addNamespace, BackupDir, loggedCluster } from '../../support/restore/backup-dir.js';
 import { startRestore, type Order } from './run-restore.js';
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { pageBudget } from '../../../src/node/scan/scan-limits.js';
-import { keysOf, ScanCluster } from './scan-cluster.js';
+import { keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const MIB = 1024 * 1024;
 const IDLE = pageBudget({ state: 'none', pressure: 0 });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { expected } from '../../../src/core/errors.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
-import { olderNodes } from '../cluster/older-node.js';
-import { keysOf, ScanCluster } from './scan-cluster.js';
+import { olderNodes } from '../../support/cluster/older-node.js';
+import { keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const KEYS = keysOf(20);
 

@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import type { ScanOptions } from '../../../src/client/scan.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { collect, keysOf, ScanCluster } from './scan-cluster.js';
+import { collect, keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const TWINS = ['tag103765', 'tag119113'] as const;
 

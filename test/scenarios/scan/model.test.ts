@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
-import { collect, keysOf, ScanCluster } from './scan-cluster.js';
+import { collect, keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const KEYS = keysOf(120);
 

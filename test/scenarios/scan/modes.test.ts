@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
-import { A, B, Stage, via, X, Y } from '../serial/stage.js';
-import { collect, keysOf, ScanCluster } from './scan-cluster.js';
+import { collect, keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
+import { A, B, Stage, via, X, Y } from '../../support/serial/serial-cluster.js';
 
 it('a scan merges the siblings of different replicas, and its context replaces them', async () => {
   const cluster = await ScanCluster.of(2);

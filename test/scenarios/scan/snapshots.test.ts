@@ -3,7 +3,7 @@ import type { KvClient } from '../../../src/client/client.js';
 import type { ScanOptions } from '../../../src/client/scan.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
-import { collect, ScanCluster } from './scan-cluster.js';
+import { collect, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const WHERE = { namespace: NAMESPACE };
 const TOTAL = 1_000;

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { NamespaceUsage } from '../../../src/core/views/usage-views.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
-import { keysOf, ScanCluster } from './scan-cluster.js';
+import { keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const counting = (size: number): Promise<ScanCluster> =>
   ScanCluster.of(size, 1, (one) => (one.startOptions = { ...one.startOptions, countsKeys: true }));

@@ -3,8 +3,8 @@ import { ballotAt } from '../../../src/node/serial/paxos-rules.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { BootedCluster } from '../cluster/booted-cluster.js';
-import { A, B, Stage } from './stage.js';
+import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { A, B, Stage } from '../../support/serial/serial-cluster.js';
 
 const WHERE = { namespace: NAMESPACE };
 

@@ -16,8 +16,8 @@ import { watermarkOnDisk } from '../../../src/sim/run/watermark-on-disk.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
-import { keepNoHints } from '../../sim/planted/keep-no-hints.js';
-import { ChangingCluster } from '../cluster/changing-cluster.js';
+import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { keepNoHints } from '../../support/sim/keep-no-hints.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const KEY = utf8Encode('cart');

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
-import { brokenRules, runSeed } from '../run-seed.js';
+import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
 
 const FOLDER = fileURLToPath(new URL('.', import.meta.url));
 const files = readdirSync(FOLDER).filter((name) => name.endsWith('.txt'));

@@ -5,7 +5,7 @@ import { ERRORS, KvError } from '../../../src/core/errors.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimCluster } from '../../../src/sim/sim-cluster.js';
-import { healthyStatus } from './example-views.js';
+import { healthyStatus } from '../../support/views/example-views.js';
 
 describe('a named node that does not respond', () => {
   it('is not reported as a wrong address', async () => {

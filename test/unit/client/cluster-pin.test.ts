@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { DescribeView } from '../../../src/core/views/describe-views.js';
-import { DESCRIBE } from '../../integration/example-views.js';
+import { DESCRIBE } from '../../support/views/every-field.js';
 import { answerAsStore, ScriptedNodes } from './scripted-nodes.js';
 
 /** Two nodes that omit the cluster id from responses, as the first release does. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { DescribedNode, DescribeView } from '../../../src/core/views/describe-views.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { DESCRIBE } from '../../integration/example-views.js';
+import { DESCRIBE } from '../../support/views/every-field.js';
 import { acknowledged, ScriptedNodes } from './scripted-nodes.js';
 
 const ALL = ['n1', 'n2', 'n3', 'n4', 'n5'];

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { TokenMap } from '../../../src/client/token-map.js';
 import type { DescribedNode, DescribeView } from '../../../src/core/views/describe-views.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { DESCRIBE } from '../../integration/example-views.js';
+import { DESCRIBE } from '../../support/views/every-field.js';
 
 function node(n: number, dc = 'dc1'): DescribedNode {
   return {

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Storage } from '../../../src/env/storage.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
-import { Gate, turn } from '../node/store/store-harness.js';
+import { Gate, turn } from '../../support/store/store-harness.js';
 
 const OPTIONS = { cacheBytes: 1, writeBufferBytes: 1, maxFileBytes: 1 };
 const ALL = { gte: new Uint8Array(), lt: Uint8Array.of(0xff) };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
-import { named, piped, read, readAndWarn } from './piped.js';
+import { named, piped, read, readAndWarn } from '../../../support/data/piped.js';
 
 const has = (text: string): unknown => expect.stringContaining(text);
 const BARE = { columns: ['sku', 'v'], value: 'v' };

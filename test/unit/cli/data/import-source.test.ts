@@ -2,7 +2,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
 import { renderLayout } from '../../../../src/cli/data/render-import.js';
-import { piped, read } from './piped.js';
+import { piped, read } from '../../../support/data/piped.js';
 
 const latin = (text: string): Buffer => Buffer.from(text, 'latin1');
 const CLEAN = 'sku,name\n007,Crème 5€\n008,pot\n';

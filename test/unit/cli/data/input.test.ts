@@ -1,6 +1,6 @@
 import { gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
-import { piped, read, readAndWarn } from './piped.js';
+import { piped, read, readAndWarn } from '../../../support/data/piped.js';
 
 const TABLE = 'sku,v\n1,a\n';
 const PACKED = gzipSync(TABLE);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { piped, read, readAndWarn } from './piped.js';
+import { piped, read, readAndWarn } from '../../../support/data/piped.js';
 
 const has = (text: string): unknown => expect.stringContaining(text);
 const [A, B] = ['{"sku":12345678901234567891,"v":"a"}', '{"sku":12345678901234567892,"v":"b"}'];

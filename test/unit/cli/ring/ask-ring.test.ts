@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { askRing, askRingView } from '../../../../src/cli/ring/ask-ring.js';
 import type { KvClient } from '../../../../src/client/client.js';
 import type { AdminCalls } from '../../../../src/core/admin-calls.js';
-import { ringAnswers } from '../example-ring.js';
-import { exampleRing } from '../example-views.js';
+import { ringAnswers } from '../../../support/views/example-ring.js';
+import { exampleRing } from '../../../support/views/example-views.js';
 
 /** A client for one node whose `describe` returns these epochs in order. */
 function clientOf(epochs: readonly number[]): Pick<KvClient, 'askAny'> {

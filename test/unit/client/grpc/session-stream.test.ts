@@ -6,8 +6,8 @@ import { LIMITS } from '../../../../src/core/limits.js';
 import type { ClientRequest } from '../../../../src/core/operations.js';
 import { Connection } from '../../../../src/rpc/connection.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { endpointOf } from '../../../e2e/real-node.js';
-import { unusedAddress } from '../../../e2e/unused-address.js';
+import { endpointOf } from '../../../support/processes/real-node.js';
+import { unusedAddress } from '../../../support/processes/unused-address.js';
 
 it('a full session queue rejects an operation with QueueFull', async () => {
   const env = systemEnv();

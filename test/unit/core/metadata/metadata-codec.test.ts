@@ -15,7 +15,15 @@ import {
 } from '../../../../src/core/metadata/metadata-codec.js';
 import { FRESH_ACCEPTOR } from '../../../../src/core/paxos/acceptor.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
-import { after, clusterOfSize, idOf, initOf, joinOf, nextEntry, nodeOf } from './states.js';
+import {
+  after,
+  clusterOfSize,
+  idOf,
+  initOf,
+  joinOf,
+  nextEntry,
+  nodeOf,
+} from '../../../support/metadata/states.js';
 
 const CHANGES: readonly MetadataChange[] = [
   initOf(nodeOf(1)),

@@ -9,7 +9,7 @@ import {
   type MetadataLog,
   trimLog,
 } from '../../../../src/core/metadata/metadata-log.js';
-import { initOf, nextEntry, nodeOf } from './states.js';
+import { initOf, nextEntry, nodeOf } from '../../../support/metadata/states.js';
 
 /** A log with `epochs` entries: init, then release updates of n1. */
 function logOf(epochs: number, maxKept = 1000): MetadataLog {

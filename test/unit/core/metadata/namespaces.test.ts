@@ -8,7 +8,7 @@ import {
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/metadata-codec.js';
 import { namespaceNamed } from '../../../../src/core/metadata/namespaces.js';
 import { effectiveReplication } from '../../../../src/core/metadata/replication.js';
-import { after, clusterOf, clusterOfSize, nodeOf } from './states.js';
+import { after, clusterOf, clusterOfSize, nodeOf } from '../../../support/metadata/states.js';
 
 function create(name: string, spec: Partial<NamespaceSpec> = {}): MetadataChange {
   const usual = { mode: 'lww', replication: undefined, defaultTtlMs: undefined } as const;

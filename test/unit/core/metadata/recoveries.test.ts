@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterMetadata } from '../../../../src/core/metadata/cluster-metadata.js';
 import { areForked, historyOf } from '../../../../src/core/metadata/recoveries.js';
 import { applyEntry } from '../../../../src/core/metadata/transformations.js';
-import { after, clusterOfSize, idOf } from './states.js';
+import { after, clusterOfSize, idOf } from '../../../support/metadata/states.js';
 
 /** The state after a recovery. `id` distinguishes recoveries at the same epoch. */
 function recovered(state: ClusterMetadata, id: string): ClusterMetadata {

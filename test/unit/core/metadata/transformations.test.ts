@@ -7,7 +7,15 @@ import type {
 import { memberOf } from '../../../../src/core/metadata/member-of.js';
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/metadata-codec.js';
 import { applyEntry } from '../../../../src/core/metadata/transformations.js';
-import { after, clusterOfSize, idOf, initOf, joinOf, nextEntry, nodeOf } from './states.js';
+import {
+  after,
+  clusterOfSize,
+  idOf,
+  initOf,
+  joinOf,
+  nextEntry,
+  nodeOf,
+} from '../../../support/metadata/states.js';
 
 const open: MetadataChange = { kind: 'open' };
 

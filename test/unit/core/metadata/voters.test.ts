@@ -4,7 +4,7 @@ import type {
   NodeDescriptor,
 } from '../../../../src/core/metadata/cluster-metadata.js';
 import { majority, nextVoters, targetVoters } from '../../../../src/core/metadata/voters.js';
-import { after, clusterOf, clusterOfSize, idOf, nodeOf } from './states.js';
+import { after, clusterOf, clusterOfSize, idOf, nodeOf } from '../../../support/metadata/states.js';
 
 function votersOf(places: readonly Partial<NodeDescriptor>[]): readonly string[] {
   const { members } = clusterOf(places.map((place, i) => nodeOf(i + 1, place)));

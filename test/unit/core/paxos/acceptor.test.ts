@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { accept, FRESH_ACCEPTOR, prepare } from '../../../../src/core/paxos/acceptor.js';
 import { compareBallots, type Ballot } from '../../../../src/core/paxos/ballot.js';
-import { idOf, nextEntry } from '../metadata/states.js';
+import { idOf, nextEntry } from '../../../support/metadata/states.js';
 
 const ballot = (round: number, node = 1): Ballot => ({ round, nodeId: idOf(node) });
 const entry = nextEntry(undefined, { kind: 'open' });

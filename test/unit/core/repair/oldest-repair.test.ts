@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { isLate, oldestRepair } from '../../../../src/core/repair/oldest-repair.js';
 import type { NodeView } from '../../../../src/core/views/node-views.js';
-import { exampleStatus } from '../../cli/example-views.js';
+import { exampleStatus } from '../../../support/views/example-views.js';
 
 const HOUR_MS = 3_600_000;
 

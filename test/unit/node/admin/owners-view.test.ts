@@ -4,7 +4,7 @@ import { tokenOf } from '../../../../src/core/ring/token.js';
 import { ownersView } from '../../../../src/node/admin/owners-view.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { idOf } from '../../core/metadata/states.js';
+import { idOf } from '../../../support/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 
 /**

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { SLOT_COUNT, SLOT_SIZE } from '../../../../src/core/ring/token.js';
 import { sharesOf } from '../../../../src/node/admin/shares.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
-import { after, idOf, initOf, nodeOf } from '../../core/metadata/states.js';
+import { after, idOf, initOf, nodeOf } from '../../../support/metadata/states.js';
 
 it('the ring strip covers the whole ring, wherever its few tokens are', () => {
   // Ranges cross cell boundaries and wrap around the ring.

@@ -2,9 +2,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
+import type { TestNode } from './coordinating-node.js';
 import { failed, get, put, read, text, written } from './requests.js';
 import { TestCluster } from './test-cluster.js';
-import type { TestNode } from './test-node.js';
 
 let cluster: TestCluster;
 let n1: TestNode;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { ClientRequest } from '../../../../src/core/operations.js';
+import type { TestNode } from './coordinating-node.js';
 import { get, put, read, version, written } from './requests.js';
 import { TestCluster, type TestClusterOptions } from './test-cluster.js';
-import type { TestNode } from './test-node.js';
 
 /** Starts a cluster in which n1 has measured all replicas. */
 async function measured(options?: TestClusterOptions): Promise<TestCluster> {

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { DataRequest } from '../../../../src/core/messages.js';
+import type { TestNode } from './coordinating-node.js';
 import { exists, failed, get, put, read, text, version } from './requests.js';
 import { TestCluster } from './test-cluster.js';
-import type { TestNode } from './test-node.js';
 
 let cluster: TestCluster;
 let n1: TestNode;

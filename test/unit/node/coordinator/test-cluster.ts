@@ -19,7 +19,7 @@ import { SimNetwork } from '../../../../src/sim/network.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { addressOf, TestNode, type TestWorld } from './test-node.js';
+import { addressOf, TestNode, type TestWorld } from './coordinating-node.js';
 
 export interface TestClusterOptions {
   readonly nodes?: number;

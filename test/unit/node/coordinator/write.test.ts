@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { compareVersions } from '../../../../src/core/version/version.js';
+import type { TestNode } from './coordinating-node.js';
 import { failed, get, put, read, remove, text, version, written } from './requests.js';
 import { TestCluster } from './test-cluster.js';
-import type { TestNode } from './test-node.js';
 
 let cluster: TestCluster;
 let n1: TestNode;

@@ -8,8 +8,8 @@ import type { CorruptTarget } from '../../../../src/node/hints/hint-delivery.js'
 import { HintService, type HintServiceParts } from '../../../../src/node/hints/hint-service.js';
 import type { MetadataService, MissedWrite } from '../../../../src/node/services.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
+import type { TestNode } from '../coordinator/coordinating-node.js';
 import { TestCluster } from '../coordinator/test-cluster.js';
-import type { TestNode } from '../coordinator/test-node.js';
 
 const VALUE_BYTES = 10_000;
 

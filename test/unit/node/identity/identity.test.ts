@@ -1,19 +1,19 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { BOOT_FILE, countBoot } from '../../../../src/node/identity/boot-counter.js';
 import {
-  IDENTITY_FILE,
-  readIdentity,
-  writeIdentity,
-} from '../../../../src/node/identity/identity-file.js';
-import {
   type FoundDirectory,
   settleIdentity,
   type StartIntent,
 } from '../../../../src/node/identity/identity.js';
+import {
+  IDENTITY_FILE,
+  readIdentity,
+  writeIdentity,
+} from '../../../../src/node/identity/identity-file.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { after, clusterOfSize, idOf } from '../../core/metadata/states.js';
+import { after, clusterOfSize, idOf } from '../../../support/metadata/states.js';
 
 const CLUSTER = 'c'.repeat(16);
 const OTHER = 'd'.repeat(16);

@@ -2,17 +2,17 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { KvError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { Storage } from '../../../../src/env/storage.js';
+import type { SeenStart } from '../../../../src/node/identity/peer-memory.js';
 import {
   loadPeers,
   peerKey,
   PeerMemoryKeeper,
 } from '../../../../src/node/identity/peer-memory-keeper.js';
-import type { SeenStart } from '../../../../src/node/identity/peer-memory.js';
 import { putSealed } from '../../../../src/node/metadata/sealed-record.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
-import { idOf } from '../../core/metadata/states.js';
-import { StoreUnderTest } from '../store/store-harness.js';
+import { idOf } from '../../../support/metadata/states.js';
+import { StoreUnderTest } from '../../../support/store/store-harness.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 const NONCE = 'a'.repeat(16);

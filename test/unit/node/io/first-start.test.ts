@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { firstStep, foundersOf, waitsToBegin } from '../../../../src/node/io/first-start.js';
 import type { SeedAnswer } from '../../../../src/node/io/seeds.js';
-import { DESCRIBE } from '../../../integration/example-views.js';
+import { DESCRIBE } from '../../../support/views/every-field.js';
 
 const [N1, N2, N3] = ['n1:7400', 'n2:7400', 'n3:7400'] as const;
 const founders = [N1, N2, N3];

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { ClockComparison } from '../../../../src/node/membership/clock-comparison.js';
-import { GossipCluster } from '../../../scenarios/membership/gossip-cluster.js';
+import { GossipCluster } from '../../../support/membership/gossip-cluster.js';
 
 const BOUND_MS = 10_000;
 const HOUR_MS = 3_600_000;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { PeerLinks } from '../../../../src/node/membership/peer-links.js';
-import { GossipCluster } from '../../../scenarios/membership/gossip-cluster.js';
+import { GossipCluster } from '../../../support/membership/gossip-cluster.js';
 
 const at = (port: number): { host: string; port: number } => ({ host: '10.0.0.1', port });
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { GOSSIP_LIMITS } from '../../../../src/core/gossip-limits.js';
 import { ClockOffsets } from '../../../../src/node/membership/clock-offset.js';
 import { Prober } from '../../../../src/node/membership/prober.js';
-import { GossipCluster, idOf } from '../../../scenarios/membership/gossip-cluster.js';
+import { GossipCluster, idOf } from '../../../support/membership/gossip-cluster.js';
 
 const N2 = idOf('n2');
 

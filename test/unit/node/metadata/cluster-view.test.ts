@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
-import { after, clusterOf, clusterOfSize, idOf, nodeOf } from '../../core/metadata/states.js';
+import { after, clusterOf, clusterOfSize, idOf, nodeOf } from '../../../support/metadata/states.js';
 
 describe('the view of an epoch', () => {
   it('places replicas on members with tokens, up to the number of nodes', () => {

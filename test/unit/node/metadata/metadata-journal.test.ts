@@ -4,8 +4,8 @@ import { learn, type VoterState } from '../../../../src/core/metadata/voter.js';
 import { FRESH_ACCEPTOR } from '../../../../src/core/paxos/acceptor.js';
 import { MetadataJournal } from '../../../../src/node/metadata/metadata-journal.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
-import { initOf, nextEntry, nodeOf } from '../../core/metadata/states.js';
-import { Gate, StoreUnderTest, turn } from '../store/store-harness.js';
+import { initOf, nextEntry, nodeOf } from '../../../support/metadata/states.js';
+import { Gate, StoreUnderTest, turn } from '../../../support/store/store-harness.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 const EMPTY: VoterState = { log: EMPTY_LOG, acceptor: FRESH_ACCEPTOR };

@@ -12,7 +12,7 @@ import { changesBetween, loadMetadata } from '../../../../src/node/metadata/meta
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { crc32c } from '../../../../src/stdx/crc32c.js';
-import { idOf, initOf, nextEntry, nodeOf } from '../../core/metadata/states.js';
+import { idOf, initOf, nextEntry, nodeOf } from '../../../support/metadata/states.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 const EMPTY: VoterState = { log: EMPTY_LOG, acceptor: FRESH_ACCEPTOR };

@@ -8,7 +8,7 @@ import {
   type Proposal,
   type VoterAnswer,
 } from '../../../../src/node/metadata/proposer.js';
-import { idOf, nextEntry } from '../../core/metadata/states.js';
+import { idOf, nextEntry } from '../../../support/metadata/states.js';
 
 const VOTERS = [idOf(1), idOf(2), idOf(3)];
 const own = nextEntry(undefined, { kind: 'open' });

@@ -4,7 +4,7 @@ import {
   checkReplicasRemain,
   checkReplicasExist,
 } from '../../../../src/node/rebalance/check-replicas-remain.js';
-import { after, clusterOf, idOf, nodeOf } from '../../core/metadata/states.js';
+import { after, clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 
 const ORDERS = {
   name: 'orders',

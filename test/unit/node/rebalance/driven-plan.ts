@@ -4,9 +4,9 @@ import type { LivenessState } from '../../../../src/core/views/node-views.js';
 import { PlanDriver, type DriverReport } from '../../../../src/node/rebalance/plan-driver.js';
 import { PlanFollower } from '../../../../src/node/rebalance/plan-follower.js';
 import type { MetadataService } from '../../../../src/node/services.js';
-import { idOf } from '../../core/metadata/states.js';
+import { idOf } from '../../../support/metadata/states.js';
+import { StoreUnderTest } from '../../../support/store/store-harness.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
-import { StoreUnderTest } from '../store/store-harness.js';
 
 /**
  * Runs the plan driver and follower of node 2 of 4 in virtual time. The test controls the other

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { NamespaceSpec } from '../../../../src/core/metadata/cluster-metadata.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
 import { refuseOutage } from '../../../../src/node/rebalance/order-refusals.js';
-import { after, clusterOf, idOf, nodeOf } from '../../core/metadata/states.js';
+import { after, clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 import { ViewsUnderTest } from '../store/clear/views-under-test.js';
 
 /** Three nodes in each of two data centres, with an extra namespace that has six replicas. */

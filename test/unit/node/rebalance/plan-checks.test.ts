@@ -7,7 +7,7 @@ import { blockersOf } from '../../../../src/core/rebalance/plan-blockers.js';
 import { diskChecks } from '../../../../src/node/rebalance/disk-checks.js';
 import { checksOf } from '../../../../src/node/rebalance/plan-checks.js';
 import { piecesOf } from '../../../../src/node/rebalance/plan-preview.js';
-import { clusterOf, idOf, nodeOf } from '../../core/metadata/states.js';
+import { clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 
 const ORDERS: NamespaceSpec = {

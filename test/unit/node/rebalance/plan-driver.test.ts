@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { idOf } from '../../core/metadata/states.js';
+import { idOf } from '../../../support/metadata/states.js';
 import { fourNodes } from '../store/clear/views-under-test.js';
 import { DrivenPlan } from './driven-plan.js';
 

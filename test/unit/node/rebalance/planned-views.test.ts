@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
 import { plannedViews } from '../../../../src/node/rebalance/planned-views.js';
-import { after, clusterOfSize } from '../../core/metadata/states.js';
+import { after, clusterOfSize } from '../../../support/metadata/states.js';
 
 const changes: readonly MetadataChange[] = [
   { kind: 'stage-replication', namespace: 1, replication: { dc1: 2 } },

@@ -7,7 +7,7 @@ import type {
 } from '../../../../src/core/rebalance/topology-views.js';
 import { TopologyAdmin } from '../../../../src/node/rebalance/topology-admin.js';
 import type { MetadataService } from '../../../../src/node/services.js';
-import { after, clusterOf, idOf, nodeOf } from '../../core/metadata/states.js';
+import { after, clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 
 const AUDIT = {

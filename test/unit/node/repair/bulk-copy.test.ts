@@ -4,7 +4,7 @@ import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { pause } from '../../../../src/env/pause.js';
 import type { RangeRepairPlan } from '../../../../src/node/repair/range-repair.js';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
-import { ThreeReplicas } from './three-replicas.js';
+import { ThreeReplicas } from '../../../support/repair/three-replicas.js';
 
 /** The third replica gains the ring from the first two. */
 const MOVE: Partial<RangeRepairPlan> = { isMoving: true, gainers: [2] };

@@ -5,7 +5,7 @@ import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { Recovery } from '../../../../src/node/repair/recovery.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
-import { after, clusterOfSize, idOf, nodeOf } from '../../core/metadata/states.js';
+import { after, clusterOfSize, idOf, nodeOf } from '../../../support/metadata/states.js';
 
 it('the last live replica serves reads while an empty node replaces the dead one', () => {
   const before = after(clusterOfSize(2), { kind: 'open' });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { leavesIn } from '../../../../src/core/hash-tree/leaf-runs.js';
 import { LEAF_COUNT } from '../../../../src/core/hash-tree/leaf.js';
+import { leavesIn } from '../../../../src/core/hash-tree/leaf-runs.js';
 import type { MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
@@ -10,7 +10,7 @@ import {
   type RepairGroup,
 } from '../../../../src/node/repair/repair-groups.js';
 import type { ClusterView } from '../../../../src/node/services.js';
-import { after, clusterOfSize, idOf, nodeOf } from '../../core/metadata/states.js';
+import { after, clusterOfSize, idOf, nodeOf } from '../../../support/metadata/states.js';
 
 function groupsOf(node: number, nodes: number): readonly RepairGroup[] {
   const view = clusterViewOf(clusterOfSize(nodes));

@@ -8,7 +8,7 @@ import { RepairJobStore } from '../../../../src/node/repair/repair-job-store.js'
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { REPAIR_JOBS, repairJobKey } from '../../../../src/node/store/system-keys.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
-import { StoreUnderTest } from '../store/store-harness.js';
+import { StoreUnderTest } from '../../../support/store/store-harness.js';
 
 const JOB: RepairJobRecord = {
   id: 'r-7c1e',

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { RepairTimes } from '../../../../src/node/repair/repair-times.js';
-import { StoreUnderTest } from '../store/store-harness.js';
+import { StoreUnderTest } from '../../../support/store/store-harness.js';
 
 it('repair times are read again after a failed read', async () => {
   const { store, clock, log } = await StoreUnderTest.open();

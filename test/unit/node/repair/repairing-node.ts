@@ -26,8 +26,8 @@ import type {
 } from '../../../../src/node/services.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { Prng } from '../../../../src/stdx/prng.js';
-import { after, clusterOfSize } from '../../core/metadata/states.js';
-import { TreeUnderTest } from '../store/hash-tree/tree-harness.js';
+import { after, clusterOfSize } from '../../../support/metadata/states.js';
+import { TreeUnderTest } from '../../../support/store/tree-harness.js';
 
 const DAY_MS = 24 * 3_600_000;
 

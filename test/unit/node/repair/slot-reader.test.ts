@@ -3,9 +3,9 @@ import { slotOf } from '../../../../src/core/ring/token.js';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { SlotReader } from '../../../../src/node/repair/slot-reader.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
-import { idOf } from '../../core/metadata/states.js';
-import { TreeUnderTest } from '../store/hash-tree/tree-harness.js';
-import { coordinates, dataKeyOf } from '../store/store-harness.js';
+import { idOf } from '../../../support/metadata/states.js';
+import { coordinates, dataKeyOf } from '../../../support/store/store-harness.js';
+import { TreeUnderTest } from '../../../support/store/tree-harness.js';
 
 const SEED = { hi: 1, lo: 2 };
 const SCOPE = { namespace: 1, deadlineMs: 60_000 };

@@ -7,8 +7,8 @@ import {
   type SiblingSet,
   type SiblingWrite,
 } from '../../../../src/core/siblings/sibling-set.js';
-import { digestOf, makeSetRecord } from '../../../../src/core/version/record-codec.js';
 import type { StoredRecord } from '../../../../src/core/version/record.js';
+import { digestOf, makeSetRecord } from '../../../../src/core/version/record-codec.js';
 import type { Version } from '../../../../src/core/version/version.js';
 import {
   DotAssignment,
@@ -16,7 +16,7 @@ import {
   SIBLING_LIMITS,
 } from '../../../../src/node/siblings/set-changes.js';
 import type { HeldRecord } from '../../../../src/node/store/mutation.js';
-import { coordinates, dataKeyOf, StoreUnderTest } from '../store/store-harness.js';
+import { coordinates, dataKeyOf, StoreUnderTest } from '../../../support/store/store-harness.js';
 
 const dataKey = dataKeyOf();
 const STATE: HeldRecord = { dataKey, held: undefined, wasCorrupt: false, watermarkMs: 0 };

@@ -3,7 +3,7 @@ import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import { CorruptRecords } from '../../../../src/node/store/corrupt-records.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { dataKeyOf, StoreUnderTest } from './store-harness.js';
+import { dataKeyOf, StoreUnderTest } from '../../../support/store/store-harness.js';
 
 const HOUR_MS = 3_600_000;
 

@@ -4,7 +4,7 @@ import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { compareVersions, type Version } from '../../../../src/core/version/version.js';
 import { DurableHlc } from '../../../../src/node/store/hlc-service.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
-import { StoreUnderTest, turn } from './store-harness.js';
+import { StoreUnderTest, turn } from '../../../support/store/store-harness.js';
 
 const { clockSkewMaxMs } = DEFAULT_SETTINGS;
 const HOUR_MS = 3_600_000;

@@ -1,11 +1,16 @@
 import { beforeEach, expect, it } from 'vitest';
 import { encodeDataKey } from '../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
-import { STORE_OPTIONS } from '../../../../src/node/store/store-options.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
+import { STORE_OPTIONS } from '../../../../src/node/store/store-options.js';
 import { KEY_COUNTS, markerKey, sealU48 } from '../../../../src/node/store/system-keys.js';
 import { Prng } from '../../../../src/stdx/prng.js';
-import { coordinates, copyOf, dataKeyOf, StoreUnderTest } from './store-harness.js';
+import {
+  coordinates,
+  copyOf,
+  dataKeyOf,
+  StoreUnderTest,
+} from '../../../support/store/store-harness.js';
 
 let under: StoreUnderTest;
 

@@ -5,7 +5,7 @@ import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import type { ApplyOutcome } from '../../../../src/node/store/mutation.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { dataKeyOf, StoreUnderTest, turn } from './store-harness.js';
+import { dataKeyOf, StoreUnderTest, turn } from '../../../support/store/store-harness.js';
 
 const WRITTEN = { kind: 'written' };
 const NAMESPACE = 1;

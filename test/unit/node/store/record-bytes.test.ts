@@ -1,9 +1,9 @@
 import { beforeEach, expect, it } from 'vitest';
 import { DATA_KEYS } from '../../../../src/core/version/data-key.js';
-import { STORE_OPTIONS } from '../../../../src/node/store/store-options.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
+import { STORE_OPTIONS } from '../../../../src/node/store/store-options.js';
 import { SIZE_KEY } from '../../../../src/node/store/system-keys.js';
-import { StoreUnderTest } from './store-harness.js';
+import { StoreUnderTest } from '../../../support/store/store-harness.js';
 
 let under: StoreUnderTest;
 

@@ -1,9 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import { PlaceCache } from '../../../../src/node/store/log/place-cache.js';
 import { RecordCache } from '../../../../src/node/store/record-cache.js';
-import { cacheHash } from '../../../../src/stdx/byte-cache.js';
 import { MetricsRecorder } from '../../../../src/sim/recorders.js';
-import { coordinates, copyOf, dataKeyOf, StoreUnderTest, turn } from './store-harness.js';
+import { cacheHash } from '../../../../src/stdx/byte-cache.js';
+import {
+  coordinates,
+  copyOf,
+  dataKeyOf,
+  StoreUnderTest,
+  turn,
+} from '../../../support/store/store-harness.js';
 
 /** A store whose cache holds version 1 of `k`. */
 async function withHotKey(): Promise<StoreUnderTest> {

@@ -6,7 +6,7 @@ import {
   sealU48,
   WRITER_KEY,
 } from '../../../../src/node/store/system-keys.js';
-import { StoreUnderTest } from './store-harness.js';
+import { StoreUnderTest } from '../../../support/store/store-harness.js';
 
 let under: StoreUnderTest;
 

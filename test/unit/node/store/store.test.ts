@@ -4,7 +4,13 @@ import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import type { ApplyOutcome } from '../../../../src/node/store/mutation.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { crc32c } from '../../../../src/stdx/crc32c.js';
-import { coordinates, dataKeyOf, mutation, StoreUnderTest, turn } from './store-harness.js';
+import {
+  coordinates,
+  dataKeyOf,
+  mutation,
+  StoreUnderTest,
+  turn,
+} from '../../../support/store/store-harness.js';
 
 let under: StoreUnderTest;
 

@@ -6,8 +6,8 @@ import { registerHistory } from '../../../../src/sim/check/linearizability/regis
 import { registerModel } from '../../../../src/sim/check/linearizability/register-model.js';
 import type { HistoryOperation } from '../../../../src/sim/workload/history.js';
 import { Prng } from '../../../../src/stdx/prng.js';
-import { del, get, historyOf, put } from './history-of.js';
-import { SimulatedRegister } from './simulated-register.js';
+import { del, get, historyOf, put } from '../../../support/sim/history-of.js';
+import { SimulatedRegister } from '../../../support/sim/simulated-register.js';
 
 function rules(history: readonly HistoryOperation[]): readonly string[] {
   return checkHistory(history).violations.map(({ rule }) => rule);

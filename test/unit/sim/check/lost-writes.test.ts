@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { byKey } from '../../../../src/sim/check/key-history.js';
 import { lostWrites } from '../../../../src/sim/check/lost-writes.js';
 import type { HistoryOperation, Violation } from '../../../../src/sim/workload/history.js';
-import { del, exists, get, historyOf, put } from './history-of.js';
+import { del, exists, get, historyOf, put } from '../../../support/sim/history-of.js';
 
 function check(history: readonly HistoryOperation[]): readonly Violation[] {
   return byKey(history).flatMap((key) => [...lostWrites(key)]);

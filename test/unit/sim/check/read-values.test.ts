@@ -6,7 +6,7 @@ import {
   neverWritten,
 } from '../../../../src/sim/check/read-values.js';
 import type { HistoryOperation, Violation } from '../../../../src/sim/workload/history.js';
-import { del, exists, get, historyOf, put } from './history-of.js';
+import { del, exists, get, historyOf, put } from '../../../support/sim/history-of.js';
 
 function check(history: readonly HistoryOperation[]): readonly Violation[] {
   return byKey(history).flatMap((key) => [

@@ -3,8 +3,8 @@ import type { ClientLoad } from '../../../../../src/core/repair/repair-messages.
 import { RING_SIZE, slotOf } from '../../../../../src/core/ring/token.js';
 import { UnownedRangeCleaner } from '../../../../../src/node/store/clear/unowned-range-cleaner.js';
 import type { Store } from '../../../../../src/node/store/store.js';
-import { idOf } from '../../../core/metadata/states.js';
-import { ClearUnderTest } from './clear-harness.js';
+import { idOf } from '../../../../support/metadata/states.js';
+import { ClearUnderTest } from '../../../../support/store/clear-harness.js';
 import { fourNodes, ViewsUnderTest } from './views-under-test.js';
 
 /**

@@ -5,7 +5,7 @@ import type { ClientLoad } from '../../../../../src/core/repair/repair-messages.
 import { RING_SIZE, SLOT_COUNT } from '../../../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
 import type { StorageEntry } from '../../../../../src/env/storage.js';
-import { idOf, nodeOf } from '../../../core/metadata/states.js';
+import { idOf, nodeOf } from '../../../../support/metadata/states.js';
 import { CleanerUnderTest, FOREIGN, OWN, PARTS, slotsOf } from './cleaner-harness.js';
 import { fourNodes } from './views-under-test.js';
 

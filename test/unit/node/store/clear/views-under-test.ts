@@ -7,7 +7,7 @@ import { RING_SIZE } from '../../../../../src/core/ring/token.js';
 import { clusterViewOf } from '../../../../../src/node/metadata/cluster-view.js';
 import type { ClusterView } from '../../../../../src/node/services.js';
 import { assert } from '../../../../../src/stdx/assert.js';
-import { after, initOf, nodeOf } from '../../../core/metadata/states.js';
+import { after, initOf, nodeOf } from '../../../../support/metadata/states.js';
 
 /**
  * Returns the tokens of node `n` of four, interleaved so that three consecutive nodes own each

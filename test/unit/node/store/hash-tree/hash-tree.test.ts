@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { LEAF_COUNT, leafOf, PAGE_LEAVES } from '../../../../../src/core/hash-tree/leaf.js';
 import {
   emptyLeaves,
   hashAt,
@@ -6,7 +7,6 @@ import {
   xorOf,
 } from '../../../../../src/core/hash-tree/leaf-hashes.js';
 import { leafRunsOf, splitRuns } from '../../../../../src/core/hash-tree/leaf-runs.js';
-import { LEAF_COUNT, leafOf, PAGE_LEAVES } from '../../../../../src/core/hash-tree/leaf.js';
 import { itemHash } from '../../../../../src/node/store/hash-tree/item-hash.js';
 import * as keys from '../../../../../src/node/store/hash-tree/tree-keys.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
@@ -17,8 +17,8 @@ import {
   mutation,
   StoreUnderTest,
   turn,
-} from '../store-harness.js';
-import { ALL, TreeUnderTest } from './tree-harness.js';
+} from '../../../../support/store/store-harness.js';
+import { ALL, TreeUnderTest } from '../../../../support/store/tree-harness.js';
 
 const WRITTEN = { kind: 'written' };
 const TOKEN = coordinates('k').token;

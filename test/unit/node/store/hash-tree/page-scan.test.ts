@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { leafOf, PAGE_LEAVES } from '../../../../../src/core/hash-tree/leaf.js';
 import {
   emptyLeaves,
   NO_RECORDS,
   xorAt,
   type LeafHashes,
 } from '../../../../../src/core/hash-tree/leaf-hashes.js';
-import { leafOf, PAGE_LEAVES } from '../../../../../src/core/hash-tree/leaf.js';
 import { itemHash, unreadableHash } from '../../../../../src/node/store/hash-tree/item-hash.js';
 import { PageScan } from '../../../../../src/node/store/hash-tree/page-scan.js';
 import {
@@ -15,7 +15,7 @@ import {
 } from '../../../../../src/node/store/hash-tree/page-watch.js';
 import { pageIdOfData } from '../../../../../src/node/store/hash-tree/tree-keys.js';
 import type { Hash64 } from '../../../../../src/stdx/hash64.js';
-import { copyOf, coordinates, dataKeyOf } from '../store-harness.js';
+import { copyOf, coordinates, dataKeyOf } from '../../../../support/store/store-harness.js';
 
 const KEY = dataKeyOf('a');
 const ID = pageIdOfData(KEY);

@@ -4,8 +4,8 @@ import { StoreDamage } from '../../../../../src/env/store-damage.js';
 import { pageIdOf } from '../../../../../src/node/store/hash-tree/tree-keys.js';
 import { MemoryStorage } from '../../../../../src/sim/memory-storage.js';
 import { equalBytes } from '../../../../../src/stdx/bytes.js';
-import { coordinates, dataKeyOf, StoreUnderTest } from '../store-harness.js';
-import { TreeUnderTest } from './tree-harness.js';
+import { coordinates, dataKeyOf, StoreUnderTest } from '../../../../support/store/store-harness.js';
+import { TreeUnderTest } from '../../../../support/store/tree-harness.js';
 
 const KEYS = Array.from({ length: 10 }, (_, i) => `k${i}`);
 const TOKENS = KEYS.map((key) => coordinates(key).token);

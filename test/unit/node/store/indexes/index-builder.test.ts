@@ -3,8 +3,8 @@ import { buildIndexes } from '../../../../../src/node/store/indexes/index-builde
 import { Pace } from '../../../../../src/node/store/pace.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { INDEXED_KEY } from '../../../../../src/node/store/system-keys.js';
-import { StoreUnderTest } from '../store-harness.js';
-import { indexEntries, wantedEntries } from './index-contents.js';
+import { indexEntries, wantedEntries } from '../../../../support/store/index-contents.js';
+import { StoreUnderTest } from '../../../../support/store/store-harness.js';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key ${i}`);
 

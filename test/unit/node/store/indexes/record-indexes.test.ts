@@ -10,8 +10,8 @@ import {
 } from '../../../../../src/node/store/indexes/index-keys.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { compareBytes, toHex } from '../../../../../src/stdx/bytes.js';
-import { dataKeyOf, StoreUnderTest } from '../store-harness.js';
-import { indexEntries, wantedEntries } from './index-contents.js';
+import { indexEntries, wantedEntries } from '../../../../support/store/index-contents.js';
+import { dataKeyOf, StoreUnderTest } from '../../../../support/store/store-harness.js';
 
 let under: StoreUnderTest;
 

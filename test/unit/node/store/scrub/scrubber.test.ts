@@ -9,7 +9,12 @@ import { dataBound } from '../../../../../src/node/store/data-range.js';
 import { Scrubber } from '../../../../../src/node/store/scrub/scrubber.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { compareBytes, utf8Decode } from '../../../../../src/stdx/bytes.js';
-import { coordinates, copyOf, dataKeyOf, StoreUnderTest } from '../store-harness.js';
+import {
+  coordinates,
+  copyOf,
+  dataKeyOf,
+  StoreUnderTest,
+} from '../../../../support/store/store-harness.js';
 
 const CYCLE_MS = 600_000;
 const RECORDS = 2_000;

@@ -5,8 +5,8 @@ import type { KeyRange } from '../../../../../src/env/storage.js';
 import { planCompaction } from '../../../../../src/node/store/upkeep/compaction.js';
 import { StorageJobs } from '../../../../../src/node/store/upkeep/storage-jobs.js';
 import { compareBytes } from '../../../../../src/stdx/bytes.js';
-import { TreeUnderTest } from '../hash-tree/tree-harness.js';
-import { coordinates, dataKeyOf } from '../store-harness.js';
+import { coordinates, dataKeyOf } from '../../../../support/store/store-harness.js';
+import { TreeUnderTest } from '../../../../support/store/tree-harness.js';
 
 const MIB = 1024 * 1024;
 /** The size that the engine reports for every range. */

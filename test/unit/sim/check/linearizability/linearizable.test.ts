@@ -5,7 +5,7 @@ import {
   type LinearizableCheck,
 } from '../../../../../src/sim/check/linearizability/linearizable.js';
 import type { HistoryOperation } from '../../../../../src/sim/workload/history.js';
-import { del, exists, get, historyOf, put } from '../history-of.js';
+import { del, exists, get, historyOf, put } from '../../../../support/sim/history-of.js';
 
 function check(history: readonly HistoryOperation[]): LinearizableCheck {
   return checkLinearizable(byKey(history)[0]!);

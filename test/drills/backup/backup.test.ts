@@ -1,0 +1,111 @@
+import { randomBytes } from 'node:crypto';
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { BackupJobView } from '../../../src/core/backup/backup-views.js';
+import { segmentPath } from '../../../src/host/backup/layout.js';
+import { readBackups, readSegments } from '../../../src/host/backup/read-backups.js';
+import { RealCluster } from '../../support/processes/real-cluster.js';
+import { Stage, type CommandEnd } from '../../support/processes/stage.js';
+
+const VALUE_BYTES = 900_000;
+const stage = new Stage();
+const [links, copies] = [join(stage.dir, 'new/links'), join(stage.dir, 'copies')];
+let cluster: RealCluster;
+
+beforeAll(async () => {
+  cluster = await RealCluster.start(stage, 3);
+  const client = cluster.client();
+  await client.put('large', randomBytes(VALUE_BYTES), { level: 'all' });
+  client.close();
+});
+
+afterAll(() => stage.clear());
+
+const offline = (...args: string[]): Promise<CommandEnd> => stage.command(['backup', ...args]);
+const online = (...args: string[]): Promise<CommandEnd> =>
+  offline(...args, '-e', cluster.endpoints());
+
+it('continues a slow copy after its driver is killed, and keeps it when it is cancelled', async () => {
+  const slow = join(stage.dir, 'slow');
+  const client = cluster.client();
+  for (let key = 0; key < 12; key++)
+    await client.put(`k${key}`, randomBytes(VALUE_BYTES), { level: 'all' });
+  client.close();
+  const started = await online(
+    'create',
+    links,
+    '--to',
+    slow,
+    '--rate',
+    '64KiB',
+    '--detach',
+    '--json',
+  );
+  const { id, driver } = (JSON.parse(started.stdout) as { result: BackupJobView }).result;
+  const copied = (): number =>
+    readdirSync(slow, { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.startsWith(`${driver}-`) && name.includes('.seg'))
+      .reduce((sum, name) => sum + statSync(join(slow, name)).size, 0);
+  await expect.poll(copied, { timeout: 30_000 }).toBeGreaterThan(0);
+  await cluster.node(driver).process.kill();
+  const before = copied();
+  await cluster.startNode(driver);
+  await expect.poll(copied, { timeout: 30_000 }).toBeGreaterThan(before);
+  await cluster.settled();
+  expect((await online('cancel')).stdout).toContain(`cancelled backup ${id}`);
+  await expect.poll(() => readBackups(links), { timeout: 30_000 }).toEqual([]);
+  expect(await readBackups(slow)).toMatchObject([{ id, state: 'unfinished' }]);
+});
+
+it('copies each segment once', async () => {
+  const copiesValue = async (): Promise<readonly boolean[]> => {
+    const { stdout } = await online('create', links, '--to', copies, '--json');
+    const { result } = JSON.parse(stdout) as { result: BackupJobView };
+    return result.parts.map(({ copiedBytes }) => copiedBytes > VALUE_BYTES);
+  };
+  expect(await copiesValue()).toEqual([true, true, true]);
+  expect(await copiesValue()).toEqual([false, false, false]);
+});
+
+it('runs a schedule, and shows it in the status and the audit log', async () => {
+  expect((await online('schedule', links, '--every', '300d', '--at', '02:30')).code).toBe(0);
+  const { backup } = await cluster.until('n1', (status) => status.backup?.last !== undefined);
+  expect(new Date(backup?.nextAtMs ?? 0).toISOString()).toContain('T02:30:00');
+  const { stdout } = await stage.command(['status', '-e', cluster.endpoints()]);
+  expect(stdout).toMatch(/^backup: last \S+ ago, next in /m);
+  const folders = ['n1', 'n2', 'n3'].map((name) => join(stage.dir, name, 'audit'));
+  const audited = (): string =>
+    folders
+      .flatMap((folder) =>
+        readdirSync(folder).map((name) => readFileSync(join(folder, name), 'utf8')),
+      )
+      .join('');
+  await expect.poll(audited).toMatch(new RegExp(`backup\\.create.*${backup?.last?.id ?? '?'}`));
+});
+
+it('says what a backup without a node covers', async () => {
+  await cluster.node('n3').process.kill();
+  const { stdout, stderr } = await online('create', links);
+  expect(stdout).toContain('every quorum write acknowledged before');
+  expect(stderr).toContain('leaves out 1 node (n3 ');
+});
+
+it('lists, deletes and verifies backups when the cluster and its disks are gone', async () => {
+  for (const node of cluster.running()) await node.process.kill();
+  for (const name of ['n1', 'n2', 'n3']) rmSync(join(stage.dir, name), { recursive: true });
+  const backups = await readBackups(copies);
+  const [older, newer] = [backups[0]!, backups[1]!];
+  expect((await offline('delete', copies, older.id)).code).toBe(7);
+  expect((await offline('delete', copies, older.id, '--yes')).code).toBe(0);
+  expect((await offline('list', copies, '--no-header')).stdout).toMatch(
+    new RegExp(`^${newer.id} +complete .* 3/3 .*\n$`),
+  );
+  expect((await offline('verify', copies)).code).toBe(0);
+  const part = newer.parts[0]!;
+  const path = segmentPath(part.folder, (await readSegments(part))[0]!);
+  writeFileSync(path, readFileSync(path).fill(0, 500_000, 500_100));
+  const { code, stdout } = await offline('verify', copies);
+  expect(stdout).toContain(`${path} has a corrupt record`);
+  expect(code).toBe(74);
+});

@@ -1,0 +1,39 @@
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { Stage } from '../../support/processes/stage.js';
+import { endLocalCluster, recordedState } from './local-cluster.js';
+
+const stage = new Stage();
+const dir = join(stage.dir, 'kv/dev');
+
+afterAll(async () => {
+  await endLocalCluster(dir);
+  await stage.clear();
+});
+
+async function kv(line: string, exit = 0): Promise<string> {
+  const { code, stdout, stderr } = await stage.command(line.split(' '));
+  expect(code, `${line}\n${stderr}`).toBe(exit);
+  return stdout + stderr;
+}
+
+describe('the local cluster', () => {
+  it('stays secure when it restarts and grows, and needs no login flags', async () => {
+    await kv('dev up -n 1 --secure');
+    await kv('user create ana --role reader --cert');
+    await kv('dev down');
+    await kv('dev up -n 2');
+    expect(await kv('status')).toMatch(/2 up[^]*security: required/);
+    await kv(`put k v --cert ${dir}/certs/users/ana.crt`, 77);
+    await kv('dev down');
+  });
+
+  it('works without TLS while a context with TLS is selected', async () => {
+    await kv('cert init --name prod');
+    const printed = await kv('dev up -n 1 --fresh');
+    const { listen } = recordedState(dir).nodes[0]!;
+    expect(printed).toContain(`kv status -e ${listen}`);
+    expect(await kv(`put k v -e ${listen}`)).not.toContain('context');
+    expect(await kv('dev up --secure', 2)).toContain('was created without --secure');
+  });
+});

@@ -1,0 +1,69 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { KvClient } from '../../../src/client/client.js';
+import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
+import { systemEnv } from '../../../src/client/grpc/system-env.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { startNode, type RealNode } from '../../support/processes/real-node.js';
+import { Stage } from '../../support/processes/stage.js';
+
+const PACKAGE_ENTRY = new URL('../../../dist/client/package-entry.js', import.meta.url).href;
+
+let stage: Stage;
+let node: RealNode;
+
+beforeAll(async () => {
+  stage = new Stage();
+  node = await startNode(stage, 'n1', ['--init']);
+});
+
+afterAll(async () => {
+  await stage.clear();
+});
+
+/** Returns the number of full garbage collections since the process started. */
+async function collections(): Promise<number> {
+  const body = await (await fetch(`http://${node.ready.http}/metrics`)).text();
+  const line = /^nodejs_gc_duration_seconds_count\{kind="major"\} (\d+)/m;
+  return Number(line.exec(body)?.[1] ?? 0);
+}
+
+it('a node that serves 10 KB values rarely runs a full garbage collection', async () => {
+  const env = systemEnv();
+  const transport = new GrpcClientTransport(env);
+  const client = new KvClient({ ...env, endpoints: [node.client], transport });
+  const value = new Uint8Array(10_240).fill(120);
+  const before = await collections();
+  let next = 0;
+  const work = async (): Promise<void> => {
+    while (next < 10_000) {
+      const key = utf8Encode(`k${next++ % 1_000}`);
+      await client.put(key, value, { level: 'one' });
+      await client.get(key, { level: 'one' });
+    }
+  };
+  await Promise.all(Array.from({ length: 16 }, work));
+  client.close();
+  // With default settings, V8 runs about 30.
+  expect((await collections()) - before).toBeLessThan(10);
+});
+
+it('a program that reads 10 KB values frees them before they start a full collection', async () => {
+  const program = `
+    const { connect } = await import(${JSON.stringify(PACKAGE_ENTRY)});
+    const kv = await connect('${node.client.host}:${node.client.port}');
+    await kv.put('large', new Uint8Array(10_000));
+    let peak = 0;
+    for (let i = 0; i < 1_000; i++) {
+      await Promise.all([1, 2, 3, 4].map(() => kv.get('large')));
+      peak = Math.max(peak, process.memoryUsage().arrayBuffers);
+    }
+    console.log(peak);
+    await kv.close();`;
+  // The young generation of a long-running program, on every version of Node.js.
+  const flags = ['--min-semi-space-size=16', '--max-semi-space-size=16', '--input-type=module'];
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program]);
+  // Left alone, V8 lets 32 MiB pile up.
+  expect(Number(stdout)).toBeLessThan(16 * 1024 * 1024);
+});

@@ -1,0 +1,116 @@
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { cleanEnv, runKv, TestNodes } from '../../support/processes/kv-process.js';
+
+const root = fileURLToPath(new URL('../../..', import.meta.url));
+
+describe('the program', () => {
+  it('prints --version in less than three times the start-up time of Node.js', () => {
+    const fastest = (args: readonly string[]) => {
+      const samples = [1, 2, 3, 4, 5].map(() => {
+        const started = performance.now();
+        spawnSync(process.execPath, args, { cwd: root });
+        return performance.now() - started;
+      });
+      return Math.min(...samples);
+    };
+
+    expect(fastest(['bin/run.js', '--version'])).toBeLessThan(3 * fastest(['-e', '0']));
+  });
+});
+
+describe('a key command', () => {
+  const CACHE = `dist/.key-commands-${process.version}.cache`;
+  const nodes = new TestNodes();
+  let endpoint: string;
+
+  beforeAll(async () => {
+    endpoint = (await nodes.start(1))[0]!.listen;
+    await runKv(['put', 'colour', 'grün', '-c', 'one', '-e', endpoint]);
+  });
+
+  afterAll(() => nodes.stop());
+
+  /** Copies the launcher and the bundle to a folder that has no other modules. */
+  function bareCopy(): string {
+    const folder = mkdtempSync(join(tmpdir(), 'kv-bundle-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const files = ['bin', 'package.json', 'oclif.manifest.json', 'dist/key-commands.cjs', CACHE];
+    for (const file of files) cpSync(join(root, file), join(folder, file), { recursive: true });
+    return folder;
+  }
+
+  function get(folder: string, ...flags: readonly string[]) {
+    const args = ['bin/run.js', 'get', 'colour', '-c', 'one', '-e', endpoint, ...flags];
+    return spawnSync(process.execPath, args, { cwd: folder, env: cleanEnv(), encoding: 'utf8' });
+  }
+
+  function zeroBlock(file: string, at: number): void {
+    writeFileSync(file, readFileSync(file).fill(0, at, at + 4096));
+  }
+
+  function makeUnreadable(file: string): void {
+    rmSync(file);
+    mkdirSync(file);
+  }
+
+  it.each([
+    ['with its compiled code', () => undefined],
+    ['without compiled code', (file: string) => rmSync(file)],
+    ['with compiled code that V8 rejects', (file: string) => writeFileSync(file, 'not code')],
+    ['with an empty file of compiled code', (file: string) => writeFileSync(file, '')],
+    ['with a damaged block in its compiled code', (file: string) => zeroBlock(file, 4096)],
+    ['with compiled code that cannot be read', (file: string) => makeUnreadable(file)],
+  ])('runs from its bundle alone, %s', (_, change) => {
+    const folder = bareCopy();
+    change(join(folder, CACHE));
+
+    expect(get(folder)).toMatchObject({ status: 0, stdout: 'grün', stderr: '' });
+  });
+
+  it('does not run the compiled code of another bundle of the same length', () => {
+    const folder = bareCopy();
+    const file = join(folder, 'dist/key-commands.cjs');
+    writeFileSync(
+      file,
+      readFileSync(file, 'utf8').replaceAll('an existing namespace', 'an EXISTING namespace'),
+    );
+
+    expect(get(folder, '-n', 'missing').stderr).toContain('an EXISTING namespace');
+  });
+
+  it('adds the endpoint to advice that names a command outside the bundle', () => {
+    const { stderr } = get(bareCopy(), '-n', 'missing');
+
+    expect(stderr).toContain(`kv namespace list -e ${endpoint}`);
+  });
+
+  it.each([
+    ['missing', (file: string) => rmSync(file)],
+    ['damaged', (file: string) => zeroBlock(file, 4096)],
+  ])('still reports its error if the manifest is %s', (_, change) => {
+    const folder = bareCopy();
+    change(join(folder, 'oclif.manifest.json'));
+
+    expect(get(folder, '-n', 'missing').stderr).toContain('KV_NAMESPACE_UNKNOWN');
+  });
+
+  it('says that txn takes no arguments', async () => {
+    const { stderr } = await runKv(['txn', 'put', 'a', '-e', endpoint]);
+
+    expect(stderr).toContain('kv txn takes none');
+  });
+
+  it('is built with compiled code that V8 accepts', () => {
+    const check = `
+      import { loadCompiled } from './bin/key-commands.mjs';
+      console.log(loadCompiled('dist/key-commands.cjs', '${CACHE}').cachedDataRejected);`;
+    const args = ['--input-type=module', '-e', check];
+
+    expect(spawnSync(process.execPath, args, { cwd: root }).stdout.toString()).toBe('false\n');
+  });
+});

@@ -1,0 +1,52 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import { ROOT } from '../../support/processes/staged-process.js';
+
+const CACHE = join(ROOT, '.cache', 'earlier-builds');
+const SHIPPED = ['bin', 'src', 'proto', 'package.json', 'oclif.manifest.json'];
+
+/**
+ * Builds a commit of this repository, without its dashboard and bundled key commands, and returns
+ * the path of its launcher. The build is cached, and uses this checkout's node_modules.
+ */
+export async function earlierBuild(commit: string): Promise<string> {
+  const folder = join(CACHE, commit);
+  const launcher = join(folder, 'bin', 'run.js');
+  if (existsSync(launcher)) return launcher;
+  if (spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status !== 0)
+    throw new Error(
+      `commit ${commit} is not in this checkout: the upgrade drill needs git and the full history (git fetch --unshallow)`,
+    );
+  mkdirSync(CACHE, { recursive: true });
+  // An interrupted build must not be mistaken for a cached one.
+  const fresh = mkdtempSync(`${folder}-`);
+  try {
+    await compile(commit, fresh);
+    renameSync(fresh, folder);
+  } finally {
+    rmSync(fresh, { recursive: true, force: true });
+  }
+  return launcher;
+}
+
+async function compile(commit: string, folder: string): Promise<void> {
+  const archive = execFileSync('git', ['archive', commit, ...SHIPPED], {
+    cwd: ROOT,
+    maxBuffer: 64 * 1024 * 1024,
+  });
+  execFileSync('tar', ['-xf', '-', '-C', folder], { input: archive });
+  const sources = join(folder, 'src');
+  await build({
+    entryPoints: readdirSync(sources, { recursive: true, encoding: 'utf8' })
+      .filter((file) => file.endsWith('.ts'))
+      .map((file) => join(sources, file)),
+    outbase: sources,
+    outdir: join(folder, 'dist'),
+    format: 'esm',
+    platform: 'node',
+    target: 'es2023',
+  });
+  rmSync(sources, { recursive: true });
+}

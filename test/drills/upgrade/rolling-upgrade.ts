@@ -1,0 +1,102 @@
+import { expect } from 'vitest';
+import type { UpgradeView } from '../../../src/cli/cluster/upgrade-view.js';
+import type { KvClient } from '../../../src/client/client.js';
+import { QuorumLoad } from '../../support/processes/quorum-load.js';
+import { RealCluster } from '../../support/processes/real-cluster.js';
+import type { CommandEnd, Stage } from '../../support/processes/stage.js';
+import { earlierBuild } from './earlier-build.js';
+
+/** Three real nodes of an earlier release, under load, that are restarted one at a time. */
+export class RollingUpgrade {
+  readonly client: KvClient;
+  readonly load: QuorumLoad;
+  /** What each key that is written only once must hold; undefined after a delete. */
+  readonly expected = new Map<string, string | undefined>();
+  readonly #stage: Stage;
+  readonly #cluster: RealCluster;
+  readonly #launcher: string;
+
+  static async from(commit: string, stage: Stage): Promise<RollingUpgrade> {
+    const launcher = await earlierBuild(commit);
+    const cluster = new RealCluster(stage);
+    await cluster.startNode('n1', ['--init'], launcher);
+    const join = ['--join', cluster.node('n1').ready.listen];
+    await Promise.all(['n2', 'n3'].map((name) => cluster.startNode(name, join, launcher)));
+    await cluster.settled();
+    const upgrade = new RollingUpgrade(stage, cluster, launcher);
+    await upgrade.#writeOnce('old');
+    return upgrade;
+  }
+
+  private constructor(stage: Stage, cluster: RealCluster, launcher: string) {
+    this.#stage = stage;
+    this.#cluster = cluster;
+    this.#launcher = launcher;
+    this.client = cluster.client();
+    this.load = new QuorumLoad(this.client, 2);
+  }
+
+  at(name: string): string {
+    return this.#cluster.node(name).ready.listen;
+  }
+
+  /** Stops a node, and writes keys that it misses. */
+  async stop(name: string): Promise<void> {
+    const { process } = this.#cluster.node(name);
+    process.signal('SIGTERM');
+    expect(await process.ended).toMatchObject({ code: 0 });
+    await this.#writeOnce(`without-${name}-${this.expected.size}`);
+  }
+
+  /** Starts a stopped node at its earlier addresses, by default with this build. */
+  async start(name: string, commit?: string): Promise<void> {
+    const launcher = commit === undefined ? undefined : await earlierBuild(commit);
+    const { listen, peer, http } = this.#cluster.node(name).ready;
+    const addresses = ['--listen', listen, '--peer-listen', peer, '--http-listen', http];
+    await this.#cluster.startNode(name, addresses, launcher);
+    await this.#cluster.settled();
+    await this.load.more(100);
+  }
+
+  async progress(through: string): Promise<UpgradeView & { readonly code: number | null }> {
+    const check = ['cluster', 'upgrade', '--check', '-e', this.at(through)];
+    const { code, document } = await this.#stage.json(check);
+    expect(document.error).toBeUndefined();
+    return { code, ...(document.result as UpgradeView) };
+  }
+
+  /** Runs the command line of the earlier release. */
+  async oldCommand(args: readonly string[]): Promise<CommandEnd> {
+    const run = this.#stage.run([process.execPath, this.#launcher, ...args]);
+    return { ...(await run.ended), stdout: run.stdout, stderr: run.stderr };
+  }
+
+  /** Stops the load, and checks that no operation failed and no write is lost. */
+  async expectNoLoss(): Promise<void> {
+    await this.load.stop();
+    expect(await this.load.lost()).toEqual([]);
+    const reads = [...this.expected.keys()].map(
+      async (key) => [key, (await this.client.get(key)).text()] as const,
+    );
+    expect(new Map(await Promise.all(reads))).toEqual(this.expected);
+  }
+
+  /** Writes small and large values, and deletes some. Unlike the load, nothing overwrites a loss. */
+  async #writeOnce(prefix: string): Promise<void> {
+    const writes = Array.from({ length: 60 }, async (_, i) => {
+      const key = `${prefix}-${i}`;
+      const value = key.repeat(i % 2 === 0 ? 1 : 500);
+      await this.client.put(key, value);
+      if (i % 5 === 0) await this.client.delete(key);
+      this.expected.set(key, i % 5 === 0 ? undefined : value);
+    });
+    await Promise.all(writes);
+  }
+}
+
+/** Lists each node's metadata and data format, such as `7/2`. */
+export function formats({ nodes }: UpgradeView): readonly string[] {
+  return nodes.map(
+    ({ metadataFormat, dataFormat }) => `${metadataFormat ?? '?'}/${dataFormat ?? '?'}`,
+  );
+}

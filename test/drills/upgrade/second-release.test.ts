@@ -1,0 +1,78 @@
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Stage } from '../../support/processes/stage.js';
+import { formats, RollingUpgrade } from './rolling-upgrade.js';
+
+/** Release 0.2.0: metadata format 6 and data format 2. */
+const SECOND = '8dc7338f538c596759b0b1816022283d04cb76da';
+
+const stage = new Stage();
+const backups = join(stage.dir, 'backups');
+let upgrade: RollingUpgrade;
+let additions = 0;
+
+beforeAll(async () => {
+  upgrade = await RollingUpgrade.from(SECOND, stage);
+  await old('namespace create locks --mode serial', 'n1');
+  await old('namespace create carts --mode siblings', 'n1');
+  await kv('put cart milk -n carts', 'n1');
+  return () => upgrade.client.close();
+});
+
+afterAll(() => stage.clear());
+
+async function old(line: string, through: string): Promise<string> {
+  const end = await upgrade.oldCommand([...line.split(' '), '-e', upgrade.at(through)]);
+  expect(end.code, `${line}: ${end.stderr}`).toBe(0);
+  return end.stdout;
+}
+
+async function kv(line: string, through: string): Promise<string> {
+  const end = await stage.command([...line.split(' '), '-e', upgrade.at(through)]);
+  expect(end.code, `${line}: ${end.stderr}`).toBe(0);
+  return end.stdout;
+}
+
+/** Restarts a node, which misses some writes and one addition in serial mode. */
+async function restart(name: string, commit?: string): Promise<void> {
+  await upgrade.stop(name);
+  await kv('add counter 1 -n locks', name === 'n3' ? 'n1' : 'n3');
+  additions += 1;
+  await upgrade.start(name, commit);
+}
+
+describe('a rolling upgrade from release 0.2.0 under load', () => {
+  it('shows the same progress through a new and an old node', async () => {
+    await restart('n1');
+    for (const view of await Promise.all([upgrade.progress('n1'), upgrade.progress('n2')])) {
+      expect(formats(view)).toEqual(['7/2', '6/2', '6/2']);
+      expect(view.code).toBe(5);
+    }
+    expect(await old('status', 'n1')).toContain('3 up');
+  });
+
+  it.each(['n1', 'n2'])('lets %s drive a repair and a backup of both releases', async (driver) => {
+    expect(await kv('repair -n default', driver)).toMatch(/ 0 failed; 0 partial/);
+    expect(await kv(`backup create ${backups}`, driver)).toContain('every write acknowledged');
+  });
+
+  it('lets a node go back to 0.2.0 with what the new release stored', async () => {
+    await restart('n1', SECOND);
+    expect(formats(await upgrade.progress('n1'))).toEqual(['6/2', '6/2', '6/2']);
+    await old('storage verify --node n1', 'n1');
+  });
+
+  it.each(['n1', 'n2', 'n3'])('upgrades %s', async (name) => {
+    await restart(name);
+  });
+
+  it('fails no operation and loses nothing', async () => {
+    await upgrade.expectNoLoss();
+    expect(await upgrade.progress('n3')).toMatchObject({ complete: true, code: 0 });
+    expect((await kv('get counter -n locks', 'n3')).trim()).toBe(String(additions));
+    expect(await kv('get cart -n carts', 'n3')).toContain('milk');
+    await kv('storage verify', 'n1');
+    const { code, stderr } = await stage.command(['backup', 'verify', backups]);
+    expect(code, stderr).toBe(0);
+  });
+});

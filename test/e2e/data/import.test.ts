@@ -1,0 +1,413 @@
+import { existsSync } from 'node:fs';
+import { mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { gzipSync } from 'node:zlib';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { writeAtomically } from '../../../src/cli/data/atomic-file.js';
+import { Batch, type BatchJob } from '../../../src/cli/data/batch.js';
+import { exportPages, exportWriter } from '../../../src/cli/data/export.js';
+import {
+  previewImport,
+  runImport,
+  type ImportOptions,
+  type ImportReport,
+} from '../../../src/cli/data/import-run.js';
+import { openSource, type SourceOptions } from '../../../src/cli/data/import-source.js';
+import { Input } from '../../../src/cli/data/input.js';
+import { FILE_FORMATS } from '../../../src/cli/data/table.js';
+import { Interrupted } from '../../../src/cli/errors/exit-codes.js';
+import type { KvClient } from '../../../src/client/client.js';
+import { named, piped } from '../../support/data/piped.js';
+import { RealCluster } from '../../support/processes/real-cluster.js';
+import { Stage } from '../../support/processes/stage.js';
+
+const stage = new Stage();
+const { signal } = new AbortController();
+const ignore = (): Promise<void> => Promise.resolve();
+const COLUMNS = { key: 'k', value: 'v' };
+let client: KvClient;
+let dir: string;
+
+beforeAll(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'kv-import-'));
+  client = (await RealCluster.start(stage, 1)).client();
+  for (const mode of ['lww', 'serial', 'siblings'] as const) {
+    const defaultLevel = mode === 'serial' ? 'serial' : 'quorum';
+    const namespace = {
+      name: mode,
+      mode,
+      defaultLevel,
+      replication: undefined,
+      defaultTtlMs: undefined,
+    };
+    await client.askAny((node, ms) => node.changeNamespace({ action: 'create', namespace }, ms));
+  }
+});
+
+afterAll(async () => {
+  await client.close();
+  await stage.clear();
+  await rm(dir, { recursive: true });
+});
+
+async function file(name: string, text: string | Buffer): Promise<string> {
+  await writeFile(join(dir, name), text, { mode: 0o600 });
+  return join(dir, name);
+}
+
+async function load(
+  from: string | Input,
+  options: Partial<ImportOptions> = {},
+  how: SourceOptions = COLUMNS,
+): Promise<ImportReport> {
+  const input = from instanceof Input ? from : await Input.open(from, undefined);
+  const usual = { namespace: 'default', signal, nowMs: Date.now, note: ignore, progress: ignore };
+  return await runImport(client, await openSource(input, how), { ...usual, ...options }).finally(
+    () => input.close(),
+  );
+}
+
+async function interrupt(path: string): Promise<void> {
+  const stop = new AbortController();
+  const progress = async (): Promise<void> => stop.abort(new Interrupted());
+  await expect(load(path, { signal: stop.signal, progress })).rejects.toThrow(Interrupted);
+}
+
+const texts = async (key: string, namespace = 'default'): Promise<string[]> =>
+  (await client.get(key, { namespace })).values.map((value) => value.text());
+
+it.each(['import', 'batch'])(
+  '%s keeps an expiry time although the local clock is fast',
+  async (how) => {
+    const expiresAtMs = Date.now() + 3_600_000;
+    const line = JSON.stringify({ key: how, value: 'v', expiresAt: new Date(expiresAtMs) });
+    const options = { namespace: 'serial' };
+    const nowMs = (): number => Date.now() + 2 * 3_600_000;
+    if (how === 'import') await load(await file('fast.jsonl', line), { nowMs, ...options }, {});
+    else
+      await new Batch(
+        { kind: 'put', encoding: 'utf8', options },
+        { client, signal, write: ignore, nowMs },
+      ).run(piped(line, 5));
+    expect((await client.get(how, options)).expiresAtMs).toBeGreaterThanOrEqual(expiresAtMs - 1);
+    await client.delete(how, options);
+  },
+);
+
+describe('import', () => {
+  it.each(['lww', 'serial', 'siblings'])(
+    'leaves the last row of a key in %s mode',
+    async (namespace) => {
+      const path = await file('modes.csv', 'k,v\na,1\nb,2\na,3\na,4\n');
+      expect(await load(path, { namespace, ttlMs: 600_000 })).toMatchObject({
+        written: 4,
+        duplicates: 2,
+      });
+      expect(await texts('a', namespace)).toEqual(['4']);
+      expect((await client.get('a', { namespace })).expiresAtMs).toBeDefined();
+    },
+  );
+
+  it.each(['resume.csv', 'resume.csv.gz'])(
+    'resumes %s with the totals of an unbroken run',
+    async (name) => {
+      const rows = Array.from({ length: 2500 }, (_, i) => `r${i % 2000},${i}\n`);
+      const text = `k,v\n,first\n${rows.join('')},last\n`;
+      const path = await file(name, name.endsWith('.gz') ? gzipSync(text) : text);
+      await interrupt(path);
+      const report = await load(path);
+
+      expect(report.resumedAfterRows).toBeGreaterThan(0);
+      expect(report).toMatchObject({ rows: 2502, written: 2500, duplicates: 500, rejected: 2 });
+      expect(await texts('r499')).toEqual(['2499']);
+      expect((await readFile(`${path}.rejected`, 'utf8')).match(/first|last/g)).toEqual([
+        'first',
+        'last',
+      ]);
+      expect(existsSync(`${path}.progress`)).toBe(false);
+    },
+  );
+
+  it('lists no row twice after a crash between a rejection and its checkpoint', async () => {
+    const path = await file('crash.csv', `k,v\n,first\n${'c,1\n'.repeat(300)},last\n`);
+    await interrupt(path);
+    const checkpoint = await readFile(`${path}.progress`);
+    await load(path);
+    const listed = await readFile(`${path}.rejected`, 'utf8');
+    await writeFile(`${path}.progress`, checkpoint);
+
+    expect(await load(path)).toMatchObject({ rejected: 2, rejectedFile: `${path}.rejected` });
+    expect(await readFile(`${path}.rejected`, 'utf8')).toBe(listed);
+  });
+
+  it('keeps a file that is not a checkpoint, and still resumes', async () => {
+    const path = await file('notes.csv', 'k,v\na,1\n');
+    const others = [
+      await file('notes.csv.progress', '{"rows":3}'),
+      await file('notes.csv.progress.new', '{"rows":3}'),
+    ];
+    await interrupt(path);
+    expect(await load(path)).toMatchObject({ resumedAfterRows: 1 });
+    await load(path, { restart: true });
+    for (const other of others) expect(await readFile(other, 'utf8')).toBe('{"rows":3}');
+    expect((await readdir(dir)).filter((name) => name.startsWith('notes'))).toHaveLength(3);
+  });
+
+  it.each([
+    ['finished', load, (text: string) => text.replace('first', 'fixed')],
+    ['interrupted', interrupt, (text: string) => text.replace('first', 'fixed')],
+    ['extended', interrupt, (text: string) => `${text},mine,1\n`],
+  ])('keeps the edited rejects of a run that was %s', async (name, run, edit) => {
+    const path = await file(`${name}.csv`, `k,v\n,first\n${'e,1\n'.repeat(300)},last\n`);
+    await run(path);
+    const edited = edit(await readFile(`${path}.rejected`, 'utf8'));
+    await writeFile(`${path}.rejected`, edited);
+
+    // The second run replaces the file that the first wrote, because nobody has edited that.
+    for (let i = 0; i < 2; i++) {
+      const { rejectedFile = '' } = await load(path);
+      expect(await readFile(`${path}.rejected`, 'utf8')).toBe(edited);
+      expect(rejectedFile).toBe(`${path}.rejected.2`);
+      expect((await readFile(rejectedFile, 'utf8')).match(/first|last|mine/g)).toEqual([
+        'first',
+        'last',
+      ]);
+    }
+  });
+
+  it('rejects in a dry run a time to live that the client would refuse', async () => {
+    const source = await openSource(piped('{"key":"a","value":"b","ttl":"9999999d"}'), {});
+    expect(await previewImport(source, Date.now())).toMatchObject({ rejected: 1 });
+  });
+
+  it('resumes only the same import', async () => {
+    const path = await file('same.csv', 'k,v\na,1\n');
+    const edit = (name: string, from: string, to: string) => async () =>
+      await writeFile(name, (await readFile(name, 'utf8')).replace(from, to));
+    const cases = [
+      [{}, ignore, 'resuming after row 1'],
+      [{ restart: true }, ignore, /^$/],
+      [{ namespace: 'lww' }, ignore, 'the namespace changed'],
+      [{ ttlMs: 600_000 }, ignore, 'the flags changed'],
+      [{}, edit(path, '1', '2'), 'the file changed'],
+      [{}, edit(`${path}.progress`, '"cluster":"', '"cluster":"0'), 'the cluster changed'],
+      [{}, edit(`${path}.progress`, 'rows', 'x'), 'it is damaged'],
+    ] as const;
+    for (const [i, [options, change, note]] of cases.entries()) {
+      await interrupt(path);
+      await change();
+      const notes: string[] = [];
+      const report = await load(path, { ...options, note: async (text) => void notes.push(text) });
+      expect(notes.join()).toMatch(note);
+      expect(report.resumedAfterRows).toBe(i === 0 ? 1 : 0);
+    }
+  });
+
+  it.each([
+    ['titled.csv', 'Title\nk;v\na;1\nfix;x;BAD\n', { headerLine: 2 }],
+    ['bare.csv', 'a,1\nfix,BAD,x\n', { columns: ['k', 'v'] }],
+    ['array.json', '[{"k":"a","v":1},{"k":"fix",\n"vBAD":"x"}]', {}],
+  ])('imports the corrected rejects of %s with the same options', async (name, text, how) => {
+    await client.delete('fix');
+    const { rejectedFile = '' } = await load(await file(name, text), {}, { ...COLUMNS, ...how });
+    expect((await stat(rejectedFile)).mode & 0o777).toBe(0o600);
+    await writeFile(rejectedFile, (await readFile(rejectedFile, 'utf8')).replace(/[,;]?BAD/, ''));
+
+    expect(await load(rejectedFile, {}, { ...COLUMNS, ...how })).toMatchObject({
+      rows: 1,
+      written: 1,
+    });
+    expect(await texts('fix')).toEqual(['x']);
+  });
+
+  it('never overwrites a file that is redirected to standard input', async () => {
+    const rejectedPath = await file('stdin.rejected', 'k,v\na,1\n,2\n');
+    const stream = (await open(rejectedPath)).createReadStream({ autoClose: false });
+    const input = new Input('standard input', stream);
+    await expect(load(input, { rejectedPath })).rejects.toThrow('names the file to import');
+  });
+
+  it('needs a writable directory only for rejected rows, and never overwrites its input', async () => {
+    const good = await file('good.csv', 'k,v\na,1\n');
+    const rejectedPath = join(good, 'rejected');
+    expect(await load(good, { rejectedPath })).toMatchObject({ written: 1 });
+    await expect(load(await file('bad.csv', 'k,v\n,1\n'), { rejectedPath })).rejects.toThrow(
+      'with --rejected',
+    );
+    await expect(load(good, { rejectedPath: good })).rejects.toThrow('names the file to import');
+  });
+
+  it('says how far it got when the file breaks off', async () => {
+    const rows = Array.from({ length: 300 }, (_, i) => `q${i},1\n`).join('');
+    await expect(load(await file('quote.csv', `k,v\n${rows}x,"open\n`))).rejects.toThrow(
+      /line 302: .*\n300 rows written/,
+    );
+  });
+});
+
+describe('export', () => {
+  it('carries siblings and expiry times into an import', async () => {
+    const namespace = 'siblings';
+    await client.put('cart', '=milk', { namespace, ttlMs: 600_000 });
+    await client.put('cart', '', { namespace });
+    const expiry = async (): Promise<number> =>
+      (await client.get('cart', { namespace })).values[0]?.expiresAtMs ?? 0;
+    const before = await expiry();
+    const path = join(dir, 'carts.csv');
+    const pages = client.scan({ namespace, prefix: 'cart' }).pages();
+    await writeAtomically(path, (write) =>
+      exportPages(pages, exportWriter('csv'), { write, progress: ignore }),
+    );
+    await client.put('cart', 'later', { namespace });
+    const beganMs = Date.now();
+    await load(path, { namespace }, {});
+
+    expect(await texts('cart', namespace)).toEqual(['=milk', '']);
+    expect(Math.abs((await expiry()) - before)).toBeLessThanOrEqual(Date.now() - beganMs + 5);
+    expect(await load(path, {}, {})).toMatchObject({ written: 0, rejected: 1 });
+    const old = await file('old.csv', `key,value,expiresAt\na,b,${new Date(1).toISOString()}`);
+    expect(await load(old, {}, {})).toMatchObject({ written: 0, expired: 1 });
+  });
+
+  it('keeps the old file when it fails, and its permissions when it succeeds', async () => {
+    const path = await file('kept.csv', 'old');
+    const failing = writeAtomically(path, (write) =>
+      write('half').then(() => Promise.reject(new Interrupted())),
+    );
+    await expect(failing).rejects.toThrow(Interrupted);
+    expect(await readFile(path, 'utf8')).toBe('old');
+    expect((await readdir(dir)).filter((name) => name.startsWith('kept'))).toEqual(['kept.csv']);
+    await writeAtomically(path, (write) => write('new'));
+    expect((await stat(path)).mode & 0o777).toBe(0o600);
+  });
+});
+
+describe('--batch', () => {
+  async function batch(
+    kind: BatchJob['kind'],
+    lines: readonly string[] | Input,
+    namespace = 'default',
+  ) {
+    let output = '';
+    const write = async (text: string): Promise<void> => void (output += text);
+    const job = { kind, encoding: 'utf8', options: { namespace } } as const;
+    const { exit } = await new Batch(job, { client, signal, write, nowMs: Date.now }).run(
+      lines instanceof Input ? lines : piped(lines.join('\r\n'), 5),
+    );
+    return {
+      exit,
+      items: output
+        .split('\n')
+        .slice(0, -1)
+        .map((line): unknown => JSON.parse(line)),
+    };
+  }
+
+  it('answers every line in order and continues after a bad one', async () => {
+    const puts = ['{"key":"{u}:1","value":"x"}', '{oops', '{"key":"{u}:1","value":{"n":1.0}}'];
+    expect(await batch('put', puts)).toMatchObject({
+      exit: 65,
+      items: [{ key: '{u}:1' }, { line: 2, error: { code: 'KV_INPUT_INVALID' } }, { key: '{u}:1' }],
+    });
+    expect(await batch('get', ['{u}:1', 'none'])).toMatchObject({
+      exit: 3,
+      items: [{ value: '{"n":1.0}' }, { found: false }],
+    });
+    expect(await batch('delete', ['cart\tmilk'])).toMatchObject({ exit: 65 });
+    expect(await batch('put', [])).toEqual({ exit: 0, items: [] });
+  });
+
+  it.each(FILE_FORMATS)('puts, gets and deletes the keys of a %s export', async (format) => {
+    const writer = exportWriter(format);
+    const key = `=${format},"1"`;
+    const records = [{ key: Buffer.from(key), values: [{ value: Buffer.from('a\r\nb') }] }];
+    const text = writer.start + writer.records(records, true) + writer.end;
+
+    expect(await batch('put', piped(text))).toMatchObject({ exit: 0, items: [{ key }] });
+    expect(await batch('get', piped(gzipSync(text)))).toMatchObject({
+      items: [{ value: 'a\r\nb' }],
+    });
+    await batch('delete', piped(text));
+    expect(await texts(key)).toEqual([]);
+  });
+
+  it.each([
+    ['{"key":"j1"}{"key":"j2"}'],
+    ['{"key":', '"j1"} {', '"key":"j2"}'],
+    ['{"count":2,"items":[{"key":"j1"},{"key":"j2"}]}'],
+  ])('reads JSON in layout %#', async (...lines) => {
+    expect(await batch('get', lines)).toMatchObject({ items: [{ key: 'j1' }, { key: 'j2' }] });
+  });
+
+  it.each([
+    ['put', '{"key":"u","value":"x","expires":"2090-01-01T00:00:00Z"}', '"expires" is unknown'],
+    ['put', '{"key":"u","value":"x","colour":1}', '"colour" is unknown'],
+    ['put', '{"key":"u","value":"x","expiresAt":"2090-02-30T00:00:00Z"}', 'is not a time'],
+    ['put', '{"kye":"u","value":[{"key":"u","value":"x"}]}', '"key" is missing'],
+    ['get', '{"key":"75","key_encoding":"hex"}', 'did you mean "encoding"?'],
+    ['delete', '{"key":"u","namespace":"lww"}', '"namespace" is unknown'],
+    ['delete', 'u,x,utf8,utf8,,', 'without its header'],
+    ['delete', 'damaged\n{"key":"u"}', 'the line is JSON'],
+  ] as const)('fails a line of %s %s', async (kind, line, reason) => {
+    const { exit, items } = await batch(kind, [line]);
+    expect(items.at(-1)).toMatchObject({
+      error: { message: expect.stringContaining(reason) as unknown },
+    });
+    expect(exit).toBe(65);
+  });
+
+  it('refuses another table, and warns of plain keys that may be more', async () => {
+    for (const input of [named('a.csv', 'sku,n\n1,x\n'), piped('key;price\n1;2\n')])
+      await expect(batch('delete', input)).rejects.toThrow('looks like a table');
+    for (const text of ['a,1\nb,2', '"a"', 'a ', 'key\na']) {
+      const input = piped(text);
+      await batch('get', input);
+      expect(input.warnings).toHaveLength(1);
+    }
+    expect(await batch('get', named('a.csv', 'key\nx\n'))).toMatchObject({ items: [{ key: 'x' }] });
+    expect(await batch('get', ['{"key":"x","name":"y"}'])).toMatchObject({ exit: 3 });
+  });
+
+  it.each(['{"key":"a"}', '{"key":"a', '{"key":oops', 'a'])(
+    'answers %s before the next line arrives',
+    async (line) => {
+      const stream = new PassThrough();
+      stream.write(`${line}\n`);
+      const write = async (): Promise<void> => void stream.end();
+      const job = { kind: 'get', encoding: 'utf8', options: {} } as const;
+      await new Batch(job, { client, signal, write, nowMs: Date.now }).run(
+        new Input('input', stream),
+      );
+      expect(stream.writableEnded).toBe(true);
+    },
+  );
+
+  it('applies conditions, and refuses a misspelt or null one', async () => {
+    const conditions = [
+      '"ifAbsent":true',
+      '"ifValue":"0"',
+      '"ifValue":"0"',
+      '"ifvalue":"1"',
+      '"ifVersion":null',
+    ];
+    const lines = conditions.map((one, i) => `{"key":"c","value":"${i}",${one}}`);
+    expect(await batch('put', lines, 'serial')).toMatchObject({ exit: 4 });
+    expect(await texts('c', 'serial')).toEqual(['1']);
+  });
+
+  it("reads another command's JSON output, and notices its failure", async () => {
+    await client.put('gone', 'x', { namespace: 'siblings' });
+    const envelope = (rest: object): string[] => [
+      JSON.stringify({ schemaVersion: 1, command: 'scan', ...rest }, undefined, 2),
+    ];
+    await batch(
+      'delete',
+      envelope({ result: { items: [{ key: 'gone' }] }, warnings: [] }),
+      'siblings',
+    );
+    expect(await texts('gone', 'siblings')).toEqual([]);
+    await expect(batch('delete', envelope({ error: {} }))).rejects.toThrow('this input failed');
+  });
+});

@@ -1,0 +1,455 @@
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, assert, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { backupRows } from '../../../src/cli/backup/backup-list.js';
+import { verifyBackups } from '../../../src/cli/backup/verify-backups.js';
+import {
+  encodeManifest,
+  withoutNodes,
+  type BackupSegment,
+  type Manifest,
+} from '../../../src/core/backup/manifest.js';
+import type { ClusterMetadata } from '../../../src/core/metadata/cluster-metadata.js';
+import type { BackupPlace, Transfer } from '../../../src/env/backup-files.js';
+import { deleteParts } from '../../../src/host/backup/delete-parts.js';
+import {
+  manifestPath,
+  nodeFolder,
+  segmentPath,
+  segmentsFolder,
+} from '../../../src/host/backup/layout.js';
+import { readBackups } from '../../../src/host/backup/read-backups.js';
+import { UncachedFile } from '../../../src/host/backup/uncached-file.js';
+import { DiskBackupFiles } from '../../../src/node/backup/io/disk-backup-files.js';
+import { PinnedFiles } from '../../../src/node/io/files/pinned-files.js';
+import { SystemClock } from '../../../src/node/io/system-clock.js';
+import { segmentName } from '../../../src/node/store/log/segment.js';
+import { verifySegment } from '../../../src/restore/io/verify-segment.js';
+import { MemoryDisk } from '../../../src/sim/memory-disk.js';
+import { SeededRandom } from '../../../src/sim/seeded-random.js';
+import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { openLog, put } from '../../support/store/log-harness.js';
+
+const NODE = { name: 'n1', nodeId: '00000000000000a1' };
+const SCOPE = { namespaces: [], departed: [], keptFromMs: 0 };
+const contents = new Map<string, Uint8Array>();
+let segments: readonly BackupSegment[] = [];
+let metadata: ClusterMetadata;
+let root: string;
+let place: BackupPlace;
+let folder: string;
+let files: DiskBackupFiles;
+
+beforeAll(async () => {
+  ({ metadata } = (await BootedCluster.of(1)).view('n1'));
+  const disk = new MemoryDisk();
+  const storage = await openLog(disk, { isStarted: false });
+  for (const key of ['dsmall', 'da', 'db']) {
+    await put(storage, key, 1);
+    ({ segments } = await storage.seal());
+  }
+  await storage.close();
+  const log = await disk.openLog('log');
+  for (const { name, bytes } of await log.list())
+    contents.set(name, await log.read(name, 0, bytes));
+});
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'kv-backup-'));
+  mkdirSync(join(root, 'log-0'));
+  for (const [name, content] of contents) writeFileSync(join(root, 'log-0', name), content);
+  place = { dir: join(root, 'backups'), ...NODE };
+  folder = nodeFolder(place.dir, NODE);
+  files = filesWith({});
+});
+
+afterEach(() => {
+  rmSync(root, { recursive: true });
+});
+
+function filesWith(
+  parts: Partial<ConstructorParameters<typeof DiskBackupFiles>[0]>,
+): DiskBackupFiles {
+  return new DiskBackupFiles({
+    clock: new SystemClock(),
+    random: new SeededRandom(1),
+    dataDir: root,
+    diskReserveBytes: 0,
+    ...parts,
+  });
+}
+
+const idOf = (second: number): string => `20260101-00000${second}-abcd`;
+const pathOf = (number: number): string => segmentPath(folder, segments[number - 1]!);
+
+function manifestOf(
+  second: number,
+  numbers: readonly number[],
+  { isScheduled = true, nodes = [NODE], namespaces = ['default'] } = {},
+): Manifest {
+  const parts = nodes.map((node) => ({
+    sealedAtMs: 0,
+    segments: numbers.length,
+    bytes: numbers.reduce((sum, number) => sum + segments[number - 1]!.bytes, 0),
+    ...node,
+  }));
+  return {
+    summary: {
+      id: idOf(second),
+      upToMs: second,
+      isScheduled,
+      namespaces,
+      parts,
+      absent: [],
+      metadata,
+    },
+    nodeId: place.nodeId,
+    segments: numbers.map((number) => segments[number - 1]!),
+  };
+}
+
+/** Stores a backup without committing it, and returns what happened to each segment. */
+async function store(manifest: Manifest, transfer: Partial<Transfer> = {}): Promise<string> {
+  const hows: string[] = [];
+  await files.prepare(place);
+  const whole: Transfer = {
+    mayLink: false,
+    signal: new AbortController().signal,
+    paced: (_bytes, step) => step(),
+    count: (how, bytes) => bytes > 0 && hows.push(how.replace('Bytes', '')),
+    ...transfer,
+  };
+  await files.store(place, manifest, whole);
+  for (const segment of await files.link(place, manifest.segments, whole))
+    await files.copy(place, segment, whole);
+  return hows.join(' ');
+}
+
+async function backUp(manifest: Manifest, transfer?: Partial<Transfer>): Promise<string> {
+  const hows = await store(manifest, transfer);
+  await files.commit(place, manifest);
+  return hows;
+}
+
+/** Returns each backup's first problem, or its id if it is intact. */
+async function verdicts(allowsPartial = false): Promise<readonly string[]> {
+  const verified = await verifyBackups(await readBackups(place.dir), {
+    allowsPartial,
+    progress: () => Promise.resolve(),
+  });
+  return verified.map(({ id, problems }) => problems[0]?.message ?? id);
+}
+
+it('links segments into a private folder, and replaces a link when a copy is wanted', async () => {
+  expect(await backUp(manifestOf(1, [1]), { mayLink: true })).toBe('linked');
+  expect(statSync(pathOf(1)).nlink).toBe(2);
+  expect(statSync(folder).mode & 0o777).toBe(0o700);
+  expect(await backUp(manifestOf(2, [1]))).toBe('copied');
+  expect(statSync(pathOf(1)).nlink).toBe(1);
+});
+
+it('counts the space that backups hold, and a segment in two directories once', async () => {
+  const [first, second] = [join(root, 'a', 'b'), join(root, 'c', 'd')];
+  for (const dir of [first, second]) {
+    place = { dir, ...NODE };
+    await backUp(manifestOf(1, [1, 2]), { mayLink: true });
+  }
+  rmSync(join(root, 'log-0', segmentName(1)));
+  const manifestBytes = statSync(manifestPath(nodeFolder(first, NODE), idOf(1), 'manifest')).size;
+  const { spaces: pinned } = await new PinnedFiles(root).measure(NODE);
+  expect(pinned.filter(({ kind }) => kind === 'backup')).toMatchObject([
+    { path: first, bytes: segments[0]!.bytes + manifestBytes, sharedBytes: segments[1]!.bytes },
+    { path: second, bytes: manifestBytes, sharedBytes: 0 },
+  ]);
+});
+
+it('finds a backup of an earlier release near the data directory', async () => {
+  await backUp(manifestOf(1, [1]), { mayLink: true });
+  rmSync(join(root, 'BACKUP-DIRS'));
+  expect((await new PinnedFiles(root).measure(NODE)).spaces).toContainEqual(
+    expect.objectContaining({ path: place.dir, sharedBytes: segments[0]!.bytes }),
+  );
+});
+
+it('copies only the segments that are new or truncated', async () => {
+  await backUp(manifestOf(1, [1, 2]));
+  truncateSync(pathOf(2), 100);
+  expect((await verdicts())[0]).toContain('has 100 of its');
+  expect(await backUp(manifestOf(2, [1, 2, 3]), { mayLink: true })).toBe('reused linked copied');
+  expect(await verdicts()).toEqual([idOf(1), idOf(2)]);
+});
+
+it('does not mistake a segment with another salt for one that it has', async () => {
+  await backUp(manifestOf(1, [1]));
+  expect(await store({ ...manifestOf(2, []), segments: [{ ...segments[0]!, seed: 7 }] })).toBe(
+    'copied',
+  );
+});
+
+it('rejects a copy that reads back differently', async () => {
+  const paced: Transfer['paced'] = async (bytes, step) => {
+    await step();
+    if (bytes > 0) writeFileSync(`${pathOf(1)}.copying`, 'x', { flag: 'r+' });
+  };
+  await expect(store(manifestOf(1, [1]), { paced })).rejects.toThrow('differs from its original');
+  expect(existsSync(pathOf(1))).toBe(false);
+  await files.discard(place, idOf(1), { mayLink: false });
+  expect(readdirSync(folder, { recursive: true })).toEqual(['segments']);
+});
+
+it('keeps the reserve of the data disk, and stays out of the store', async () => {
+  files = filesWith({ diskReserveBytes: Number.MAX_SAFE_INTEGER });
+  await expect(store(manifestOf(1, [1]))).rejects.toThrow('is on the data disk');
+  await expect(files.prepare({ ...place, dir: join(root, 'shard-0/b') })).rejects.toThrow(
+    "inside the node's store",
+  );
+});
+
+it('shows a crashed backup as unfinished, and the next one reuses and removes it', async () => {
+  await store(manifestOf(1, [1, 2]));
+  expect(await readBackups(place.dir)).toMatchObject([{ state: 'unfinished' }]);
+  expect(await backUp(manifestOf(2, [2, 3]))).toBe('reused copied');
+  expect(await verdicts()).toEqual([idOf(2)]);
+  expect(existsSync(pathOf(1))).toBe(false);
+});
+
+it('keeps the copies of a backup that is given up, but not its links', async () => {
+  await store(manifestOf(1, [1, 2]));
+  await files.discard(place, idOf(1), { mayLink: false });
+  expect(await store(manifestOf(2, [1, 2]))).toBe('reused reused');
+  await files.discard(place, idOf(2), { mayLink: false });
+  expect(await readBackups(place.dir)).toMatchObject([{ id: idOf(2), state: 'unfinished' }]);
+  expect(await store(manifestOf(3, [1, 2, 3]), { mayLink: true })).toBe('reused reused linked');
+  await files.discard(place, idOf(3), { mayLink: true });
+  expect(readdirSync(folder, { recursive: true })).toEqual(['segments']);
+});
+
+it.each([
+  ['continues an interrupted copy', 0, 1],
+  ['starts again if the interrupted copy is damaged', 1, 1 + 2 ** 20 + 1],
+])('%s', async (_name, flip, written) => {
+  const content = new SeededRandom(1).bytes(2 ** 20 + 1);
+  const segment = { number: 9, seed: 1, bytes: content.length };
+  writeFileSync(join(root, 'log-0', segmentName(9)), content);
+  await files.prepare(place);
+  const kept = content.slice(0, -1).with(5, content[5]! ^ flip);
+  writeFileSync(`${segmentPath(folder, segment)}.copying`, kept);
+  let pacedBytes = 0;
+  const paced: Transfer['paced'] = (bytes, step) => {
+    pacedBytes += bytes;
+    return step();
+  };
+  await backUp({ ...manifestOf(1, []), segments: [segment] }, { paced });
+  expect(pacedBytes).toBe(written);
+  expect(Buffer.compare(readFileSync(segmentPath(folder, segment)), content)).toBe(0);
+});
+
+it('deletes neither foreign files nor segments of finished or running backups', async () => {
+  await backUp(manifestOf(1, [1, 2, 3]));
+  await backUp(manifestOf(2, [2]));
+  await store(manifestOf(3, [3]));
+  const foreign = [join(folder, 'notes.manifest'), join(segmentsFolder(folder), '1.seg')];
+  for (const path of foreign) writeFileSync(path, 'mine');
+  expect((await deleteParts(folder, [idOf(1)])).freedBytes).toBe(segments[0]!.bytes);
+  await files.commit(place, manifestOf(3, [3]));
+  expect(await verdicts()).toEqual([idOf(2), idOf(3)]);
+  expect(foreign.filter((path) => existsSync(path))).toEqual(foreign);
+});
+
+it('waits for a running deletion before it relies on a segment', async () => {
+  await backUp(manifestOf(1, [1]));
+  const marker = manifestPath(folder, idOf(0), 'deleting');
+  writeFileSync(marker, '');
+  const clock = new SystemClock();
+  const after = clock.after.bind(clock);
+  clock.after = (_delayMs, run) => {
+    for (const path of [pathOf(1), marker]) rmSync(path);
+    return after(0, run);
+  };
+  files = filesWith({ clock });
+  expect(await backUp(manifestOf(2, [1]))).toBe('copied');
+});
+
+it('does not commit a backup that has lost a segment', async () => {
+  await store(manifestOf(1, [1]));
+  rmSync(pathOf(1));
+  await expect(files.commit(place, manifestOf(1, [1]))).rejects.toThrow('was deleted');
+});
+
+it('retains manual backups, the newest ones, and those that the cluster knows to be good', async () => {
+  for (const second of [1, 2, 3, 4])
+    await backUp(manifestOf(second, [1], { isScheduled: second > 1 }));
+  await files.prune(place, { keep: 1, kept: [idOf(2)] }, SCOPE);
+  expect(await verdicts()).toEqual([1, 2, 4].map(idOf));
+});
+
+it('verifies the other backups if retention deletes one meanwhile', async () => {
+  await backUp(manifestOf(1, [1, 2, 3]));
+  await backUp(manifestOf(2, [1]));
+  let pruned: Promise<unknown> | undefined;
+  const verified = await verifyBackups(await readBackups(place.dir), {
+    allowsPartial: false,
+    progress: async () => {
+      await (pruned ??= files.prune(place, { keep: 1, kept: [] }, SCOPE));
+    },
+  });
+  expect(verified).toMatchObject([{ id: idOf(2), problems: [] }]);
+});
+
+it('counts the bytes that each backup adds to the one before it, whichever that is', async () => {
+  const lists = [[1], [1, 2], [2], [2], [2, 3]];
+  for (const [at, numbers] of lists.entries()) await backUp(manifestOf(at + 1, numbers));
+  const added = async () =>
+    (await backupRows(await readBackups(place.dir))).map((row) => row.addedBytes);
+  const [a, b = 0, c = 0] = segments.map(({ bytes }) => bytes);
+  expect(await added()).toEqual([a, b, 0, 0, c]);
+  await deleteParts(folder, [2, 3, 4].map(idOf));
+  expect(await added()).toEqual([a, b + c]);
+});
+
+it('names only the first of many missing segments', async () => {
+  const many = Array.from({ length: 50 }, (_, number) => ({ number, seed: 1, bytes: 100 }));
+  await files.prepare(place);
+  const content = encodeManifest({ ...manifestOf(1, []), segments: many });
+  writeFileSync(manifestPath(folder, idOf(1), 'manifest'), content);
+  const options = { allowsPartial: false, progress: () => Promise.resolve() };
+  const [verified] = await verifyBackups(await readBackups(place.dir), options);
+  expect(verified?.problems).toHaveLength(21);
+  expect(verified?.problems.at(-1)?.message).toContain('30 more segments');
+});
+
+it('retention counts and deletes only the backups that its namespaces replace', async () => {
+  const [first] = metadata.namespaces;
+  assert(first !== undefined);
+  const all = [first, ...['a', 'b'].map((name, id) => ({ ...first, name, id: id + 2 }))];
+  const of = [['a'], ['b'], ['default', 'a', 'b'], ['a'], ['b'], ['a']];
+  for (const [at, namespaces] of of.entries()) {
+    const { summary, ...rest } = manifestOf(at + 1, [1], { namespaces });
+    await backUp({ ...rest, summary: { ...summary, metadata: { ...metadata, namespaces: all } } });
+  }
+  await files.prune(place, { keep: 2, kept: [] }, { ...SCOPE, namespaces: ['a'] });
+  expect(await verdicts()).toEqual([2, 3, 4, 5, 6].map(idOf));
+  await files.prune(place, { keep: 1, kept: [] }, SCOPE);
+  expect(await verdicts()).toEqual([3, 4, 5, 6].map(idOf));
+});
+
+describe('a backup of two nodes, followed by a newer one', () => {
+  const other = { name: 'n2', nodeId: '00000000000000a2' };
+  const retention = { keep: 1, kept: [] };
+  const states = async () => (await readBackups(place.dir)).map(({ state }) => state);
+
+  async function backUpOn(second: number, nodes: (typeof NODE)[]): Promise<void> {
+    for (const node of nodes.toReversed()) {
+      place = { ...place, ...node };
+      await backUp(manifestOf(second, [1], { nodes }));
+    }
+  }
+
+  it('is expired while only an absent node has it, and pruned once that has left', async () => {
+    await backUpOn(1, [NODE, other]);
+    await backUpOn(2, [NODE]);
+    await files.prune(place, retention, SCOPE);
+    expect(await states()).toEqual(['expired', 'complete']);
+    await Promise.all(
+      [1, 2, 3].map(() => files.prune(place, retention, { ...SCOPE, departed: [other] })),
+    );
+    expect(await states()).toEqual(['complete']);
+    expect(existsSync(nodeFolder(place.dir, other))).toBe(false);
+  });
+
+  it('stays whole within the retention, although a node has left', async () => {
+    await backUpOn(1, [NODE, other]);
+    await backUpOn(2, [NODE]);
+    await files.prune(place, { keep: 2, kept: [] }, { ...SCOPE, departed: [other] });
+    expect(await states()).toEqual(['complete', 'complete']);
+  });
+
+  it('is complete once a node is left out, whatever that node has written', async () => {
+    await backUpOn(1, [NODE, other]);
+    const manifest = await files.load(place, idOf(1));
+    const summary = withoutNodes(manifest.summary, [{ ...other, reason: 'n2 stopped responding' }]);
+    await files.commit(place, { ...manifest, summary });
+    expect(await readBackups(place.dir)).toMatchObject([
+      { state: 'complete', parts: [{ folder }] },
+    ]);
+    await files.discard({ ...place, ...other }, idOf(1), { mayLink: false });
+    expect(await states()).toEqual(['complete']);
+  });
+
+  it('is expired, not partial, while the nodes prune it one after another', async () => {
+    await backUpOn(1, [NODE, other]);
+    await backUpOn(2, [NODE, other]);
+    await files.prune(place, retention, SCOPE);
+    expect(await states()).toEqual(['expired', 'complete']);
+  });
+
+  it('is partial if a part is lost for another reason', async () => {
+    await backUpOn(1, [NODE, other]);
+    await backUpOn(2, [NODE, other]);
+    await deleteParts(folder, [idOf(1)]);
+    expect(await states()).toEqual(['partial', 'complete']);
+  });
+});
+
+it('an uncached file gives the same bytes at any position', async () => {
+  const content = new SeededRandom(1).bytes(1_200_001);
+  writeFileSync(join(root, 'file'), content);
+  const file = await UncachedFile.open(join(root, 'file'));
+  for (const position of [0, 1, 65_535, 65_536, 1_200_000, 1_300_000])
+    for (const length of [1, 65_536, 1_100_000]) {
+      const wanted = content.subarray(position, position + length);
+      expect(Buffer.compare(await file.read(position, length), wanted)).toBe(0);
+    }
+  await file.close();
+});
+
+it.each([
+  ['"kvBackup":1', '"kvBackup":2', 'has backup format 2'],
+  ['"upToMs":1', '"upToMs":7', 'fails its checksum'],
+  ['"seed":', '"seed":1', 'fails its checksum'],
+  ['{', '', 'does not start like a manifest'],
+])('keeps the segments of a manifest in which %s became %j', async (from, to, problem) => {
+  await backUp(manifestOf(1, [1]));
+  await backUp(manifestOf(2, [1]));
+  const path = manifestPath(folder, idOf(1), 'manifest');
+  writeFileSync(path, readFileSync(path, 'utf8').replace(from, to));
+  expect(await verdicts()).toEqual([expect.stringContaining(problem), idOf(2)]);
+  expect((await deleteParts(folder, [idOf(2)])).blockedBy?.message).toContain(problem);
+  expect(existsSync(pathOf(1))).toBe(true);
+});
+
+it('is partial until the folders of all hosts are gathered', async () => {
+  const other = { name: 'n2', nodeId: '00000000000000a2' };
+  const manifest = manifestOf(1, [1], { nodes: [NODE, other] });
+  await backUp(manifest);
+  expect((await verdicts())[0]).toContain('lacks the data of n2');
+  expect(await verdicts(true)).toEqual([idOf(1)]);
+  const first = place.dir;
+  place = { dir: join(root, 'other-host'), ...other };
+  await backUp({ ...manifest, nodeId: other.nodeId });
+  cpSync(first, place.dir, { recursive: true });
+  expect(await verdicts()).toEqual([idOf(1)]);
+});
+
+it('finds a flipped bit in any byte of a segment', async () => {
+  const content = contents.get('1.seg');
+  assert(content !== undefined);
+  const path = join(root, 'log-0/1.seg');
+  expect(await verifySegment(path, segments[0]!)).toBeUndefined();
+  for (const [at, byte] of content.entries()) {
+    writeFileSync(path, content.with(at, byte ^ (1 << (at % 8))), { flag: 'r+' });
+    expect(await verifySegment(path, segments[0]!), `byte ${at}`).toBeDefined();
+  }
+});

@@ -1,0 +1,70 @@
+import { Metadata } from '@grpc/grpc-js';
+import { expect, it } from 'vitest';
+import { KvClient } from '../../../src/client/client.js';
+import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
+import { KvService } from '../../../src/generated/kv/v1/kv.js';
+import { GrpcListener } from '../../../src/node/io/grpc/grpc-listener.js';
+import { rawMethod } from '../../../src/node/io/grpc/raw-method.js';
+import type { FrameServerCall } from '../../../src/node/io/grpc/serving-stream.js';
+import { decodeClientFrame } from '../../../src/rpc/wire/client-frame.js';
+import { ProtoWriter } from '../../../src/rpc/wire/proto-writer.js';
+import { writeOpResult } from '../../../src/rpc/wire/server-frame.js';
+import { utf8Decode } from '../../../src/stdx/bytes.js';
+import { realEnv } from '../../support/rpc/grpc-fixtures.js';
+
+const FOUND = {
+  kind: 'read',
+  found: true,
+  value: Uint8Array.of(1),
+  version: undefined,
+  expiresAtMs: undefined,
+  coordinator: 'n1',
+  tookMs: 1,
+  trace: undefined,
+} as const;
+
+/**
+ * Serves sessions like the first release, which sends no cluster id and may drop an operation that
+ * runs out of time.
+ */
+function serveSessions(listener: GrpcListener, drops: (key: string) => boolean): void {
+  listener.server.addService(
+    { session: rawMethod(KvService.session) },
+    {
+      session: (call: FrameServerCall) => {
+        call.sendMetadata(new Metadata());
+        call.on('data', (bytes: Buffer) => {
+          const writer = new ProtoWriter(1024);
+          for (const { id, request } of decodeClientFrame(bytes).ops)
+            if (!drops(utf8Decode(request.key))) writeOpResult(writer, { id, result: FOUND });
+          call.write(writer.finish());
+        });
+      },
+    },
+  );
+}
+
+it('the client resends an operation that a first-release node dropped while serving others', async () => {
+  const env = realEnv();
+  const listener = new GrpcListener('client', env);
+  let dropped = 0;
+  serveSessions(listener, (key) => key === 'k' && dropped++ === 0);
+  const port = await listener.listen({ host: '127.0.0.1', port: 0 });
+  const client = new KvClient({
+    ...env,
+    endpoints: [{ host: '127.0.0.1', port }],
+    transport: new GrpcClientTransport(env),
+    routing: 'any',
+  });
+  const ended = new AbortController();
+  const read = client.get('k').finally(() => {
+    ended.abort();
+  });
+  const others = (async (): Promise<void> => {
+    while (!ended.signal.aborted) await client.get('other');
+  })();
+  await expect(read).resolves.toMatchObject({ found: true });
+  await others;
+  client.close();
+  listener.close();
+});

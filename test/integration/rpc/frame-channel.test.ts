@@ -1,0 +1,110 @@
+import { once } from 'node:events';
+import { connect, type ClientHttp2Session, type ClientHttp2Stream } from 'node:http2';
+import { gzipSync } from 'node:zlib';
+import { Metadata } from '@grpc/grpc-js';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { KvService } from '../../../src/generated/kv/v1/kv.js';
+import { GrpcListener } from '../../../src/node/io/grpc/grpc-listener.js';
+import { rawMethod } from '../../../src/node/io/grpc/raw-method.js';
+import type { FrameServerCall } from '../../../src/node/io/grpc/serving-stream.js';
+import { SessionWindow } from '../../../src/node/io/grpc/session-window.js';
+import { WINDOW_BYTES } from '../../../src/rpc/channel-options.js';
+import { Connection } from '../../../src/rpc/connection.js';
+import { FrameChannel } from '../../../src/rpc/frame-channel.js';
+import { Deferred } from '../../../src/stdx/deferred.js';
+import { realEnv } from '../../support/rpc/grpc-fixtures.js';
+
+let listener: GrpcListener;
+let port: number;
+let served: Deferred<{ readonly call: FrameServerCall; readonly channel: FrameChannel }>;
+
+/** Starts a server that echoes every message. */
+beforeEach(async () => {
+  listener = new GrpcListener('client', realEnv());
+  served = new Deferred();
+  const session = (call: FrameServerCall): void => {
+    const channel: FrameChannel = new FrameChannel(call, (frame) => channel.write(frame));
+    call.sendMetadata(new Metadata());
+    call.on('end', () => call.end());
+    channel.bypass();
+    channel.start();
+    served.resolve({ call, channel });
+  };
+  listener.server.addService({ session: rawMethod(KvService.session) }, { session });
+  port = await listener.listen({ host: '127.0.0.1', port: 0 });
+});
+
+afterEach(() => {
+  listener.close();
+});
+
+function openRaw(): { session: ClientHttp2Session; stream: ClientHttp2Stream } {
+  const session = connect(`http://127.0.0.1:${port}`);
+  const stream = session.request({
+    ':method': 'POST',
+    ':path': KvService.session.path,
+    'content-type': 'application/grpc',
+    'grpc-encoding': 'gzip',
+  });
+  return { session, stream };
+}
+
+function message(text: string, isCompressed = false): Buffer {
+  const body = isCompressed ? gzipSync(text) : Buffer.from(text);
+  return Buffer.concat([Buffer.of(Number(isCompressed), 0, 0, 0, body.length), body]);
+}
+
+async function echoOf(bytes: Buffer, chunkBytes: number): Promise<Buffer> {
+  const { session, stream } = openRaw();
+  for (let at = 0; at < bytes.length; at += chunkBytes)
+    await new Promise((written) => stream.write(bytes.subarray(at, at + chunkBytes), written));
+  const echo = Buffer.concat(await stream.end().toArray());
+  session.destroy();
+  return echo;
+}
+
+it('both ends of a call use the HTTP/2 stream, and gRPC still reports the status', async () => {
+  const connection = new Connection({ host: '127.0.0.1', port }, realEnv().clock);
+  const call = connection.stream(KvService.session.path);
+  const received: string[] = [];
+  const channel = new FrameChannel(call, (frame) => received.push(frame.toString()));
+  channel.start();
+  await once(call, 'metadata');
+  channel.bypass();
+  const sent = [0, 1, 2048, 2049, 300_000, 3].map((length, i) => String(i).repeat(length));
+  for (const text of sent) channel.write(Buffer.from(text));
+  call.end();
+
+  expect(await once(call, 'status')).toMatchObject([{ code: 0 }]);
+  expect(received).toEqual(sent);
+  expect([channel.isDirect, (await served.promise).channel.isDirect]).toEqual([true, true]);
+  connection.discard();
+});
+
+it.each([1, 3, 7, 100])('messages that arrive %i bytes at a time stay whole', async (bytes) => {
+  const messages = Buffer.concat(['one', '', 'a longer one', ''].map((text) => message(text)));
+  expect(await echoOf(messages, bytes)).toEqual(messages);
+});
+
+it.each([2, 100])('a compressed message keeps its place in chunks of %i bytes', async (bytes) => {
+  const texts = ['before', 'compressed', 'after'];
+  const sent = Buffer.concat(texts.map((text) => message(text, text === 'compressed')));
+  expect(await echoOf(sent, bytes)).toEqual(Buffer.concat(texts.map((text) => message(text))));
+});
+
+it('a client gets the wide window only after it has sent quickly', async () => {
+  const { session } = openRaw();
+  let nowMs = 0;
+  const window = new SessionWindow((await served.promise).call, { monotonicMs: () => nowMs });
+  const windowAfter = async (tookMs: number): Promise<unknown> => {
+    nowMs += tookMs;
+    window.received(WINDOW_BYTES);
+    // The reply to the first ping may overtake a window update.
+    for (let i = 0; i < 2; i++) await new Promise((resolve) => session.ping(resolve));
+    return [session.remoteSettings.initialWindowSize, session.state.remoteWindowSize];
+  };
+
+  expect(await windowAfter(5_000)).toEqual([65_535, 65_535]);
+  expect(await windowAfter(500)).toEqual([WINDOW_BYTES, WINDOW_BYTES]);
+  session.destroy();
+});

@@ -1,0 +1,187 @@
+import { readdirSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import type { Client, MethodDefinition } from '@grpc/grpc-js';
+import { loadSync } from '@grpc/proto-loader';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
+import { SECURITY_STAGES } from '../../../src/core/security/security-state.js';
+import { AdminService } from '../../../src/generated/kv/v1/admin.js';
+import { AccessGate } from '../../../src/node/io/grpc/access-gate.js';
+import { ACCESS_RULES } from '../../../src/node/io/grpc/access-rules.js';
+import { GrpcListener } from '../../../src/node/io/grpc/grpc-listener.js';
+import { Passwords } from '../../../src/node/security/io/passwords.js';
+import { realEnv } from '../../support/rpc/grpc-fixtures.js';
+import {
+  openSecuredPort,
+  rawCall,
+  type RawCall,
+  type SecuredPort,
+} from '../../support/security/secured-port.js';
+import { createNamespace, putUser } from '../../support/security/users.js';
+
+/** A caller named `orders-ROLE` has the role in that namespace only. `guest` has no role. */
+const ADMINS = ['admin'];
+const OPERATORS = [...ADMINS, 'operator'];
+const WRITERS = [...ADMINS, 'writer'];
+const READERS = [...WRITERS, 'reader'];
+const ORDERS_OPERATORS = [...OPERATORS, 'orders-operator'];
+const ORDERS_WRITERS = [...WRITERS, 'orders-writer'];
+const ORDERS_READERS = [...READERS, 'orders-writer', 'orders-reader'];
+const USERS = [...ORDERS_READERS, 'operator', 'orders-operator', 'guest'];
+const ANONYMOUS = ['plain', 'nobody'];
+const EVERYONE = [...USERS, 'node', 'disabled', 'unknown', ...ANONYMOUS];
+/** Unlike `ADMINS`, never includes anonymous callers. */
+const ADMINS_AT_EVERY_STAGE = ['admin'];
+
+const ORDERS = { namespace: 'orders' };
+
+/** A method, who may call it once security is required, and the fields of the request. */
+type Row = readonly [method: string, allowed: readonly string[], fields?: object];
+
+const ROWS: readonly Row[] = [
+  ['Kv/Session', USERS],
+  ...['Kv/Get', 'Kv/Exists', 'Kv/Scan', 'Admin/Owners'].flatMap((method): Row[] => [
+    [method, READERS],
+    [method, ORDERS_READERS, ORDERS],
+  ]),
+  ...['Kv/Put', 'Kv/Delete', 'Kv/Transact'].flatMap((method): Row[] => [
+    [method, WRITERS, { transaction: {} }],
+    [method, ORDERS_WRITERS, { transaction: {}, ...ORDERS }],
+  ]),
+  ['Admin/Describe', [...USERS, 'node']],
+  ...['Status', 'Ring', 'Gossip', 'Node', 'Events', 'Tick', 'Watch', 'Storage'].map(
+    (method): Row => [`Admin/${method}`, USERS],
+  ),
+  ['Admin/Tombstones', USERS],
+  ['Admin/Namespaces', USERS],
+  ['Admin/Topology', USERS],
+  ['Admin/Owners', USERS, { offline: true }],
+  ['Admin/Repair', USERS, { action: 'jobs' }],
+  ['Admin/Repair', OPERATORS, { action: 'start' }],
+  ['Admin/Repair', ORDERS_OPERATORS, { action: 'start', ...ORDERS }],
+  ['Admin/Repair', OPERATORS, { action: 'cancel', ...ORDERS }],
+  ['Admin/Hints', OPERATORS],
+  ['Admin/StorageJob', USERS, { action: 'status' }],
+  ['Admin/StorageJob', OPERATORS, { action: 'start' }],
+  ['Admin/ChangeNamespace', OPERATORS, { action: 'create', name: 'orders' }],
+  ['Admin/ChangeNamespace', OPERATORS, { action: 'alter', name: 'default' }],
+  ['Admin/ChangeNamespace', ORDERS_OPERATORS, { action: 'drop', name: 'orders' }],
+  ['Admin/ChangeTopology', OPERATORS, ORDERS],
+  ['Admin/Drain', OPERATORS],
+  ['Admin/Forward', OPERATORS, { method: 'FromALaterRelease' }],
+  ['Admin/Backup', USERS, { action: 'status' }],
+  ['Admin/Backup', ADMINS, { action: 'create' }],
+  ['Admin/Audit', ADMINS],
+  ['Admin/ChangeAudit', USERS],
+  ['Admin/ChangeAudit', ADMINS_AT_EVERY_STAGE, { data: 'off' }],
+  ['Admin/ChangeAudit', ADMINS_AT_EVERY_STAGE, { keys: 'plain' }],
+  ['Security/SetStage', ADMINS_AT_EVERY_STAGE],
+  ['Security/RevokeNode', ADMINS_AT_EVERY_STAGE],
+  ['Restore/MarkRestore', ADMINS],
+  ['Restore/ChangeRestore', ADMINS],
+  ['Restore/LoadRecords', ADMINS],
+  ['Users/WhoAmI', USERS],
+  ['Users/ListUsers', ADMINS],
+  ['Users/ChangeUser', ADMINS_AT_EVERY_STAGE, { action: 'set-password', name: 'reader' }],
+  ['/grpc.health.v1.Health/Check', EVERYONE],
+  ['/grpc.health.v1.Health/List', EVERYONE],
+  ['/grpc.health.v1.Health/Watch', EVERYONE],
+  ['/grpc.reflection.v1.ServerReflection/ServerReflectionInfo', USERS],
+  ['/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo', USERS],
+];
+
+const PROTO = fileURLToPath(new URL('../../../proto', import.meta.url));
+const FILES = readdirSync(`${PROTO}/kv/v1`).map((file) => `kv/v1/${file}`);
+const METHODS = Object.values(loadSync(FILES, { includeDirs: [PROTO] })).flatMap((definition) =>
+  'format' in definition ? [] : Object.values<MethodDefinition<object, object>>(definition),
+);
+
+function callOf([method, , fields = {}]: Row): Required<Omit<RawCall, 'basic'>> {
+  const path = method.startsWith('/') ? method : `/kv.v1.${method}`;
+  const request = METHODS.find((one) => one.path === path)?.requestSerialize(fields);
+  return { path, request: request ?? Buffer.alloc(0) };
+}
+
+const FORWARDED = ROWS.filter(([method]) => /^Admin\/(?!Forward|Watch)/.test(method));
+
+describe('the access rules', () => {
+  let port: SecuredPort;
+  const clients = new Map<string, Client>();
+
+  beforeAll(async () => {
+    port = await openSecuredPort({
+      execute: (_, done) => done(new KvError('KV_NOT_READY', 'the operation was let through')),
+    });
+    port.apply(createNamespace('orders'));
+    const namespaces = [port.metadata.current().epoch];
+    for (const role of ['reader', 'writer', 'operator'] as const)
+      port.apply(
+        putUser(role, { grants: [{ role }] }),
+        putUser(`orders-${role}`, { grants: [{ role, namespaces }] }),
+      );
+    port.apply(
+      putUser('guest'),
+      putUser('disabled', { grants: [{ role: 'admin' }], disabled: true }),
+      { kind: 'set-stage', stage: 'required' },
+    );
+    for (const name of [...USERS, 'disabled', 'unknown'])
+      clients.set(name, port.dial(await port.authority.user(name)));
+    // A node may have the name of a user.
+    clients.set('node', port.dial(await port.authority.node('admin')));
+    clients.set('plain', port.dial('plain')).set('nobody', port.dial({}));
+  });
+
+  afterAll(() => port.close());
+
+  /** Returns the callers whose call reached its handler. */
+  async function admitted(call: RawCall, names = EVERYONE): Promise<ReadonlySet<string>> {
+    const asking = [...clients].filter(([name]) => names.includes(name));
+    const ends = await Promise.all(asking.map(([, client]) => rawCall(client, call)));
+    for (const end of ends) expect(end).toMatch(/^(OK|KV_)/);
+    return new Set(
+      asking.flatMap(([name], at) => (ends[at]!.startsWith('KV_FORBIDDEN') ? [] : name)),
+    );
+  }
+
+  it('are tested here for every method', () => {
+    const tested = new Set(ROWS.map((row) => callOf(row).path));
+    expect(tested).toEqual(new Set([...METHODS.map(({ path }) => path), ...ACCESS_RULES.keys()]));
+  });
+
+  it('stop a node that serves a method without a rule', () => {
+    const env = { ...realEnv(), metadata: () => undefined, observer: undefined };
+    const listener = new GrpcListener('client', env);
+    new AccessGate({ ...env, listener, passwords: new Passwords(env) });
+    const unlisted = { ...AdminService.status, path: '/kv.v1.Admin/Unlisted' };
+    expect(() => listener.server.addService({ unlisted }, {})).toThrow('needs an access rule');
+    listener.close();
+  });
+
+  it.for(ROWS)('open %s to %j', async (row) => {
+    expect(await admitted(callOf(row))).toEqual(new Set(row[1]));
+  });
+
+  it.for(FORWARDED)('open a forwarded %s to %j, on both nodes', async (row) => {
+    const inner = { method: row[0].slice('Admin/'.length), request: callOf(row).request };
+    const allowed = new Set(row[1].filter((name) => name !== 'node'));
+    const forward = callOf(['Admin/Forward', [], { node: 'n2', ...inner }]);
+    expect(await admitted(forward)).toEqual(allowed);
+    for (const user of [...USERS, 'disabled']) {
+      const end: unknown = await port.server
+        .answerAdmin({ ...inner, order: false, by: { user, address: '' } }, 5_000)
+        .catch((error: unknown) => error);
+      expect(end instanceof KvError && end.code === 'KV_FORBIDDEN', user).toBe(!allowed.has(user));
+    }
+  });
+
+  it.each(SECURITY_STAGES.slice(0, -1))(
+    'let anonymous callers do all but change security while it is %s',
+    async (stage) => {
+      port.apply({ kind: 'set-stage', stage });
+      for (const row of ROWS) {
+        const expected = new Set(row[1] === ADMINS_AT_EVERY_STAGE ? [] : ANONYMOUS);
+        expect(await admitted(callOf(row), ANONYMOUS), row[0]).toEqual(expected);
+      }
+    },
+  );
+});

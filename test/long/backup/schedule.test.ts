@@ -1,0 +1,119 @@
+import { beforeEach, expect, it } from 'vitest';
+import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
+import type { StatusView } from '../../../src/core/views/status-views.js';
+import {
+  backUp,
+  BackupCluster,
+  ORDER,
+  type MemoryMount,
+} from '../../support/backup/backup-cluster.js';
+
+const MINUTE_MS = 60_000;
+const schedule = { order: ORDER, everyMs: MINUTE_MS, offsetMs: 45_000, keep: 2 };
+let cluster: BackupCluster;
+let mount: MemoryMount;
+
+beforeEach(async () => {
+  cluster = await BackupCluster.of(3);
+  ({ mount } = cluster);
+  await cluster.call('n2', { action: 'schedule', schedule });
+  await cluster.until(() => mount.retentions.length === 3, 5_000);
+});
+
+function status(name = 'n3'): Promise<StatusView> {
+  return cluster.run(cluster.at(name).node.admin.status());
+}
+
+it('one backup runs per interval, at its offset, until the schedule is turned off', async () => {
+  await cluster.call('n1', { action: 'schedule', schedule });
+  await cluster.scheduler.advance(3 * MINUTE_MS);
+  expect(mount.ids()).toHaveLength(4);
+  expect(mount.retentions.at(-1)).toEqual({ keep: 2, kept: mount.ids().slice(2) });
+  const { backup, alerts } = await status();
+  const upToMs = backup?.last?.upToMs ?? NaN;
+  expect(Math.floor((upToMs % MINUTE_MS) / 1000)).toBe(45);
+  expect(cluster.at('n2').metrics.value('kv_backup_last_success_timestamp_seconds')).toBe(
+    upToMs / 1000,
+  );
+  expect(alerts).toEqual([]);
+  await cluster.call('n1', { action: 'unschedule' });
+  await cluster.scheduler.advance(MINUTE_MS);
+  expect(mount.ids()).toHaveLength(4);
+  expect((await status()).backup).toBeUndefined();
+});
+
+it('a node that counts fewer backups is told what the others expired', async () => {
+  mount.keptFromMs.set('n1', 7).set('n2', 7).set('n3', 5);
+  await cluster.until(() => mount.retentions.length === 7, 2 * MINUTE_MS);
+  expect(['n1', 'n3'].map((name) => mount.scopes.get(name)?.keptFromMs)).toEqual([0, 7]);
+});
+
+it('failures raise an alert, then degrade health, and delete no backup', async () => {
+  mount.full = 'n2';
+  await cluster.scheduler.advance(MINUTE_MS);
+  expect(await status()).toMatchObject({
+    health: 'HEALTHY',
+    alerts: [
+      { code: 'KV_BACKUP_FAILED', message: 'the scheduled backup failed: n2: the disk is full' },
+    ],
+  });
+  await cluster.scheduler.advance(2 * MINUTE_MS);
+  expect(await status()).toMatchObject({
+    health: 'DEGRADED',
+    alerts: [{ code: 'KV_BACKUP_OVERDUE' }],
+  });
+  expect(cluster.at('n3').metrics.value('kv_backup_overdue')).toBe(1);
+  expect(cluster.at('n3').metrics.value('kv_backup_failures')).toBe(3);
+  expect(mount.retentions).toHaveLength(3);
+  const { metadata } = cluster.view('n1');
+  expect(decodeSnapshot(encodeSnapshot(metadata))).toEqual(metadata);
+  mount.full = undefined;
+  await cluster.scheduler.advance(MINUTE_MS);
+  expect((await status()).alerts).toEqual([]);
+});
+
+it.each(['stays down', 'restarts'])(
+  'a run goes on, and is recorded, when its driver crashes and %s',
+  async (how) => {
+    mount.slow = 'n3';
+    await cluster.until(() => mount.pending.size === 3);
+    await cluster.scheduler.advance(1_000);
+    const driver = (await status()).backup?.runningOn ?? '';
+    const id = [...mount.pending.values()][0]?.summary.id;
+    cluster.kill(driver);
+    mount.slow = undefined;
+    if (how === 'restarts') await cluster.start(driver);
+    await cluster.until(() => mount.retentions.length > 3, 2 * MINUTE_MS);
+    expect(mount.retentions.at(-1)?.kept).toEqual(mount.ids());
+    expect(mount.ids().at(-1)).toBe(id);
+  },
+);
+
+it.each([-1, 1])(
+  'a clock that is %d day off causes no extra runs, which would expire good backups',
+  async (days) => {
+    cluster.stepClock('n1', days * 86_400_000);
+    await cluster.scheduler.advance(10_000);
+    const before = mount.ids().length;
+    expect(before).toBe(1);
+    await cluster.scheduler.advance(2 * MINUTE_MS);
+    expect(mount.ids()).toHaveLength(before + 2);
+    await expect(backUp(cluster, 'n1')).rejects.toMatchObject({ code: 'KV_CLOCK_SKEW' });
+  },
+);
+
+it('backups go on after all clocks are set back', async () => {
+  for (const name of ['n1', 'n2', 'n3']) cluster.stepClock(name, -86_400_000);
+  await cluster.until(() => mount.ids().length > 1, 2 * MINUTE_MS);
+});
+
+it.each([
+  { keep: 0 },
+  { everyMs: 1000, offsetMs: 0 },
+  { order: { ...ORDER, namespaces: ['nope'] } },
+])('a schedule with %j is refused', async (bad) => {
+  await expect(
+    cluster.call('n1', { action: 'schedule', schedule: { ...schedule, ...bad } }),
+  ).rejects.toMatchObject({ row: { exit: 2 } });
+  expect((await status()).backup?.schedule).toEqual(schedule);
+});

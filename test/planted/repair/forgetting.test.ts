@@ -1,0 +1,128 @@
+import { describe, it, vi } from 'vitest';
+import type { NodeId } from '../../../src/core/metadata/cluster-metadata.js';
+import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
+import type * as PurgeRunModule from '../../../src/node/repair/purge-run.js';
+import { DurableHlc } from '../../../src/node/store/hlc-service.js';
+import { Store } from '../../../src/node/store/store.js';
+import type * as WriteBatchModule from '../../../src/node/store/write-batch.js';
+import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { toHex } from '../../../src/stdx/bytes.js';
+import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
+
+type Mistake = 'purged by age' | 'old hints are applied' | 'old writes are applied';
+
+const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
+
+const GRACE_MS = 20_000;
+
+vi.mock('../../../src/node/repair/purge-run.js', async (importOriginal) => {
+  const original = await importOriginal<typeof PurgeRunModule>();
+  const purgeOf: typeof original.purgeOf = (parts, stopping) => {
+    const { clock } = parts;
+    const purge = original.purgeOf(parts, stopping);
+    return async (namespace, request) => {
+      if (planted.mistake !== 'purged by age') return await purge(namespace, request);
+      const floors = request.floors.map((run) => ({ ...run, value: clock.wallMs() - GRACE_MS }));
+      return await purge(namespace, { ...request, floors });
+    };
+  };
+  return { ...original, purgeOf };
+});
+
+vi.mock('../../../src/node/store/write-batch.js', async (importOriginal) => {
+  const original = await importOriginal<typeof WriteBatchModule>();
+  class WriteBatch extends original.WriteBatch {
+    readonly #news: Set<string>;
+
+    constructor(rules: WriteBatchModule.BatchRules) {
+      const news = new Set<string>();
+      const watermarkMsOf: typeof rules.watermarkMsOf = (dataKey) =>
+        news.has(toHex(dataKey)) ? 0 : rules.watermarkMsOf(dataKey);
+      super({ ...rules, watermarkMsOf });
+      this.#news = news;
+    }
+
+    override add(...[one, before]: Parameters<WriteBatchModule.WriteBatch['add']>): void {
+      if (isNews(one)) this.#news.add(toHex(one.pending.dataKey));
+      super.add(one, before);
+    }
+  }
+  return { ...original, WriteBatch };
+});
+
+type Added = Parameters<WriteBatchModule.WriteBatch['add']>[0];
+type AddedRecord = Added & { readonly pending: Extract<Added['pending'], { kind: 'merge' }> };
+
+/** Returns true if the planted bug lets this mutation bypass the purge watermark. */
+function isNews(one: Added): one is AddedRecord {
+  const { pending, priority } = one;
+  if (pending.kind !== 'merge') return false;
+  if (planted.mistake === 'old hints are applied') return !pending.repair && priority !== 'live';
+  return planted.mistake === 'old writes are applied' && priority === 'live';
+}
+
+const AWAY: readonly ScheduledFault[] = [
+  { atMs: 8_000, fault: { kind: 'crash', node: 'n3', forMs: 70_000, underWay: 'lost' } },
+];
+
+const HUNT = { seeds: 5, minutes: 1.6, graceMs: GRACE_MS, rule: 'floor-broken' } as const;
+
+describe('the simulator detects unsafe purging of tombstones when', { timeout: 240_000 }, () => {
+  it('tombstones are purged by age although an owner was down', async () => {
+    await expectCaught({ ...HUNT, plant: named(planted, 'purged by age'), faults: AWAY });
+  });
+
+  it('a watermark advances although an owner missed the repair', async () => {
+    // Query another node in place of the owner that is down.
+    let other: NodeId | undefined;
+    const plant = inMethod(
+      GroupRepairs.prototype,
+      'partnerOf',
+      (right) =>
+        function (this: GroupRepairs, nodeId, namespace) {
+          if (this.isAlive(nodeId)) other = nodeId;
+          return right.call(this, other ?? nodeId, namespace);
+        },
+    );
+    await expectCaught({ ...HUNT, plant, faults: AWAY });
+  });
+
+  it('a watermark comes from a clock that is a minute ahead', async () => {
+    const plant = inMethod(
+      DurableHlc.prototype,
+      'ownMs',
+      (right) =>
+        function (this: DurableHlc) {
+          return right.call(this) + 60_000;
+        },
+    );
+    await expectCaught({ ...HUNT, plant, faults: 'none', minutes: 0.8 });
+  });
+
+  it('a hint at or below the watermark is applied', async () => {
+    await expectCaught({ ...HUNT, plant: named(planted, 'old hints are applied'), faults: 'none' });
+  });
+
+  it('a late write or read repair at or below the watermark is applied', async () => {
+    await expectCaught({
+      ...HUNT,
+      plant: named(planted, 'old writes are applied'),
+      faults: 'none',
+    });
+  });
+
+  it('the sweeper drops an expired value with its version', async () => {
+    const plant = inMethod(
+      Store.prototype,
+      'swap',
+      (right) =>
+        function (this: Store, change, done) {
+          const { expected } = change;
+          const isSwept = typeof expected === 'object' && 'replace' in expected;
+          const gone = isSwept ? { ...expected, replace: () => undefined } : expected;
+          right.call(this, { ...change, expected: gone }, done);
+        },
+    );
+    await expectCaught({ ...HUNT, plant, faults: 'none' });
+  });
+});

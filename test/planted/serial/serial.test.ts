@@ -1,0 +1,149 @@
+import { expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
+import { tokenOf } from '../../../src/core/ring/token.js';
+import { encodeDataKey } from '../../../src/core/version/data-key.js';
+import { decodeRecord, encodeRecord } from '../../../src/core/version/record-codec.js';
+import { Recovery } from '../../../src/node/repair/recovery.js';
+import { BallotGate } from '../../../src/node/serial/ballot-gate.js';
+import { Handover } from '../../../src/node/serial/handover.js';
+import { Lane } from '../../../src/node/serial/lanes.js';
+import { ballotAt, type Survey } from '../../../src/node/serial/paxos-rules.js';
+import { Round } from '../../../src/node/serial/round.js';
+import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.js';
+import { SerialReplica } from '../../../src/node/serial/serial-replica.js';
+import { assert } from '../../../src/stdx/assert.js';
+import { STORIES } from '../../support/serial/stories.js';
+import { both, inMethod } from '../../support/sim/find-violation.js';
+
+type Plant = ReturnType<typeof inMethod>;
+
+function inInspect(mistake: Partial<Survey>): Plant {
+  return inMethod(
+    Round.prototype,
+    'inspect',
+    (right) =>
+      async function (this: Round, keys) {
+        const basis = await right.call(this, keys);
+        return basis && { ...basis, survey: { ...basis.survey, ...mistake } };
+      },
+  );
+}
+
+function inPrepare(mistake: (survey: Survey) => Partial<Survey>): Plant {
+  return inMethod(
+    Round.prototype,
+    'prepare',
+    (right) =>
+      async function (this: Round, question) {
+        const basis = await right.call(this, question);
+        return basis && { ...basis, survey: { ...basis.survey, ...mistake(basis.survey) } };
+      },
+  );
+}
+
+function notCopying(skipped: Parameters<Handover['copy']>[0]): Plant {
+  return inMethod(
+    Handover.prototype,
+    'copy',
+    (right) =>
+      async function (this: Handover, kind) {
+        if (kind !== skipped) await right.call(this, kind);
+      },
+  );
+}
+
+const restamping = inMethod(
+  Round.prototype,
+  'decide',
+  (right) =>
+    function (this: Round, ballot, proposal) {
+      const records = proposal.records.map(({ key, value }) => {
+        const dataKey = encodeDataKey({
+          namespace: this.voters.namespace.id,
+          token: tokenOf(key),
+          key,
+        });
+        const record = decodeRecord(dataKey, value);
+        assert(typeof record === 'object', 'the record is intact');
+        return { key, value: encodeRecord(dataKey, { ...record, version: ballot }) };
+      });
+      return right.call(this, ballot, { ...proposal, version: ballot, records });
+    },
+);
+
+const denyingUnknown = inMethod(
+  SerialCoordinator.prototype,
+  'execute',
+  (right) =>
+    function (this: SerialCoordinator, ...[namespace, operation, done]) {
+      right.call(this, namespace, operation, (result) => {
+        done(result instanceof KvError ? new KvError(result.code, result.message) : result);
+      });
+    },
+);
+
+const notFencing = inMethod(BallotGate.prototype, 'fence', () => () => undefined);
+const notSettling = inMethod(SerialCoordinator.prototype, 'settle', () => () => Promise.resolve());
+
+const BUGS: readonly (readonly [bug: string, story: keyof typeof STORIES, plant: Plant])[] = [
+  [
+    'the old ceiling is ignored',
+    'restartForgetsPromise',
+    inMethod(BallotGate.prototype, 'lowest', () => () => ballotAt(0)),
+  ],
+  [
+    'a promise overtakes an accept',
+    'prepareDuringSync',
+    inMethod(Lane.prototype, 'enter', () => () => true),
+  ],
+  [
+    'a read trusts one accept',
+    'readMeetsOneAccept',
+    inInspect({ isDecided: true, isAgreed: true }),
+  ],
+  [
+    'a proposer puts its own value over the open one',
+    'writeMeetsOpenDecision',
+    inPrepare(({ isDecided }) => (isDecided ? {} : { proposal: undefined, after: undefined })),
+  ],
+  ['finishing assigns a new version', 'writeMeetsOpenDecision', restamping],
+  [
+    'a proposal has no `after`',
+    'nextWriteReplacesOpenDecision',
+    inPrepare(() => ({ after: undefined })),
+  ],
+  ['a timeout is reported as not applied', 'readMeetsOneAccept', denyingUnknown],
+  ['state is purged by age alone', 'openPastGracePeriod', notSettling],
+  ['a move does not finish open proposals', 'moveWithOpenDecision', notSettling],
+  ['a move does not copy heads', 'moveWithoutLoser', notCopying('list-heads')],
+  ['a move does not fence old promises', 'moveThenSlowClock', notFencing],
+  ['a move does not copy ids', 'retryAfterMove', notCopying('list-receipts')],
+  [
+    'a ballot outlives its epoch',
+    'ballotAcrossMove',
+    // A takes part in the handover, whose fence would also stop this ballot.
+    both(
+      inMethod(SerialReplica.prototype, 'fenceOf', () => () => undefined),
+      notFencing,
+    ),
+  ],
+  [
+    'a node votes before it has recovered',
+    'lostDisk',
+    inMethod(Recovery.prototype, 'hasLost', () => () => false),
+  ],
+  ['recovery does not fence the lost ballots', 'voteOutlivesLostDisk', notFencing],
+  [
+    'a read reports an expiry without a decision',
+    'expiryDuringWrite',
+    inInspect({ watermarkMs: Infinity }),
+  ],
+];
+
+it.each(BUGS)('the checker catches it when %s', { timeout: 60_000 }, async (_, story, plant) => {
+  expect(await STORIES[story]()).toBeUndefined();
+  const takeOut = plant();
+  expect(await STORIES[story]().finally(takeOut)).toMatch(
+    /no order of the operations|had another version/,
+  );
+});

@@ -1,0 +1,79 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import type { AdminCall } from '../../../src/core/messages.js';
+import type { Forwarded } from '../../../src/node/admin/admin-forwarder.js';
+import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { olderNodes, VERSION_1 } from '../../support/cluster/older-node.js';
+
+const CALL: AdminCall = { method: 'Storage', request: new Uint8Array(0), order: false };
+
+let cluster: ChangingCluster;
+
+beforeEach(async () => {
+  cluster = await ChangingCluster.of(3);
+});
+
+/** Adds a node that responds to admin calls with its name. */
+async function join(name: string): Promise<void> {
+  cluster.startOptions = { answerAdmin: async ({ method }) => utf8Encode(`${method} of ${name}`) };
+  await cluster.join(name);
+}
+
+function forward(to: string): Promise<Forwarded> {
+  return cluster.at('n1').node.forwarder.forward(to, CALL, 5_000);
+}
+
+describe('an admin call for another node', () => {
+  it('reaches that node by name or id', async () => {
+    await join('n4');
+    const { members } = cluster.view('n1').metadata;
+    const { nodeId = '' } = members.find(({ name }) => name === 'n4') ?? {};
+    for (const node of ['n4', nodeId]) {
+      const answer = await cluster.run(forward(node));
+      expect(answer.kind === 'response' && utf8Decode(answer.response)).toBe('Storage of n4');
+    }
+  });
+
+  it('lists the existing nodes if the name is unknown', async () => {
+    expect(await cluster.failure(forward('n9'))).toMatchObject({
+      code: 'KV_USAGE',
+      message: 'node n9 does not exist: the cluster has n1, n2, n3',
+    });
+  });
+
+  it('reports that the node is down', async () => {
+    await cluster.lose('n3');
+    const answer = await cluster.run(forward('n3'));
+    expect(answer).toMatchObject({ kind: 'failed', error: { code: 'KV_UNREACHABLE' } });
+    expect(answer.kind === 'failed' && answer.error.message).toMatch(/^n3 is down \(/);
+  });
+
+  it('is not sent to a node that runs an older version', async () => {
+    cluster.observer = olderNodes(new Map([['n4', VERSION_1]]));
+    await join('n4');
+    expect(await cluster.run(forward('n4'))).toEqual({ kind: 'too-old', node: 'n4' });
+  });
+
+  it('is rejected at the concurrency limit', async () => {
+    let end = (): void => undefined;
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    cluster.startOptions = {
+      answerAdmin: async () => {
+        await ended;
+        throw new KvError('KV_NOT_READY', 'draining');
+      },
+    };
+    await cluster.join('n4');
+    const running = Array.from({ length: LIMITS.adminForwards }, () => forward('n4'));
+    expect((await cluster.failure(forward('n4'))).code).toBe('KV_OVERLOADED');
+    end();
+    const answers = await cluster.run(Promise.all(running));
+    expect(answers).toHaveLength(LIMITS.adminForwards);
+    for (const answer of answers)
+      expect(answer).toMatchObject({ kind: 'failed', error: { message: 'draining' } });
+  });
+});

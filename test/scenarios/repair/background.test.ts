@@ -1,0 +1,73 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { tokenOf } from '../../../src/core/ring/token.js';
+import { STORE_LIMITS } from '../../../src/core/store-limits.js';
+import { DATA_KEYS } from '../../../src/core/version/data-key.js';
+import { HintService } from '../../../src/node/hints/hint-service.js';
+import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
+import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+
+const NAMES = ['n1', 'n2', 'n3'];
+
+/** Serialises all records on each disk for comparison. */
+function disks(cluster: BootedCluster): readonly string[] {
+  return NAMES.map((name) => {
+    const { disk } = cluster.machine(name);
+    return disk
+      .keys(SHARD_FOLDER, DATA_KEYS)
+      .map((key) => `${key.join()}=${disk.valueOf(SHARD_FOLDER, key)?.join() ?? ''}`)
+      .join(' ');
+  });
+}
+
+function keepNoHints(): void {
+  vi.spyOn(HintService.prototype, 'keep').mockImplementation((_, done) => {
+    done?.(false);
+  });
+}
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+describe('three nodes without hints', () => {
+  it('converge without reads soon after a stopped node returns', async () => {
+    keepNoHints();
+    const cluster = await BootedCluster.of(3, 41);
+    await cluster.execute('n1', { kind: 'put', key: 'before', value: 'v' });
+    cluster.kill('n3');
+    for (let i = 0; i < 40; i++)
+      await cluster.execute('n1', {
+        kind: 'put',
+        key: `k${tokenOf(Uint8Array.of(i))}`,
+        value: 'v',
+      });
+    await cluster.execute('n1', { kind: 'put', key: 'before', value: 'w' });
+    await cluster.start('n3');
+    const [first, second, third] = disks(cluster);
+    expect(second).toBe(first);
+    expect(third).not.toBe(first);
+    await cluster.until(() => new Set(disks(cluster)).size === 1);
+  });
+
+  it.each([
+    ['has a full disk', (disk: MemoryDisk) => disk.setFreeBytes(1_000)],
+    ['fails all writes', (disk: MemoryDisk) => disk.failWrites(SHARD_FOLDER)],
+  ])('repair two replicas while the third is up but %s', async (_, hurt) => {
+    keepNoHints();
+    const cluster = await BootedCluster.of(3, 42);
+    await cluster.execute('n1', { kind: 'put', key: 'before', value: 'v', level: 'all' });
+    hurt(cluster.machine('n3').disk);
+    await cluster.scheduler.advance(STORE_LIMITS.diskLookMs + 1);
+    cluster.kill('n2');
+    for (let i = 0; i < 100; i++)
+      await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: 'v', level: 'one' });
+    await cluster.start('n2');
+    const [first, second] = disks(cluster);
+    expect(second).not.toBe(first);
+
+    await cluster.until(() => disks(cluster)[1] === disks(cluster)[0]);
+    expect(cluster.sees('n1', 'n3')).toBe('up');
+    expect(disks(cluster)[2]).not.toBe(first);
+  });
+});

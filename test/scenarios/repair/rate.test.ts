@@ -1,0 +1,41 @@
+import { expect, it, vi } from 'vitest';
+import { DATA_KEYS } from '../../../src/core/version/data-key.js';
+import { HintService } from '../../../src/node/hints/hint-service.js';
+import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
+import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+
+const MOST = REPAIR_LIMITS.bytesPerSecond;
+const SLOW_MS = REPAIR_LIMITS.slowestMs + 200;
+
+/** Returns the lowest repair rate limit of any node. */
+function rateOf(cluster: BootedCluster): number {
+  const name = 'kv_node_repair_bytes_per_second';
+  return Math.min(...cluster.running().map(({ metrics }) => metrics.value(name)));
+}
+
+function recordsOf(cluster: BootedCluster, name: string): number {
+  return cluster.machine(name).disk.keys(SHARD_FOLDER, DATA_KEYS).length;
+}
+
+it('repair slows down but completes for a node that serves clients from a slow disk', async () => {
+  const keep = vi.spyOn(HintService.prototype, 'keep').mockImplementation((_, done) => {
+    done?.(false);
+  });
+  const cluster = await BootedCluster.of(3, 41);
+  cluster.kill('n3');
+  for (let i = 0; i < 60; i++)
+    await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: 'v' });
+  await cluster.start('n3');
+  expect(rateOf(cluster)).toBe(MOST);
+  cluster.diskDelayMs = (machine, step) => (machine === 'n3' && step === 'sync' ? SLOW_MS : 0);
+  const isSlowed = (): boolean => rateOf(cluster) < MOST;
+  for (let reads = 0; reads < 6_000 && !isSlowed(); reads++) {
+    await cluster.execute('n3', { kind: 'get', key: 'other', level: 'one' });
+    await cluster.scheduler.advance(20);
+  }
+  expect(isSlowed()).toBe(true);
+  await cluster.until(() => recordsOf(cluster, 'n3') === 60, 600_000);
+  expect(rateOf(cluster)).toBeGreaterThanOrEqual(REPAIR_LIMITS.leastBytesPerSecond);
+  keep.mockRestore();
+});

@@ -1,0 +1,17 @@
+import { describe, expect, it } from 'vitest';
+import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
+
+describe('two virtual minutes of heavy faults while nodes join and leave', () => {
+  let moved = 0;
+
+  // Seed 4 begins by forgetting two nodes.
+  it.each([1, 2, 4])('break no rule with seed %i', { timeout: 180_000 }, async (seed) => {
+    const report = await runSeed(seed, { ringChanges: true });
+    expect(brokenRules(report)).toEqual([]);
+    moved += report.ringChanges['commit'] ?? 0;
+  });
+
+  it('commit at least one plan', () => {
+    expect(moved).toBeGreaterThan(0);
+  });
+});

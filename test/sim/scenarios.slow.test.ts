@@ -1,6 +1,0 @@
-import { describe } from 'vitest';
-import { playScenarios } from './play-scenarios.js';
-
-describe('the named scenarios, run in full,', () => {
-  playScenarios(Infinity);
-});

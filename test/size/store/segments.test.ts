@@ -1,0 +1,74 @@
+import { expect, it } from 'vitest';
+import { eachTurn } from '../../../src/host/turn.js';
+import { Collector } from '../../../src/node/store/log/collector.js';
+import { KeyFiles } from '../../../src/node/store/log/key-files.js';
+import { LOG_LIMITS as limits } from '../../../src/node/store/log/log-limits.js';
+import { SegmentHolds } from '../../../src/node/store/log/segment-holds.js';
+import { SegmentTable, type Segment } from '../../../src/node/store/log/segment-table.js';
+import { STORE_OPTIONS } from '../../../src/node/store/store-options.js';
+import { MemoryDisk } from '../../../src/sim/memory-disk.js';
+import { LogRecorder } from '../../../src/sim/recorders.js';
+import { Scheduler } from '../../../src/sim/scheduler.js';
+import { SimProcess } from '../../../src/sim/sim-process.js';
+
+/** Counts how often a segment is taken from the list. */
+class CountingTable extends SegmentTable {
+  visits = 0;
+
+  override all(): readonly Segment[] {
+    return new Proxy(super.all(), {
+      get: (target, name): unknown => {
+        if (typeof name === 'string' && /^\d/.test(name)) this.visits += 1;
+        return Reflect.get(target, name);
+      },
+    });
+  }
+}
+
+function fill<T extends SegmentTable>(table: T, segments: number): T {
+  for (let number = 1; number <= segments; number++) {
+    table.add({ number, seed: 0 }, limits.segmentBytes.most);
+    table.count(number, 'liveBytes', 0.9 * limits.segmentBytes.most);
+  }
+  return table;
+}
+
+async function visitsOfIdleCollector(segments: number): Promise<number> {
+  const scheduler = new Scheduler(eachTurn);
+  const disk = new MemoryDisk();
+  const files = await disk.openLog('log');
+  const table = fill(new CountingTable(), segments);
+  const nothing = (): undefined => undefined;
+  const collector = new Collector({
+    env: { disk, clock: new SimProcess('n1', scheduler), log: new LogRecorder().logger('log') },
+    ...{ files, table, limits, reserveBytes: 0 },
+    keyFiles: new KeyFiles({ files, limits, lengths: new Map() }),
+    holds: new SegmentHolds(files, table),
+    index: await disk.openStorage('index', STORE_OPTIONS),
+    log: { firstBytes: 0, fitInto: nothing },
+    ...{ knownPlace: nothing, onCorrupt: nothing, onIndexDamage: nothing },
+    ...{ checkpointed: () => 0, checkpoint: async () => undefined, gapBefore: () => 0 },
+    write: async () => undefined,
+  });
+  collector.start();
+  for (let i = 0; i < 3; i++) {
+    await scheduler.advance(60_000);
+    collector.wake();
+  }
+  await collector.stop();
+  return table.visits;
+}
+
+it('a collector without work looks at as few of 37,000 segments as of 3,700', async () => {
+  expect(await visitsOfIdleCollector(37_000)).toBe(await visitsOfIdleCollector(3_700));
+});
+
+it('the segments are sorted again only when one is added or dropped', () => {
+  const table = fill(new SegmentTable(), 3);
+  const all = table.all();
+  table.count(2, 'liveBytes', -1);
+  expect(table.all()).toBe(all);
+  table.drop(2);
+  table.add({ number: 4, seed: 0 }, 1);
+  expect(table.all().map(({ number }) => number)).toEqual([1, 3, 4]);
+});

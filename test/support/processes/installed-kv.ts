@@ -1,0 +1,68 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import type { CommandEnd, Stage } from './stage.js';
+import { ROOT } from './staged-process.js';
+
+const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
+  version: string;
+};
+
+/** The file that `npm pack` writes. */
+export const PACKAGE_FILE = `kv-${version}.tgz`;
+
+const PROGRAM = `
+import { KvClient } from 'kv';
+import { KvError } from 'kv/errors';
+import { GrpcClientTransport } from 'kv/grpc';
+import { systemEnv } from 'kv/system-env';
+
+const [host = '', port = ''] = (process.argv[2] ?? '').split(':');
+const env = systemEnv();
+const endpoints = [{ host, port: Number(port) }];
+const client = new KvClient({ ...env, endpoints, transport: new GrpcClientTransport(env) });
+const { value } = await client.get(new TextEncoder().encode('hello'), { level: 'quorum' });
+const bytes: Uint8Array | undefined = value;
+console.log(new TextDecoder().decode(bytes), new KvError('KV_USAGE', 'no').code);
+client.close();
+`;
+
+/** Runs a program until it exits. */
+export async function finish(
+  stage: Stage,
+  command: readonly string[],
+  env?: Readonly<Record<string, string>>,
+): Promise<CommandEnd> {
+  const process = stage.run(command, { env });
+  const end = await process.ended;
+  return { ...end, stdout: process.stdout, stderr: process.stderr };
+}
+
+/**
+ * Checks an installed kv as a user would: starts a node, writes, reads, and compiles and runs a
+ * TypeScript client.
+ */
+export async function expectWorkingKv(stage: Stage, folder: string): Promise<void> {
+  const kv = [process.execPath, join(folder, 'node_modules/kv/bin/run.js')];
+  const node = stage.run([
+    ...[...kv, 'node', 'start', '--init', '--name', 'n1', '--data-dir', join(folder, 'n1')],
+    ...['--listen', '127.0.0.1:0', '--log-format', 'json'],
+  ]);
+  const listen = /"listen":"([^"]+)"/.exec(await node.line(/"listen":/))?.[1] ?? '';
+  const put = await finish(stage, [...kv, 'put', 'hello', 'world', '-e', listen]);
+  expect(put).toMatchObject({ code: 0 });
+  const get = await finish(stage, [...kv, 'get', 'hello', '-e', listen]);
+  expect(get).toMatchObject({ code: 0, stdout: 'world' });
+
+  writeFileSync(join(folder, 'package.json'), '{"type":"module"}');
+  writeFileSync(join(folder, 'program.ts'), PROGRAM);
+  const compiled = await finish(stage, [
+    ...[process.execPath, `${ROOT}/node_modules/typescript/bin/tsc`, join(folder, 'program.ts')],
+    ...['--ignoreConfig', '--strict', '--target', 'es2023', '--module', 'nodenext'],
+    ...['--types', 'node', '--typeRoots', `${ROOT}/node_modules/@types`],
+  ]);
+  expect(compiled).toMatchObject({ code: 0, stdout: '' });
+  const program = await finish(stage, [process.execPath, join(folder, 'program.js'), listen]);
+  expect(program).toMatchObject({ code: 0, stdout: 'world KV_USAGE\n', stderr: '' });
+  await node.kill();
+}

@@ -1,0 +1,57 @@
+import type { NodeEnv } from '../../../src/env/env.js';
+import type { Disk } from '../../../src/env/storage.js';
+import { openStore, type OpenedStore } from '../../../src/node/store/open-store.js';
+import { Store } from '../../../src/node/store/store.js';
+import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
+import { SeededRandom } from '../../../src/sim/seeded-random.js';
+
+/**
+ * Small buffers, so that logs are switched and tables written within a test. On a plain `LevelDisk`
+ * the values exist only in the tables, as in format 1.
+ */
+const SMALL = {
+  cacheBytes: 1 << 20,
+  writeBufferBytes: 128 * 1024,
+  maxFileBytes: 1 << 20,
+  usesDamagedBlocks: () => true,
+};
+
+/** Each open gets a different seed, as a new process would. */
+let seed = 1;
+
+type StoreEnv = Pick<NodeEnv, 'clock' | 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;
+
+/** Returns the environment for a store, with the real disk and clock. */
+export function storeEnv(disk: Disk): StoreEnv {
+  const clock = {
+    wallMs: () => Date.now(),
+    monotonicMs: () => performance.now(),
+    after: (delayMs: number, run: () => void) => {
+      const timer = setTimeout(run, delayMs);
+      return { cancel: () => clearTimeout(timer) };
+    },
+  };
+  const log = new LogRecorder().logger('store');
+  const [metrics, random] = [new MetricsRecorder(), new SeededRandom(seed++)];
+  return { clock, disk, log, metrics, random, buggify: () => false };
+}
+
+/** A disk failure fails the test. */
+const readiness = {
+  fail: (error: Error) => {
+    throw error;
+  },
+};
+
+/** Opens a store with small buffers. A disk failure fails the test. */
+export async function openSmall(disk: Disk): Promise<Store> {
+  return await Store.open({ env: storeEnv(disk), readiness, options: SMALL });
+}
+
+/** Opens a store with small buffers and its hash tree, as a node does. */
+export async function openSmallWithTree(
+  disk: Disk,
+  acceptLoss?: (what: string) => void,
+): Promise<OpenedStore> {
+  return await openStore({ env: storeEnv(disk), readiness, options: SMALL, acceptLoss });
+}

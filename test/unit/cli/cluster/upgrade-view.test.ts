@@ -1,0 +1,77 @@
+import { describe, expect, it } from 'vitest';
+import { renderUpgrade } from '../../../../src/cli/cluster/render-upgrade.js';
+import {
+  upgradeView,
+  type NodeFormats,
+  type UpgradeView,
+} from '../../../../src/cli/cluster/upgrade-view.js';
+import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { METADATA_FORMAT } from '../../../../src/core/metadata/cluster-metadata.js';
+import { STATUS } from '../../../support/views/every-field.js';
+
+const NEW = { metadata: METADATA_FORMAT, data: 2, metadataInUse: 4 };
+const DOWN = undefined;
+
+function viewOf(...nodes: readonly (Omit<NodeFormats, 'nodeId'> | undefined)[]): UpgradeView {
+  return upgradeView(
+    nodes.map((_, i) => ({ ...STATUS.nodes[0]!, nodeId: `${i}`, name: `n${i + 1}` })),
+    nodes.flatMap((formats, i) => (formats === undefined ? [] : { nodeId: `${i}`, ...formats })),
+  );
+}
+
+describe('the progress of an upgrade', () => {
+  it('lets each feature wait only for the nodes that lack it', () => {
+    const { features } = viewOf(NEW, { metadata: 5, data: 2 }, { metadata: 4, data: 1 });
+    expect(features.map(({ waitsFor }) => waitsFor.join())).toEqual([
+      'n3',
+      'n2,n3',
+      'n2,n3',
+      'n2,n3',
+      'n2,n3',
+    ]);
+  });
+
+  it('rules out going back once any node has a newer metadata entry', () => {
+    const view = viewOf(NEW, { ...NEW, metadataInUse: 7 }, DOWN);
+    expect(view.downgrades.map(({ possible }) => possible)).toEqual(['no', 'no']);
+    expect(view.features.flatMap(({ unconfirmed }) => unconfirmed)).toEqual([]);
+  });
+
+  it('promises nothing while a node is silent', () => {
+    const view = viewOf(NEW, DOWN);
+    expect(view).toMatchObject({
+      complete: false,
+      downgrades: [{ possible: 'unknown' }, { possible: 'no' }],
+    });
+    expect(renderUpgrade(view, STATUS, PLAIN_LOOK)).toContain('Stop no other node');
+  });
+
+  it.each([
+    ['', 'wait for the migration on n2'],
+    ['9 MiB of free space', 'blocked: n2 is waiting for 9 MiB of free space'],
+  ])('is not complete while a migration waits for %j', (waitsFor, text) => {
+    const view = viewOf(NEW, { ...NEW, migration: { leftBytes: 1, waitsFor } });
+    expect(view.complete).toBe(false);
+    expect(view.features.find(({ feature }) => feature === 'backup')?.waitsFor).toEqual(['n2']);
+    expect(renderUpgrade(view, STATUS, PLAIN_LOOK)).toContain(text);
+  });
+
+  it('tells releases with the same formats apart', () => {
+    const node = STATUS.nodes[0]!;
+    const members = ['0.10.0', '0.9.0'].map((release) => ({
+      ...node,
+      nodeId: release,
+      report: node.report && { ...node.report, release },
+    }));
+    const { nodes } = upgradeView(
+      members,
+      members.map(({ nodeId }) => ({ nodeId, ...NEW })),
+    );
+    expect(nodes.map(({ upgrade }) => upgrade)).toEqual(['done', 'needed']);
+  });
+
+  it('aims at the newest node if the command itself is older', () => {
+    const { nodes } = viewOf(NEW, { ...NEW, metadata: METADATA_FORMAT + 1 });
+    expect(nodes.map(({ upgrade }) => upgrade)).toEqual(['needed', 'done']);
+  });
+});

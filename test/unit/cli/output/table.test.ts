@@ -1,0 +1,95 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { renderTable, type Column } from '../../../../src/cli/output/table.js';
+import { textWidth } from '../../../../src/cli/output/text-width.js';
+
+interface Row {
+  readonly name: string;
+  readonly count: number;
+  readonly note: string;
+}
+
+const columns: readonly Column<Row>[] = [
+  { title: 'NAME', cell: ({ name }) => name },
+  { title: 'COUNT', align: 'right', cell: ({ count }) => String(count) },
+  { title: 'NOTE', cell: ({ note }) => note, drop: 1 },
+];
+
+const rows: readonly Row[] = [
+  { name: 'n1', count: 5, note: 'short' },
+  { name: 'node-two', count: 1200, note: '日本' },
+];
+
+describe('a table', () => {
+  it('aligns text left and numbers right, two spaces apart', () => {
+    expect(renderTable(columns, rows, PLAIN_LOOK)).toEqual([
+      'NAME      COUNT  NOTE',
+      'n1            5  short',
+      'node-two   1200  日本',
+    ]);
+  });
+
+  it('drops an optional column before truncating a required one', () => {
+    expect(renderTable(columns, rows, { ...PLAIN_LOOK, width: 16 })).toEqual([
+      'NAME      COUNT',
+      'n1            5',
+      'node-two   1200',
+    ]);
+  });
+
+  it('truncates the widest column if none can be dropped', () => {
+    expect(renderTable(columns, rows, { ...PLAIN_LOOK, width: 11 })).toEqual([
+      'NAME  COUNT',
+      'n1        5',
+      'node…  1200',
+    ]);
+  });
+
+  it('drops and truncates nothing if the width is unbounded', () => {
+    expect(renderTable(columns, rows, { ...PLAIN_LOOK, width: 11, bounded: false })).toEqual(
+      renderTable(columns, rows, PLAIN_LOOK),
+    );
+  });
+
+  it('keeps a cell with a line break on one line', () => {
+    const broken = [{ name: 'a\nb', count: 1, note: '' }];
+    expect(renderTable(columns, broken, PLAIN_LOOK)[1]).toBe('a b       1');
+  });
+
+  it('can omit the header', () => {
+    expect(renderTable(columns, rows.slice(0, 1), { ...PLAIN_LOOK, header: false })).toEqual([
+      'n1  5  short',
+    ]);
+  });
+
+  it('prints at most the header if there are no rows', () => {
+    expect(renderTable(columns, [], PLAIN_LOOK)).toEqual(['NAME  COUNT  NOTE']);
+    expect(renderTable(columns, [], { ...PLAIN_LOOK, header: false })).toEqual([]);
+  });
+
+  it('shows wide columns only in wide format, regardless of the width', () => {
+    const wide: readonly Column<Row>[] = [
+      ...columns,
+      { title: 'MORE', cell: () => 'x'.repeat(200), wide: true },
+    ];
+
+    expect(renderTable(wide, rows, PLAIN_LOOK).join()).not.toContain('MORE');
+    expect(renderTable(wide, rows, { ...PLAIN_LOOK, wide: true })[1]).toContain('x'.repeat(200));
+  });
+
+  it('fits the width and has one line per row for any content', () => {
+    const text = fc.string({ unit: 'grapheme', maxLength: 60 });
+    fc.assert(
+      fc.property(
+        fc.array(fc.record({ name: text, count: fc.nat(), note: text }), { maxLength: 5 }),
+        fc.integer({ min: 20, max: 200 }),
+        (some, width) => {
+          const lines = renderTable(columns, some, { ...PLAIN_LOOK, width });
+          expect(lines).toHaveLength(some.length + 1);
+          for (const line of lines) expect(textWidth(line)).toBeLessThanOrEqual(width);
+        },
+      ),
+    );
+  });
+});

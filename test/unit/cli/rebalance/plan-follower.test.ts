@@ -1,0 +1,53 @@
+import { describe, expect, it } from 'vitest';
+import { MemberAsker } from '../../../../src/cli/member-asker.js';
+import { followPlan } from '../../../../src/cli/rebalance/plan-follower.js';
+import { ChangingCluster } from '../../../support/cluster/changing-cluster.js';
+
+describe('an aborted plan watch', () => {
+  it('reports nothing more, even for a response in flight', async () => {
+    const cluster = await ChangingCluster.of(3);
+    await cluster.join('n4');
+    const { plan } = await cluster.order('n1', { action: 'commit' });
+    if (plan === undefined) throw new Error('expected a plan to start');
+    const { client } = cluster.client('c1');
+    const asker = new MemberAsker(client, await cluster.run(client.describe()));
+    const leaving = new AbortController();
+    const told: string[] = [];
+    const followed = followPlan(
+      {
+        ask: async (question) => {
+          const answer = await asker.ask(question);
+          leaving.abort(new Error('left'));
+          return answer;
+        },
+      },
+      plan,
+      {
+        seen: async () => void told.push('seen'),
+        lost: async () => void told.push('lost'),
+        signal: leaving.signal,
+      },
+    );
+    await expect(cluster.run(followed)).rejects.toThrow();
+    expect(told).toEqual([]);
+  });
+});
+
+describe('a cancelled rebalance', () => {
+  it('is reported as cancelled, although membership does not show it', async () => {
+    const cluster = await ChangingCluster.of(3);
+    const member = cluster.view('n1').metadata.members.find(({ name }) => name === 'n1');
+    const moves = (member?.tokens ?? []).slice(0, 1).map((token) => ({ token, to: 'n2' }));
+    const { plan } = await cluster.order('n1', { action: 'rebalance', moves }, { commit: true });
+    if (plan === undefined) throw new Error('expected a plan to start');
+    await cluster.order('n1', { action: 'cancel', plan: plan.id });
+    const { client } = cluster.client('c1');
+    const asker = new MemberAsker(client, await cluster.run(client.describe()));
+    const followed = followPlan(asker, plan, {
+      seen: async () => undefined,
+      lost: async () => undefined,
+      signal: new AbortController().signal,
+    });
+    await expect(cluster.run(followed)).resolves.toMatchObject({ end: 'cancelled' });
+  });
+});

@@ -1,0 +1,180 @@
+import { readFileSync } from 'node:fs';
+import { stripVTControlCharacters } from 'node:util';
+import { describe, expect, it } from 'vitest';
+import { renderCluster } from '../../../../src/cli/cluster/render-cluster.js';
+import { colourPaint } from '../../../../src/cli/output/colour.js';
+import { PLAIN_LOOK, type Look } from '../../../../src/cli/output/look.js';
+import { textWidth } from '../../../../src/cli/output/text-width.js';
+import { discardedText, waitingText } from '../../../../src/cli/rebalance/plan-words.js';
+import { renderPlan } from '../../../../src/cli/rebalance/render-plan.js';
+import {
+  planChangeCommands,
+  planChangeLines,
+} from '../../../../src/cli/rebalance/render-plan-change.js';
+import { jobRows, renderJobRows } from '../../../../src/cli/rebalance/render-plan-jobs.js';
+import { planFrame, planLine } from '../../../../src/cli/rebalance/render-plan-progress.js';
+import { stagedCommands } from '../../../../src/core/rebalance/plan-words.js';
+import type { PlanCheck } from '../../../../src/core/rebalance/topology-views.js';
+import type { StatusView } from '../../../../src/core/views/status-views.js';
+import {
+  CHANGES,
+  noPlan,
+  report,
+  runningPlan,
+  stagedPlan,
+} from '../../../support/views/example-plans.js';
+import { exampleStatus } from '../../../support/views/example-views.js';
+
+const NEXT = ['kv ring balance', 'kv ring simulate --add 1'];
+const next = stagedCommands(stagedPlan.preview?.checks ?? [], 'enabled');
+const running = runningPlan();
+const status: StatusView = {
+  ...exampleStatus,
+  staged: stagedPlan.staged,
+  plan: running.plan,
+  nodes: exampleStatus.nodes.map((node) =>
+    node.name === 'n6' && node.report !== undefined
+      ? { ...node, report: { ...node.report, planReport: report() } }
+      : node,
+  ),
+};
+const jobs = jobRows(running, []);
+
+const views: Readonly<Record<string, (look: Look) => string>> = {
+  'plan-none': (look) => renderPlan(noPlan, { checks: 'strict', next: NEXT }, look),
+  'plan-staged': (look) => renderPlan(stagedPlan, { checks: 'enabled', next }, look),
+  'plan-running': (look) => renderPlan(running, { checks: 'strict', next: [] }, look),
+  'plan-frame': (look) => planFrame(running, look),
+  'plan-jobs': (look) => renderJobRows(jobs, [], look),
+  cluster: (look) => renderCluster({ ...status, replicationFactor: 1 }, 3, look),
+};
+
+const names = Object.keys(views);
+
+function golden(name: string): string {
+  return readFileSync(new URL(`golden/${name}.txt`, import.meta.url), 'utf8');
+}
+
+describe('plan output', () => {
+  it.each(names)('%s matches its golden file', (name) => {
+    expect(views[name]!(PLAIN_LOOK)).toBe(golden(name));
+  });
+
+  it.each([
+    [{ copiedRanges: 0, movedBytes: 0 }, '640 of 768 ranges, and nothing is copied'],
+    [{ copiedRanges: 12, movedBytes: 0 }, '640 of 768 ranges, of which 12 are copied'],
+  ])('omits the time estimate when no bytes are known to move: %j', (figures, said) => {
+    const preview = stagedPlan.preview && { ...stagedPlan.preview, ...figures };
+    const frame = { checks: 'enabled', next } as const;
+    const text = renderPlan({ ...stagedPlan, preview }, frame, PLAIN_LOOK);
+    expect(text).toContain(`${said}\n`);
+  });
+
+  it.each(names)('%s has the same text in colour and fits 80 columns', (name) => {
+    const plain = stripVTControlCharacters(views[name]!({ ...PLAIN_LOOK, paint: colourPaint }));
+    expect(plain).toBe(golden(name));
+    expect(plain.split('\n').filter((line) => textWidth(line) > 80 || /\s$/.test(line))).toEqual(
+      [],
+    );
+  });
+
+  it('shows a failed check as FAIL if it is enforced and WARN otherwise', () => {
+    const text = (checks: 'strict' | 'enabled'): string =>
+      renderPlan(stagedPlan, { checks, next: [] }, PLAIN_LOOK);
+    expect(text('enabled')).toContain('WARN  n4 is not up\n');
+    expect(text('strict')).toContain('FAIL  n4 is not up\n');
+  });
+
+  it('suggests a commit only if it would be accepted', () => {
+    const failed = (...checks: PlanCheck['name'][]): PlanCheck[] =>
+      checks.map((name) => ({ name, passed: false, message: '' }));
+    expect(stagedCommands(failed('maintenance'), 'strict')).toEqual(['kv cluster commit']);
+    const enabled = 'kv cluster commit --checks enabled';
+    expect(stagedCommands(failed('up'), 'strict')).toEqual(['kv status']);
+    expect(stagedCommands(failed('up'), 'enabled')).toEqual([enabled]);
+    expect(stagedCommands(failed('up', 'dead'), 'strict')).toEqual(['kv status']);
+  });
+
+  it('does not label a dry run as staged', () => {
+    const frame = { checks: 'strict', next: [], isTried: true } as const;
+    expect(renderPlan(stagedPlan, frame, PLAIN_LOOK)).toMatch(/^changes {2}n6 joins\n/);
+  });
+
+  it('shows whether a pause, the driver or a node explains a wait', () => {
+    const of = (...[plan, figures]: Parameters<typeof runningPlan>): string =>
+      planFrame(runningPlan(plan, figures), PLAIN_LOOK);
+    expect(of({ paused: true })).toContain('\npaused by an operator\n');
+    expect(of({ paused: true, pausedFor: 'n6' })).toContain(
+      '\npaused: joining node n6 is down; start it or cancel the plan\n',
+    );
+    expect(of({ waitsFor: 'n6: too few owners' })).toContain('\nwaiting for n6: too few owners\n');
+    const told = of({ waitsFor: '' }, { waitsFor: 'n2 to apply the step' });
+    expect(told).toContain('\nwaiting for n6: n2 to apply the step\n');
+    expect(of({ waitsFor: '' })).not.toContain('waiting');
+  });
+
+  it('is one line without a terminal', () => {
+    expect(planLine(running)).toBe(
+      'p-43  write-both  62%  402/640 ranges  161 GiB  n6 joins, n5 leaves',
+    );
+    expect(planLine(runningPlan({ step: 'prepare' }, { ranges: 0, movedBytes: 0 }))).toBe(
+      'p-43  prepare  n6 joins, n5 leaves',
+    );
+  });
+
+  it('counts only progress in the current step', () => {
+    const lagging = report({ stepEpoch: 43, ranges: 100, rangesDone: 100 });
+    const { plan, preview } = runningPlan();
+    const nodes = preview.nodes.map((node) =>
+      node.node === 'n1' ? { ...node, report: lagging } : node,
+    );
+    const line = planLine({ plan, preview: { ...preview, nodes } });
+    expect(line).toContain('402/640 ranges');
+  });
+
+  it('describes each kind of staged change', () => {
+    expect(waitingText(CHANGES).split(', ')).toEqual([
+      'n6 is staged to join',
+      'n5 is staged to leave',
+      'n4 is staged to be removed',
+      'n7 is staged to replace n4',
+      'namespace orders is staged to have dc1=3,dc2=2 replicas',
+    ]);
+  });
+});
+
+describe('discard output', () => {
+  it('explains that joining nodes will exit and how to retry', () => {
+    const [joins, leaves, , replaces] = CHANGES;
+    expect(discardedText([leaves], 80)).toBe('Discarded: n5 leaves.\n');
+    expect(discardedText([joins, leaves], 80)).toBe(
+      `Discarded: n6 joins, n5 leaves.
+  n6 will exit; to retry, start it with --join (you can reuse its directory)
+`,
+    );
+    expect(discardedText([joins, replaces], 80)).toBe(
+      `Discarded: n6 joins, n7 replaces n4.
+  n6 n7 will exit; to retry, start them with --join (directories are reusable)
+`,
+    );
+  });
+});
+
+describe('the status while the ring changes', () => {
+  it('shows staged changes, plan progress and follow-up commands', () => {
+    expect(planChangeLines(status, PLAIN_LOOK)).toEqual([
+      'n6 is staged to join, n5 is staged to leave',
+      'plan p-43: write-both, 62% of ranges, waiting for n6',
+    ]);
+    expect(planChangeCommands(status)).toEqual(['kv cluster plan', 'kv job watch p-43']);
+    expect(planChangeLines(exampleStatus, PLAIN_LOOK)).toEqual([]);
+  });
+});
+
+describe('a list of jobs', () => {
+  it('reports that no jobs are running and names unresponsive nodes', () => {
+    expect(renderJobRows([], [], PLAIN_LOOK)).toBe('no running jobs\n');
+    const missing = [{ node: 'n2', error: { code: 'KV_UNREACHABLE', message: '' } }];
+    expect(renderJobRows([], missing, PLAIN_LOOK)).toBe('no running jobs; n2 did not respond\n');
+  });
+});

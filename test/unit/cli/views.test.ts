@@ -1,0 +1,266 @@
+import { readFileSync } from 'node:fs';
+import { stripVTControlCharacters } from 'node:util';
+import { describe, expect, it } from 'vitest';
+import { renderGossip, renderGossipMatrix } from '../../../src/cli/cluster/render-gossip.js';
+import { renderStatus } from '../../../src/cli/cluster/render-status.js';
+import { allCodes } from '../../../src/cli/errors/explained.js';
+import {
+  renderAlertRow,
+  renderCodes,
+  renderErrorRow,
+} from '../../../src/cli/errors/render-error-row.js';
+import { renderHints } from '../../../src/cli/hints/render-hints.js';
+import { renderTrace, summariseTrace } from '../../../src/cli/keys/render-trace.js';
+import {
+  renderNamespace,
+  renderNamespaceChanged,
+  renderNamespaces,
+} from '../../../src/cli/namespace/render-namespaces.js';
+import { renderNodeDetail } from '../../../src/cli/node/render-node-detail.js';
+import { renderNodeList } from '../../../src/cli/node/render-node-list.js';
+import { colourPaint } from '../../../src/cli/output/colour.js';
+import { PLAIN_LOOK, type Look } from '../../../src/cli/output/look.js';
+import { textWidth } from '../../../src/cli/output/text-width.js';
+import { renderOwners } from '../../../src/cli/ring/render-owners.js';
+import { renderRing } from '../../../src/cli/ring/render-ring.js';
+import { renderStorage } from '../../../src/cli/storage/render-storage.js';
+import { renderJobs } from '../../../src/cli/storage/render-storage-jobs.js';
+import { renderTombstones } from '../../../src/cli/storage/render-tombstones.js';
+import { ALERTS } from '../../../src/core/alert-codes.js';
+import { ERRORS } from '../../../src/core/errors.js';
+import type { StatusView } from '../../../src/core/views/status-views.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { NAMESPACE_CHANGED, NAMESPACES } from '../../support/views/example-namespaces.js';
+import {
+  exampleJobs,
+  exampleStorage,
+  exampleTombstones,
+  manyTombstones,
+  STORAGE_AT_MS,
+} from '../../support/views/example-storage.js';
+import {
+  exampleDetail,
+  exampleGossip,
+  exampleOwners,
+  exampleRing,
+  exampleStatus,
+  exampleTrace,
+  healthyStatus,
+} from '../../support/views/example-views.js';
+
+const { key } = exampleOwners;
+const ranges = [
+  { start: 0x01545000, end: 0x01867000, replicas: ['n1', 'n3', 'n2'] },
+  { start: 0xff384000, end: 0x01545000, replicas: ['n2', 'n1', 'n3'] },
+];
+
+/** n1 is replaying to n4, n2 is paused, and some hints were dropped. */
+const replaying: StatusView = {
+  ...exampleStatus,
+  nodes: exampleStatus.nodes.map((node) => {
+    const { report } = node;
+    if (report === undefined) return { ...node, state: 'up' };
+    const rate = { bytesPerSecond: 4 * 1024 * 1024, state: 'replaying' } as const;
+    const hints = report.hints.map((one) =>
+      node.name === 'n1' ? { ...one, ...rate } : { ...one, state: 'paused' as const },
+    );
+    return { ...node, report: { ...report, hints, repairMarkedSlots: 12 } };
+  }),
+};
+
+/** The disks of all nodes are full. */
+const readOnlyStatus: StatusView = {
+  ...healthyStatus,
+  health: 'CRITICAL',
+  ranges: { ...healthyStatus.ranges, readOnly: healthyStatus.ranges.total },
+};
+
+/** The value has expired on one replica and expires soon on another. */
+const expiringOwners = {
+  ...exampleOwners,
+  replicas: exampleOwners.replicas.map((owner, i) => ({
+    ...owner,
+    expiresAtMs: [exampleOwners.atMs - 5_000, exampleOwners.atMs + 90_000, undefined][i],
+  })),
+};
+
+const views: Readonly<Record<string, (look: Look) => string>> = {
+  status: (look) => renderStatus(exampleStatus, look),
+  'status-healthy': (look) => renderStatus(healthyStatus, look),
+  'status-read-only': (look) => renderStatus(readOnlyStatus, look),
+  'node-list': (look) => renderNodeList(exampleStatus, look),
+  'node-show': (look) => renderNodeDetail(exampleDetail, look),
+  'ring-show': (look) => renderRing(exampleRing, look),
+  'ring-show-all': (look) => renderRing({ ...exampleRing, ranges }, look),
+  'ring-owners': (look) => renderOwners(exampleOwners, { offline: false }, look),
+  'ring-owners-offline': (look) => renderOwners(exampleOwners, { offline: true }, look),
+  gossip: (look) => renderGossip(exampleGossip, look),
+  'gossip-matrix': (look) => renderGossipMatrix(exampleGossip, look),
+  hints: (look) => renderHints(exampleStatus, look),
+  'hints-replaying': (look) => renderHints(replaying, look),
+  'hints-none': (look) => renderHints(healthyStatus, look),
+  storage: (look) => renderStorage(exampleStorage, look, STORAGE_AT_MS),
+  'storage-node': (look) => renderStorage(exampleStorage.slice(0, 1), look, STORAGE_AT_MS),
+  tombstones: (look) => renderTombstones(exampleTombstones, look),
+  'tombstones-node': (look) => renderTombstones(exampleTombstones.slice(0, 1), look),
+  'tombstones-many': (look) => renderTombstones(manyTombstones, look),
+  'storage-jobs': (look) => renderJobs(exampleJobs, look),
+  namespaces: (look) => renderNamespaces(NAMESPACES, look),
+  namespace: (look) => renderNamespace(NAMESPACES.namespaces[0]!, look),
+  'namespace-created': (look) => renderNamespaceChanged(NAMESPACE_CHANGED, 'created', look),
+  'namespace-dropped': (look) => renderNamespaceChanged(NAMESPACE_CHANGED, 'dropped', look),
+  'ring-owners-expiring': (look) => renderOwners(expiringOwners, { offline: false }, look),
+  'ring-owners-namespace': (look) =>
+    renderOwners({ ...exampleOwners, namespace: 'orders' }, { offline: true }, look),
+  trace: (look) => renderTrace(exampleTrace, key, look),
+  'trace-summary': (look) => summariseTrace(exampleTrace, key, look),
+  explain: (look) => renderErrorRow('KV_UNAVAILABLE', ERRORS.KV_UNAVAILABLE, look),
+  'explain-alert': (look) => renderAlertRow('KV_RECOVERING', ALERTS.KV_RECOVERING, look),
+  'explain-all': (look) =>
+    renderCodes(
+      allCodes().filter(({ code }) => /HINTS_HELD|HINTED_ONLY|NODES_BEHIND/.test(code)),
+      look,
+    ),
+};
+
+const names = Object.keys(views);
+
+function golden(name: string): string {
+  return readFileSync(new URL(`golden/${name}.txt`, import.meta.url), 'utf8');
+}
+
+describe('the view', () => {
+  it.each(names)('%s matches its golden file', (name) => {
+    expect(views[name]!(PLAIN_LOOK)).toBe(golden(name));
+  });
+
+  it.each(names)('%s has the same text in colour', (name) => {
+    const coloured = views[name]!({ ...PLAIN_LOOK, paint: colourPaint });
+
+    expect(stripVTControlCharacters(coloured)).toBe(golden(name));
+  });
+
+  it.each(names.flatMap((name) => [60, 80, 100, 132].map((width) => [name, width] as const)))(
+    '%s fits %i columns',
+    (name, width) => {
+      const lines = views[name]!({ ...PLAIN_LOOK, width }).split('\n');
+
+      expect(lines.filter((line) => textWidth(line) > width)).toEqual([]);
+    },
+  );
+
+  it.each(names)('%s has no trailing spaces', (name) => {
+    const lines = views[name]!(PLAIN_LOOK).split('\n');
+
+    expect(lines.filter((line) => /\s$/.test(line))).toEqual([]);
+  });
+});
+
+describe('a wide view', () => {
+  it('shows the fields that do not fit in 80 columns', () => {
+    const wide = renderStatus(exampleStatus, { ...PLAIN_LOOK, wide: true });
+
+    expect(wide).toContain('10.0.0.13:9400');
+    expect(wide).toContain('10.0.0.14:8400: no response');
+    expect(renderStatus(exampleStatus, PLAIN_LOOK)).not.toContain('10.0.0.13:9400');
+  });
+
+  it('includes namespaces without tombstones', () => {
+    const wide = renderTombstones(manyTombstones, { ...PLAIN_LOOK, wide: true });
+
+    expect(wide.match(/^n\d +(default|orders|sessions-of-visitors) /gm)).toHaveLength(8);
+    expect(wide).not.toContain('hidden');
+  });
+
+  it('shows full versions', () => {
+    const wide = renderOwners(exampleOwners, { offline: false }, { ...PLAIN_LOOK, wide: true });
+
+    expect(wide).toContain('01a2044a7bba0003-7a26c5eac7adda10');
+  });
+});
+
+describe('a view without its header', () => {
+  it('has only the rows', () => {
+    const text = renderNodeList(exampleStatus, { ...PLAIN_LOOK, header: false });
+
+    expect(text.split('\n').map((line) => line.slice(0, 4))).toEqual([
+      ...['* n1', '  n2', '  n3', 'x n4', '  n5', '+ n6'],
+      '',
+    ]);
+  });
+});
+
+describe('the owners of a key with siblings', () => {
+  it('show which replicas agree', () => {
+    const sets = (...checksums: number[]): unknown => {
+      const owner = exampleOwners.replicas[0]!;
+      const replicas = checksums.map((setChecksum) => ({ ...owner, setChecksum }));
+      const view = { ...exampleOwners, mode: 'siblings', replicas } as const;
+      return renderOwners(view, { offline: false }, PLAIN_LOOK).match(/same set|differs \S+ \S+/g);
+    };
+    expect(sets(7, 7)).toEqual(['same set', 'same set']);
+    expect(sets(7, 9, 7)).toEqual(['differs (set 1)', 'differs (set 2)', 'differs (set 1)']);
+  });
+});
+
+describe('a ring', () => {
+  it('is drawn with block characters on a Unicode terminal', () => {
+    expect(renderRing(exampleRing, { ...PLAIN_LOOK, unicode: true })).toContain('▇▄▁█▅▂█▆▃');
+  });
+});
+
+describe('a gossip matrix of many nodes', () => {
+  it('is drawn in blocks that fit the width', () => {
+    const nodes = Array.from({ length: 40 }, (_, i) => ({
+      ...exampleGossip.nodes[0]!,
+      name: `node-${i}`,
+    }));
+    const text = renderGossipMatrix({ ...exampleGossip, nodes }, PLAIN_LOOK);
+
+    expect(text.match(/from\\sees/g)?.length).toBe(5);
+    for (const { name } of nodes) expect(text).toContain(` ${name}`);
+    expect(Math.max(...text.split('\n').map(textWidth))).toBeLessThanOrEqual(80);
+  });
+});
+
+describe('a view in a pipe', () => {
+  const pipe: Look = { ...PLAIN_LOOK, bounded: false };
+  const name = '製品カタログ-'.repeat(12);
+
+  it('never truncates names', () => {
+    const nodes = exampleStatus.nodes.map((node) => ({ ...node, name }));
+    const status = { ...exampleStatus, nodes };
+    const gossip = { ...exampleGossip, nodes: exampleGossip.nodes.map((n) => ({ ...n, name })) };
+    const ring = { ...exampleRing, nodes: exampleRing.nodes.map((n) => ({ ...n, name })) };
+    const trace = {
+      ...exampleTrace,
+      steps: exampleTrace.steps.map((step) => ({ ...step, node: name, note: name })),
+    };
+    for (const text of [
+      renderStatus(status, pipe),
+      renderNodeList(status, pipe),
+      renderGossip(gossip, pipe),
+      renderGossipMatrix(gossip, pipe),
+      renderRing(ring, pipe),
+      renderTrace(trace, key, pipe),
+      renderOwners({ ...exampleOwners, key: utf8Encode(name) }, { offline: true }, pipe),
+    ]) {
+      expect(text).toContain(name);
+      expect(text).not.toContain('…');
+    }
+  });
+});
+
+describe('untrusted text', () => {
+  it('cannot inject escape sequences or reverse the text direction', () => {
+    const evil = 'x\u001B[2Jx\u202Ex';
+    const status = {
+      ...exampleStatus,
+      cluster: evil,
+      nodes: exampleStatus.nodes.map((node) => ({ ...node, rack: evil, name: evil })),
+      alerts: exampleStatus.alerts.map((alert) => ({ ...alert, message: evil, hints: [evil] })),
+    };
+
+    expect(renderStatus(status, PLAIN_LOOK)).not.toMatch(/[\u001B\u202E]/);
+  });
+});

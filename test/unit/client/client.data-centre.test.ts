@@ -1,0 +1,173 @@
+import { describe, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
+import type { DescribedNode, DescribeView } from '../../../src/core/views/describe-views.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { DESCRIBE } from '../../support/views/every-field.js';
+import {
+  acknowledged,
+  ScriptedNodes,
+  type Script,
+  type ScriptedOptions,
+} from './scripted-nodes.js';
+
+const NAMES = ['east1', 'west1', 'east2', 'west2', 'east3', 'west3'];
+const EAST = ['east1', 'east2', 'east3'];
+const WEST = ['west1', 'west2', 'west3'];
+
+function node(name: string, number: number): DescribedNode {
+  return {
+    ...DESCRIBE.nodes[0]!,
+    nodeId: name,
+    name,
+    host: name,
+    dc: name.slice(0, 4),
+    addressHost: name,
+    clientPort: 1,
+    tokens: [0, 1, 2, 3].map((turn) => 4096 * (turn * 0x4_0000 + number * 0xaaaa)),
+  };
+}
+
+function viewOf(name: string): DescribeView {
+  const namespaces = [
+    { name: 'default', copies: { east: 2, west: 2 } },
+    { name: 'western', copies: { east: 0, west: 3 } },
+    { name: 'serial', copies: { east: 3, west: 3 }, mode: 'serial', home: 'east' } as const,
+  ];
+  return { ...DESCRIBE, nodeId: name, nodes: NAMES.map(node), namespaces };
+}
+
+/** A client with one endpoint in each data centre. */
+function clientOf(script: Script, options: ScriptedOptions = {}): ScriptedNodes {
+  const endpoints = ['east1', 'west1'].map((host) => ({ host, port: 1 }));
+  return new ScriptedNodes(script, { endpoints, routing: 'token', describe: viewOf, ...options });
+}
+
+/** Writes 40 keys in sequence and returns the nodes that received requests. */
+async function askedToWrite(
+  nodes: ScriptedNodes,
+  options: { readonly level: string; readonly namespace?: string },
+): Promise<readonly string[]> {
+  for (let i = 0; i < 40; i++) {
+    const key = utf8Encode(`k${i}`);
+    await nodes.end(nodes.client.put(key, key, options));
+  }
+  return [...new Set(nodes.asked.map((asked) => asked.node))].toSorted();
+}
+
+const refusedBy =
+  (names: readonly string[]): Script =>
+  (asked) =>
+    names.includes(asked.node)
+      ? new KvError('KV_UNREACHABLE', `${asked.node}: connection refused`)
+      : acknowledged(asked);
+
+describe('a client of a cluster with two data centres', () => {
+  it('uses every node in the data centre of the first endpoint that responds', async () => {
+    expect(await askedToWrite(clientOf(acknowledged), { level: 'local-quorum' })).toEqual(EAST);
+    const describeWest = (name: string): DescribeView | undefined =>
+      name === 'east1' ? undefined : viewOf(name);
+    const nodes = clientOf(acknowledged, { describe: describeWest });
+    expect(await askedToWrite(nodes, { level: 'local-quorum' })).toEqual(WEST);
+  });
+
+  it('uses the configured data centre from the first operation', async () => {
+    const nodes = clientOf(acknowledged, { dc: 'west' });
+    expect(await askedToWrite(nodes, { level: 'local-one' })).toEqual(WEST);
+  });
+
+  it('rotates through local nodes for keys without a local replica', async () => {
+    const options = { level: 'quorum', namespace: 'western' };
+    const nodes = clientOf(acknowledged);
+    // The first endpoint gets every request until the ring is known.
+    expect(await askedToWrite(nodes, options)).toEqual(EAST);
+  });
+
+  it('fails over to the other data centre, except at a local level', async () => {
+    const quorum = clientOf(refusedBy(EAST));
+    const key = utf8Encode('k');
+    const put = await quorum.end(quorum.client.put(key, key, { level: 'quorum' }));
+    expect(put).toMatchObject({ kind: 'written' });
+
+    const local = clientOf(refusedBy(EAST));
+    const failed = await local.end(local.client.put(key, key, { level: 'local-quorum' }));
+    expect(failed).toMatchObject({ code: 'KV_UNREACHABLE', outcome: 'not_applied' });
+    expect(failed).toHaveProperty(
+      'message',
+      expect.stringMatching(
+        /^(east\d: connection refused; ){3}local-quorum only uses nodes in data centre east$/,
+      ),
+    );
+    expect(local.asked.filter((asked) => !EAST.includes(asked.node))).toEqual([]);
+  });
+
+  it('reports no known endpoints for an unknown data centre', async () => {
+    const nodes = clientOf(acknowledged, { dc: 'north' });
+    const key = utf8Encode('k');
+    const failed = await nodes.end(nodes.client.put(key, key, { level: 'local-one' }));
+    expect(failed).toMatchObject({
+      code: 'KV_UNREACHABLE',
+      message: 'no known endpoints; local-one only uses nodes in data centre north',
+    });
+    expect(nodes.asked).toEqual([]);
+    expect(await nodes.end(nodes.client.put(key, key))).toMatchObject({ kind: 'written' });
+  });
+
+  it('also stays local with routing any', async () => {
+    const nodes = clientOf(refusedBy(['east1']), { routing: 'any' });
+    expect(await askedToWrite(nodes, { level: 'local-quorum' })).toEqual(['east1']);
+    const western = clientOf(acknowledged, { routing: 'any', dc: 'west' });
+    expect(await askedToWrite(western, { level: 'local-quorum' })).toEqual(['west1']);
+  });
+
+  it('fails a local operation if no node reports its data centre', async () => {
+    const nodes = clientOf(acknowledged, { describe: () => undefined });
+    const key = utf8Encode('k');
+    const failed = await nodes.end(nodes.client.put(key, key, { level: 'local-one' }));
+    expect(failed).toMatchObject({ code: 'KV_UNREACHABLE', outcome: 'not_applied' });
+    expect(nodes.asked).toEqual([]);
+  });
+});
+
+describe('a client of a cluster in one data centre', () => {
+  it('can use unadvertised endpoints, even at a local level', async () => {
+    const endpoints = [{ host: 'forwarded', port: 1 }];
+    const eastern = (): DescribeView => ({
+      ...viewOf('east1'),
+      nodes: viewOf('east1').nodes.filter(({ dc }) => dc === 'east'),
+    });
+    const nodes = clientOf(refusedBy(EAST), { endpoints, describe: eastern });
+    const key = utf8Encode('k');
+    const put = await nodes.end(nodes.client.put(key, key, { level: 'local-quorum' }));
+    expect(put).toMatchObject({ coordinator: 'forwarded' });
+  });
+});
+
+describe('a burst of operations', () => {
+  it('goes to one local replica in messages of up to 128', async () => {
+    const nodes = clientOf(acknowledged, { dc: 'west', gathers: true });
+    const burst = async (length: number): Promise<number[]> => {
+      nodes.asked.length = 0;
+      const put = (_: unknown, i: number): Promise<unknown> =>
+        nodes.client.put(`k${i}`, 'v', { namespace: 'western' });
+      await nodes.end(Promise.all(Array.from({ length }, put)));
+      const counts = WEST.map((name) => nodes.asked.filter((asked) => asked.node === name).length);
+      return counts.toSorted((a, b) => a - b);
+    };
+    // Load the ring and widen the window.
+    await burst(5_000);
+
+    expect(await burst(150)).toEqual([0, 22, 128]);
+  });
+
+  it('goes to one replica in the home data centre of a serial namespace', async () => {
+    const nodes = clientOf(acknowledged, { dc: 'west', gathers: true });
+    const put = (_: unknown, i: number): Promise<unknown> =>
+      nodes.client.put(`k${i}`, 'v', { namespace: 'serial' });
+    await nodes.end(Promise.all(Array.from({ length: 5_000 }, put)));
+    nodes.asked.length = 0;
+    await nodes.end(Promise.all(Array.from({ length: 100 }, put)));
+
+    const asked = new Set(nodes.asked.map((one) => one.node));
+    expect([...asked]).toEqual([expect.stringMatching(/^east/)]);
+  });
+});

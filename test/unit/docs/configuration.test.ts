@@ -1,0 +1,61 @@
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { CLI_VARIABLES } from '../../../src/cli/variables.js';
+import { NODE_SETTINGS, variableOf } from '../../../src/node/io/config/node-settings.js';
+
+const page = readFileSync(new URL('../../../docs/configuration.md', import.meta.url), 'utf8');
+
+/** The cells of every table row whose first cell is code that matches `begin`. */
+function rowsOf(begin: RegExp): readonly (readonly string[])[] {
+  return page
+    .split('\n')
+    .filter((line) => line.startsWith('| `'))
+    .map((line) =>
+      line
+        .split('|')
+        .slice(1, -1)
+        .map((cell) => cell.trim().replaceAll('`', '')),
+    )
+    .filter(([first = '']) => begin.test(first));
+}
+
+/** A flag in the command manifest. */
+interface Flag {
+  readonly name: string;
+  readonly env?: string;
+  readonly helpValue?: string;
+  readonly summary: string;
+}
+
+function flagsWithVariable(): readonly Flag[] {
+  const manifest = new URL('../../../oclif.manifest.json', import.meta.url);
+  const { commands } = JSON.parse(readFileSync(manifest, 'utf8')) as {
+    readonly commands: Readonly<Record<string, { readonly flags: Readonly<Record<string, Flag>> }>>;
+  };
+  const flags = Object.values(commands).flatMap((command) => Object.values(command.flags));
+  return flags.filter(({ env = 'KV_NODE_CONFIG' }) => env !== 'KV_NODE_CONFIG');
+}
+
+describe('docs/configuration.md', () => {
+  it('has a row for every node setting that matches `--help`', () => {
+    const settings = NODE_SETTINGS.map((setting) => [
+      setting.name,
+      `--${setting.name}`,
+      variableOf(setting.name),
+      'helpValue' in setting ? setting.helpValue : 'true, false',
+      'fallback' in setting ? setting.fallback : '',
+      setting.help,
+    ]);
+    expect(rowsOf(/^[a-z]/)).toEqual(settings);
+  });
+
+  it('has a row for every CLI variable, with its flag, value and default', () => {
+    const rows = new Map(rowsOf(/^KV_/).map((row) => [row[0], row]));
+    expect([...rows.keys()]).toEqual(CLI_VARIABLES);
+    for (const { name, env, helpValue, summary } of flagsWithVariable()) {
+      const [, flag, value, fallback = ''] = rows.get(env) ?? [];
+      expect([flag, value]).toEqual([`--${name}`, helpValue]);
+      expect(summary).toContain(fallback);
+    }
+  });
+});

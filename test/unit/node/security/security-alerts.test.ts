@@ -1,0 +1,84 @@
+import { describe, expect, it } from 'vitest';
+import { renderStatus } from '../../../../src/cli/cluster/render-status.js';
+import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { renderSecurity } from '../../../../src/cli/security/render-security.js';
+import type { NamedSecurity } from '../../../../src/core/security/security-summary.js';
+import type { StatusView } from '../../../../src/core/views/status-views.js';
+import { securityAlerts } from '../../../../src/node/security/security-alerts.js';
+import { frame } from '../../../../src/tui/frame.js';
+import { plain } from '../../../../src/tui/line.js';
+import { makeTheme } from '../../../../src/tui/theme.js';
+import { fakeTick } from '../../../support/tui/fake-cluster.js';
+import { Bench } from '../../tui/states.js';
+
+const DAY_MS = 86_400_000;
+const tick = fakeTick({ nodes: 3, second: 0 });
+const OPEN: NamedSecurity = {
+  ...{ name: 'n1', stage: 'off', directory: '/tls', loadError: '', authorities: [] },
+  ...{ exposed: ['0.0.0.0:7400'], plainPeers: [], clientConnections: 2, anonymousConnections: 2 },
+  anonymousClients: [{ host: '192.0.2.7', tls: false, connections: 2 }],
+};
+
+function secured(certificateDays: number, authorityDays: number): NamedSecurity {
+  return {
+    ...OPEN,
+    stage: 'required',
+    certificate: { authority: 'A', expiresAtMs: certificateDays * DAY_MS },
+    authorities: [
+      { name: 'old', fingerprint: 'A', expiresAtMs: authorityDays * DAY_MS, connections: 4 },
+    ],
+  };
+}
+
+function statusWith({ name, ...security }: NamedSecurity): StatusView {
+  const nodes = tick.status.nodes.map((node) => ({
+    ...node,
+    report: node.report && { ...node.report, security },
+  }));
+  return { ...tick.status, nodes, alerts: securityAlerts('prod', [{ name, ...security }], 0) };
+}
+
+describe('expiry alerts', () => {
+  it.each([
+    [31, 181, /^$/],
+    [30, 181, /^warn has a certificate that expires in 30d/],
+    [31, 180, /^warn the authority old expires in 180d/],
+    [7, 181, /^bad .* expires in 7d/],
+    [-1, 181, /^bad .* expired 1d ago/],
+  ])('with %i days left for a node and %i for its authority', (node, authority, expected) => {
+    const alerts = securityAlerts('prod', [secured(node, authority)], 0);
+
+    expect(alerts.map(({ severity, message }) => `${severity} ${message}`).join()).toMatch(
+      expected,
+    );
+  });
+});
+
+describe('an open cluster', () => {
+  it('shows what is open and both commands, in the status and in a narrow dashboard', () => {
+    const status = statusWith(OPEN);
+    const { state } = new Bench(80, 24).tick({ ...tick, status });
+    const dashboard = frame(state, makeTheme({ color: false, ascii: true })).map(plain);
+
+    for (const text of [renderStatus(status, PLAIN_LOOK), dashboard.join('\n')])
+      expect(text).toMatch(
+        /0\.0\.0\.0:7400[^]*kv cert init --name prod[^]*kv security stage required/,
+      );
+    expect(renderSecurity(status, PLAIN_LOOK)).toContain('n2 needs a certificate in /tls');
+  });
+
+  it('raises no alert on loopback', () => {
+    expect(statusWith({ ...OPEN, exposed: [] }).alerts).toEqual([]);
+  });
+});
+
+it('the status counts anonymous clients and the use of each authority', () => {
+  const report = secured(99, 999);
+  const added = { name: 'new\x1b[2J', fingerprint: 'B', expiresAtMs: 999 * DAY_MS, connections: 0 };
+  const status = statusWith({ ...report, authorities: [...report.authorities, added] });
+  const text = renderStatus(status, PLAIN_LOOK);
+
+  expect(text).toContain('6 anonymous connections from 192.0.2.7');
+  expect(text).toContain('authority old: 3 nodes, 12 connections');
+  expect(text + renderSecurity(status, PLAIN_LOOK)).not.toContain('\x1b');
+});

@@ -1,0 +1,21 @@
+import type { Line } from '../../../src/tui/line.js';
+import { makeTheme } from '../../../src/tui/theme.js';
+
+/** The themes of the golden frames. */
+export const LOOKS = {
+  colour: makeTheme({ color: true, ascii: false }),
+  mono: makeTheme({ color: false, ascii: false }),
+  ascii: makeTheme({ color: false, ascii: true }),
+} as const;
+/** The minimum size, the standard size and a large size. */
+export const SIZES = [
+  [60, 15],
+  [80, 24],
+  [120, 40],
+] as const;
+
+/** Formats a frame as a golden file. Trims trailing spaces, as an editor would. */
+export function picture(lines: readonly Line[], look: keyof typeof LOOKS): string {
+  const painted = lines.map((line) => LOOKS[look].paint(line));
+  return `${painted.map((line) => line.trimEnd()).join('\n')}\n`;
+}

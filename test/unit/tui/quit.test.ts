@@ -1,0 +1,65 @@
+import { describe, expect, it } from 'vitest';
+import { frame } from '../../../src/tui/frame.js';
+import { plain } from '../../../src/tui/line.js';
+import { makeTheme } from '../../../src/tui/theme.js';
+import { fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
+import { seasoned, type Bench } from './states.js';
+
+const theme = makeTheme({ color: false, ascii: true });
+const footer = ({ state }: Bench): string =>
+  frame(state, theme).slice(-2).map(plain).join('\n').trimEnd();
+
+/** A dashboard that stops its cluster when it closes. */
+function owner(isUsed: boolean): Bench {
+  const bench = seasoned([80, 24], 'overview');
+  bench.state = { ...bench.state, stopsCluster: true };
+  if (isUsed) return bench;
+  const tick = fakeTick(SIX_NODES);
+  // The first node counts the dashboard as a client.
+  const nodes = tick.status.nodes.map((node) => {
+    if (node.report === undefined) return node;
+    const { reads, writes } = node.report;
+    const idle = { reads: { ...reads, perSecond: 0 }, writes: { ...writes, perSecond: 0 } };
+    return {
+      ...node,
+      report: { ...node.report, ...idle, clientStreams: node === tick.status.nodes[0] ? 1 : 0 },
+    };
+  });
+  return bench.tick({ ...tick, status: { ...tick.status, nodes } });
+}
+
+const QUIT = [{ type: 'quit' }];
+
+describe('q', () => {
+  it('quits immediately if the cluster keeps running', () => {
+    const bench = seasoned([80, 24], 'overview');
+    expect(footer(bench)).toMatch(/q quit$/);
+    expect(bench.press('q')).toEqual(QUIT);
+  });
+
+  it('is labelled "stop cluster" and stops an idle cluster immediately', () => {
+    const bench = owner(false);
+    expect(footer(bench)).toMatch(/q stop cluster$/);
+    expect(bench.press('q')).toEqual(QUIT);
+  });
+
+  it.each([[['q']], [[':', 'q', 'enter']]])(
+    'asks first if clients are connected: %j',
+    (strokes) => {
+      const bench = owner(true);
+      expect(bench.press(...strokes)).toEqual([]);
+      expect(footer(bench)).toContain('clients are connected, and this stops the cluster');
+      expect(bench.press('esc')).toEqual([]);
+      expect(footer(bench)).toMatch(/q stop cluster$/);
+      bench.press(...strokes);
+      expect(bench.press('y')).toEqual(QUIT);
+    },
+  );
+
+  it('can be bypassed with ctrl-c, which never prompts', () => {
+    const bench = owner(true);
+    expect(bench.press('ctrl-c')).toEqual(QUIT);
+    bench.press('q');
+    expect(bench.press('ctrl-c')).toEqual(QUIT);
+  });
+});
