@@ -16,7 +16,7 @@ import { clientOpBytes, decodeClientFrame, writeClientOp } from './client-frame.
 import { ProtoWriter } from './proto-writer.js';
 import { decodeServerFrame, opResultBytes, writeOpResult } from './server-frame.js';
 
-/** The position of a kind is its tag on the wire. See docs/protocol.md. */
+/** The position of a kind is its tag on the wire. See docs/internals/peer-protocol.md. */
 const QUESTIONS = [
   'inspect',
   'prepare',
