@@ -1,6 +1,6 @@
 import { formatSize } from '../../stdx/size.js';
 import { KvError } from '../errors.js';
-import type { JsonReader } from '../metadata/json-reader.js';
+import { count, listOf, objectOf, orUndefined, text, type Read } from '../metadata/json-reader.js';
 import { isName } from '../metadata/names.js';
 
 export const BACKUP_LIMITS = {
@@ -47,13 +47,9 @@ function checkPath(path: string): void {
     throw new KvError('KV_USAGE', `${JSON.stringify(path)} is not an absolute path`);
 }
 
-/** @throws KvError KV_FORMAT_UNKNOWN */
-export function readOrder(reader: JsonReader): BackupOrder {
-  const fields = reader.object(['dir', 'to', 'namespaces', 'bytesPerSecond']);
-  return {
-    dir: fields.dir.text(),
-    to: fields.to.optional((item) => item.text()),
-    namespaces: fields.namespaces.list((item) => item.text()),
-    bytesPerSecond: fields.bytesPerSecond.count(),
-  };
-}
+export const readOrder: Read<BackupOrder> = objectOf({
+  dir: text,
+  to: orUndefined(text),
+  namespaces: listOf(text),
+  bytesPerSecond: count,
+});

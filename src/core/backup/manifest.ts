@@ -4,7 +4,18 @@ import { allSteps, type Steps } from '../../stdx/steps.js';
 import { KvError } from '../errors.js';
 import { canonicalJson } from '../metadata/canonical-json.js';
 import type { ClusterMetadata, NodeId } from '../metadata/cluster-metadata.js';
-import { JsonReader } from '../metadata/json-reader.js';
+import {
+  count,
+  flag,
+  JsonReader,
+  listOf,
+  mapOf,
+  objectOf,
+  orUndefined,
+  text,
+  unread,
+  type Read,
+} from '../metadata/json-reader.js';
 import { decodeSnapshot, encodeSnapshot } from '../metadata/metadata-codec.js';
 import { decodeSegmentList, encodeSegmentList, type ListedSegment } from './segment-list.js';
 
@@ -64,9 +75,9 @@ export interface Manifest {
   readonly segments: readonly BackupSegment[];
 }
 
-/** Whether the text has the form of a backup id, which makes it safe in a file name. */
-export function isBackupId(text: string): boolean {
-  return BACKUP_ID.test(text);
+/** Whether a string has the form of a backup id, which makes it safe in a file name. */
+export function isBackupId(id: string): boolean {
+  return BACKUP_ID.test(id);
 }
 
 /** Returns the summary of a backup that has gone on without these nodes. */
@@ -78,13 +89,9 @@ export function withoutNodes(summary: BackupSummary, absent: readonly AbsentNode
   return { ...summary, parts, absent: [...summary.absent, ...added] };
 }
 
-/** @throws KvError KV_FORMAT_UNKNOWN */
-export function readAbsentNodes(reader: JsonReader): readonly AbsentNode[] {
-  return reader.list((item) => {
-    const { nodeId, name, reason } = item.object(['nodeId', 'name', 'reason']);
-    return { nodeId: nodeId.text(), name: name.text(), reason: reason.text() };
-  });
-}
+export const readAbsentNodes: Read<readonly AbsentNode[]> = listOf(
+  objectOf({ nodeId: text, name: text, reason: text }),
+);
 
 /** What a backup can restore. */
 export interface BackupScope {
@@ -184,8 +191,11 @@ export function* checkManifest(bytes: Uint8Array, what: string): Steps<ManifestT
   const keyAt = listKeyAt(part, what);
   const start = concatBytes(part.subarray(0, keyAt), utf8Encode('}'));
   const fields = (): Readonly<Record<'backup' | 'nodeId', JsonReader>> =>
-    JsonReader.parse(start, what).object(['backup', 'nodeId']);
-  const summary = (): BackupSummary => readSummary(fields().backup, decodeSnapshot(snapshot));
+    JsonReader.parse(start, what).object({ backup: unread, nodeId: unread });
+  const summary = (): BackupSummary => ({
+    ...readSummary(fields().backup),
+    metadata: decodeSnapshot(snapshot),
+  });
   return {
     summary,
     head: () => head ?? headWithoutLine(fields(), snapshot, what),
@@ -209,8 +219,8 @@ function headWithoutLine(
   snapshot: Uint8Array,
   what: string,
 ): ManifestHead {
-  const countOf = (list: JsonReader): number => list.list((item) => item).length;
-  const namespaces = backup.field('namespaces').list((item) => item.text());
+  const countOf = (list: JsonReader): number => list.list(unread).length;
+  const namespaces = backup.field('namespaces').list(text);
   const all = JsonReader.parse(snapshot, what).field('snapshot').field('namespaces');
   return {
     id: backup.field('id').text(),
@@ -264,12 +274,12 @@ function readFirstLine(bytes: Uint8Array, what: string): FirstLine {
     const reader = JsonReader.parse(bytes, what);
     format = reader.field('kvBackup').count();
     if (format === BACKUP_FORMAT) {
-      line = {
-        checksum: reader.field('checksum').count(),
-        bodyBytes: reader.field('bodyBytes').optional((item) => item.count()),
-        head: reader.field('head').optional(readHead),
-      };
-      headChecksum = reader.field('headChecksum').optional((item) => item.count());
+      line = reader.pick({
+        checksum: count,
+        bodyBytes: orUndefined(count),
+        head: orUndefined(readHead),
+      });
+      headChecksum = reader.field('headChecksum').optional(count);
     }
   } catch (cause) {
     throw new KvError('KV_BACKUP_DAMAGED', `${what} does not start like a manifest`, { cause });
@@ -284,39 +294,25 @@ function readFirstLine(bytes: Uint8Array, what: string): FirstLine {
   return line;
 }
 
-function readHead(reader: JsonReader): ManifestHead {
-  return {
-    id: reader.field('id').text(),
-    nodeId: reader.field('nodeId').text(),
-    upToMs: reader.field('upToMs').count(),
-    isScheduled: reader.field('isScheduled').flag(),
-    parts: reader.field('parts').count(),
-    addedBytes: reader.field('addedBytes').map((item) => item.count()),
-    namespaces: reader.field('namespaces').list((item) => item.text()),
-    hasAllNamespaces: reader.field('hasAllNamespaces').flag(),
-  };
-}
+const readHead: Read<ManifestHead> = (reader) =>
+  reader.pick({
+    id: text,
+    nodeId: text,
+    upToMs: count,
+    isScheduled: flag,
+    parts: count,
+    addedBytes: mapOf(count),
+    namespaces: listOf(text),
+    hasAllNamespaces: flag,
+  });
 
-function readSummary(reader: JsonReader, metadata: ClusterMetadata): BackupSummary {
-  const fields = reader.object(['id', 'upToMs', 'isScheduled', 'namespaces', 'parts', 'absent']);
-  return {
-    id: fields.id.text(),
-    upToMs: fields.upToMs.count(),
-    isScheduled: fields.isScheduled.flag(),
-    namespaces: fields.namespaces.list((item) => item.text()),
-    parts: fields.parts.list(readPart),
-    absent: readAbsentNodes(fields.absent),
-    metadata,
-  };
-}
-
-function readPart(reader: JsonReader): PartSummary {
-  const fields = reader.object(['nodeId', 'name', 'sealedAtMs', 'segments', 'bytes']);
-  return {
-    nodeId: fields.nodeId.text(),
-    name: fields.name.text(),
-    sealedAtMs: fields.sealedAtMs.count(),
-    segments: fields.segments.count(),
-    bytes: fields.bytes.count(),
-  };
-}
+const readSummary: Read<Omit<BackupSummary, 'metadata'>> = objectOf({
+  id: text,
+  upToMs: count,
+  isScheduled: flag,
+  namespaces: listOf(text),
+  parts: listOf(
+    objectOf({ nodeId: text, name: text, sealedAtMs: count, segments: count, bytes: count }),
+  ),
+  absent: readAbsentNodes,
+});

@@ -1,75 +1,39 @@
-import type { JsonReader } from '../metadata/json-reader.js';
+import {
+  count,
+  kindsOf,
+  listOf,
+  objectOf,
+  orUndefined,
+  text,
+  type Read,
+} from '../metadata/json-reader.js';
 import { readOrder } from './backup-order.js';
-import type { BackupChange, BackupSchedule, LastBackup, ScheduleState } from './schedule.js';
+import type { BackupSchedule, LastBackup, ScheduleState } from './schedule.js';
 
-export const BACKUP_KINDS = [
-  'schedule-backups',
-  'begin-backup',
-  'finish-backup',
-  'fail-backup',
-] as const;
+const readSchedule: Read<BackupSchedule> = objectOf({
+  order: readOrder,
+  everyMs: count,
+  offsetMs: count,
+  keep: count,
+});
 
-export function isBackupKind(kind: string): kind is BackupChange['kind'] {
-  return BACKUP_KINDS.some((one) => one === kind);
-}
+const readLast: Read<LastBackup> = objectOf({ id: text, upToMs: count, bytes: count });
 
-/** @throws KvError KV_FORMAT_UNKNOWN */
-export function readBackupChange(kind: BackupChange['kind'], reader: JsonReader): BackupChange {
-  switch (kind) {
-    case 'schedule-backups': {
-      const { schedule, dueMs } = reader.object(['kind', 'schedule', 'dueMs']);
-      return { kind, schedule: schedule.optional(readSchedule), dueMs: dueMs.count() };
-    }
-    case 'begin-backup': {
-      const { id, nodeId } = reader.object(['kind', 'id', 'nodeId']);
-      return { kind, id: id.text(), nodeId: nodeId.text() };
-    }
-    case 'finish-backup': {
-      const { last, dueMs } = reader.object(['kind', 'last', 'dueMs']);
-      return { kind, last: readLast(last), dueMs: dueMs.count() };
-    }
-    case 'fail-backup': {
-      const { id, atMs, problem } = reader.object(['kind', 'id', 'atMs', 'problem']);
-      return { kind, id: id.text(), atMs: atMs.count(), problem: problem.text() };
-    }
-  }
-}
+export const readScheduleState: Read<ScheduleState> = objectOf({
+  schedule: readSchedule,
+  dueMs: count,
+  running: orUndefined(objectOf({ id: text, nodeId: text })),
+  last: orUndefined(readLast),
+  failure: orUndefined(objectOf({ atMs: count, count, problem: text })),
+  kept: listOf(text),
+});
 
-/** @throws KvError KV_FORMAT_UNKNOWN */
-export function readScheduleState(reader: JsonReader): ScheduleState {
-  const fields = reader.object(['schedule', 'dueMs', 'running', 'last', 'failure', 'kept']);
-  return {
-    schedule: readSchedule(fields.schedule),
-    dueMs: fields.dueMs.count(),
-    running: fields.running.optional((item) => {
-      const { id, nodeId } = item.object(['id', 'nodeId']);
-      return { id: id.text(), nodeId: nodeId.text() };
-    }),
-    last: fields.last.optional(readLast),
-    failure: fields.failure.optional((item) => {
-      const { atMs, count, problem } = item.object(['atMs', 'count', 'problem']);
-      return { atMs: atMs.count(), count: count.count(), problem: problem.text() };
-    }),
-    kept: fields.kept.list((item) => item.text()),
-  };
-}
+/** The fields of each entry kind for scheduled backups. */
+export const BACKUP_CHANGES = {
+  'schedule-backups': { schedule: orUndefined(readSchedule), dueMs: count },
+  'begin-backup': { id: text, nodeId: text },
+  'finish-backup': { last: readLast, dueMs: count },
+  'fail-backup': { id: text, atMs: count, problem: text },
+};
 
-function readSchedule(reader: JsonReader): BackupSchedule {
-  const { order, everyMs, offsetMs, keep } = reader.object([
-    'order',
-    'everyMs',
-    'offsetMs',
-    'keep',
-  ]);
-  return {
-    order: readOrder(order),
-    everyMs: everyMs.count(),
-    offsetMs: offsetMs.count(),
-    keep: keep.count(),
-  };
-}
-
-function readLast(reader: JsonReader): LastBackup {
-  const { id, upToMs, bytes } = reader.object(['id', 'upToMs', 'bytes']);
-  return { id: id.text(), upToMs: upToMs.count(), bytes: bytes.count() };
-}
+export const BACKUP_KINDS = kindsOf(BACKUP_CHANGES);

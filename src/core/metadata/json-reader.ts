@@ -6,6 +6,25 @@ export const MAX_ITEMS = 16_384;
 /** Maximum string length. */
 const MAX_TEXT = 1024;
 
+export type Read<T> = (reader: JsonReader) => T;
+
+interface Optional<T> {
+  readonly ifPresent: Read<T>;
+}
+
+/** How to read each field of an object. */
+export type Shape = Readonly<Record<string, Read<unknown> | Optional<unknown>>>;
+
+type FieldsOf<S> = {
+  readonly [K in keyof S as S[K] extends Read<unknown> ? K : never]: ValueOf<S[K]>;
+} & {
+  readonly [K in keyof S as S[K] extends Read<unknown> ? never : K]?: ValueOf<S[K]>;
+};
+
+type ValueOf<F> = F extends Read<infer T> | Optional<infer T> ? T : never;
+
+type VariantOf<V> = { [K in keyof V]: { readonly kind: K } & FieldsOf<V[K]> }[keyof V];
+
 /**
  * A strict, typed cursor over parsed JSON. A wrong type, missing field or unknown field throws
  * KV_FORMAT_UNKNOWN with its path. Unknown fields are rejected because they may change the meaning
@@ -22,30 +41,41 @@ export class JsonReader {
 
   /** Reads JSON text. @throws KvError KV_FORMAT_UNKNOWN */
   static parse(bytes: Uint8Array, what: string): JsonReader {
-    const text = utf8DecodeStrict(bytes);
-    if (text === undefined) throw unreadable(what, 'is not UTF-8');
+    const json = utf8DecodeStrict(bytes);
+    if (json === undefined) throw unreadable(what, 'is not UTF-8');
     try {
-      return new JsonReader(JSON.parse(text), what);
+      return new JsonReader(JSON.parse(json), what);
     } catch (error) {
       throw unreadable(what, 'is not JSON', error);
     }
   }
 
-  /** Reads an object that has no fields other than these. An absent field reads as undefined. */
-  object<K extends string>(fields: readonly K[]): Readonly<Record<K, JsonReader>> {
+  /** Reads an object that has no fields other than those of the shape. */
+  object<S extends Shape>(shape: S): FieldsOf<S> {
     const value = this.#value;
     if (typeof value !== 'object' || value === null || Array.isArray(value))
       throw this.#wrong('an object');
-    const known = new Set<string>(fields);
-    const extra = Object.keys(value).find((key) => !known.has(key));
+    const extra = Object.keys(value).find((key) => !Object.hasOwn(shape, key));
     if (extra !== undefined)
       throw unreadable(this.#path, `has the unknown field ${JSON.stringify(extra)}`);
-    const members = fields.map((key) => {
-      const member: unknown = Object.hasOwn(value, key) ? Reflect.get(value, key) : undefined;
-      return [key, new JsonReader(member, `${this.#path}.${key}`)];
-    });
-    // The entries are built from `fields`, so the record has exactly these keys.
-    return Object.fromEntries(members) as Record<K, JsonReader>;
+    return this.pick(shape);
+  }
+
+  /** Reads the fields of the shape, and ignores others, which a later release may add. */
+  pick<S extends Shape>(shape: S): FieldsOf<S> {
+    const fields: Record<string, unknown> = {};
+    for (const [key, read] of Object.entries(shape)) {
+      const member = this.field(key);
+      if (typeof read === 'function') fields[key] = read(member);
+      else if (member.#value !== undefined) fields[key] = read.ifPresent(member);
+    }
+    return fields as FieldsOf<S>;
+  }
+
+  /** Reads an object whose field `kind` selects the shape of its other fields. */
+  variant<V extends Readonly<Record<string, Shape>>>(shapes: V): VariantOf<V> {
+    const kind = this.field('kind').oneOf(Object.keys(shapes));
+    return this.object({ kind: text, ...shapes[kind] }) as VariantOf<V>;
   }
 
   /** Reads one field of an object without checking the others. */
@@ -81,7 +111,7 @@ export class JsonReader {
     return word;
   }
 
-  list<T>(read: (item: JsonReader) => T): readonly T[] {
+  list<T>(read: Read<T>): readonly T[] {
     if (!Array.isArray(this.#value) || this.#value.length > MAX_ITEMS)
       throw this.#wrong(`a list of at most ${MAX_ITEMS} items`);
     return this.#value.map((item, i) => read(new JsonReader(item, `${this.#path}[${i}]`)));
@@ -95,7 +125,7 @@ export class JsonReader {
   }
 
   /** Reads an object with arbitrary keys. */
-  map<T>(read: (item: JsonReader) => T): Readonly<Record<string, T>> {
+  map<T>(read: Read<T>): Readonly<Record<string, T>> {
     const value = this.#value;
     if (typeof value !== 'object' || value === null || Array.isArray(value))
       throw this.#wrong('an object');
@@ -108,13 +138,51 @@ export class JsonReader {
   }
 
   /** Undefined when absent. */
-  optional<T>(read: (item: JsonReader) => T): T | undefined {
+  optional<T>(read: Read<T>): T | undefined {
     return this.#value === undefined ? undefined : read(this);
   }
 
   #wrong(wanted: string): KvError {
     return unreadable(this.#path, this.#value === undefined ? 'is missing' : `is not ${wanted}`);
   }
+}
+
+export const text: Read<string> = (reader) => reader.text();
+export const count: Read<number> = (reader) => reader.count();
+export const counts: Read<readonly number[]> = (reader) => reader.counts();
+export const flag: Read<boolean> = (reader) => reader.flag();
+/** Leaves a field for the caller to read later. */
+export const unread: Read<JsonReader> = (reader) => reader;
+
+export function oneOf<const T extends string>(words: readonly T[]): Read<T> {
+  return (reader) => reader.oneOf(words);
+}
+
+export function listOf<T>(read: Read<T>): Read<readonly T[]> {
+  return (reader) => reader.list(read);
+}
+
+export function mapOf<T>(read: Read<T>): Read<Readonly<Record<string, T>>> {
+  return (reader) => reader.map(read);
+}
+
+export function objectOf<S extends Shape>(shape: S): Read<FieldsOf<S>> {
+  return (reader) => reader.object(shape);
+}
+
+/** Lists the kinds that `variant` accepts with these shapes. */
+export function kindsOf<K extends string>(shapes: Readonly<Record<K, Shape>>): readonly K[] {
+  return Object.keys(shapes) as K[];
+}
+
+/** An absent field stays absent, as in `name?: T`. */
+export function optional<T>(read: Read<T>): Optional<T> {
+  return { ifPresent: read };
+}
+
+/** An absent field reads as undefined, as in `name: T | undefined`. */
+export function orUndefined<T>(read: Read<T>): Read<T | undefined> {
+  return (reader) => reader.optional(read);
 }
 
 function isCount(value: unknown): value is number {

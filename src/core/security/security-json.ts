@@ -1,115 +1,67 @@
-import { unreachable } from '../../stdx/unreachable.js';
-import type { JsonReader } from '../metadata/json-reader.js';
+import {
+  count,
+  counts,
+  flag,
+  kindsOf,
+  listOf,
+  objectOf,
+  oneOf,
+  orUndefined,
+  text,
+  type Read,
+} from '../metadata/json-reader.js';
 import {
   ROLES,
   SECURITY_STAGES,
   USER_EDITS,
   type AuditSetting,
   type Author,
-  type Grant,
   type PasswordHash,
-  type Revocation,
-  type SecurityChange,
   type SecurityState,
   type User,
 } from './security-state.js';
 
-export const SECURITY_KINDS = [
-  'set-stage',
-  'set-audit',
-  'put-user',
-  'delete-user',
-  'revoke-certs',
-] as const;
+export const readAuthor: Read<Author> = objectOf({ user: orUndefined(text), address: text });
 
-export function isSecurityKind(kind: string): kind is SecurityChange['kind'] {
-  return SECURITY_KINDS.some((one) => one === kind);
-}
+export const readPasswordHash: Read<PasswordHash> = objectOf({
+  cost: count,
+  blockSize: count,
+  parallelism: count,
+  salt: text,
+  hash: text,
+});
 
-export function readSecurityChange(
-  kind: SecurityChange['kind'],
-  reader: JsonReader,
-): SecurityChange {
-  switch (kind) {
-    case 'set-stage':
-      return { kind, stage: reader.object(['kind', 'stage']).stage.oneOf(SECURITY_STAGES) };
-    case 'set-audit':
-      return { kind, audit: readAudit(reader.object(['kind', 'audit']).audit) };
-    case 'put-user': {
-      const { edit, user } = reader.object(['kind', 'edit', 'user']);
-      return { kind, edit: edit.oneOf(USER_EDITS), user: readUser(user) };
-    }
-    case 'delete-user':
-      return { kind, ...readRevocation(reader.object(['kind', 'name', 'certsSince'])) };
-    case 'revoke-certs': {
-      const fields = reader.object(['kind', 'holder', 'name', 'certsSince']);
-      return { kind, holder: fields.holder.oneOf(['node', 'user']), ...readRevocation(fields) };
-    }
-    default:
-      return unreachable(kind);
-  }
-}
+const readUser: Read<User> = objectOf({
+  name: text,
+  grants: listOf(objectOf({ role: oneOf(ROLES), namespaces: orUndefined(counts) })),
+  password: orUndefined(readPasswordHash),
+  disabled: flag,
+  recovered: orUndefined(objectOf({ node: text, atMs: count })),
+});
 
-export function readSecurity(reader: JsonReader): SecurityState {
-  const fields = reader.object(['stage', 'users', 'revocations', 'audit']);
-  const { node, user } = fields.revocations.object(['node', 'user']);
-  const read = (item: JsonReader): Revocation =>
-    readRevocation(item.object(['name', 'certsSince']));
-  return {
-    stage: fields.stage.oneOf(SECURITY_STAGES),
-    users: fields.users.list(readUser),
-    revocations: { node: node.list(read), user: user.list(read) },
-    audit: fields.audit.optional(readAudit),
-  };
-}
+const readAudit: Read<AuditSetting> = objectOf({
+  data: oneOf(['off', 'writes', 'all']),
+  keys: oneOf(['hashed', 'plain']),
+  secret: text,
+});
 
-export function readAuthor(reader: JsonReader): Author {
-  const { user, address } = reader.object(['user', 'address']);
-  return { user: user.optional((item) => item.text()), address: address.text() };
-}
+const REVOCATION = { name: text, certsSince: count };
+const readRevocations = listOf(objectOf(REVOCATION));
 
-export function readPasswordHash(reader: JsonReader): PasswordHash {
-  const fields = reader.object(['cost', 'blockSize', 'parallelism', 'salt', 'hash']);
-  return {
-    cost: fields.cost.count(),
-    blockSize: fields.blockSize.count(),
-    parallelism: fields.parallelism.count(),
-    salt: fields.salt.text(),
-    hash: fields.hash.text(),
-  };
-}
+export const readSecurity: Read<SecurityState> = objectOf({
+  stage: oneOf(SECURITY_STAGES),
+  users: listOf(readUser),
+  revocations: objectOf({ node: readRevocations, user: readRevocations }),
+  audit: orUndefined(readAudit),
+});
 
-function readUser(reader: JsonReader): User {
-  const fields = reader.object(['name', 'grants', 'password', 'disabled', 'recovered']);
-  return {
-    name: fields.name.text(),
-    grants: fields.grants.list(readGrant),
-    password: fields.password.optional(readPasswordHash),
-    disabled: fields.disabled.flag(),
-    recovered: fields.recovered.optional((item) => {
-      const { node, atMs } = item.object(['node', 'atMs']);
-      return { node: node.text(), atMs: atMs.count() };
-    }),
-  };
-}
+/** The fields of each entry kind for security. */
+export const SECURITY_CHANGES = {
+  'set-stage': { stage: oneOf(SECURITY_STAGES) },
+  'set-audit': { audit: readAudit },
+  'put-user': { edit: oneOf(USER_EDITS), user: readUser },
+  'delete-user': REVOCATION,
+  'revoke-certs': { holder: oneOf(['node', 'user']), ...REVOCATION },
+};
 
-function readGrant(reader: JsonReader): Grant {
-  const { role, namespaces } = reader.object(['role', 'namespaces']);
-  return {
-    role: role.oneOf(ROLES),
-    namespaces: namespaces.optional((item) => item.list((id) => id.count())),
-  };
-}
-
-function readRevocation(fields: Readonly<Record<keyof Revocation, JsonReader>>): Revocation {
-  return { name: fields.name.text(), certsSince: fields.certsSince.count() };
-}
-
-function readAudit(reader: JsonReader): AuditSetting {
-  const { data, keys, secret } = reader.object(['data', 'keys', 'secret']);
-  return {
-    data: data.oneOf(['off', 'writes', 'all']),
-    keys: keys.oneOf(['hashed', 'plain']),
-    secret: secret.text(),
-  };
-}
+export const SECURITY_KINDS = kindsOf(SECURITY_CHANGES);

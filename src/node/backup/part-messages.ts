@@ -5,7 +5,17 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { JsonReader } from '../../core/metadata/json-reader.js';
+import {
+  count,
+  counts,
+  flag,
+  JsonReader,
+  listOf,
+  objectOf,
+  oneOf,
+  orUndefined,
+  text,
+} from '../../core/metadata/json-reader.js';
 import type { Retention } from '../../env/backup-files.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 
@@ -115,13 +125,8 @@ function readStep(reader: JsonReader, id: string): PartRequest {
     case 'store':
       return { id, step, outline: reader.field('outline').text(LIMITS.peerReceiveBytes) };
     case 'prune': {
-      const { keep, kept } = reader.field('retention').object(['keep', 'kept']);
-      return {
-        id,
-        step,
-        retention: { keep: keep.count(), kept: kept.list((item) => item.text()) },
-        keptFromMs: readKeptFrom(reader),
-      };
+      const retention = objectOf({ keep: count, kept: listOf(text) });
+      return { id, step, ...reader.pick({ retention, keptFromMs: orUndefined(counts) }) };
     }
     case 'commit':
       return { id, step, absent: reader.field('absent').optional(readAbsentNodes) };
@@ -138,36 +143,35 @@ export function decodePartReply(bytes: Uint8Array): PartReply {
 
 /** @throws KvError KV_FORMAT_UNKNOWN */
 export function readPartReply(reader: JsonReader): PartReply {
-  const count = (name: keyof PartReply): number => reader.field(name).count();
-  return {
-    unfit: reader.field('unfit').optional((item) => item.text()),
-    sealedAtMs: count('sealedAtMs'),
-    segments: count('segments'),
-    bytes: count('bytes'),
-    linkedBytes: count('linkedBytes'),
-    copiedBytes: count('copiedBytes'),
-    reusedBytes: count('reusedBytes'),
-    isStored: reader.field('isStored').flag(),
-    keptFromMs: readKeptFrom(reader),
-    state: reader.field('state').optional(readState),
-  };
+  return reader.pick({
+    unfit: orUndefined(text),
+    sealedAtMs: count,
+    segments: count,
+    bytes: count,
+    linkedBytes: count,
+    copiedBytes: count,
+    reusedBytes: count,
+    isStored: flag,
+    keptFromMs: orUndefined(counts),
+    state: orUndefined(readState),
+  });
 }
 
 function readState(reader: JsonReader): PartState {
-  return {
-    stage: reader.field('stage').oneOf(STAGES),
-    lead: readLead(reader.field('lead')),
-    isLed: reader.field('isLed').flag(),
-    isWorking: reader.field('isWorking').flag(),
-    ticks: reader.field('ticks').count(),
-    epoch: reader.field('epoch').count(),
-    absent: readAbsentNodes(reader.field('absent')),
-  };
+  return reader.pick({
+    stage: oneOf(STAGES),
+    lead: readLead,
+    isLed: flag,
+    isWorking: flag,
+    ticks: count,
+    epoch: count,
+    absent: readAbsentNodes,
+  });
 }
 
 /** @throws KvError KV_FORMAT_UNKNOWN */
 export function readLead(reader: JsonReader): Lead {
-  return { driver: reader.field('driver').text(), term: reader.field('term').count() };
+  return reader.pick({ driver: text, term: count });
 }
 
 /** Whether the step did not reach the node's backup code, or its reply was lost. */
@@ -185,8 +189,4 @@ export function isSilence(error: unknown): boolean {
 /** Whether the node replied that it no longer has its part. */
 export function isLoss(error: unknown): boolean {
   return error instanceof KvError && error.code === 'KV_UNAVAILABLE';
-}
-
-function readKeptFrom(reader: JsonReader): readonly number[] | undefined {
-  return reader.field('keptFromMs').optional((times) => times.list((item) => item.count()));
 }

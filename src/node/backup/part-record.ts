@@ -2,7 +2,7 @@ import { checkOrder, readOrder, type BackupOrder } from '../../core/backup/backu
 import { isBackupId, readAbsentNodes, type AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
-import { JsonReader } from '../../core/metadata/json-reader.js';
+import { flag, JsonReader, orUndefined, text } from '../../core/metadata/json-reader.js';
 import type { Disk } from '../../env/storage.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { readLead, readPartReply, type Lead, type PartReply } from './part-messages.js';
@@ -37,19 +37,18 @@ export class PartRecordFile {
     const bytes = await this.#disk.readFile(FILE);
     if (bytes === undefined || bytes.length === 0) return undefined;
     const reader = JsonReader.parse(bytes, `the file ${FILE}`);
-    const id = reader.field('id').text();
-    if (!isBackupId(id))
+    const record = reader.pick({
+      id: text,
+      order: readOrder,
+      lead: readLead,
+      progress: readPartReply,
+      isCounted: flag,
+      absent: orUndefined(readAbsentNodes),
+    });
+    if (!isBackupId(record.id))
       throw new KvError('KV_FORMAT_UNKNOWN', `the file ${FILE} has no backup id`);
-    const order = readOrder(reader.field('order'));
-    checkOrder(order);
-    return {
-      id,
-      order,
-      lead: readLead(reader.field('lead')),
-      progress: readPartReply(reader.field('progress')),
-      isCounted: reader.field('isCounted').flag(),
-      absent: reader.field('absent').optional(readAbsentNodes),
-    };
+    checkOrder(record.order);
+    return record;
   }
 
   write(record: PartRecord | undefined): Promise<void> {

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
-import { JsonReader } from '../../core/metadata/json-reader.js';
+import { count, JsonReader, text } from '../../core/metadata/json-reader.js';
 import { checkId } from '../../core/metadata/member-rules.js';
 import type { Random } from '../../env/random.js';
 import type { Disk } from '../../env/storage.js';
@@ -36,8 +36,7 @@ export async function countBoot(disk: Disk, random: Random): Promise<Boot> {
 }
 
 function parse(bytes: Uint8Array): Boot {
-  const fields = JsonReader.parse(bytes, 'it').object(['boot', 'nonce']);
-  const boot = { boot: fields.boot.count(), nonce: fields.nonce.text() };
+  const boot = JsonReader.parse(bytes, 'it').object({ boot: count, nonce: text });
   checkId('nonce', boot.nonce);
   if (boot.boot < 1) throw new KvError('KV_FORMAT_UNKNOWN', 'the boot count is zero');
   return boot;

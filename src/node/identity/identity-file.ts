@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
-import { JsonReader } from '../../core/metadata/json-reader.js';
+import { JsonReader, text } from '../../core/metadata/json-reader.js';
 import { checkId, checkName } from '../../core/metadata/member-rules.js';
 import type { Disk } from '../../env/storage.js';
 import { utf8Encode } from '../../stdx/bytes.js';
@@ -47,12 +47,11 @@ export function parseSmallFile<T>(file: string, read: () => T): T {
 }
 
 function parse(bytes: Uint8Array): Identity {
-  const fields = JsonReader.parse(bytes, 'it').object(['clusterId', 'nodeId', 'name']);
-  const identity = {
-    clusterId: fields.clusterId.text(),
-    nodeId: fields.nodeId.text(),
-    name: fields.name.text(),
-  };
+  const identity = JsonReader.parse(bytes, 'it').object({
+    clusterId: text,
+    nodeId: text,
+    name: text,
+  });
   checkId('cluster id', identity.clusterId);
   checkId('node id', identity.nodeId);
   checkName('node name', identity.name);

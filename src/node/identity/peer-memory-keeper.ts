@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { JsonReader } from '../../core/metadata/json-reader.js';
+import { count, JsonReader, objectOf, optional, text } from '../../core/metadata/json-reader.js';
 import { isId } from '../../core/metadata/member-rules.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
@@ -186,15 +186,12 @@ function decodeSeen(bytes: Uint8Array): SeenStart {
       'KV_FORMAT_UNKNOWN',
       `a peer boot record has format ${format}, but this version of kv supports ${FORMAT}`,
     );
-  const { seen } = reader.object(['format', 'seen']);
-  const fields = seen.object(['boot', 'nonce', 'sequence', 'clonedBoot', 'epoch']);
-  const { boot, nonce, sequence, clonedBoot } = fields;
-  const epoch = fields.epoch.optional((item) => item.count());
-  return {
-    boot: boot.count(),
-    nonce: nonce.text(),
-    sequence: sequence.count(),
-    clonedBoot: clonedBoot.count(),
-    ...(epoch === undefined ? {} : { epoch }),
-  };
+  const seen = objectOf({
+    boot: count,
+    nonce: text,
+    sequence: count,
+    clonedBoot: count,
+    epoch: optional(count),
+  });
+  return reader.object({ format: count, seen }).seen;
 }

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { JsonReader } from '../../core/metadata/json-reader.js';
+import { count, JsonReader, text } from '../../core/metadata/json-reader.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { concatBytes, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
@@ -115,7 +115,7 @@ export async function loadAddresses(storage: Storage): Promise<KnownAddresses> {
     if (content === undefined) continue;
     const addresses = JsonReader.parse(content, 'peer address record')
       .field('addresses')
-      .list((item) => ({ host: item.field('host').text(), port: item.field('port').count() }));
+      .list((item) => item.pick({ host: text, port: count }));
     known.set(utf8Decode(key.subarray(1)), addresses);
   }
   return known;

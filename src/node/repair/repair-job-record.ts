@@ -1,6 +1,16 @@
 import { KvError } from '../../core/errors.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
-import { JsonReader } from '../../core/metadata/json-reader.js';
+import {
+  count,
+  counts,
+  JsonReader,
+  listOf,
+  objectOf,
+  oneOf,
+  orUndefined,
+  text,
+  type Read,
+} from '../../core/metadata/json-reader.js';
 import {
   REPAIR_JOB_STATES,
   type RepairJobState,
@@ -52,11 +62,6 @@ const TEXT_MOST = 1000;
 /** Maximum length of a hex-encoded key. */
 const KEY_TEXT_MOST = 128 * 1024;
 
-const FIELDS = [
-  ...['id', 'scope', 'state', 'startedAtMs', 'tookMs', 'ranges', 'counts', 'moves'],
-  ...['problem', 'away', 'restarts', 'resumedAtMs', 'idleRestarts', 'cursor'],
-] as const;
-
 /** Encodes a repair job as canonical JSON. */
 export function encodeRepairJob(job: RepairJobRecord): Uint8Array {
   const { scope, startedAtMs, tookMs, resumedAtMs, problem, cursor } = job;
@@ -82,49 +87,27 @@ export function decodeRepairJob(bytes: Uint8Array): RepairJobRecord {
       'KV_FORMAT_UNKNOWN',
       `the repair job has format ${format}, but this version of kv supports ${FORMAT}`,
     );
-  const job = reader.object(['format', 'job']).job.object(FIELDS);
-  return {
-    id: job.id.text(),
-    scope: readScope(job.scope),
-    state: job.state.oneOf(REPAIR_JOB_STATES),
-    startedAtMs: job.startedAtMs.count(),
-    tookMs: job.tookMs.count(),
-    ranges: job.ranges.count(),
-    counts: readCounts(job.counts, ['done', 'repaired', 'partial', 'failed']),
-    moves: readCounts(job.moves, ['differing', 'sent', 'sentBytes', 'dropped']),
-    problem: job.problem.text(),
-    away: job.away.list((name) => name.text()),
-    restarts: job.restarts.count(),
-    resumedAtMs: job.resumedAtMs.optional((atMs) => atMs.count()),
-    idleRestarts: job.idleRestarts.count(),
-    cursor: readCursor(job.cursor),
-  };
+  return reader.object({ format: count, job: readJob }).job;
 }
 
-function readScope(reader: JsonReader): RepairScope {
-  const { node, range, key, namespace } = reader.object(['node', 'range', 'key', 'namespace']);
-  return {
-    node: node.optional((name) => name.text()),
-    range: range.optional((ends) => {
-      const { start, end } = ends.object(['start', 'end']);
-      return { start: start.count(), end: end.count() };
-    }),
-    key: key.optional((hex) => fromHex(hex.text(KEY_TEXT_MOST))),
-    namespace: namespace.optional((name) => name.text()),
-  };
-}
-
-function readCounts<K extends string>(
-  reader: JsonReader,
-  names: readonly K[],
-): Readonly<Record<K, number>> {
-  const fields = reader.object(names);
-  const counts = names.map((name) => [name, fields[name].count()]);
-  // The entries are built from `names`, so the record has exactly these keys.
-  return Object.fromEntries(counts) as Record<K, number>;
-}
-
-function readCursor(reader: JsonReader): RepairCursor {
-  const { plan, next, again } = reader.object(['plan', 'next', 'again']);
-  return { plan: plan.text(), next: next.count(), again: again.list((index) => index.count()) };
-}
+const readJob: Read<RepairJobRecord> = objectOf({
+  id: text,
+  scope: objectOf({
+    node: orUndefined(text),
+    range: orUndefined(objectOf({ start: count, end: count })),
+    key: orUndefined((hex) => fromHex(hex.text(KEY_TEXT_MOST))),
+    namespace: orUndefined(text),
+  }),
+  state: oneOf(REPAIR_JOB_STATES),
+  startedAtMs: count,
+  tookMs: count,
+  ranges: count,
+  counts: objectOf({ done: count, repaired: count, partial: count, failed: count }),
+  moves: objectOf({ differing: count, sent: count, sentBytes: count, dropped: count }),
+  problem: text,
+  away: listOf(text),
+  restarts: count,
+  resumedAtMs: orUndefined(count),
+  idleRestarts: count,
+  cursor: objectOf({ plan: text, next: count, again: counts }),
+});

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isErrorCode, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import { JsonReader } from '../../../core/metadata/json-reader.js';
+import { count, JsonReader, text } from '../../../core/metadata/json-reader.js';
 import { readPasswordHash } from '../../../core/security/security-json.js';
 import type { PasswordHash } from '../../../core/security/security-state.js';
 import type { Logger } from '../../../env/log.js';
@@ -61,10 +61,14 @@ async function serveRequest({ dataDir, users, log }: RecoveryParts): Promise<voi
   if (bytes === undefined) return;
   // This fails if the command has withdrawn the request, so only one of the two takes it.
   await unlink(path);
-  const request = JsonReader.parse(bytes, 'it').object(['id', 'untilMs', 'name', 'password']);
+  const { id, untilMs, ...recovery } = JsonReader.parse(bytes, 'it').object({
+    id: text,
+    untilMs: count,
+    name: text,
+    password: readPasswordHash,
+  });
   // A command that was killed must not reset a password when the node starts, days later.
-  if (request.untilMs.count() < Date.now()) throw new KvError('KV_USAGE', 'it has expired');
-  const recovery = { name: request.name.text(), password: readPasswordHash(request.password) };
+  if (untilMs < Date.now()) throw new KvError('KV_USAGE', 'it has expired');
   const answer = await users.change({ action: 'recover', ...recovery }, LIMITS.requestMs).then(
     ({ epoch }) => {
       log.warn(`the password of user ${recovery.name} was reset through the data directory`);
@@ -75,7 +79,7 @@ async function serveRequest({ dataDir, users, log }: RecoveryParts): Promise<voi
       return { code, message, outcome };
     },
   );
-  await publish(dataDir, ANSWER_FILE, { id: request.id.text(), ...answer });
+  await publish(dataDir, ANSWER_FILE, { id, ...answer });
 }
 
 /** @throws KvError KV_DATA_DIR_UNUSABLE unless this is a node's data directory */
@@ -118,7 +122,7 @@ export async function requestRecovery(
 
 /** @throws KvError the node's refusal */
 function epochIn(answer: JsonReader): number {
-  const code = answer.field('code').optional((item) => item.text());
+  const code = answer.field('code').optional(text);
   if (code === undefined) return answer.field('epoch').count();
   throw new KvError(isErrorCode(code) ? code : 'KV_INTERNAL', answer.field('message').text(), {
     outcome: answer.field('outcome').oneOf(['applied', 'not_applied', 'unknown'] as const),
