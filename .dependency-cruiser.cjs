@@ -163,6 +163,13 @@ const otherRules = [
     to: { path: '^(test|bench|scripts|bin)/' },
   },
   {
+    name: 'suites-stand-alone',
+    comment: 'Put a helper that several suites or a benchmark need in test/support/.',
+    severity: 'error',
+    from: { path: '^(test/[^/]+|bench)/' },
+    to: { path: '^test/', pathNot: ['^$1/', '^test/support/'] },
+  },
+  {
     name: 'no-dev-dependency',
     comment: 'Shipped code must run without the development dependencies.',
     severity: 'error',

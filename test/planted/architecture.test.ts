@@ -85,7 +85,10 @@ const breaches: readonly Breach[] = [
   ['src/node/io/f.ts', '../../generated/target.js', 'generated-in-grpc'],
   ['src/sim/c.ts', '../client/through.js', 'sim-reaches-no-socket'],
   ['src/cli/d.ts', '../tui/target.js', 'dashboard-on-demand'],
-  ['src/node/io/g.ts', '../../../test/target.js', 'source-stands-alone'],
+  ['src/node/io/g.ts', '../../../test/support/target.js', 'source-stands-alone'],
+  ['test/e2e/store/a.ts', '../../unit/target.js', 'suites-stand-alone'],
+  ['test/support/a.ts', '../unit/target.js', 'suites-stand-alone'],
+  ['bench/a.ts', '../test/unit/target.js', 'suites-stand-alone'],
   ['src/node/io/h.ts', 'undeclared', 'no-dev-dependency'],
   ['src/node/io/i.ts', 'dev-only', 'no-dev-dependency'],
   ['src/node/io/j.ts', './k.js', 'no-cycle'],
@@ -102,6 +105,8 @@ const allowed: readonly (readonly [path: string, imports: string])[] = [
   ['src/tui/ok.ts', 'ink'],
   ['src/node/store/ok.ts', '../../env/target.js'],
   ['src/sim/ok.ts', '../node/store/target.js'],
+  ['test/unit/cli/ok.ts', '../target.js'],
+  ['test/e2e/ok.ts', '../support/target.js'],
 ];
 
 const packages = ['classic-level', 'zod', 'ink', 'react', '@oclif/core', '@grpc/grpc-js'];
@@ -128,7 +133,8 @@ async function plant(folder: string): Promise<void> {
   for (const layer of [...layers, ...features, 'sim', 'generated', 'tui', 'cli', 'commands']) {
     await write(`src/${layer}/target.ts`, 'export const target = 1;\n');
   }
-  await write('test/target.ts', 'export const target = 1;\n');
+  for (const suite of ['unit', 'support'])
+    await write(`test/${suite}/target.ts`, 'export const target = 1;\n');
   await write(
     'src/client/through.ts',
     "export type T = typeof import('./grpc/target.js').target;\n",
@@ -148,7 +154,7 @@ describe('layer rules', () => {
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'kv-layers-'));
     await plant(folder);
-    const { summary } = await cruise(folder, 'src');
+    const { summary } = await cruise(folder, 'src', 'test', 'bench');
     found = summary.violations.map(({ from, rule }) => `${from} ${rule.name}`);
   });
 

@@ -15,7 +15,7 @@ export const STAMP = { ms: 1_767_225_600_123, logical: 7 };
 const KEY = Uint8Array.of(1, 2, 3);
 
 /** A node that records the requests it receives. */
-export class TestNode implements PeerHandler {
+export class ScriptedPeer implements PeerHandler {
   readonly name: string;
   readonly seen: { from: Hello; request: DataRequest; remainingMs: number }[] = [];
   readonly refusals: { address: PeerAddress; error: KvError }[] = [];

@@ -6,7 +6,7 @@ import { RECORD_OVERHEAD } from '../../../src/core/version/record-codec.js';
 import type { PeerAddress, PeerLink, Transport } from '../../../src/env/transport.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { REPAIR_EXAMPLES } from './repair-examples.js';
-import { read, STAMP, TestNode, write } from './scripted-peer.js';
+import { read, STAMP, ScriptedPeer, write } from './scripted-peer.js';
 
 /** The time left until a deadline is rarely an integer. */
 const LEFT_MS = 999.5;
@@ -24,16 +24,16 @@ export interface TransportWorld {
 export function transportConformance(name: string, makeWorld: () => Promise<TransportWorld>): void {
   describe(`${name} as a transport`, () => {
     let world: TransportWorld;
-    let asker: TestNode;
-    let answerer: TestNode;
+    let asker: ScriptedPeer;
+    let answerer: ScriptedPeer;
     let link: PeerLink;
     let asking: Transport;
     let answering: Transport;
 
     beforeEach(async () => {
       world = await makeWorld();
-      asker = new TestNode('a');
-      answerer = new TestNode('b');
+      asker = new ScriptedPeer('a');
+      answerer = new ScriptedPeer('b');
       const a = await world.open();
       const b = await world.open();
       a.transport.start(asker, asker.hello);
@@ -198,7 +198,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       await ask(write());
       await answering.close();
       await world.until(() => link.state() === 'broken');
-      const again = new TestNode('b');
+      const again = new ScriptedPeer('b');
       const { transport } = await world.open(link.address);
       transport.start(again, again.hello);
       await world.until(() => link.state() === 'ready');
@@ -233,7 +233,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
 
     it('does not let an unresponsive peer delay another', async () => {
       answerer.reply = undefined;
-      const third = new TestNode('c');
+      const third = new ScriptedPeer('c');
       const c = await world.open();
       c.transport.start(third, third.hello);
       const a = await world.open();

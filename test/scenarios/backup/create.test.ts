@@ -13,7 +13,7 @@ import {
 } from '../../support/backup/backup-cluster.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
 import { addNamespace } from '../../support/restore/backup-dir.js';
-import { A, B, Stage, via, X, Y } from '../../support/serial/serial-cluster.js';
+import { A, B, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 
 describe('a backup of three nodes', () => {
   let cluster: BackupCluster;
@@ -182,7 +182,7 @@ describe('a backup of three nodes', () => {
 });
 
 it('a backup commits a serial write that was acknowledged but exists only as votes', async () => {
-  const stage = await Stage.open();
+  const stage = await SerialCluster.open();
   stage.startOptions = { ...stage.startOptions, backupFiles: new MemoryMount() };
   for (const { machine } of stage.running()) {
     await stage.run(stage.drain(machine.name));

@@ -26,7 +26,7 @@ interface Actor {
  * Other lines are unchanged.
  */
 export function replay(transcript: string): string {
-  const stage = new Stage();
+  const stage = new TranscriptPlayer();
   const kept = transcript.split('\n').filter((line) => !line.startsWith('    '));
   return kept
     .flatMap((line) =>
@@ -38,7 +38,7 @@ export function replay(transcript: string): string {
 }
 
 /** The nodes of one transcript. */
-class Stage {
+class TranscriptPlayer {
   #actors: readonly Actor[] = [];
   /** The transcript text that proposed each entry, by entry id. */
   readonly #labels = new Map<string, string>();

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { addNamespace, BackupDir, loggedCluster, nowOf } from '../../support/restore/backup-dir.js';
-import { A, B, C, Stage, via, X, Y } from '../../support/serial/serial-cluster.js';
+import { A, B, C, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 
 const GRACE_MS = 16_000;
 
@@ -109,7 +109,7 @@ describe('a write that only a hint holds', () => {
 
 describe('a serial partition', () => {
   it('has each acknowledged transaction, no proposal that lost, and no half of a transaction', async () => {
-    const stage = await Stage.open();
+    const stage = await SerialCluster.open();
     const backups = new BackupDir(stage);
     const write = async (
       from: string,

@@ -3,7 +3,7 @@ import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { collect, keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
-import { A, B, Stage, via, X, Y } from '../../support/serial/serial-cluster.js';
+import { A, B, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 
 it('a scan merges the siblings of different replicas, and its context replaces them', async () => {
   const cluster = await ScanCluster.of(2);
@@ -31,7 +31,7 @@ it('a scan merges the siblings of different replicas, and its context replaces t
 });
 
 it('a scan shows a serial transaction that was acknowledged but never committed', async () => {
-  const stage = await Stage.open();
+  const stage = await SerialCluster.open();
   const through = (name: string) =>
     stage.client(`c-${name}`, { endpoints: [clientAddressOf(name)], routing: 'any' }).client;
   const [writer, where] = [through(X), { namespace: NAMESPACE }];

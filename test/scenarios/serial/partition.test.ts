@@ -5,7 +5,7 @@ import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { ballotAt } from '../../../src/node/serial/paxos-rules.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
-import { A, B, C, D, Stage, via, X, Y } from '../../support/serial/serial-cluster.js';
+import { A, B, C, D, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 import { acceptedByTwo, ADD, GET, put } from '../../support/serial/stories.js';
 
 function stepsOf(result: ClientResult | KvError): readonly string[] | undefined {
@@ -13,7 +13,7 @@ function stepsOf(result: ClientResult | KvError): readonly string[] | undefined 
   return result.trace?.steps.map(({ what }) => what);
 }
 
-function corrupt(stage: Stage, name: string, keys: readonly Uint8Array[]): void {
+function corrupt(stage: SerialCluster, name: string, keys: readonly Uint8Array[]): void {
   expect(keys).not.toEqual([]);
   for (const key of keys)
     stage.machine(name).disk.damage(SHARD_FOLDER, key, (value) => value.with(5, value[5]! ^ 1));
@@ -21,7 +21,7 @@ function corrupt(stage: Stage, name: string, keys: readonly Uint8Array[]): void 
 
 describe('a serial partition', () => {
   it('needs two round trips for a write, and one for a read or a failed condition', async () => {
-    const stage = await Stage.open();
+    const stage = await SerialCluster.open();
     const steps = stepsOf(await stage.run(stage.send(A, stage.requestOf(ADD))));
     expect(steps?.join(' ')).toBe('prepare prepare accept accept accept');
     expect(stepsOf(await stage.run(stage.send(A, stage.requestOf(GET))))).toEqual([
@@ -36,7 +36,7 @@ describe('a serial partition', () => {
   });
 
   it('puts waiting writes into one ballot, each with its own version', async () => {
-    const stage = await Stage.open();
+    const stage = await SerialCluster.open();
     const outcomes = await stage.run(
       Promise.all(Array.from({ length: 50 }, () => stage.begin(A, ADD))),
     );
@@ -46,7 +46,7 @@ describe('a serial partition', () => {
   });
 
   it('serves every rival coordinator within a second, even against a faster clock', async () => {
-    const stage = await Stage.open();
+    const stage = await SerialCluster.open();
     stage.stepClock(A, 400);
     stage.network.options = { latencyMs: () => 2, loss: () => 0 };
     const endMs = stage.scheduler.nowMs() + 2_000;
@@ -68,7 +68,7 @@ describe('a serial partition', () => {
   });
 
   it('does not apply a delayed attempt after its retry was refused', async () => {
-    const stage = await Stage.open();
+    const stage = await SerialCluster.open();
     const request = {
       ...stage.requestOf({ ...put('x'), tests: [{ cell: 'a', atLeast: 1 }] }),
       version: ballotAt(stage.machine(X).clock.wallMs()),
@@ -80,7 +80,7 @@ describe('a serial partition', () => {
   });
 
   it('recognises a retry after a restart, before and after the first sweep', async () => {
-    const stage = await Stage.open({ graceMs: 15_000, replication: { dc1: 1 } });
+    const stage = await SerialCluster.open({ graceMs: 15_000, replication: { dc1: 1 } });
     const request = { ...stage.requestOf(ADD), version: ballotAt(stage.machine(A).clock.wallMs()) };
     await stage.run(stage.send(A, request));
     await stage.call(A, ADD);
@@ -93,7 +93,7 @@ describe('a serial partition', () => {
   });
 
   it('says whether a failed write may still apply, and its owners then finish it', async () => {
-    const stage = await Stage.open();
+    const stage = await SerialCluster.open();
     stage.steer(X, { prepare: [A] });
     expect(await stage.call(X, ADD)).toEqual({ kind: 'not_applied', code: 'KV_UNAVAILABLE' });
     stage.steer(X, { prepare: [A, B], accept: [A] });
@@ -105,7 +105,7 @@ describe('a serial partition', () => {
   });
 
   it('refuses writes on full disks, but still finishes and reads', async () => {
-    const stage = await Stage.open();
+    const stage = await SerialCluster.open();
     await acceptedByTwo(stage);
     for (const name of [A, B, C]) stage.machine(name).disk.setFreeBytes(1_000_000);
     await stage.scheduler.advance(2_500);
@@ -115,7 +115,7 @@ describe('a serial partition', () => {
   });
 
   it('refuses a disk that lacks only the last vote', async () => {
-    const stage = await Stage.open();
+    const stage = await SerialCluster.open();
     const image = stage.machine(B).disk.copy();
     await stage.call(A, ADD);
     stage.kill(B);
@@ -124,7 +124,7 @@ describe('a serial partition', () => {
   });
 
   it('keeps an open decision when the index is rebuilt from the log', async () => {
-    const stage = await Stage.open();
+    const stage = await SerialCluster.open();
     await acceptedByTwo(stage, put('large0'));
     stage.kill(B);
     stage.buggify = (point) => point === 'store.rebuilt-index';
@@ -137,7 +137,7 @@ describe('a serial partition', () => {
   it.each(['open', 'head'] as const)(
     'does not vote with a corrupt %s entry until it is replaced',
     async (kind) => {
-      const stage = await Stage.open();
+      const stage = await SerialCluster.open();
       await stage.call(X, ADD);
       await acceptedByTwo(stage);
       await stage.run(stage.drain(A));
@@ -153,7 +153,7 @@ describe('a serial partition', () => {
   );
 
   it('heals a corrupt record whose decision the other replicas have not committed', async () => {
-    const stage = await Stage.open();
+    const stage = await SerialCluster.open();
     await stage.call(X, ADD);
     stage.steer(X, { ...via(A, B), commit: [A] });
     await stage.call(X, ADD);
@@ -170,7 +170,7 @@ describe('a serial partition', () => {
   });
 
   it('recovers a lost disk with two replicas, and decides nothing meanwhile', async () => {
-    const stage = await Stage.open({ replication: { dc1: 2 } });
+    const stage = await SerialCluster.open({ replication: { dc1: 2 } });
     stage.steer(X, via(A, B, C));
     await stage.call(X, ADD);
     await stage.loseDisk(A);
@@ -180,7 +180,7 @@ describe('a serial partition', () => {
   });
 
   it('removes purged heads, expired ids and the state of a dropped namespace', async () => {
-    const stage = await Stage.open({ graceMs: 15_000 });
+    const stage = await SerialCluster.open({ graceMs: 15_000 });
     await stage.call(A, { ...ADD, id: 'kept' });
     const old = {
       ...stage.requestOf(ADD),
@@ -204,15 +204,15 @@ describe('a serial partition', () => {
 });
 
 describe('a coordinator that lost a ballot', () => {
-  async function afterLoss(): Promise<Stage> {
-    const stage = await Stage.open();
+  async function afterLoss(): Promise<SerialCluster> {
+    const stage = await SerialCluster.open();
     stage.network.options = { latencyMs: () => 2, loss: () => 0 };
     for (let i = 0; i < 20 && stage.at(B).metrics.value('kv_serial_contended_total') === 0; i++)
       await stage.run(Promise.all([B, A, C].map((name) => stage.begin(name, ADD))));
     expect(stage.at(B).metrics.value('kv_serial_contended_total')).toBeGreaterThan(0);
     return stage;
   }
-  const add = (stage: Stage, name: string): Promise<ClientResult | KvError> =>
+  const add = (stage: SerialCluster, name: string): Promise<ClientResult | KvError> =>
     stage.run(stage.send(name, stage.requestOf(ADD)));
 
   it('forwards to the first owner for two seconds', async () => {
@@ -258,7 +258,7 @@ describe('a home data centre', () => {
   const spec = { replication: { dc1: 3, dc2: 2 }, home: 'dc1' };
 
   it('decides alone, while the others forward and receive commits', async () => {
-    const stage = await Stage.open(spec);
+    const stage = await SerialCluster.open(spec);
     expect(await stage.run(stage.send(X, stage.requestOf(ADD)))).toMatchObject({ coordinator: A });
     await stage.scheduler.advance(50);
     expect(stage.machine(Y).disk.keys(SHARD_FOLDER, DATA_KEYS)).toHaveLength(1);
@@ -267,7 +267,7 @@ describe('a home data centre', () => {
   });
 
   it('moves in a plan, with its open decisions and ids', async () => {
-    const stage = await Stage.open(spec);
+    const stage = await SerialCluster.open(spec);
     stage.muteOwners();
     stage.steer(D, via(A, B));
     await stage.call(D, { ...ADD, id: 'once' });
@@ -285,7 +285,7 @@ describe('a home data centre', () => {
   });
 
   it('cannot lose all its replicas', async () => {
-    const stage = await Stage.open({ ...spec, home: 'dc2' });
+    const stage = await SerialCluster.open({ ...spec, home: 'dc2' });
     const { topology } = stage.at(D).node.admin;
     const how = { checks: 'enabled', commit: false, dryRun: false } as const;
     const change = { action: 'replicate', namespace: NAMESPACE, replication: { dc1: 3 } } as const;

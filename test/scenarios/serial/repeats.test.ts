@@ -4,7 +4,7 @@ import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
-import { A, B, Stage } from '../../support/serial/serial-cluster.js';
+import { A, B, SerialCluster } from '../../support/serial/serial-cluster.js';
 
 const WHERE = { namespace: NAMESPACE };
 
@@ -41,7 +41,7 @@ it('exactly one call for an id is unmarked, while others write through other nod
 });
 
 it('a retry of the call that applied an id is unmarked on any node, and a repeat is marked', async () => {
-  const stage = await Stage.open();
+  const stage = await SerialCluster.open();
   const request = stage.requestOf({ id: 'order', changes: [{ cell: 'a', add: 25 }] });
   assert(request.kind === 'transact', 'a change is a transaction');
   const nowMs = stage.machine(A).clock.wallMs();

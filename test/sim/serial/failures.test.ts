@@ -3,11 +3,11 @@ import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { A, B, C, D, Stage, via, X, Y } from '../../support/serial/serial-cluster.js';
+import { A, B, C, D, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 import { acceptedByTwo, ADD, GET } from '../../support/serial/stories.js';
 
 it('keeps an open decision when the only next owner loses its disk', async () => {
-  const stage = await Stage.open();
+  const stage = await SerialCluster.open();
   const { metadata } = stage.at(D).node;
   await acceptedByTwo(stage);
   for (const name of [D, X, Y]) stage.steer(name, {});
@@ -30,7 +30,7 @@ it('keeps an open decision when the only next owner loses its disk', async () =>
 });
 
 it('removes one of two owners as dead, and keeps the decision that the other has open', async () => {
-  const stage = await Stage.open({ replication: { dc1: 2 } });
+  const stage = await SerialCluster.open({ replication: { dc1: 2 } });
   await acceptedByTwo(stage, { ...ADD, id: 'once' });
   const holders = [B, C].filter((name) => stage.stateKeys(name, 'open').length > 0);
   expect(holders).toEqual([B]);
@@ -44,13 +44,13 @@ it('removes one of two owners as dead, and keeps the decision that the other has
   expect(stage.verdict()).toBeUndefined();
 });
 
-function propose(stage: Stage, entry: MetadataChange): Promise<unknown> {
+function propose(stage: SerialCluster, entry: MetadataChange): Promise<unknown> {
   return stage.run(stage.at(D).node.metadata.change(() => entry, 5_000));
 }
 
 /** Stops `dead` and removes them, until `witnesses` have handed over their proposals. */
 async function beginRemoval(
-  stage: Stage,
+  stage: SerialCluster,
   dead: readonly string[],
   witnesses: readonly string[],
 ): Promise<void> {
@@ -64,7 +64,7 @@ async function beginRemoval(
   await stage.scheduler.advance(10_000);
 }
 
-async function cancel(stage: Stage): Promise<void> {
+async function cancel(stage: SerialCluster): Promise<void> {
   const { plan } = stage.view(D).metadata;
   assert(plan?.step === 'write-both', 'the ranges are moving');
   await propose(stage, { kind: 'step-plan', plan: plan.id, to: 'cancelled' });
@@ -72,7 +72,7 @@ async function cancel(stage: Stage): Promise<void> {
 }
 
 it('applies an id once after the removal of one of two owners is cancelled', async () => {
-  const stage = await Stage.open({ replication: { dc1: 2 } });
+  const stage = await SerialCluster.open({ replication: { dc1: 2 } });
   await acceptedByTwo(stage, { ...ADD, id: 'once' });
   await beginRemoval(stage, [B], [A, B, C]);
   await cancel(stage);
@@ -86,7 +86,7 @@ it('applies an id once after the removal of one of two owners is cancelled', asy
 });
 
 it('decides one history when each half of four owners is removed as dead and returns', async () => {
-  const stage = await Stage.open({ replication: { dc1: 2, dc2: 2 } });
+  const stage = await SerialCluster.open({ replication: { dc1: 2, dc2: 2 } });
   const halves = [
     [A, X],
     [B, Y],
@@ -117,7 +117,7 @@ it('decides one history when each half of four owners is removed as dead and ret
 });
 
 it('carries a committed proposal whose predecessor no survivor can supply', async () => {
-  const stage = await Stage.open({ replication: { dc1: 2, dc2: 2 } });
+  const stage = await SerialCluster.open({ replication: { dc1: 2, dc2: 2 } });
   for (const name of [A, B, X, Y]) stage.steer(name, {});
   stage.steer(C, via(A, B, Y));
   await stage.call(C, ADD);
@@ -135,7 +135,7 @@ it('carries a committed proposal whose predecessor no survivor can supply', asyn
 });
 
 it('carries a decision that only one survivor has, as its head', async () => {
-  const stage = await Stage.open({ replication: { dc1: 2, dc2: 2 } });
+  const stage = await SerialCluster.open({ replication: { dc1: 2, dc2: 2 } });
   for (const name of [A, B, X, Y]) stage.steer(name, {});
   stage.steer(C, { prepare: [B, X, Y], accept: [X] });
   await stage.call(C, ADD);
@@ -161,7 +161,7 @@ it.each([
   ['on two of three replicas', 3, [A, B], undefined],
   ['beside a lost disk', 3, [B], A],
 ] as const)('replaces a corrupt head %s', async (...[, dc1, names, lost]) => {
-  const stage = await Stage.open({ replication: { dc1 } });
+  const stage = await SerialCluster.open({ replication: { dc1 } });
   await stage.call(X, ADD);
   for (const name of names) {
     stage
@@ -177,7 +177,7 @@ it.each([
 });
 
 it('stores no new writes on a full disk, and applies none without room on a quorum', async () => {
-  const stage = await Stage.open();
+  const stage = await SerialCluster.open();
   for (const [name, kind] of [
     [C, 'applied'],
     [B, 'not_applied'],

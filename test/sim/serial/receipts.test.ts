@@ -5,7 +5,7 @@ import { ballotAt } from '../../../src/node/serial/paxos-rules.js';
 import { encodeId, encodeResult } from '../../../src/node/serial/receipts.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { A, Stage, X } from '../../support/serial/serial-cluster.js';
+import { A, SerialCluster, X } from '../../support/serial/serial-cluster.js';
 import { ADD } from '../../support/serial/stories.js';
 
 const SYNC_MS = 20;
@@ -13,8 +13,8 @@ const SYNC_MS = 20;
 /** Stores expired receipts on A, and returns once its sweep has removed the first. */
 async function sweeping(
   ids: readonly Uint8Array[],
-): Promise<{ readonly stage: Stage; readonly isSwept: () => boolean }> {
-  const stage = await Stage.open({ graceMs: 15_000, replication: { dc1: 1 } });
+): Promise<{ readonly stage: SerialCluster; readonly isSwept: () => boolean }> {
+  const stage = await SerialCluster.open({ graceMs: 15_000, replication: { dc1: 1 } });
   const partition = utf8Encode(stage.partition);
   const address = { namespace: stage.namespaceId, token: tokenOf(partition), partition };
   const receipt = { version: ballotAt(1), hash: { hi: 0, lo: 0 }, untilMs: 1 };

@@ -47,7 +47,7 @@ export function via(...nodes: readonly string[]): Reach {
 }
 
 /** A cluster in which a test steers the messages of one serial partition, and records its history. */
-export class Stage extends BootedCluster {
+export class SerialCluster extends BootedCluster {
   partition = '';
   /** An owner that takes no part in the repairs that D drives, as if it were down. */
   absent: string | undefined;
@@ -62,8 +62,8 @@ export class Stage extends BootedCluster {
   static async open({
     graceMs,
     ...spec
-  }: Partial<NamespaceSpec> & { readonly graceMs?: number } = {}): Promise<Stage> {
-    const stage = new Stage(new Scheduler(eachTurn), 1);
+  }: Partial<NamespaceSpec> & { readonly graceMs?: number } = {}): Promise<SerialCluster> {
+    const stage = new SerialCluster(new Scheduler(eachTurn), 1);
     stage.hasRecordLog = true;
     stage.startOptions = { vnodes: 4, repairCycleMs: graceMs ?? 3_600_000 };
     if (graceMs !== undefined)

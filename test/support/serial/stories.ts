@@ -1,4 +1,4 @@
-import { A, B, C, D, Stage, via, X, Y, type Order } from './serial-cluster.js';
+import { A, B, C, D, SerialCluster, via, X, Y, type Order } from './serial-cluster.js';
 
 export const ADD: Order = { changes: [{ cell: 'a', add: 1 }] };
 export const GET: Order = { get: 'a' };
@@ -10,31 +10,31 @@ export function put(set: string, ttlMs?: number): Order {
 }
 
 /** A write that A and B have accepted and nobody has committed. C knows nothing of it. */
-export async function acceptedByTwo(stage: Stage, order: Order = ADD): Promise<void> {
+export async function acceptedByTwo(stage: SerialCluster, order: Order = ADD): Promise<void> {
   stage.muteOwners();
   stage.steer(X, via(A, B));
   await stage.call(X, order);
 }
 
-async function acceptedByOne(stage: Stage, name: string = A, order = ADD): Promise<void> {
+async function acceptedByOne(stage: SerialCluster, name: string = A, order = ADD): Promise<void> {
   stage.steer(X, { prepare: [name === A ? B : A, name], accept: [name] });
   await stage.call(X, order);
   await stage.scheduler.advance(500);
 }
 
 /** Replaces A with D, after which Y talks to the two owners that were not involved before. */
-async function replaceOwner(stage: Stage): Promise<void> {
+async function replaceOwner(stage: SerialCluster): Promise<void> {
   await stage.plan({ kind: 'stage-leave', nodeId: stage.at(A).node.nodeId, isDead: false });
   stage.steer(Y, { ...via(C, D), commit: [C, D] });
 }
 
 /** Plays a story and returns the checker's complaint, if any. Each story ends with a read. */
 function story(
-  play: (stage: Stage) => Promise<Order>,
-  options?: Parameters<typeof Stage.open>[0],
+  play: (stage: SerialCluster) => Promise<Order>,
+  options?: Parameters<typeof SerialCluster.open>[0],
 ): () => Promise<string | undefined> {
   return async () => {
-    const stage = await Stage.open(options);
+    const stage = await SerialCluster.open(options);
     const last = await stage.call(Y, await play(stage));
     if ('code' in last) throw new Error(`the final read failed with ${last.code}`);
     return stage.verdict();

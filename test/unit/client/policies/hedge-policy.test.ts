@@ -37,7 +37,7 @@ const put: Call = (client) => client.put('k', 'v');
 const putIfAbsent: Call = (client) => client.put('k', 'v', { ifAbsent: true, ...SERIAL });
 
 /** A client whose nodes succeed after 1 ms, unless `reply` says otherwise. */
-class Stage {
+class HedgingClient {
   readonly nodes: ScriptedNodes;
   reply: (asked: Asked) => Reply = () => PROMPT;
 
@@ -121,7 +121,7 @@ describe('an operation on a stalled node', () => {
     ['a get of siblings', (kv) => kv.get('k', SIBLINGS)],
     ['a delete of siblings', (kv) => kv.delete('k', { context: CONTEXT, ...SIBLINGS })],
   ])('goes unchanged to a second node, whose success ends it: %s', async (_, call) => {
-    const stage = await new Stage().warm(call);
+    const stage = await new HedgingClient().warm(call);
     const { result, asked, tookMs } = await stage.run(call, NEVER);
     expect(result).not.toBeInstanceOf(KvError);
     expect(asked.map(({ request }) => request)).toEqual([asked[0]!.request, asked[0]!.request]);
@@ -137,7 +137,7 @@ describe('an operation on a stalled node', () => {
     ['a value above 64 KiB', (kv) => kv.put('k', new Uint8Array(64 * 1024 + 1))],
     ['a client with hedging off', put, { hedge: false }],
   ])('is not hedged, but new operations avoid the node: %s', async (_, call, options) => {
-    const stage = await new Stage(options).warm(call);
+    const stage = await new HedgingClient(options).warm(call);
     const { nodes } = stage;
     stage.reply = () => ({ afterMs: 100 });
     const waiting = call(nodes.client);
@@ -150,7 +150,7 @@ describe('an operation on a stalled node', () => {
   });
 
   it('is hedged only once', async () => {
-    const stage = await new Stage().warm(put);
+    const stage = await new HedgingClient().warm(put);
     const { asked, result } = await stage.run(put, { afterMs: 500 }, NEVER);
     expect(asked).toHaveLength(2);
     expect(result).toMatchObject({ coordinator: asked[0]!.node });
@@ -158,7 +158,7 @@ describe('an operation on a stalled node', () => {
   });
 
   it('shows the hedge in its trace', async () => {
-    const stage = await new Stage().warm(put);
+    const stage = await new HedgingClient().warm(put);
     const { result, asked } = await stage.run((kv) => kv.put('k', 'v', { trace: true }), NEVER);
     const note = `to ${asked[1]!.node}:1, because ${asked[0]!.node}:1 was silent for 6.0ms`;
     expect(result).toHaveProperty(
@@ -168,7 +168,7 @@ describe('an operation on a stalled node', () => {
   });
 
   it('stays in its data centre until the stall is long', async () => {
-    const stage = await new Stage({}, ['a1', 'b1']).warm(put);
+    const stage = await new HedgingClient({}, ['a1', 'b1']).warm(put);
     stage.reply = slow('a1', { afterMs: 100 });
     const both = await stage.run((kv) =>
       Promise.all([put(kv), stage.nodes.scheduler.advance(0).then(() => put(kv))]),
@@ -183,12 +183,12 @@ describe('an operation on a stalled node', () => {
 
   it('never leaves its data centre at a local level', async () => {
     const local: Call = (kv) => kv.put('k', 'v', { level: 'local-quorum' });
-    const stage = await new Stage({}, ['a1', 'b1']).warm(local);
+    const stage = await new HedgingClient({}, ['a1', 'b1']).warm(local);
     expect((await stage.run(local, { afterMs: 1_500 })).asked).toHaveLength(1);
   });
 
   it('is hedged as soon as another stalled node replies again', async () => {
-    const stage = await new Stage({}, ['a1', 'a2']).warm(put);
+    const stage = await new HedgingClient({}, ['a1', 'a2']).warm(put);
     const two: Call = (kv) => Promise.all([put(kv), put(kv)]);
     const { tookMs, asked } = await stage.run(two, NEVER, { afterMs: 40 });
     expect(asked).toHaveLength(3);
@@ -202,21 +202,21 @@ describe('a hedged write', () => {
     ['first attempt', [{ afterMs: 20, result: FORBIDDEN }, { afterMs: 300 }]],
     ['superseded hedge', [{ afterMs: 300 }, { afterMs: 1, result: supersededBy(NEWER) }]],
   ])('waits for the other attempt after a failed %s, and succeeds with it', async (_, replies) => {
-    const stage = await new Stage().warm(put);
+    const stage = await new HedgingClient().warm(put);
     const { result, asked } = await stage.run(put, ...replies);
     expect(asked).toHaveLength(2);
     expect(result).toMatchObject({ version: versionOf(asked[0]!.request) });
   });
 
   it('is not applied only if both attempts say so', async () => {
-    const stage = await new Stage().warm(put);
+    const stage = await new HedgingClient().warm(put);
     const refused = { afterMs: 20, result: FORBIDDEN };
     expect((await stage.run(put, refused, refused)).result).toBe(FORBIDDEN);
     expect((await stage.run(put, NEVER, refused)).result).toMatchObject({ outcome: 'unknown' });
   });
 
   it('is restamped once both attempts are superseded', async () => {
-    const stage = await new Stage().warm(put);
+    const stage = await new HedgingClient().warm(put);
     const result = supersededBy(NEWER);
     const ended = await stage.run(put, { afterMs: 300, result }, { afterMs: 1, result });
     expect(ended.tookMs).toBe(301);
@@ -224,7 +224,7 @@ describe('a hedged write', () => {
   });
 
   it('keeps its version if one attempt never replies', async () => {
-    const stage = await new Stage().warm(put);
+    const stage = await new HedgingClient().warm(put);
     const { result, asked } = await stage.run(put, NEVER, {
       afterMs: 1,
       result: supersededBy(NEWER),
@@ -234,7 +234,7 @@ describe('a hedged write', () => {
   });
 
   it('has an unknown outcome if it is cancelled while one attempt runs', async () => {
-    const stage = await new Stage().warm(put);
+    const stage = await new HedgingClient().warm(put);
     const abort = new AbortController();
     stage.nodes.process.after(100, () => abort.abort());
     const call: Call = (kv) => kv.put('k', 'v', { signal: abort.signal });
@@ -245,7 +245,7 @@ describe('a hedged write', () => {
 
 describe('a hedged transaction', () => {
   it('asks for its refusal to be stored, which rules out the first attempt', async () => {
-    const stage = await new Stage().warm(putIfAbsent);
+    const stage = await new HedgingClient().warm(putIfAbsent);
     const ended = await stage.run(putIfAbsent, NEVER, { afterMs: 1, result: REFUSED });
     expect(ended.asked[1]!.request).toEqual({ ...ended.asked[0]!.request, isRetry: true });
     expect(ended.result).toBe(REFUSED);
@@ -255,7 +255,7 @@ describe('a hedged transaction', () => {
   it.each([20, 1_000])(
     'does not trust a refusal of the first attempt after %i ms if the hedge may apply',
     async (afterMs) => {
-      const stage = await new Stage().warm(putIfAbsent);
+      const stage = await new HedgingClient().warm(putIfAbsent);
       const lost = new KvError('KV_WRITE_TIMEOUT', 'timed out', { outcome: 'unknown' });
       const replies = [
         { afterMs, result: REFUSED },
@@ -270,7 +270,7 @@ describe('a hedged transaction', () => {
 
 describe('a node is not stalled', () => {
   it('if its reply is usual for the namespace, level and kind', async () => {
-    const stage = await new Stage().warm(put);
+    const stage = await new HedgingClient().warm(put);
     stage.reply = () => ({ afterMs: 40 });
     await stage.warm((kv) => kv.put('k', 'v', { level: 'all' }));
     await stage.warm((kv) => kv.put('k', 'v', SERIAL));
@@ -281,7 +281,7 @@ describe('a node is not stalled', () => {
   });
 
   it('while it works through a queue', async () => {
-    const stage = await new Stage().warm(put);
+    const stage = await new HedgingClient().warm(put);
     let queued = 0;
     stage.reply = () => ({ afterMs: ++queued });
     await stage.run((kv) => kv.putMany(Array.from({ length: 60 }, () => ['k', 'v'] as const)));
@@ -289,13 +289,15 @@ describe('a node is not stalled', () => {
   });
 
   it('while part of a reply arrives', async () => {
-    const stage: Stage = new Stage({ heardMs: () => stage.nodes.process.monotonicMs() });
+    const stage: HedgingClient = new HedgingClient({
+      heardMs: () => stage.nodes.process.monotonicMs(),
+    });
     await stage.warm(put);
     expect((await stage.run(put, { afterMs: 500 })).asked).toHaveLength(1);
   });
 
   it.each([20, 53])('if the client paused for 50 ms, and the reply took %i ms', async (afterMs) => {
-    const stage = await new Stage().warm(put);
+    const stage = await new HedgingClient().warm(put);
     const { client, process, scheduler } = stage.nodes;
     stage.reply = () => ({ afterMs });
     const waiting = put(client);
@@ -309,7 +311,7 @@ describe('a node is not stalled', () => {
 });
 
 it('a node that wakes up is used again once it has had time to catch up', async () => {
-  const stage = await new Stage().warm(put);
+  const stage = await new HedgingClient().warm(put);
   const { asked } = await stage.run(put, { afterMs: 200 });
   await stage.nodes.scheduler.advance(250);
   expect(await stage.used()).not.toContain(asked[0]!.node);
@@ -318,7 +320,7 @@ it('a node that wakes up is used again once it has had time to catch up', async 
 });
 
 it('hedges stay within their budget, and leave that of retries alone', async () => {
-  const stage = await new Stage().warm(put);
+  const stage = await new HedgingClient().warm(put);
   const { client, scheduler } = stage.nodes;
   const startMs = scheduler.nowMs();
   const operations = 1_000;
@@ -337,7 +339,7 @@ it('hedges stay within their budget, and leave that of retries alone', async () 
 });
 
 it('operations on healthy nodes share their timers', async () => {
-  const stage = await new Stage().warm(put);
+  const stage = await new HedgingClient().warm(put);
   const after = vi.spyOn(stage.nodes.process, 'after');
   const entries = Array.from({ length: 2_000 }, () => ['k', 'v'] as const);
   await stage.run((kv) => kv.putMany(entries));

@@ -96,13 +96,13 @@ export interface TestWorld {
   readonly scheduler: Scheduler;
   readonly random: SeededRandom;
   readonly network: SimNetwork;
-  readonly nodes: readonly TestNode[];
+  readonly nodes: readonly CoordinatingNode[];
   /** Commits the epoch that opens the cluster. */
   openAll(): void;
 }
 
 /** A node with the real store, replica and coordinator on a simulated disk, clock and network. */
-export class TestNode {
+export class CoordinatingNode {
   readonly name: string;
   readonly id: string;
   readonly process: SimProcess;

@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { TestNode } from './coordinating-node.js';
+import type { CoordinatingNode } from './coordinating-node.js';
 import { exists, failed, get, put, read, written } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;
-let n1: TestNode;
-let n2: TestNode;
-let n3: TestNode;
+let n1: CoordinatingNode;
+let n2: CoordinatingNode;
+let n3: CoordinatingNode;
 
 beforeEach(async () => {
   cluster = await TestCluster.start();

@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
-import type { TestNode } from './coordinating-node.js';
+import type { CoordinatingNode } from './coordinating-node.js';
 import { failed, get, put, read, text, version, written } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;
-let n1: TestNode;
-let n2: TestNode;
+let n1: CoordinatingNode;
+let n2: CoordinatingNode;
 
 beforeEach(async () => {
   // Four nodes, three replicas: removing a node moves every range that it held.

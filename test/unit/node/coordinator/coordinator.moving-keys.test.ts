@@ -2,16 +2,16 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { ClusterMetadata } from '../../../../src/core/metadata/cluster-metadata.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import type { TestNode } from './coordinating-node.js';
+import type { CoordinatingNode } from './coordinating-node.js';
 import { failed, get, put, read, text, version, written } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;
 /** n4 owns this key and leaves. Two other owners keep it, and the remaining node gains it. */
 let key: string;
-let kept: readonly TestNode[];
-let gainer: TestNode;
-let leaver: TestNode;
+let kept: readonly CoordinatingNode[];
+let gainer: CoordinatingNode;
+let leaver: CoordinatingNode;
 
 beforeEach(async () => {
   cluster = await TestCluster.start({ nodes: 4 });
@@ -32,7 +32,7 @@ function move(to: Parameters<TestCluster['leaving']>[1]): ClusterMetadata {
 }
 
 /** Stops the nodes from replying. */
-function silence(...nodes: readonly TestNode[]): void {
+function silence(...nodes: readonly CoordinatingNode[]): void {
   for (const node of nodes) node.intercept = () => true;
 }
 
@@ -45,12 +45,16 @@ async function copies(): Promise<readonly string[]> {
   return held;
 }
 
-function names(...nodes: readonly TestNode[]): readonly string[] {
+function names(...nodes: readonly CoordinatingNode[]): readonly string[] {
   return nodes.map(({ name }) => name).sort();
 }
 
 /** Plants a record with the version timestamp `ms` on the given nodes. */
-async function plant(value: string, ms: number, ...nodes: readonly TestNode[]): Promise<void> {
+async function plant(
+  value: string,
+  ms: number,
+  ...nodes: readonly CoordinatingNode[]
+): Promise<void> {
   for (const { name } of nodes) await cluster.plant(name, key, { version: version(ms), value });
 }
 

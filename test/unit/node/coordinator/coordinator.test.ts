@@ -2,12 +2,12 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import type { TestNode } from './coordinating-node.js';
+import type { CoordinatingNode } from './coordinating-node.js';
 import { failed, get, put, read, text, written } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;
-let n1: TestNode;
+let n1: CoordinatingNode;
 
 beforeEach(async () => {
   cluster = await TestCluster.start();

@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
-import type { TestNode } from './coordinating-node.js';
+import type { CoordinatingNode } from './coordinating-node.js';
 import { get, put, read, text, version } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;
-let n1: TestNode;
-let n2: TestNode;
-let n3: TestNode;
+let n1: CoordinatingNode;
+let n2: CoordinatingNode;
+let n3: CoordinatingNode;
 
 beforeEach(async () => {
   cluster = await TestCluster.start();
@@ -15,7 +15,7 @@ beforeEach(async () => {
 });
 
 /** Delays every request to a node. */
-function slow(node: TestNode, delayMs: number): void {
+function slow(node: CoordinatingNode, delayMs: number): void {
   node.intercept = (request, done) => {
     node.process.after(delayMs, () => {
       node.intercept = undefined;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { ClientRequest } from '../../../../src/core/operations.js';
-import type { TestNode } from './coordinating-node.js';
+import type { CoordinatingNode } from './coordinating-node.js';
 import { get, put, read, version, written } from './requests.js';
 import { TestCluster, type TestClusterOptions } from './test-cluster.js';
 
@@ -22,8 +22,8 @@ async function timed(cluster: TestCluster, request: ClientRequest): Promise<numb
   return cluster.scheduler.nowMs() - startMs;
 }
 
-function slowDown(node: TestNode, byMs: number): void {
-  const intercept: TestNode['intercept'] = (request, done) => {
+function slowDown(node: CoordinatingNode, byMs: number): void {
+  const intercept: CoordinatingNode['intercept'] = (request, done) => {
     node.process.after(byMs, () => {
       const current = node.intercept;
       node.intercept = undefined;
@@ -37,7 +37,11 @@ function slowDown(node: TestNode, byMs: number): void {
 }
 
 /** Reads every 5 ms, and returns the times at which the node was sent a trial. */
-async function trialsOf(cluster: TestCluster, node: TestNode, forMs: number): Promise<number[]> {
+async function trialsOf(
+  cluster: TestCluster,
+  node: CoordinatingNode,
+  forMs: number,
+): Promise<number[]> {
   const startMs = cluster.scheduler.nowMs();
   const times: number[] = [];
   while (cluster.scheduler.nowMs() - startMs < forMs) {

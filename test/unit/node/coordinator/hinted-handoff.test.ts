@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { DataReply } from '../../../../src/core/messages.js';
-import type { TestNode } from './coordinating-node.js';
+import type { CoordinatingNode } from './coordinating-node.js';
 import { failed, get, put, remove, text, version, written, read } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;
-let n1: TestNode;
-let n2: TestNode;
-let n3: TestNode;
+let n1: CoordinatingNode;
+let n2: CoordinatingNode;
+let n3: CoordinatingNode;
 
 beforeEach(async () => {
   cluster = await TestCluster.start();
@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 
 /** Returns the names of the nodes for which the coordinator stored a hint. */
-function hintedFor(holder: TestNode): readonly string[] {
+function hintedFor(holder: CoordinatingNode): readonly string[] {
   return holder.hinted.flatMap(({ targets }) =>
     targets.map((id) => cluster.nodes.find((node) => node.id === id)?.name ?? id),
   );

@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { DataRequest } from '../../../../src/core/messages.js';
-import type { TestNode } from './coordinating-node.js';
+import type { CoordinatingNode } from './coordinating-node.js';
 import { exists, failed, get, put, read, text, version } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;
-let n1: TestNode;
-let n2: TestNode;
-let n3: TestNode;
+let n1: CoordinatingNode;
+let n2: CoordinatingNode;
+let n3: CoordinatingNode;
 
 beforeEach(async () => {
   cluster = await TestCluster.start();
@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 
 /** Counts the requests of each kind that the replicas served since the last call. */
-function servedSince(nodes: readonly TestNode[]): Record<string, number> {
+function servedSince(nodes: readonly CoordinatingNode[]): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const { served } of nodes)
     for (const request of served.splice(0)) {

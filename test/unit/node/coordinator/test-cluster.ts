@@ -19,7 +19,7 @@ import { SimNetwork } from '../../../../src/sim/network.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { addressOf, TestNode, type TestWorld } from './coordinating-node.js';
+import { addressOf, CoordinatingNode, type TestWorld } from './coordinating-node.js';
 
 export interface TestClusterOptions {
   readonly nodes?: number;
@@ -33,13 +33,13 @@ export class TestCluster implements TestWorld {
   readonly scheduler = new Scheduler(eachTurn);
   readonly random = new SeededRandom(7);
   readonly network = new SimNetwork(this.scheduler, this.random);
-  readonly nodes: readonly TestNode[];
+  readonly nodes: readonly CoordinatingNode[];
   readonly #dcs: readonly string[];
   state: ClusterMetadata;
 
   private constructor({ nodes = 3, dcs = [], opened = true }: TestClusterOptions) {
     this.#dcs = dcs;
-    this.nodes = Array.from({ length: nodes }, (_, i) => new TestNode(this, i));
+    this.nodes = Array.from({ length: nodes }, (_, i) => new CoordinatingNode(this, i));
     this.state = this.#joined(nodes);
     if (opened) this.state = this.#after({ kind: 'open' });
   }
@@ -51,7 +51,7 @@ export class TestCluster implements TestWorld {
     return cluster;
   }
 
-  node(name: string): TestNode {
+  node(name: string): CoordinatingNode {
     const found = this.nodes.find((node) => node.name === name);
     if (found === undefined) throw new Error(`no node ${name}`);
     return found;
@@ -202,7 +202,7 @@ export class TestCluster implements TestWorld {
   }
 
   #descriptorOf(
-    node: TestNode,
+    node: CoordinatingNode,
     index: number,
   ): Extract<MetadataChange, { kind: 'join' }>['member'] {
     const { host, port } = addressOf(node);

@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { compareVersions } from '../../../../src/core/version/version.js';
-import type { TestNode } from './coordinating-node.js';
+import type { CoordinatingNode } from './coordinating-node.js';
 import { failed, get, put, read, remove, text, version, written } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;
-let n1: TestNode;
-let n2: TestNode;
-let n3: TestNode;
+let n1: CoordinatingNode;
+let n2: CoordinatingNode;
+let n3: CoordinatingNode;
 
 beforeEach(async () => {
   cluster = await TestCluster.start();
@@ -89,7 +89,7 @@ describe('a write', () => {
   });
 
   it('fails as overloaded when queues reject it, and reports whether it may have applied', async () => {
-    const refuse: TestNode['intercept'] = (_request, done) => {
+    const refuse: CoordinatingNode['intercept'] = (_request, done) => {
       done({ kind: 'failed', code: 'KV_OVERLOADED', message: 'full' });
       return true;
     };
@@ -156,7 +156,7 @@ describe('a write', () => {
 });
 
 describe('a superseded write', () => {
-  const ahead = (node: TestNode): ReturnType<typeof version> =>
+  const ahead = (node: CoordinatingNode): ReturnType<typeof version> =>
     version(node.process.wallMs() + 400);
 
   it('with a coordinator version is restamped above the newer version, and wins', async () => {

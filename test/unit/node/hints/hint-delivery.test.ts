@@ -4,15 +4,15 @@ import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import { HintDelivery, type Delivery } from '../../../../src/node/hints/hint-delivery.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import type { TestNode } from '../coordinator/coordinating-node.js';
+import type { CoordinatingNode } from '../coordinator/coordinating-node.js';
 import { version } from '../coordinator/requests.js';
 import { TestCluster } from '../coordinator/test-cluster.js';
 
 let cluster: TestCluster;
 let key: string;
-let keeper: TestNode;
-let leaver: TestNode;
-let gainer: TestNode;
+let keeper: CoordinatingNode;
+let leaver: CoordinatingNode;
+let gainer: CoordinatingNode;
 
 /** n4 owns the key and leaves; the node that does not own the key gains it. */
 beforeEach(async () => {
@@ -20,7 +20,7 @@ beforeEach(async () => {
   leaver = cluster.node('n4');
   for (let i = 0; !cluster.ownersOf((key = `key-${i}`)).includes('n4'); i++) assert(i < 100, 'one');
   const owners = cluster.ownersOf(key);
-  const has = (node: TestNode): boolean => owners.includes(node.name);
+  const has = (node: CoordinatingNode): boolean => owners.includes(node.name);
   const [first] = cluster.nodes.filter((node) => node !== leaver && has(node));
   const [free] = cluster.nodes.filter((node) => !has(node));
   assert(first !== undefined && free !== undefined, 'three of four nodes own the key');
@@ -29,9 +29,9 @@ beforeEach(async () => {
 
 /** Delivers a hint for `target` in a step of the plan. Returns the recipients and the outcome. */
 async function deliver(
-  target: TestNode,
+  target: CoordinatingNode,
   step: Parameters<TestCluster['leaving']>[1],
-  how: { readonly isLeaving?: boolean; readonly down?: readonly TestNode[] } = {},
+  how: { readonly isLeaving?: boolean; readonly down?: readonly CoordinatingNode[] } = {},
 ): Promise<readonly [readonly string[], Delivery]> {
   cluster.publish(cluster.leaving('n4', step));
   const { metadata, coordinator } = keeper;

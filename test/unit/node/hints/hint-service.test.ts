@@ -8,14 +8,14 @@ import type { CorruptTarget } from '../../../../src/node/hints/hint-delivery.js'
 import { HintService, type HintServiceParts } from '../../../../src/node/hints/hint-service.js';
 import type { MetadataService, MissedWrite } from '../../../../src/node/services.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
-import type { TestNode } from '../coordinator/coordinating-node.js';
+import type { CoordinatingNode } from '../coordinator/coordinating-node.js';
 import { TestCluster } from '../coordinator/test-cluster.js';
 
 const VALUE_BYTES = 10_000;
 
 let cluster: TestCluster;
-let n1: TestNode;
-let n3: TestNode;
+let n1: CoordinatingNode;
+let n3: CoordinatingNode;
 let liveness: LivenessState;
 let told: string[];
 let corrupt: CorruptTarget[];

@@ -15,12 +15,12 @@ import { Replica } from '../../../../src/node/replica/replica-service.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import type { TestNode } from '../coordinator/coordinating-node.js';
+import type { CoordinatingNode } from '../coordinator/coordinating-node.js';
 import { version } from '../coordinator/requests.js';
 import { TestCluster } from '../coordinator/test-cluster.js';
 
 let cluster: TestCluster;
-let n1: TestNode;
+let n1: CoordinatingNode;
 
 beforeEach(async () => {
   cluster = await TestCluster.start();
