@@ -26,8 +26,8 @@ const { values: flags } = parseArgs({
 });
 const data = new DataSet('key', numberOf('--keys', flags.keys), sizeOf('--size', flags.size));
 const rate = numberOf('--rate', flags.rate);
-const LOOK_MS = 500;
-const MOST_MS = 20 * 60_000;
+const POLL_MS = 500;
+const MAX_MS = 20 * 60_000;
 
 const cluster = await startRealCluster(3);
 const client = cluster.client();
@@ -85,8 +85,8 @@ async function measure(refill: Refill, load: SteadyLoad, recordBytes: number): P
   const startMs = performance.now();
   const phase = load.nextPhase();
   while (!(await refill.isDone())) {
-    if (performance.now() - startMs > MOST_MS) throw new Error(`${refill.node} did not fill`);
-    await sleep(LOOK_MS);
+    if (performance.now() - startMs > MAX_MS) throw new Error(`${refill.node} did not fill`);
+    await sleep(POLL_MS);
   }
   load.nextPhase();
   const seconds = (performance.now() - startMs) / 1000;

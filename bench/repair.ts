@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import type { RepairQuestion, RepairReply } from '../src/core/repair/repair-messages.js';
+import type { RepairRequestBody, RepairReply } from '../src/core/repair/repair-messages.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../src/core/ring/token.js';
 import { encodeDataKey } from '../src/core/version/data-key.js';
 import { encodeRecord } from '../src/core/version/record-codec.js';
@@ -60,9 +60,9 @@ interface Effort {
 }
 
 /** Returns the request as a replica without support for sums would interpret it. */
-function withoutSums(question: RepairQuestion): RepairQuestion {
-  if (question.kind !== 'sums') return question;
-  const runs = question.slots.map((slot) => ({ from: slot, to: slot + 1 }));
+function withoutSums(request: RepairRequestBody): RepairRequestBody {
+  if (request.kind !== 'sums') return request;
+  const runs = request.slots.map((slot) => ({ from: slot, to: slot + 1 }));
   return { kind: 'hashes', runs, pieces: runs.length };
 }
 
@@ -118,7 +118,7 @@ class Replica {
       },
       purge: async () => ({ dropped: 0, until: undefined }),
       times: new RepairTimes({ store, clock: env.clock, log: env.log }),
-      mend: () => ({ nowMs: 0, beganMs: [] }),
+      requestRepair: () => ({ nowMs: 0, beganMs: [] }),
     });
   }
 
@@ -127,10 +127,10 @@ class Replica {
     return this.#opened.hashTree.readLimit.total.entries;
   }
 
-  async ask(asked: RepairQuestion): Promise<RepairReply> {
-    const question = this.#effort.sums ? asked : withoutSums(asked);
-    const request = { epoch: VIEW.metadata.epoch, namespace: NAMESPACE, question };
-    const reply = await this.#replica.answer(request, 60_000);
+  async call(asked: RepairRequestBody): Promise<RepairReply> {
+    const body = this.#effort.sums ? asked : withoutSums(asked);
+    const request = { epoch: VIEW.metadata.epoch, namespace: NAMESPACE, body };
+    const reply = await this.#replica.handle(request, 60_000);
     this.#effort.asks += 1;
     // n1 coordinates the repair, so requests to it do not cross the network.
     if (this.name !== 'n1')
@@ -190,7 +190,7 @@ async function repair(replicas: readonly Replica[], effort: Effort): Promise<Rep
   const startMs = performance.now();
   const cpuBefore = process.cpuUsage();
   const job = new RangeRepair(
-    { runs: RUNS, partners: replicas, isWhole: true, floorMs: 0 },
+    { runs: RUNS, partners: replicas, isWhole: true, watermarkMs: 0 },
     {
       nowMs: () => performance.now(),
       random: new Prng(1),

@@ -112,18 +112,18 @@ async function measureRound(link: PeerLink, load: Load): Promise<{ ops: number; 
   const endMs = startMs + ROUND_MS;
   let [done, underWay] = [0, 0];
   await new Promise<void>((resolve, reject) => {
-    const ask = (): void => {
+    const call = (): void => {
       underWay += 1;
-      link.data(request, 5_000, answered);
+      link.data(request, 5_000, responded);
     };
-    const answered = (reply: DataReply): void => {
+    const responded = (reply: DataReply): void => {
       if (reply.kind === 'failed') reject(new Error(reply.message));
       done += 1;
       underWay -= 1;
-      if (performance.now() < endMs) ask();
+      if (performance.now() < endMs) call();
       else if (underWay === 0) resolve();
     };
-    for (let i = 0; i < load.inFlight; i++) ask();
+    for (let i = 0; i < load.inFlight; i++) call();
   });
   const cpu = process.cpuUsage(startCpu);
   const seconds = (performance.now() - startMs) / 1000;
@@ -145,11 +145,11 @@ async function openTransport(): Promise<{ transport: GrpcTransport; port: number
     log: new LogRecorder().logger('bench'),
     metrics: new MetricsRecorder(),
   });
-  transport.start(answersAtOnce(), () => HELLO);
+  transport.start(repliesAtOnce(), () => HELLO);
   return { transport, port: await transport.listen({ host: HOST, port: 0 }) };
 }
 
-function answersAtOnce(): PeerHandler {
+function repliesAtOnce(): PeerHandler {
   const values = new Map<number, Uint8Array>();
   const valueOf = (size: number): Uint8Array => {
     const value = values.get(size) ?? new Uint8Array(size);

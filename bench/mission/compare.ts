@@ -66,7 +66,7 @@ async function highestLoad(rounds: Rounds, load: Load): Promise<Load | undefined
     process.stderr.write(
       `  ${tried.writes} writes, ${tried.reads} reads: p99 ${p99Ms.toFixed(1)} ms\n`,
     );
-    search.judge({ p99Ms, behind: behind || write.failed + read.failed > 0 });
+    search.evaluate({ p99Ms, behind: behind || write.failed + read.failed > 0 });
   }
   return search.found === undefined ? undefined : scaled(search.found);
 }

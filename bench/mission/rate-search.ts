@@ -51,7 +51,7 @@ export class RateSearch {
   }
 
   /** Records a window at the current rate and returns whether it met the goal. */
-  judge({ p99Ms, behind }: WindowShown): boolean {
+  evaluate({ p99Ms, behind }: WindowShown): boolean {
     if (!behind && p99Ms < GOAL_P99_MS) {
       this.#failures = 0;
       if (!this.#holding) this.#passed();

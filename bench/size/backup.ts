@@ -125,7 +125,7 @@ export async function measureMessages(members: number): Promise<Costs> {
   const scheduler = new Scheduler(eachTurn);
   const clock = new SimProcess(name, scheduler);
   const copyMs = members * COPY_MS_PER_MEMBER;
-  const lead = { driver: ownId, term: 1 };
+  const driverTerm = { driver: ownId, term: 1 };
   const stages = new Map<string, PartState['stage']>();
   const costs = { 'largest request bytes': 0, 'largest reply bytes': 0, polls: 0 };
   const env: JobEnv = {
@@ -137,13 +137,21 @@ export async function measureMessages(members: number): Promise<Costs> {
     liveness: { stateOf: () => 'up' },
     metadata: { current: () => view },
     settle: () => Promise.resolve(),
-    ask: ({ nodeId }, request) => {
+    call: ({ nodeId }, request) => {
       if (request.step === 'store') stages.set(nodeId, 'storing');
       if (request.step === 'commit') stages.set(nodeId, 'committed');
       if (request.step === 'poll') costs.polls += 1;
       const stage = stages.get(nodeId) ?? 'prepared';
       const { epoch } = view.metadata;
-      const state = { stage, lead, isLed: true, isWorking: false, ticks: 1, epoch, absent: [] };
+      const state = {
+        stage,
+        lead: driverTerm,
+        isLed: true,
+        isWorking: false,
+        ticks: 1,
+        epoch,
+        absent: [],
+      };
       const sizes = { sealedAtMs: clock.wallMs(), segments: 37_000, bytes: 1e13 };
       const reply = { ...NOTHING_YET, ...sizes, isStored: scheduler.nowMs() > copyMs, state };
       for (const [cost, message] of [
@@ -154,8 +162,13 @@ export async function measureMessages(members: number): Promise<Costs> {
       return Promise.resolve(reply);
     },
   };
-  const order = { dir: '/backups', namespaces: [], bytesPerSecond: SEGMENT_BYTES };
-  const job = new BackupJob(env, { id: idOf(1), order, lead, from: { isScheduled: false, view } });
+  const spec = { dir: '/backups', namespaces: [], bytesPerSecond: SEGMENT_BYTES };
+  const job = new BackupJob(env, {
+    id: idOf(1),
+    spec,
+    driverTerm,
+    from: { isScheduled: false, view },
+  });
   await scheduler.advance(2 * copyMs);
   const { state, tookMs } = job.view();
   assert(state === 'done', 'the backup is made');

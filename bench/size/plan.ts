@@ -9,7 +9,7 @@ import { movingRanges } from '../../src/core/rebalance/owner-ranges.js';
 import type { EndpointState } from '../../src/node/membership/endpoint-state.js';
 import { EndpointTable } from '../../src/node/membership/endpoint-table.js';
 import {
-  answerDigests,
+  replyToDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
@@ -62,8 +62,8 @@ function timed<T>(work: () => T): { readonly result: T; readonly ms: number } {
 
 function allocate(state: ClusterMetadata): { join: MetadataChange; costs: Costs } {
   const member = descriptorOf(state.members.length);
-  const newcomer = { state, settings: state.settings, member, vnodes: VNODES };
-  const { result: tokens, ms } = timed(() => chooseTokens(newcomer, new SeededRandom(1)));
+  const joiner = { state, settings: state.settings, member, vnodes: VNODES };
+  const { result: tokens, ms } = timed(() => chooseTokens(joiner, new SeededRandom(1)));
   return { join: { kind: 'stage-join', member, tokens, replaces: undefined }, costs: { ms } };
 }
 
@@ -77,13 +77,13 @@ function servingView(state: ClusterMetadata): ClusterView {
 /** Previews and checks a join, and finds the nodes that gain ranges. */
 function plan(state: ClusterMetadata, begun: ClusterMetadata): Costs {
   const before = servingView(state);
-  const knowledge = { reports: new Map(), stateOf: () => 'up' as const };
+  const inputs = { reports: new Map(), stateOf: () => 'up' as const };
   const { result, ms } = timed(() => {
     const view = clusterViewOf(begun, before);
-    checksOf({ view, changes: begun.plan?.changes ?? [], running: undefined }, knowledge);
+    checksOf({ view, changes: begun.plan?.changes ?? [], running: undefined }, inputs);
     for (const { nodeId } of begun.members)
       for (const namespace of begun.namespaces) gainedRuns(view, namespace, nodeId);
-    return previewOf(view, knowledge);
+    return previewOf(view, inputs);
   });
   return { 'moving ranges': result.movingRanges, ms };
 }
@@ -160,8 +160,8 @@ function exchange(a: EndpointTable, b: EndpointTable, round: number): readonly n
   const digests = { kind: 'gossip-digests', wallMs: 0, ...makeDigests(a, turn) } as const;
   const first = sent(digests);
   assert(first.request?.kind === 'gossip-digests', 'digests arrive as digests');
-  const answer = answerDigests(b, { ...first.request, from: a.selfId }, turn);
-  const second = replied({ kind: 'gossip-deltas', wallMs: 0, ...answer });
+  const response = replyToDigests(b, { ...first.request, from: a.selfId }, turn);
+  const second = replied({ kind: 'gossip-deltas', wallMs: 0, ...response });
   assert(second.reply !== undefined && 'wanted' in second.reply, 'the reply has requests');
   applyDeltas(a, second.reply.deltas, round);
   const third = sent({ kind: 'gossip-deltas', deltas: deltasFor(a, second.reply.wanted, turn) });

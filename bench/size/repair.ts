@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RepairQuestion, RepairReply } from '../../src/core/repair/repair-messages.js';
+import type { RepairRequestBody, RepairReply } from '../../src/core/repair/repair-messages.js';
 import { SLOT_SIZE, slotOf, tokenOf } from '../../src/core/ring/token.js';
 import { encodeDataKey } from '../../src/core/version/data-key.js';
 import { encodeRecord } from '../../src/core/version/record-codec.js';
@@ -17,7 +17,7 @@ import { RepairTimes } from '../../src/node/repair/repair-times.js';
 import type { ApplyOutcome } from '../../src/node/store/mutation.js';
 import { openStore, type OpenedStore } from '../../src/node/store/open-store.js';
 import {
-  repairQuestionOf,
+  repairBodyOf,
   repairReplyBody,
   repairReplyOf,
   repairRequestBody,
@@ -87,7 +87,7 @@ class CountedReplica {
     const unused = (): never => fail(new Error('this repair does not need it'));
     this.#replica = new RepairReplica({
       ...{ ownId: idOf(this.#number), boot: 1, clock: env.clock, store, hashTree },
-      ...{ heal: unused, mend: unused, hasLost: () => false, hasHints: () => false },
+      ...{ heal: unused, requestRepair: unused, hasLost: () => false, hasHints: () => false },
       clients: () => ({ state: 'none', pressure: 0 }),
       hlc: {
         ...{ observe: () => undefined, read: unused, issue: unused },
@@ -128,13 +128,13 @@ class CountedReplica {
   }
 
   /** Sends the request and its reply through the codecs. */
-  async ask(asked: RepairQuestion): Promise<RepairReply> {
+  async call(asked: RepairRequestBody): Promise<RepairReply> {
     assert(this.#replica !== undefined, 'the replica is open');
     const about = { epoch: VIEW.metadata.epoch, namespace: NAMESPACE };
-    const head = { hello: undefined, remainingMs: REPAIR_LIMITS.askMs, ...about };
+    const head = { hello: undefined, remainingMs: REPAIR_LIMITS.requestMs, ...about };
     const request = RepairRequest.encode({ body: repairRequestBody(asked), ...head }).finish();
-    const question = repairQuestionOf(RepairRequest.decode(request).body);
-    const body = repairReplyBody(await this.#replica.answer({ question, ...about }, 60_000));
+    const query = repairBodyOf(RepairRequest.decode(request).body);
+    const body = repairReplyBody(await this.#replica.handle({ body: query, ...about }, 60_000));
     const response = RepairResponse.encode({ hello: undefined, body }).finish();
     this.costs['message bytes'] += request.length + response.length;
     return repairReplyOf(RepairResponse.decode(response).body);
@@ -176,7 +176,7 @@ async function measureShape(shape: Shape, records: number): Promise<SizeRow[]> {
   try {
     await prepare(partners, shape, records);
     const { sent } = await new RangeRepair(
-      { runs: [{ from: SLOT, to: SLOT + 1 }], partners, isWhole: true, floorMs: 0 },
+      { runs: [{ from: SLOT, to: SLOT + 1 }], partners, isWhole: true, watermarkMs: 0 },
       {
         ...{ pause: noWait, pace: noWait, bulkPace: noWait, checkpoint: () => undefined },
         ...{ nowMs: () => performance.now(), random: new Prng(1), pageBytes: () => Infinity },

@@ -110,12 +110,12 @@ function requestsOf(store: Store): Record<string, (stored: Entry) => Promise<voi
 async function readPage(store: Store, from: Uint8Array): Promise<void> {
   const start = inDefault(from);
   const none = new Uint8Array(0);
-  const question = {
+  const body = {
     ...({ kind: 'page', content: 'heads', prefix: none, tag: none, limit: PAGE_RECORDS } as const),
     ...{ runs: [{ from: 0, to: SLOT_COUNT }], gte: encodeDataKey(start), lt: DATA_KEYS.lt },
   };
   const budget = { records: PAGE_RECORDS, bytes: Infinity };
-  const task = { namespace: start.namespace, question, budget, deadlineMs: Infinity };
+  const task = { namespace: start.namespace, body, budget, deadlineMs: Infinity };
   const { copies } = await new PageRead({ store, heal: () => undefined }, task).run();
   assert(copies.length > 0, 'a page starts with its first key');
 }

@@ -38,14 +38,14 @@ export async function measureRestore(scale: number): Promise<SizeRow[]> {
     const all = await Promise.all(
       Array.from({ length: workers }, (_, at) => work(backup, files, { worker: at + 1, workers })),
     );
-    const most = Object.keys(all[0]!).map((unit) => [
+    const max = Object.keys(all[0]!).map((unit) => [
       unit,
       Math.max(...all.map((one) => one[unit]!)),
     ]);
     rows.push({
       operation: `restore, each of ${countOf(workers, 'worker')}`,
       size: `${NODES} nodes, ${keys.toLocaleString('en')} keys of 10 KB`,
-      costs: Object.fromEntries(most) as Costs,
+      costs: Object.fromEntries(max) as Costs,
     });
   }
   return [...rows, await listing(Math.max(NODES, Math.round((FULL.nodes * scale) / 10)))];

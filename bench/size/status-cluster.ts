@@ -10,7 +10,11 @@ import { applyEntry } from '../../src/core/metadata/transformations.js';
 import type { PlanReport } from '../../src/core/rebalance/plan-views.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
 import { DEFAULT_SETTINGS } from '../../src/core/settings.js';
-import type { LivenessState, NodeReport, SightingView } from '../../src/core/views/node-views.js';
+import type {
+  LivenessState,
+  NodeReport,
+  PeerLivenessView,
+} from '../../src/core/views/node-views.js';
 import type { Clock } from '../../src/env/clock.js';
 import type { NodeTls } from '../../src/env/tls.js';
 import type { PeerAddress } from '../../src/env/transport.js';
@@ -98,7 +102,7 @@ export class StatusCluster {
         nameOf: (id: string) => members[this.#positionOf(id)]!.name,
         linkTo: (id: string) => ({
           address: { host: 'unused', port: this.#positionOf(id) },
-          meta: (request: MetaRequest) => this.#answer(id, request),
+          meta: (request: MetaRequest) => this.#respond(id, request),
           remote: () => ({ format: METADATA_FORMAT, wireMax: Infinity }),
         }),
       },
@@ -112,7 +116,7 @@ export class StatusCluster {
     const topology = new TopologyAdmin({
       ...parts,
       name: () => 'n1',
-      ask: async () => reportsIn(await reports.ask([...this.#positions.keys()])),
+      fetch: async () => reportsIn(await reports.fetch([...this.#positions.keys()])),
       recover: () => Promise.resolve(),
     });
     this.admin = new AdminService({ ...parts, topology });
@@ -143,8 +147,8 @@ export class StatusCluster {
   #node(at: number) {
     const { members } = this.view.metadata;
     const stateOf = (id: string): LivenessState => this.#sees(at, this.#positionOf(id));
-    const sightingOf = (id: string): SightingView =>
-      sighting(members[this.#positionOf(id)]!, stateOf(id));
+    const livenessOf = (id: string): PeerLivenessView =>
+      peerLiveness(members[this.#positionOf(id)]!, stateOf(id));
     return {
       metadata: {
         current: () => this.view,
@@ -153,7 +157,7 @@ export class StatusCluster {
       },
       liveness: {
         stateOf,
-        sightingOf,
+        livenessOf,
         addressesOf: () => undefined,
         clockOffsetMs: () => 0,
         round: () => 86_400,
@@ -163,7 +167,7 @@ export class StatusCluster {
         const down = members.filter((_, other) => this.#sees(at, other) === 'down');
         return {
           ...typicalReport(members[at]!, this.view, down),
-          sightings: listed.map(sightingOf),
+          sightings: listed.map(livenessOf),
         };
       },
     };
@@ -190,7 +194,7 @@ export class StatusCluster {
     return bytes;
   }
 
-  async #answer(id: string, request: MetaRequest): Promise<MetaReply> {
+  async #respond(id: string, request: MetaRequest): Promise<MetaReply> {
     const at = this.#positionOf(id);
     this.traffic.requests += 1;
     if (this.#sees(0, at) === 'down') throw new KvError('KV_UNREACHABLE', 'connection refused');
@@ -268,7 +272,10 @@ function shuffledSlots(count: number): Uint32Array {
   return slots;
 }
 
-function sighting({ nodeId, name, release }: Member, liveness: LivenessState): SightingView {
+function peerLiveness(
+  { nodeId, name, release }: Member,
+  liveness: LivenessState,
+): PeerLivenessView {
   const reason = liveness === 'up' ? '' : 'silent for 6.1s, 3 probe rounds failed';
   const measured = { heartbeatAgeMs: 412.5, phi: 0.2, roundTripMs: 0.4, clockOffsetMs: 1.5 };
   return {

@@ -29,15 +29,15 @@ import {
   type Facts,
   type Warning,
 } from './output/envelope.js';
-import type { Look } from './output/look.js';
+import type { RenderOptions } from './output/look.js';
 import { Output, ReaderGone } from './output/output.js';
 import { cleanText } from './output/show-key.js';
 import { trimVariables } from './variables.js';
 
 /** A command's result and its text rendering. */
-export interface Answer extends Facts {
+export interface CommandResult extends Facts {
   /** Renders the same facts as `result` for people. Bytes are written unchanged. */
-  readonly text: (look: Look) => string | Uint8Array;
+  readonly text: (options: RenderOptions) => string | Uint8Array;
   /** Per-key results of a multi-key command: the lines of `-o ndjson`. */
   readonly each?: readonly Facts[] | undefined;
   /** The exit code, when it is not 0. */
@@ -108,7 +108,7 @@ export abstract class BaseCommand extends Command {
   }
 
   /** Rendering options for standard output. */
-  protected get look(): Look {
+  protected get renderOptions(): RenderOptions {
     const { stdout } = process;
     const wide = this.#choice.format === 'wide';
     return {
@@ -123,7 +123,7 @@ export abstract class BaseCommand extends Command {
   }
 
   /** Rendering options for standard error. */
-  protected get noteLook(): Look {
+  protected get noteOptions(): RenderOptions {
     const { stderr } = process;
     return {
       width: stderr.isTTY ? Math.max(40, stderr.columns || 80) : 80,
@@ -182,10 +182,10 @@ export abstract class BaseCommand extends Command {
   }
 
   /** Prints the result and its warnings in the requested format and sets the exit code. */
-  protected async print(answer: Answer): Promise<void> {
-    if (answer.exit !== undefined) process.exitCode = answer.exit;
+  protected async print(result: CommandResult): Promise<void> {
+    if (result.exit !== undefined) process.exitCode = result.exit;
     if (this.wantsJson) {
-      const documents = this.#choice.format === 'ndjson' ? (answer.each ?? [answer]) : [answer];
+      const documents = this.#choice.format === 'ndjson' ? (result.each ?? [result]) : [result];
       for (const facts of documents) {
         const warnings = [...(facts.warnings ?? []), ...this.#warnings.values()];
         const whole = { context: this.contextName, ...facts, warnings };
@@ -193,8 +193,8 @@ export abstract class BaseCommand extends Command {
       }
       return;
     }
-    for (const warning of fewWarnings(answer.warnings ?? [])) await this.#noteWarning(warning);
-    await this.output.data(answer.text(this.look));
+    for (const warning of fewWarnings(result.warnings ?? [])) await this.#noteWarning(warning);
+    await this.output.data(result.text(this.renderOptions));
   }
 
   /** Reports a warning at once, so that it also precedes an error or a stream of results. */
@@ -239,7 +239,7 @@ export abstract class BaseCommand extends Command {
     }
     const debug = isSwitchedOn(process.env, 'KV_DEBUG');
     await this.output.note(
-      errorText(failure.error, { ...this.noteLook, writes: this.writes, debug }),
+      errorText(failure.error, { ...this.noteOptions, writes: this.writes, debug }),
     );
   }
 

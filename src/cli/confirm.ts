@@ -36,10 +36,10 @@ export interface Terminal {
  */
 export async function confirmByName(
   { name, what, given, interactive }: Confirmation,
-  ask: (question: string) => Promise<string | undefined> = askOnTerminal,
+  prompt: (text: string) => Promise<string | undefined> = promptOnTerminal,
 ): Promise<void> {
   const typed =
-    given ?? (interactive ? await ask(`${what} To proceed, type ${name}: `) : undefined);
+    given ?? (interactive ? await prompt(`${what} To proceed, type ${name}: `) : undefined);
   if (typed?.trim() === name) return;
   const nothing = interactive ? 'nothing was typed' : 'cannot prompt here';
   const why = typed === undefined ? nothing : `${JSON.stringify(typed)} is not ${name}`;
@@ -63,10 +63,10 @@ export interface Agreement {
  */
 export async function confirmYes(
   { what, given, interactive }: Agreement,
-  ask: (question: string) => Promise<string | undefined> = askOnTerminal,
+  prompt: (text: string) => Promise<string | undefined> = promptOnTerminal,
 ): Promise<void> {
   if (given) return;
-  const typed = interactive ? await ask(`${what}? [y/N] `) : undefined;
+  const typed = interactive ? await prompt(`${what}? [y/N] `) : undefined;
   if (typed !== undefined && /^y(es)?$/i.test(typed.trim())) return;
   const why = interactive ? 'the answer was not y' : 'cannot prompt here';
   throw new KvError('KV_NOT_CONFIRMED', `${what}? Not confirmed: ${why}; nothing was done`, {
@@ -78,8 +78,8 @@ export async function confirmYes(
  * Prompts for a line. Returns undefined at end of input (Ctrl-D).
  * @throws Interrupted after Ctrl-C
  */
-export async function askOnTerminal(
-  question: string,
+export async function promptOnTerminal(
+  prompt: string,
   { input, output }: Terminal = { input: process.stdin, output: process.stderr },
 ): Promise<string | undefined> {
   const terminal = createInterface({ input, output });
@@ -96,7 +96,7 @@ export async function askOnTerminal(
         resolve(undefined);
       };
       terminal.once('close', ended);
-      terminal.question(terminalText(question, output), (typed) => {
+      terminal.question(terminalText(prompt, output), (typed) => {
         terminal.removeListener('close', ended);
         resolve(typed);
       });

@@ -10,14 +10,14 @@ import { eachAtOnce } from '../stdx/at-once.js';
 import type { MissingPart } from './output/envelope.js';
 
 /** The responses of the queried nodes, and the nodes that did not respond. */
-export interface NodeAnswers<T> {
+export interface NodeResponses<T> {
   readonly status: StatusView;
-  readonly answers: readonly T[];
+  readonly responses: readonly T[];
   readonly missing: readonly MissingPart[];
 }
 
 /** A node to query. */
-export interface AskedNode {
+export interface QueriedNode {
   readonly name: string;
   readonly endpoint: NodeEndpoint;
 }
@@ -27,30 +27,30 @@ export interface AskedNode {
  * @throws KvError KV_USAGE for an unknown name; also the named node's error, or any error not
  * specific to one node
  */
-export async function askNodes<T>(
+export async function queryNodes<T>(
   client: KvClient,
   name: string | undefined,
-  ask: (node: AskedNode) => Promise<T>,
-): Promise<NodeAnswers<T>> {
+  query: (node: QueriedNode) => Promise<T>,
+): Promise<NodeResponses<T>> {
   const status = await client.status();
-  return { status, ...(await askEach({ among: status.nodes, name }, ask)) };
+  return { status, ...(await queryEach({ among: status.nodes, name }, query)) };
 }
 
 /** Which nodes to query. */
-interface Asked {
+interface NodeSelection {
   readonly among: StatusView['nodes'];
   readonly name: string | undefined;
   /** How many nodes are queried at the same time. */
   readonly atOnce?: number;
 }
 
-/** Like `askNodes`, for an already known list of nodes. @throws as `askNodes` */
-export async function askEach<T>(
-  { among, name, atOnce = VIEW_LIMITS.nodesAtOnce }: Asked,
-  ask: (node: AskedNode) => Promise<T>,
-): Promise<Omit<NodeAnswers<T>, 'status'>> {
+/** Like `queryNodes`, for an already known list of nodes. @throws as `queryNodes` */
+export async function queryEach<T>(
+  { among, name, atOnce = VIEW_LIMITS.nodesAtOnce }: NodeSelection,
+  query: (node: QueriedNode) => Promise<T>,
+): Promise<Omit<NodeResponses<T>, 'status'>> {
   const nodes = nodesNamed(among, name);
-  const answers = nodes.map((): T[] => []);
+  const responses = nodes.map((): T[] => []);
   const missing = nodes.map((): MissingPart[] => []);
   await eachAtOnce(nodes.entries(), atOnce, async ([at, node]) => {
     const endpoint = parseAddress(node.address);
@@ -60,14 +60,16 @@ export async function askEach<T>(
       return;
     }
     try {
-      answers[at] = [await ask({ name: node.name, endpoint: { ...endpoint, node: node.nodeId } })];
+      responses[at] = [
+        await query({ name: node.name, endpoint: { ...endpoint, node: node.nodeId } }),
+      ];
     } catch (error) {
       if (!(error instanceof KvError) || !concernsOne(error)) throw error;
       if (name !== undefined) throw error.code === 'KV_UNREACHABLE' ? silent(node, error) : error;
       missing[at] = [{ node: node.name, error: { code: error.code, message: error.message } }];
     }
   });
-  return { answers: answers.flat(), missing: missing.flat() };
+  return { responses: responses.flat(), missing: missing.flat() };
 }
 
 /** Whether the error is specific to one node, so that the others may still succeed. */

@@ -17,7 +17,7 @@ export class KvHelp extends Help {
       const id = unknownId(error);
       if (id === undefined) throw error;
       const rest = argv.filter((word) => word.startsWith('-'));
-      reportUnknown({ words: id.split(':'), rest, asksHelp: true }, this.config.commands);
+      reportUnknown({ words: id.split(':'), rest, wantsHelp: true }, this.config.commands);
     }
   }
 }

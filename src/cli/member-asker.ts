@@ -19,7 +19,7 @@ export function describedEndpoint({ nodeId, nodes }: DescribeView): NodeEndpoint
  * Queries any reachable cluster member. Prefers the last one that responded, so that successive
  * replies are consistent.
  */
-export class MemberAsker {
+export class MemberCaller {
   readonly #client: KvClient;
   #endpoints: readonly NodeEndpoint[];
 
@@ -33,14 +33,14 @@ export class MemberAsker {
   }
 
   /** @throws KvError if no member responds or one rejects the request */
-  async ask<T>(question: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
+  async query<T>(query: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
     const errors: KvError[] = [];
     for (const endpoint of this.#endpoints) {
       try {
-        const answer = await this.#client.askNode(endpoint, question);
+        const response = await this.#client.askNode(endpoint, query);
         const others = this.#endpoints.filter((one) => one !== endpoint);
         this.#endpoints = [endpoint, ...others];
-        return answer;
+        return response;
       } catch (error) {
         if (!(error instanceof KvError) || !error.row.retryable) throw error;
         errors.push(error);

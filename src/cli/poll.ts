@@ -6,13 +6,13 @@ import { expected, KvError } from '../core/errors.js';
  * @throws the signal's reason if the watch stopped meanwhile
  */
 export async function pollOnce<T>(
-  ask: () => Promise<T>,
+  fetch: () => Promise<T>,
   signal: AbortSignal,
 ): Promise<T | KvError> {
-  const answer = await ask().catch(expected);
+  const response = await fetch().catch(expected);
   // Stopping closes the client, which fails a poll in flight. That is not an outage.
   signal.throwIfAborted();
-  return answer;
+  return response;
 }
 
 export interface RepeatedPoll {
@@ -30,8 +30,8 @@ export async function repeatPoll(
   let outage: string | undefined;
   while (!signal.aborted) {
     await sleep(intervalMs, undefined, { signal });
-    const answer = await pollOnce(poll, signal);
-    const error = answer instanceof KvError ? answer : undefined;
+    const response = await pollOnce(poll, signal);
+    const error = response instanceof KvError ? response : undefined;
     if (error?.row.retryable === false) throw error;
     if (error !== undefined && error.message !== outage) await lost(error);
     outage = error?.message;

@@ -8,7 +8,7 @@ import { assert } from '../stdx/assert.js';
 type Connect = (endpoints: readonly Endpoint[]) => Promise<KvClient>;
 
 /** Polls cluster status, and fails over to a discovered node when the current one is lost. */
-export class RoamingClient {
+export class FailoverClient {
   readonly #connect: Connect;
   #endpoints: readonly Endpoint[];
   #client: KvClient | undefined;
@@ -36,11 +36,11 @@ export class RoamingClient {
   }
 
   /** Fetches the status, then runs a further query with the same client. @throws KvError */
-  async ask<T>(question: (client: KvClient, status: StatusView) => Promise<T>): Promise<T> {
+  async query<T>(query: (client: KvClient, status: StatusView) => Promise<T>): Promise<T> {
     const status = await this.status();
     const client = this.#client;
     assert(client !== undefined, 'a successful status call leaves a client');
-    return await question(client, status);
+    return await query(client, status);
   }
 
   close(): void {

@@ -39,10 +39,10 @@ export function variableNotes(env: Variables, endpoint: string | undefined): rea
     const isOther = !name.startsWith('KV_') || name.startsWith(variableOf(''));
     if (isOther || CLI_VARIABLES.includes(name) || text.trim() === '' || isOfService(name, text))
       continue;
-    const meant = nearest(name, CLI_VARIABLES);
+    const suggestion = nearest(name, CLI_VARIABLES);
     // Other programs also use the KV_ prefix, so suggest only a variable that is not already set.
-    if (meant !== undefined && readVariable(env, meant) === undefined)
-      notes.push(`${name} is not a kv variable: did you mean ${meant}?`);
+    if (suggestion !== undefined && readVariable(env, suggestion) === undefined)
+      notes.push(`${name} is not a kv variable: did you mean ${suggestion}?`);
   }
   return notes;
 }

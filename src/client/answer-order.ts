@@ -10,10 +10,10 @@ import type { ClientConnection, Endpoint } from './transport.js';
 const SILENT_MS = 2_000;
 
 /** Orders nodes for an admin request: the most recent responder first, unresponsive nodes last. */
-export class AnswerOrder {
+export class NodeRanking {
   readonly #clock: Clock;
   readonly #connections: Connections;
-  readonly #owingSinceMs = new WeakMap<ClientConnection, number>();
+  readonly #pendingSinceMs = new WeakMap<ClientConnection, number>();
   #last: Endpoint | undefined;
 
   constructor(clock: Clock, connections: Connections) {
@@ -23,13 +23,13 @@ export class AnswerOrder {
 
   /** Records that a request was sent on this connection. */
   asked(connection: ClientConnection): void {
-    if (!this.#owingSinceMs.has(connection))
-      this.#owingSinceMs.set(connection, this.#clock.monotonicMs());
+    if (!this.#pendingSinceMs.has(connection))
+      this.#pendingSinceMs.set(connection, this.#clock.monotonicMs());
   }
 
   /** Records a reply from the node, which may be an error. */
   answered(connection: ClientConnection): void {
-    this.#owingSinceMs.delete(connection);
+    this.#pendingSinceMs.delete(connection);
     this.#last = connection.endpoint;
   }
 
@@ -42,13 +42,13 @@ export class AnswerOrder {
       this.answered(connection);
       return;
     }
-    this.#owingSinceMs.delete(connection);
+    this.#pendingSinceMs.delete(connection);
     if (this.#last === connection.endpoint) this.#last = undefined;
   }
 
   /** Whether the node accepts requests but does not reply. */
   isSilent(connection: ClientConnection): boolean {
-    const sinceMs = this.#owingSinceMs.get(connection);
+    const sinceMs = this.#pendingSinceMs.get(connection);
     return sinceMs !== undefined && this.#clock.monotonicMs() - sinceMs > SILENT_MS;
   }
 

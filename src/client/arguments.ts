@@ -153,7 +153,8 @@ export function checkOptions<T>(
 }
 
 function unknownOption(name: string, names: readonly string[]): TypeError {
-  const meant = nearest(name, names);
-  const next = meant === undefined ? `valid options are ${names.join(', ')}` : `use ${meant}`;
+  const suggestion = nearest(name, names);
+  const next =
+    suggestion === undefined ? `valid options are ${names.join(', ')}` : `use ${suggestion}`;
   return new TypeError(`unknown option ${JSON.stringify(shortened(name))}: ${next}`);
 }

@@ -4,7 +4,7 @@ import type { AdminCalls } from '../core/admin-calls.js';
 import { expected, KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { errorForCaller, type ClientRequest, type ClientResult } from '../core/operations.js';
-import type { RepairAnswer } from '../core/repair/repair-views.js';
+import type { RepairResult } from '../core/repair/repair-views.js';
 import { RetryBudget } from '../core/retry-budget.js';
 import { Hlc } from '../core/version/hlc.js';
 import type { Version } from '../core/version/version.js';
@@ -18,7 +18,7 @@ import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import { formatAddress } from '../stdx/address.js';
 import { readU32be } from '../stdx/bytes.js';
-import { AnswerOrder } from './answer-order.js';
+import { NodeRanking } from './answer-order.js';
 import {
   bytesOf,
   checkOptions,
@@ -55,7 +55,7 @@ import {
 } from './options.js';
 import { Persistence } from './persistence.js';
 import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
-import { repairCall, type RepairOrder } from './repair-order.js';
+import { repairCall, type RepairInput } from './repair-order.js';
 import { requestRefusal, transactRequest, writeRequest } from './requests.js';
 import { RingCopy } from './ring-copy.js';
 import { Scan, type ScanOptions } from './scan.js';
@@ -82,7 +82,7 @@ export class KvClient {
   readonly #options: ClientOptions;
   readonly #pin: ClusterPin;
   readonly #connections: Connections;
-  readonly #order: AnswerOrder;
+  readonly #ranking: NodeRanking;
   readonly #nodes: NodeCalls;
   readonly #context: OperationContext;
   readonly #hlc = new Hlc({ ms: 0, logical: 0 });
@@ -116,11 +116,11 @@ export class KvClient {
     this.#connections = new Connections(options.transport, options.clock, (address, clusterId) =>
       this.#pin.admit(address, clusterId),
     );
-    this.#order = new AnswerOrder(options.clock, this.#connections);
+    this.#ranking = new NodeRanking(options.clock, this.#connections);
     this.#nodes = new NodeCalls({
       persistence,
       pin: this.#pin,
-      order: this.#order,
+      ranking: this.#ranking,
       clock: options.clock,
       connections: this.#connections,
       routes: () => allRoutes(ANYWHERE, this.#context.sources),
@@ -315,7 +315,12 @@ export class KvClient {
    */
   scan(options: ScanOptions = {}): Scan {
     const { sources, observe, persistence } = this.#context;
-    const parts = { options: this.#options, ring: this.#ring, pin: this.#pin, order: this.#order };
+    const parts = {
+      options: this.#options,
+      ring: this.#ring,
+      pin: this.#pin,
+      order: this.#ranking,
+    };
     return new Scan({ sources, observe, persistence, ...parts }, options);
   }
 
@@ -330,7 +335,7 @@ export class KvClient {
   }
 
   async describe(): Promise<DescribeView> {
-    const view = await this.#askOwn((node, ms) => node.describe(ms));
+    const view = await this.#queryOwnCluster((node, ms) => node.describe(ms));
     this.#nodes.learn(
       view.nodes.map(({ nodeId, addressHost: host, clientPort: port }) => ({
         nodeId,
@@ -360,7 +365,7 @@ export class KvClient {
   async status(query: StatusQuery = {}): Promise<StatusView> {
     this.#check(query, { complete: FLAG, about: TEXT });
     const { complete = true, about } = query;
-    const view = await this.#askOwn((node, ms) => node.status(ms, { complete, about }));
+    const view = await this.#queryOwnCluster((node, ms) => node.status(ms, { complete, about }));
     this.#nodes.learn(view.nodes);
     return view;
   }
@@ -381,7 +386,7 @@ export class KvClient {
   }
 
   /** Plans, starts, lists or cancels the repairs that one node coordinates. */
-  async repair(node: Endpoint | NodeEndpoint, call: RepairOrder): Promise<RepairAnswer> {
+  async repair(node: Endpoint | NodeEndpoint, call: RepairInput): Promise<RepairResult> {
     const checked = repairCall(call);
     return await this.askNode(node, (one, ms) => one.repair(checked, ms));
   }
@@ -407,15 +412,15 @@ export class KvClient {
    */
   async askNode<T>(
     node: Endpoint | NodeEndpoint,
-    ask: (connection: AdminCalls, timeoutMs: number) => Promise<T>,
+    call: (connection: AdminCalls, timeoutMs: number) => Promise<T>,
   ): Promise<T> {
     ENDPOINT('node', node);
-    return await this.#calls.run(() => this.#nodes.ask(node, ask, this.#timeoutMs));
+    return await this.#calls.run(() => this.#nodes.call(node, call, this.#timeoutMs));
   }
 
   /** Tries each node in turn until one replies. @throws KvError */
-  async askAny<T>(question: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
-    return await this.#calls.run(() => this.#nodes.askAny(question, this.#timeoutMs));
+  async askAny<T>(query: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
+    return await this.#calls.run(() => this.#nodes.callAny(query, this.#timeoutMs));
   }
 
   /** Runs an action on the hints that one node stores. */
@@ -463,11 +468,11 @@ export class KvClient {
     checkOptions(options, checks, { ignoreUnknown: this.#options.strict !== true });
   }
 
-  /** Like `askAny`, for a question whose answer names its cluster. */
-  #askOwn<T extends { readonly clusterId: string }>(question: NodeRequest<T>): Promise<T> {
+  /** Like `callAny`, for a question whose answer names its cluster. */
+  #queryOwnCluster<T extends { readonly clusterId: string }>(query: NodeRequest<T>): Promise<T> {
     const admitted: NodeRequest<T> = async (node, ms) =>
-      await this.#pin.admitReply(node.endpoint, await question(node, ms));
-    return this.#calls.run(() => this.#nodes.askAny(admitted, this.#timeoutMs));
+      await this.#pin.admitReply(node.endpoint, await query(node, ms));
+    return this.#calls.run(() => this.#nodes.callAny(admitted, this.#timeoutMs));
   }
 
   /** Uses getters, because the ring can change between uses. */
@@ -574,8 +579,8 @@ export class KvClient {
       clock,
       dc,
       persistence,
-      ask: () =>
-        this.#nodes.askEachOnce(
+      fetch: () =>
+        this.#nodes.callEachOnce(
           async (by, ms) => ({
             by,
             view: await this.#pin.admitReply(by.endpoint, await by.describe(ms)),

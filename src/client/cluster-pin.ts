@@ -152,9 +152,10 @@ export class ClusterPin {
     if (this.#endpoints.length < 2) return;
     const poll = this.#freshPoll(this.#hasConfirmedAbsence ? FRESH_MS : RETRY_MS);
     if (this.#hasConfirmedAbsence) return;
-    await poll.settled({ graceMs: 0, tieMs: LIMITS.silentNodeAskMs });
-    const doubt = this.#doubt(poll);
-    if (doubt !== undefined) throw mismatch(`the key was not found, but ${doubt}`, poll);
+    await poll.settled({ graceMs: 0, tieMs: LIMITS.silentNodeProbeMs });
+    const uncertainty = this.#uncertainty(poll);
+    if (uncertainty !== undefined)
+      throw mismatch(`the key was not found, but ${uncertainty}`, poll);
     this.#hasConfirmedAbsence = true;
   }
 
@@ -163,7 +164,7 @@ export class ClusterPin {
     const { options, connect } = this.#parts;
     const found = await Promise.all(
       options.endpoints.map(async (endpoint) => {
-        const view = await describe(connect(endpoint), LIMITS.silentNodeAskMs);
+        const view = await describe(connect(endpoint), LIMITS.silentNodeProbeMs);
         const address = formatAddress(endpoint);
         return view === undefined
           ? []
@@ -189,12 +190,12 @@ export class ClusterPin {
     const poll = new EndpointPoll(options.clock, connections, (vote) => {
       if (vote !== undefined) this.#saw(vote.address, vote.clusterId);
       // A reply that arrives after the decision can still overturn it.
-      if (poll === this.#poll && this.#deciding === undefined) this.#judge(poll);
+      if (poll === this.#poll && this.#deciding === undefined) this.#evaluate(poll);
     });
     this.#poll = poll;
     this.#deciding = this.#decide(poll).finally(() => {
       this.#deciding = undefined;
-      this.#judge(poll);
+      this.#evaluate(poll);
     });
     return poll;
   }
@@ -215,7 +216,7 @@ export class ClusterPin {
       const forget = signal && onAbort(signal, () => resolve(true));
       const expire = (): void => {
         // Do without the endpoints that cannot change the result.
-        if (!poll.isUndecided()) this.#judge(poll);
+        if (!poll.isUndecided()) this.#evaluate(poll);
         resolve(false);
       };
       // The poll ends by itself well within the default timeout.
@@ -231,11 +232,11 @@ export class ClusterPin {
   }
 
   /** Pins the cluster of the majority if none is pinned yet, and reports other clusters. */
-  #judge(poll: EndpointPoll): void {
+  #evaluate(poll: EndpointPoll): void {
     const votes = poll.votes();
-    if (this.#doubt(poll) !== undefined) this.#hasConfirmedAbsence = false;
+    if (this.#uncertainty(poll) !== undefined) this.#hasConfirmedAbsence = false;
     if (!this.#hasChoice || votes.length === 0) return;
-    const why = this.#objection(poll);
+    const why = this.#refusalReason(poll);
     this.#refusal = why === undefined ? undefined : mismatch(why, poll);
     if (why !== undefined) return;
     this.#clusterId ??= (majorityOf(votes) ?? votes[0])?.clusterId;
@@ -248,7 +249,7 @@ export class ClusterPin {
   }
 
   /** Returns why no call may be made, if the poll gives a reason. */
-  #objection(poll: EndpointPoll): string | undefined {
+  #refusalReason(poll: EndpointPoll): string | undefined {
     if (this.#parts.options.clusterChoice === 'majority-or-first') return undefined;
     const votes = poll.votes();
     const leader = majorityOf(votes);
@@ -264,7 +265,7 @@ export class ClusterPin {
   }
 
   /** Returns why a missing key might be in another cluster, if the poll gives a reason. */
-  #doubt(poll: EndpointPoll): string | undefined {
+  #uncertainty(poll: EndpointPoll): string | undefined {
     const votes = poll.votes();
     const ownId = this.#clusterId ?? votes[0]?.clusterId;
     if (votes.every(({ clusterId }) => clusterId === ownId))
@@ -296,7 +297,7 @@ export class ClusterPin {
     if (nowMs - this.#movedMs < RETRY_MS) return;
     this.#movedMs = nowMs;
     for (const connection of this.#parts.known())
-      if ((await describe(connection, LIMITS.silentNodeAskMs))?.clusterId !== clusterId) return;
+      if ((await describe(connection, LIMITS.silentNodeProbeMs))?.clusterId !== clusterId) return;
     this.#clusterId = clusterId;
   }
 }
@@ -310,8 +311,8 @@ function newCluster(poll: EndpointPoll): string | undefined {
   const votes = poll.votes();
   if (votes.length === 0 || !votes.every((vote) => isNew(vote, poll.addresses.length)))
     return undefined;
-  const answered = votes.map(({ address }) => address).join(' and ');
-  return `only ${answered} responded, from a new cluster without data (${votes[0]?.clusterId}); ${poll.missing().join(' and ')} may belong to another: start them, or leave them out`;
+  const responded = votes.map(({ address }) => address).join(' and ');
+  return `only ${responded} responded, from a new cluster without data (${votes[0]?.clusterId}); ${poll.missing().join(' and ')} may belong to another: start them, or leave them out`;
 }
 
 function mismatch(message: string, { addresses }: EndpointPoll): KvError {

@@ -17,7 +17,7 @@ export class Connections {
   #byObject = new WeakMap<Endpoint, ClientConnection>();
   readonly #health = new WeakMap<ClientConnection, NodeHealth>();
   /** When each unresponsive node was last probed. */
-  readonly #askedMs = new WeakMap<ClientConnection, number>();
+  readonly #probedMs = new WeakMap<ClientConnection, number>();
   #closed = false;
 
   /** `admits` returns an error if operations must not go to a node of the given cluster. */
@@ -110,10 +110,10 @@ export class Connections {
   #probeIfDue(connection: ClientConnection, health: NodeHealth): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - health.stalledSinceMs <= LIMITS.stallFailoverMs) return;
-    const askedMs = this.#askedMs.get(connection) ?? Number.NEGATIVE_INFINITY;
-    if (nowMs - askedMs < LIMITS.silentNodeAskMs) return;
-    this.#askedMs.set(connection, nowMs);
-    connection.describe(LIMITS.silentNodeAskMs).then(
+    const probedMs = this.#probedMs.get(connection) ?? Number.NEGATIVE_INFINITY;
+    if (nowMs - probedMs < LIMITS.silentNodeProbeMs) return;
+    this.#probedMs.set(connection, nowMs);
+    connection.describe(LIMITS.silentNodeProbeMs).then(
       () => {
         health.heard(this.#clock.monotonicMs());
       },

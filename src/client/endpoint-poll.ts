@@ -25,16 +25,16 @@ export class EndpointPoll {
   readonly #replies = new Map<string, Vote | 'failed' | 'silent'>();
   readonly #listeners = new Set<() => void>();
 
-  /** `heard` is called after each reply or failure. */
+  /** `onVote` is called after each reply or failure. */
   constructor(
     clock: Clock,
     connections: readonly ClientConnection[],
-    heard: (vote: Vote | undefined) => void,
+    onVote: (vote: Vote | undefined) => void,
   ) {
     this.#clock = clock;
     this.beganMs = clock.monotonicMs();
     this.addresses = connections.map(({ endpoint }) => formatAddress(endpoint));
-    for (const connection of connections) void this.#ask(connection, heard);
+    for (const connection of connections) void this.#query(connection, onVote);
   }
 
   /** The replies so far. */
@@ -73,10 +73,10 @@ export class EndpointPoll {
     return new Promise((resolve) => {
       let timer: Timer | undefined;
       const end = (): void => {
-        this.#listeners.delete(look);
+        this.#listeners.delete(check);
         resolve();
       };
-      const look = (): void => {
+      const check = (): void => {
         timer?.cancel();
         const weight = this.#weight();
         const ageMs = this.#clock.monotonicMs() - this.beganMs;
@@ -84,8 +84,8 @@ export class EndpointPoll {
         if (this.pending().length === 0 || (weight !== 'decisive' && waitMs <= 0)) end();
         else if (weight !== 'decisive') timer = this.#clock.after(waitMs, end);
       };
-      this.#listeners.add(look);
-      look();
+      this.#listeners.add(check);
+      check();
     });
   }
 
@@ -103,14 +103,17 @@ export class EndpointPoll {
     return own > others ? 'none' : 'decisive';
   }
 
-  async #ask(connection: ClientConnection, heard: (vote: Vote | undefined) => void): Promise<void> {
+  async #query(
+    connection: ClientConnection,
+    onVote: (vote: Vote | undefined) => void,
+  ): Promise<void> {
     const address = formatAddress(connection.endpoint);
     const view = await describe(connection, LIMITS.requestMs);
     const vote = view && voteOf(address, view);
-    const isSilent = this.#clock.monotonicMs() - this.beganMs >= LIMITS.silentNodeAskMs;
+    const isSilent = this.#clock.monotonicMs() - this.beganMs >= LIMITS.silentNodeProbeMs;
     this.#replies.set(address, vote ?? (isSilent ? 'silent' : 'failed'));
-    heard(vote);
-    for (const look of [...this.#listeners]) look();
+    onVote(vote);
+    for (const check of [...this.#listeners]) check();
   }
 }
 
@@ -121,10 +124,11 @@ export class EndpointPoll {
 export function majorityOf(votes: readonly Vote[]): Vote | undefined {
   const ids = [...new Set(votes.map(({ clusterId }) => clusterId))];
   const leaders = ids.filter((id) => nodesIn(votes, id) * 2 > nodesIn(votes));
-  const most = votes.filter(({ clusterId }) => leaders.includes(clusterId));
-  const [first] = most;
+  const majority = votes.filter(({ clusterId }) => leaders.includes(clusterId));
+  const [first] = majority;
   return (
-    most.find(({ opened }) => opened) ?? (votes.some(({ opened }) => opened) ? undefined : first)
+    majority.find(({ opened }) => opened) ??
+    (votes.some(({ opened }) => opened) ? undefined : first)
   );
 }
 

@@ -18,7 +18,7 @@ type ReadResult = Extract<ClientResult, { readonly kind: 'read' }>;
 export type GetResult = FoundValue | NoValue;
 
 /** Fields common to both kinds of result. */
-class ReadAnswer {
+class ReadResultBase {
   readonly kind = 'read';
   /** Version of the value or tombstone; undefined if the key was never written. */
   readonly version: Version | undefined;
@@ -48,7 +48,7 @@ class ReadAnswer {
 }
 
 /** The result for a key that has a value. */
-export class FoundValue extends ReadAnswer {
+export class FoundValue extends ReadResultBase {
   readonly found = true;
   /** With several siblings, this is the newest; see `values`. */
   readonly value: Uint8Array;
@@ -111,7 +111,7 @@ export class FoundValue extends ReadAnswer {
 }
 
 /** The result for a key that has no value. */
-export class NoValue extends ReadAnswer {
+export class NoValue extends ReadResultBase {
   readonly found = false;
   readonly value = undefined;
 

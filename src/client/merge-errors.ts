@@ -2,7 +2,7 @@ import { ERRORS, KvError } from '../core/errors.js';
 import { HandshakeError } from '../core/security/handshake-error.js';
 
 /** Maximum number of errors to quote. Further errors rarely add information. */
-const TOLD = 5;
+const MAX_SHOWN = 5;
 
 /**
  * Merges errors from several nodes, using the first error's code and advice and the first few
@@ -14,8 +14,8 @@ export function mergeErrors(errors: readonly KvError[]): KvError {
   if (errors.every((error) => error instanceof HandshakeError))
     return new KvError('KV_TLS_FAILED', first.message, { cause: first });
   if (errors.length === 1) return first;
-  const more = errors.length > TOLD ? [`and ${errors.length - TOLD} more`] : [];
-  const message = [...errors.slice(0, TOLD).map((error) => error.message), ...more].join('; ');
+  const more = errors.length > MAX_SHOWN ? [`and ${errors.length - MAX_SHOWN} more`] : [];
+  const message = [...errors.slice(0, MAX_SHOWN).map((error) => error.message), ...more].join('; ');
   return new KvError(first.code, message, { hints: first.hints, cause: errors });
 }
 

@@ -4,7 +4,7 @@ import { LIMITS } from '../core/limits.js';
 import type { WatchTick } from '../core/views/event-views.js';
 import type { Clock } from '../env/clock.js';
 import { formatAddress } from '../stdx/address.js';
-import type { AnswerOrder } from './answer-order.js';
+import type { NodeRanking } from './answer-order.js';
 import type { ClusterPin } from './cluster-pin.js';
 import type { Connections } from './connections.js';
 import { isRefusal, mergeErrors } from './merge-errors.js';
@@ -21,7 +21,7 @@ export interface NodeEndpoint extends Endpoint {
 export interface NodeCallsParts {
   readonly clock: Clock;
   readonly connections: Connections;
-  readonly order: AnswerOrder;
+  readonly ranking: NodeRanking;
   readonly pin: ClusterPin;
   readonly persistence: Persistence;
   readonly isClosed: () => boolean;
@@ -30,7 +30,7 @@ export interface NodeCallsParts {
 }
 
 /** A route to a node, either direct or through a forwarding node. */
-interface Way {
+interface NodeRoute {
   readonly connection: ClientConnection;
   readonly calls: AdminCalls;
 }
@@ -80,9 +80,9 @@ export class NodeCalls {
   /** Resolves once an endpoint replies. Asks all at once, so that a dead one delays nothing. */
   async reachAny(endpoints: readonly Endpoint[], timeoutMs: number): Promise<void> {
     const describe = (endpoint: Endpoint, leftMs: number): Promise<unknown> =>
-      this.#askOnce(endpoint, (node, ms) => node.describe(ms), {
+      this.#callOnce(endpoint, (node, ms) => node.describe(ms), {
         leftMs,
-        tried: new TriedWays(this.#parts.order),
+        tried: new TriedRoutes(this.#parts.ranking),
       });
     await this.#parts.persistence.repeat(async (leftMs) => {
       try {
@@ -96,36 +96,36 @@ export class NodeCalls {
   }
 
   /** Tries the nodes of the client's cluster in turn until one replies. @throws KvError */
-  askAny<T>(question: NodeRequest<T>, timeoutMs: number): Promise<T> {
+  callAny<T>(query: NodeRequest<T>, timeoutMs: number): Promise<T> {
     return this.#parts.persistence.repeat(
-      (leftMs, round) => this.askEachOnce(question, leftMs, ATTEMPT_MS * 2 ** round),
+      (leftMs, round) => this.callEachOnce(query, leftMs, ATTEMPT_MS * 2 ** round),
       timeoutMs,
     );
   }
 
-  /** Like `askAny`, but tries each node once. While there are others, one gets `attemptMs`. */
-  async askEachOnce<T>(
-    question: NodeRequest<T>,
+  /** Like `callAny`, but tries each node once. While there are others, one gets `attemptMs`. */
+  async callEachOnce<T>(
+    query: NodeRequest<T>,
     timeoutMs: number,
     attemptMs = ATTEMPT_MS,
   ): Promise<T> {
-    const { clock, order, pin, isClosed } = this.#parts;
+    const { clock, ranking, pin, isClosed } = this.#parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     if (!pin.isCurrent) await pin.choose(timeoutMs);
     const errors: KvError[] = [];
-    const nodes = order.of(this.#parts.routes());
+    const nodes = ranking.of(this.#parts.routes());
     for (const node of nodes) {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0 || isClosed()) break;
-      order.asked(node);
+      ranking.asked(node);
       try {
         const ms = nodes.length > 1 ? Math.min(leftMs, attemptMs) : leftMs;
         if (pin.isStranger(node.endpoint)) await pin.verify(node, ms);
-        const answer = await question(node, ms);
-        order.answered(node);
-        return answer;
+        const response = await query(node, ms);
+        ranking.answered(node);
+        return response;
       } catch (error) {
-        if (error instanceof KvError) order.failed(node, error);
+        if (error instanceof KvError) ranking.failed(node, error);
         if (!(error instanceof KvError) || !error.row.retryable) throw error;
         errors.push(error);
       }
@@ -134,40 +134,40 @@ export class NodeCalls {
   }
 
   /** Sends a request to one node. @throws KvError */
-  async ask<T>(
+  async call<T>(
     target: Endpoint | NodeEndpoint,
-    question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
+    query: (node: AdminCalls, timeoutMs: number) => Promise<T>,
     timeoutMs: number,
   ): Promise<T> {
-    const { order, persistence } = this.#parts;
-    let tried = new TriedWays(order);
+    const { ranking, persistence } = this.#parts;
+    let tried = new TriedRoutes(ranking);
     const round = (leftMs: number): Promise<T> => {
-      tried = new TriedWays(order);
-      return this.#askOnce(target, question, { leftMs, tried });
+      tried = new TriedRoutes(ranking);
+      return this.#callOnce(target, query, { leftMs, tried });
     };
     return await persistence.repeat(round, timeoutMs, () => tried.isReportedDown);
   }
 
-  async #askOnce<T>(
+  async #callOnce<T>(
     target: Endpoint | NodeEndpoint,
-    question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
-    { leftMs: timeoutMs, tried }: { readonly leftMs: number; readonly tried: TriedWays },
+    query: (node: AdminCalls, timeoutMs: number) => Promise<T>,
+    { leftMs: timeoutMs, tried }: { readonly leftMs: number; readonly tried: TriedRoutes },
   ): Promise<T> {
-    const { clock, order, pin } = this.#parts;
+    const { clock, ranking, pin } = this.#parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     if ('node' in target && !pin.isSettled) await pin.choose(timeoutMs);
-    for (const way of this.#waysTo(target, tried)) {
+    for (const route of this.#routesTo(target, tried)) {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0) break;
-      order.asked(way.connection);
+      ranking.asked(route.connection);
       try {
-        const isDirect = way.calls === way.connection;
-        if (isDirect && 'node' in target) await pin.verify(way.connection, leftMs);
-        const answer = await question(way.calls, isDirect ? leftMs : leftMs * FORWARD_SHARE);
-        order.answered(way.connection);
-        return answer;
+        const isDirect = route.calls === route.connection;
+        if (isDirect && 'node' in target) await pin.verify(route.connection, leftMs);
+        const response = await query(route.calls, isDirect ? leftMs : leftMs * FORWARD_SHARE);
+        ranking.answered(route.connection);
+        return response;
       } catch (error) {
-        tried.failed(way, error);
+        tried.failed(route, error);
       }
     }
     throw tried.error;
@@ -182,10 +182,10 @@ export class NodeCalls {
     options: { readonly intervalMs: number; readonly timeoutMs: number },
     signal: AbortSignal,
   ): AsyncGenerator<WatchTick, void, undefined> {
-    const { order, persistence } = this.#parts;
-    let tried = new TriedWays(order);
+    const { ranking, persistence } = this.#parts;
+    let tried = new TriedRoutes(ranking);
     const round = (): Promise<OpenWatch> => {
-      tried = new TriedWays(order);
+      tried = new TriedRoutes(ranking);
       return this.#openWatch(target, (calls) => calls.watch(options, signal), tried);
     };
     // The commands that watch move on to another endpoint themselves.
@@ -208,21 +208,21 @@ export class NodeCalls {
   async #openWatch(
     target: Endpoint | NodeEndpoint,
     open: (calls: AdminCalls) => AsyncIterable<WatchTick>,
-    tried: TriedWays,
+    tried: TriedRoutes,
   ): Promise<OpenWatch> {
-    const { order, pin } = this.#parts;
-    for (const way of this.#waysTo(target, tried)) {
-      order.asked(way.connection);
-      const ticks = open(way.calls)[Symbol.asyncIterator]();
+    const { ranking, pin } = this.#parts;
+    for (const route of this.#routesTo(target, tried)) {
+      ranking.asked(route.connection);
+      const ticks = open(route.calls)[Symbol.asyncIterator]();
       try {
         const first = await ticks.next();
         if (first.done === true) return { first, ticks };
-        if ('node' in target) await pin.admitReply(way.connection.endpoint, first.value.status);
-        order.answered(way.connection);
+        if ('node' in target) await pin.admitReply(route.connection.endpoint, first.value.status);
+        ranking.answered(route.connection);
         return { first, ticks };
       } catch (error) {
         await ticks.return?.();
-        tried.failed(way, error);
+        tried.failed(route, error);
       }
     }
     throw tried.error;
@@ -232,19 +232,22 @@ export class NodeCalls {
    * Yields routes through responsive nodes, then the direct route, then routes through unresponsive
    * nodes.
    */
-  *#waysTo(target: Endpoint | NodeEndpoint, tried: TriedWays): Generator<Way, void, undefined> {
-    const { connections, order, pin, routes } = this.#parts;
+  *#routesTo(
+    target: Endpoint | NodeEndpoint,
+    tried: TriedRoutes,
+  ): Generator<NodeRoute, void, undefined> {
+    const { connections, ranking, pin, routes } = this.#parts;
     const node = this.#nameOf(target);
-    const others = node === undefined ? [] : order.of(routes());
-    const forwarding = others.flatMap((connection): Way | [] => {
+    const others = node === undefined ? [] : ranking.of(routes());
+    const forwarding = others.flatMap((connection): NodeRoute | [] => {
       const calls =
         node === undefined || pin.isStranger(connection.endpoint)
           ? undefined
           : connection.through?.(node);
       return calls === undefined ? [] : { connection, calls };
     });
-    const silent = forwarding.filter(({ connection }) => order.isSilent(connection));
-    yield* forwarding.filter((way) => !silent.includes(way));
+    const silent = forwarding.filter(({ connection }) => ranking.isSilent(connection));
+    yield* forwarding.filter((route) => !silent.includes(route));
     const direct = connections.to(target);
     if (!tried.lost.has(direct)) yield { connection: direct, calls: direct };
     yield* silent;
@@ -263,7 +266,7 @@ export class NodeCalls {
 }
 
 /** Tracks the failed routes to a node. */
-class TriedWays {
+class TriedRoutes {
   readonly #errors: KvError[] = [];
   /**
    * A forwarding node's failure to reach the target. Preferred because it names the node, not just
@@ -272,10 +275,10 @@ class TriedWays {
   #unreached: KvError | undefined;
   /** Connections that gave no reply. */
   readonly lost = new Set<ClientConnection>();
-  readonly #order: AnswerOrder;
+  readonly #ranking: NodeRanking;
 
-  constructor(order: AnswerOrder) {
-    this.#order = order;
+  constructor(ranking: NodeRanking) {
+    this.#ranking = ranking;
   }
 
   /** Whether another node has answered that it cannot reach the target. */
@@ -292,18 +295,18 @@ class TriedWays {
    * Records a failed route.
    * @throws the error if it came from the target, or if the target may have executed the call
    */
-  failed({ connection, calls }: Way, error: unknown): void {
+  failed({ connection, calls }: NodeRoute, error: unknown): void {
     if (!(error instanceof KvError)) throw error;
-    const isAnswered = error instanceof NotForwarded ? error.isSound : calls !== connection;
-    if (isAnswered) {
-      this.#order.answered(connection);
+    const hasReplied = error instanceof NotForwarded ? error.isSound : calls !== connection;
+    if (hasReplied) {
+      this.#ranking.answered(connection);
     } else {
-      this.#order.failed(connection, error);
+      this.#ranking.failed(connection, error);
       this.lost.add(connection);
     }
     if (!(error instanceof NotForwarded)) {
       if (error.code !== 'KV_UNREACHABLE') throw error;
-      if (isAnswered) this.#unreached ??= error;
+      if (hasReplied) this.#unreached ??= error;
     }
     this.#errors.push(error);
   }

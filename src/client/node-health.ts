@@ -6,13 +6,13 @@ import { LIMITS } from '../core/limits.js';
  */
 export class NodeHealth {
   /** When the node last replied. */
-  #heardMs = Number.NEGATIVE_INFINITY;
+  #lastReplyMs = Number.NEGATIVE_INFINITY;
   #stalledSinceMs = Infinity;
   #catchesUpUntilMs = Number.NEGATIVE_INFINITY;
-  #restsUntilMs = Number.NEGATIVE_INFINITY;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   get heardMs(): number {
-    return this.#heardMs;
+    return this.#lastReplyMs;
   }
 
   /** When the current stall began, or Infinity. Only a reply ends a stall; a timeout does not. */
@@ -26,7 +26,7 @@ export class NodeHealth {
 
   /** Records a reply, which may be an error or answer a probe. */
   heard(nowMs: number): void {
-    this.#heardMs = nowMs;
+    this.#lastReplyMs = nowMs;
     if (!this.isStalled) return;
     // A node that wakes up first works through what has queued for it.
     this.#catchesUpUntilMs = Math.max(
@@ -38,7 +38,8 @@ export class NodeHealth {
 
   /** Records that the node has owed a reply since `sinceMs`, unless it has replied since then. */
   stalled(sinceMs: number): void {
-    if (sinceMs >= this.#heardMs) this.#stalledSinceMs = Math.min(this.#stalledSinceMs, sinceMs);
+    if (sinceMs >= this.#lastReplyMs)
+      this.#stalledSinceMs = Math.min(this.#stalledSinceMs, sinceMs);
   }
 
   /**
@@ -46,12 +47,12 @@ export class NodeHealth {
    * failed.
    */
   declined(nowMs: number): void {
-    this.#restsUntilMs = nowMs + LIMITS.notReadyRestMs;
+    this.#pausedUntilMs = nowMs + LIMITS.notReadyRestMs;
   }
 
   /** True during the backoff that follows `declined`. */
   rests(nowMs: number): boolean {
-    return nowMs < this.#restsUntilMs;
+    return nowMs < this.#pausedUntilMs;
   }
 
   /** True unless the node rests, or is still catching up after a stall. */

@@ -9,8 +9,8 @@ import { formatSize } from '../stdx/size.js';
 const OPERATION_BYTES = 8 * 1024;
 /** Initial, minimum and maximum window size: 64, 8 and 1024 small operations. */
 const FIRST_BYTES = 64 * OPERATION_BYTES;
-const LEAST_BYTES = 8 * OPERATION_BYTES;
-const MOST_BYTES = 1024 * OPERATION_BYTES;
+const MIN_BYTES = 8 * OPERATION_BYTES;
+const MAX_BYTES = 1024 * OPERATION_BYTES;
 /**
  * Fractions of the timeout. The window grows when latency is below QUICK and shrinks when it is
  * above SLOW.
@@ -21,7 +21,7 @@ const SLOW = 1 / 2;
  * Rate at which the reply size estimate decays towards smaller replies. A larger reply raises it
  * immediately.
  */
-const ANSWER_DECAY = 1 / 64;
+const REPLY_SIZE_DECAY = 1 / 64;
 
 /** An operation as the window sees it. */
 export interface Sendable {
@@ -75,16 +75,16 @@ const QUEUE: QueueBounds = {
  */
 export class OperationWindow {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #most: QueueBounds;
+  readonly #limits: QueueBounds;
   readonly #queue = new FifoQueue<WindowPlace>();
   #queuedBytes = 0;
   #limitBytes = FIRST_BYTES;
   #usedBytes = 0;
   /** Estimated size of the values that reads return. */
-  #answerBytes = 0;
+  #replyBytes = 0;
   #shrunkMs = Number.NEGATIVE_INFINITY;
   /** When any node last replied. */
-  #heardMs: number | undefined;
+  #lastReplyMs: number | undefined;
   /** Send time of the oldest operation that got no reply. Any reply clears it. */
   #silentSinceMs: number | undefined;
   #advancing = false;
@@ -92,7 +92,7 @@ export class OperationWindow {
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, queue: QueueBounds = QUEUE) {
     this.#clock = clock;
-    this.#most = queue;
+    this.#limits = queue;
   }
 
   /**
@@ -102,8 +102,8 @@ export class OperationWindow {
    */
   enter(place: WindowPlace): void {
     const isFull =
-      this.#queue.size >= this.#most.operations ||
-      (this.#queuedBytes > 0 && this.#queuedBytes + place.requestBytes > this.#most.bytes);
+      this.#queue.size >= this.#limits.operations ||
+      (this.#queuedBytes > 0 && this.#queuedBytes + place.requestBytes > this.#limits.bytes);
     if (isFull) {
       place.operation?.refuse(this.#queueFull());
       return;
@@ -132,17 +132,17 @@ export class OperationWindow {
   }
 
   /** True once any node has replied to this client. */
-  get hasHeard(): boolean {
-    return this.#heardMs !== undefined;
+  get hasReply(): boolean {
+    return this.#lastReplyMs !== undefined;
   }
 
   /** Records a reply. `valueBytes` is the size of the returned value, if any. */
-  heard(valueBytes: number | undefined): void {
-    this.#heardMs = this.#clock.monotonicMs();
+  recordReply(valueBytes: number | undefined): void {
+    this.#lastReplyMs = this.#clock.monotonicMs();
     this.#silentSinceMs = undefined;
     if (valueBytes === undefined) return;
-    const smaller = this.#answerBytes + (valueBytes - this.#answerBytes) * ANSWER_DECAY;
-    this.#answerBytes = Math.max(valueBytes, smaller);
+    const smaller = this.#replyBytes + (valueBytes - this.#replyBytes) * REPLY_SIZE_DECAY;
+    this.#replyBytes = Math.max(valueBytes, smaller);
   }
 
   /** Records that an overloaded node rejected the operation. */
@@ -189,7 +189,7 @@ export class OperationWindow {
   }
 
   #costOf({ requestBytes, awaitsValue }: WindowPlace): number {
-    return OPERATION_BYTES + requestBytes + (awaitsValue ? this.#answerBytes : 0);
+    return OPERATION_BYTES + requestBytes + (awaitsValue ? this.#replyBytes : 0);
   }
 
   #adapt(place: WindowPlace): void {
@@ -199,18 +199,18 @@ export class OperationWindow {
       this.#shrink(place);
       // A paused client does not imply an unresponsive cluster. Only an operation that got no reply
       // counts.
-      if ((this.#heardMs ?? -Infinity) < place.sinceMs) this.#silentSinceMs ??= place.sinceMs;
+      if ((this.#lastReplyMs ?? -Infinity) < place.sinceMs) this.#silentSinceMs ??= place.sinceMs;
     }
     // Grow only under demand: an underused window is no evidence that a larger one would work.
     else if (tookMs < timeMs * QUICK && this.#queue.size > 0)
-      this.#limitBytes = Math.min(MOST_BYTES, this.#limitBytes + place.costBytes);
+      this.#limitBytes = Math.min(MAX_BYTES, this.#limitBytes + place.costBytes);
   }
 
   /** Halves the window, once per group of operations that were in flight together. */
   #shrink(place: WindowPlace): void {
     if (place.sinceMs < this.#shrunkMs) return;
     this.#shrunkMs = this.#clock.monotonicMs();
-    this.#limitBytes = Math.max(LEAST_BYTES, this.#limitBytes / 2);
+    this.#limitBytes = Math.max(MIN_BYTES, this.#limitBytes / 2);
   }
 
   #queueFull(): KvError {

@@ -22,7 +22,7 @@ import { clientClosed } from './open-calls.js';
 import { WindowPlace, type OperationWindow, type Sendable } from './operation-window.js';
 import type { Persistence } from './persistence.js';
 import { mayHedge } from './policies/hedge-policy.js';
-import { decideRetry, type Patience } from './policies/retry-policy.js';
+import { decideRetry, type BackoffPolicy } from './policies/retry-policy.js';
 import {
   allRoutes,
   firstRoute,
@@ -80,7 +80,7 @@ const FINAL: ReadonlySet<string> = new Set([
 
 const DELAY_MS = 25;
 /** Backoff while waiting for the retry budget. */
-const UNTIL_ALLOWED: Patience = { atOnce: 0, mostMs: 400 };
+const UNTIL_ALLOWED: BackoffPolicy = { atOnce: 0, maxMs: 400 };
 /** Maximum attempts per operation that may have cost a node work, regardless of the time left. */
 const ATTEMPTS_MAX = 16;
 
@@ -213,11 +213,11 @@ class Operation implements Sendable, AttemptOwner {
 
   /** Reports `not_applied` only when that is certain. */
   #cancel(signal: AbortSignal): void {
-    const isUnderWay = this.#inFlight > 0 && isWrite(this.#request);
+    const isInFlight = this.#inFlight > 0 && isWrite(this.#request);
     const error = new KvError('KV_CANCELLED', 'the operation was cancelled', {
       cause: signal.reason,
       outcome:
-        isUnderWay || this.#unknown !== undefined || this.#leftBehind !== undefined
+        isInFlight || this.#unknown !== undefined || this.#leftBehind !== undefined
           ? 'unknown'
           : 'not_applied',
     });
@@ -257,14 +257,14 @@ class Operation implements Sendable, AttemptOwner {
     const { clock, stalls, window } = this.#context;
     const leftMs = this.#deadlineMs - sentMs;
     // Do not let one unresponsive node use the whole timeout when another could still reply.
-    const mostMs = connection.endsSilence === true ? leftMs : Math.min(leftMs, LIMITS.requestMs);
+    const maxMs = connection.endsSilence === true ? leftMs : Math.min(leftMs, LIMITS.requestMs);
     this.#inFlight += 1;
-    connection.operate(request, Math.max(1, mostMs), (result) => {
+    connection.operate(request, Math.max(1, maxMs), (result) => {
       const nowMs = clock.monotonicMs();
       stalls.ended(attempt);
-      if (isAnswer(result)) {
+      if (isResponsive(result)) {
         health.heard(nowMs);
-        window.heard(result instanceof KvError ? undefined : resultValueBytes(result));
+        window.recordReply(result instanceof KvError ? undefined : resultValueBytes(result));
       } else {
         health.stalled(sentMs);
       }
@@ -382,7 +382,7 @@ class Operation implements Sendable, AttemptOwner {
       this.#giveUp(error);
     } else if (decision.kind === 'wait') {
       this.#attempts -= 1;
-      this.#after(decision.patience, error, () => {
+      this.#after(decision.backoff, error, () => {
         this.#attempt();
       });
     } else {
@@ -403,10 +403,10 @@ class Operation implements Sendable, AttemptOwner {
   }
 
   /** Continues after a backoff, or gives up immediately if the backoff would pass the deadline. */
-  #after({ atOnce, mostMs }: Patience, error: KvError, goOn: () => void): void {
+  #after({ atOnce, maxMs }: BackoffPolicy, error: KvError, goOn: () => void): void {
     const { clock, random } = this.#context;
     this.#waits += 1;
-    const boundMs = Math.min(mostMs, DELAY_MS * 2 ** Math.min(this.#waits, 6));
+    const boundMs = Math.min(maxMs, DELAY_MS * 2 ** Math.min(this.#waits, 6));
     const delayMs = this.#waits > atOnce ? boundMs / 2 + (boundMs / 2) * random.nextFloat() : 0;
     if (clock.monotonicMs() + delayMs >= this.#deadlineMs) this.#giveUp(error);
     else if (delayMs === 0) goOn();
@@ -426,7 +426,7 @@ class Operation implements Sendable, AttemptOwner {
   #nobodyThere(error: KvError): boolean {
     if (error.code !== 'KV_UNREACHABLE' || this.#unknown !== undefined) return false;
     const { window, persistence } = this.#context;
-    if (window.hasHeard) return false;
+    if (window.hasReply) return false;
     const routes = allRoutes(this.#call.request, this.#context.sources);
     if (routes.every((route) => this.#unreached?.get(route) instanceof HandshakeError)) return true;
     const broken = routes.every((connection) => connection.state() === 'broken');
@@ -434,8 +434,8 @@ class Operation implements Sendable, AttemptOwner {
     return ![...(this.#unreached?.values() ?? [])].some((one) => persistence.mayPass(one));
   }
 
-  #giveIn(answer: KvError, why: string): KvError {
-    const { message, replicas, hints, supersededBy } = answer;
+  #giveIn(response: KvError, why: string): KvError {
+    const { message, replicas, hints, supersededBy } = response;
     const unknown = this.#unknown !== undefined || this.#leftBehind !== undefined;
     return new KvError(
       unknown ? 'KV_WRITE_TIMEOUT' : 'KV_SUPERSEDED',
@@ -445,7 +445,7 @@ class Operation implements Sendable, AttemptOwner {
         replicas,
         hints,
         supersededBy,
-        cause: answer,
+        cause: response,
       },
     );
   }
@@ -494,7 +494,7 @@ function stamped(request: WriteRequest, version: Version): WriteRequest {
  * Whether the result shows a responsive node. Even a timeout reported by the node does not count: a
  * node that slow should not be tried first.
  */
-function isAnswer(result: ClientResult | KvError): boolean {
+function isResponsive(result: ClientResult | KvError): boolean {
   if (!(result instanceof KvError)) return true;
   if (result instanceof QueueFull) return false;
   const { code } = result;

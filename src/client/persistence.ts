@@ -6,7 +6,7 @@ import { Backoff } from '../stdx/backoff.js';
 import type { ClientOptions } from './options.js';
 
 /** A round with less time than this could not finish. */
-const LEAST_ROUND_MS = 50;
+const MIN_ROUND_MS = 50;
 
 /** Keeps a call trying until its timeout while no node serves it, unless waiting cannot help. */
 export class Persistence {
@@ -53,7 +53,7 @@ export class Persistence {
       } catch (error) {
         if (!(error instanceof KvError) || !this.mayPass(error) || isFinal?.() === true)
           throw error;
-        const spareMs = deadlineMs - clock.monotonicMs() - LEAST_ROUND_MS;
+        const spareMs = deadlineMs - clock.monotonicMs() - MIN_ROUND_MS;
         // A round that the deadline cut short says less than the one before it.
         if (spareMs <= 0) throw last ?? error;
         last = error;

@@ -2,7 +2,7 @@ import type { RepairCall, RepairScope } from '../core/repair/repair-views.js';
 import { bytesOf, type BytesLike } from './arguments.js';
 
 /** A repair request as callers pass it: the scope's key may be a string. */
-export type RepairOrder =
+export type RepairInput =
   | RepairCall
   | {
       readonly action: 'plan' | 'start';
@@ -10,8 +10,8 @@ export type RepairOrder =
     };
 
 /** Converts the scope's key to bytes. @throws TypeError for an unsupported key type */
-export function repairCall(order: RepairOrder): RepairCall {
-  if (!('scope' in order) || order.scope.key === undefined) return order as RepairCall;
-  const scope = { ...order.scope, key: bytesOf('scope.key', order.scope.key) };
-  return { ...order, scope };
+export function repairCall(input: RepairInput): RepairCall {
+  if (!('scope' in input) || input.scope.key === undefined) return input as RepairCall;
+  const scope = { ...input.scope, key: bytesOf('scope.key', input.scope.key) };
+  return { ...input, scope };
 }

@@ -12,7 +12,7 @@ export interface RingCopyParts {
   /** The client's data centre. Defaults to that of the first endpoint to reply. */
   readonly dc: string | undefined;
   /** Tries each node in turn until one replies. @throws KvError */
-  readonly ask: () => Promise<Told>;
+  readonly fetch: () => Promise<NodeRingView>;
   readonly persistence: Persistence;
   /** All candidate connections. */
   readonly connections: () => readonly ClientConnection[];
@@ -21,7 +21,7 @@ export interface RingCopyParts {
 }
 
 /** The ring as one node sees it. */
-export interface Told {
+export interface NodeRingView {
   readonly by: AdminCalls;
   readonly view: DescribeView;
 }
@@ -31,7 +31,7 @@ const FRESH_MS = 10_000;
 /** Minimum interval between refreshes triggered by failures. */
 const RETRY_MS = 500;
 /** Number of other nodes queried to confirm a suspect view. The choice rotates. */
-const SECOND_OPINIONS = 3;
+const CONFIRMING_NODES = 3;
 
 /**
  * The client's cached view of the ring and node liveness. It never moves to an older epoch. A
@@ -47,9 +47,9 @@ export class RingCopy {
   readonly #dcs = new WeakMap<AdminCalls, string>();
   #dc: string | undefined;
   #map: TokenMap | undefined;
-  #askedMs = Number.NEGATIVE_INFINITY;
-  #asking: Promise<void> = Promise.resolve();
-  #doubts = 0;
+  #fetchedMs = Number.NEGATIVE_INFINITY;
+  #fetching: Promise<void> = Promise.resolve();
+  #confirmations = 0;
 
   constructor(parts: RingCopyParts) {
     this.#parts = parts;
@@ -89,12 +89,12 @@ export class RingCopy {
   async #fetched(timeoutMs: number): Promise<void> {
     if (this.#map !== undefined) return;
     this.renew();
-    const asking = this.#asking;
+    const fetching = this.#fetching;
     await new Promise<void>((resolve, reject) => {
       const timer = this.#parts.clock.after(timeoutMs, () => {
         reject(new KvError('KV_UNREACHABLE', 'timed out fetching the ring'));
       });
-      void asking.then(resolve, reject).finally(() => {
+      void fetching.then(resolve, reject).finally(() => {
         timer.cancel();
       });
     });
@@ -102,23 +102,23 @@ export class RingCopy {
 
   #refresh(freshMs: number): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    if (nowMs - this.#askedMs < freshMs) return;
-    this.#askedMs = nowMs;
-    this.#asking = this.#look();
-    this.#asking.catch(() => {
+    if (nowMs - this.#fetchedMs < freshMs) return;
+    this.#fetchedMs = nowMs;
+    this.#fetching = this.#fetch();
+    this.#fetching.catch(() => {
       // The refresh failed. Operations continue with the cached ring and report their own errors.
-      this.#askedMs = nowMs - freshMs + RETRY_MS;
+      this.#fetchedMs = nowMs - freshMs + RETRY_MS;
     });
   }
 
-  async #look(): Promise<void> {
-    const first = await this.#parts.ask();
+  async #fetch(): Promise<void> {
+    const first = await this.#parts.fetch();
     this.#place(first);
-    const told = this.#isDoubtful(first.view)
+    const chosen = this.#isSuspect(first.view)
       ? [first, ...(await this.#others(first.by))]
       : [first];
     // Compare epochs after the await: a concurrent refresh may have installed a newer one.
-    const views = told
+    const views = chosen
       .map(({ view }) => view)
       .filter((view) => view.clusterId === first.view.clusterId && !this.#isOlder(view));
     const [best] = views.toSorted((a, b) => livingIn(b) - livingIn(a) || b.epoch - a.epoch);
@@ -128,7 +128,7 @@ export class RingCopy {
     this.#parts.taken(this.#map);
   }
 
-  #isDoubtful(view: DescribeView): boolean {
+  #isSuspect(view: DescribeView): boolean {
     return this.#isOlder(view) || livingIn(view) * 2 <= membersOf(view).length;
   }
 
@@ -137,24 +137,24 @@ export class RingCopy {
   }
 
   /** Fetches the views of other nodes, including nodes reported as down. */
-  async #others(first: AdminCalls): Promise<readonly Told[]> {
+  async #others(first: AdminCalls): Promise<readonly NodeRingView[]> {
     const others = this.#parts.connections().filter((connection) => connection !== first);
-    const from = (this.#doubts++ * SECOND_OPINIONS) % Math.max(1, others.length);
-    const asked = [...others.slice(from), ...others.slice(0, from)].slice(0, SECOND_OPINIONS);
-    const told = await Promise.all(
-      asked.map((by) =>
-        by.describe(LIMITS.silentNodeAskMs).then(
-          (view): readonly Told[] => [{ by, view }],
+    const from = (this.#confirmations++ * CONFIRMING_NODES) % Math.max(1, others.length);
+    const queried = [...others.slice(from), ...others.slice(0, from)].slice(0, CONFIRMING_NODES);
+    const confirming = await Promise.all(
+      queried.map((by) =>
+        by.describe(LIMITS.silentNodeProbeMs).then(
+          (view): readonly NodeRingView[] => [{ by, view }],
           // Ignore nodes that do not reply.
           () => [],
         ),
       ),
     );
-    for (const one of told.flat()) this.#place(one);
-    return told.flat();
+    for (const one of confirming.flat()) this.#place(one);
+    return confirming.flat();
   }
 
-  #place({ by, view }: Told): void {
+  #place({ by, view }: NodeRingView): void {
     const dc = view.nodes.find(({ nodeId }) => nodeId === view.nodeId)?.dc;
     if (dc === undefined) return;
     this.#dcs.set(by, dc);

@@ -6,7 +6,7 @@ import { pause } from '../env/pause.js';
 import { formatAddress } from '../stdx/address.js';
 import { Backoff } from '../stdx/backoff.js';
 import { onAbort } from '../stdx/on-abort.js';
-import type { AnswerOrder } from './answer-order.js';
+import type { NodeRanking } from './answer-order.js';
 import type { ClusterPin } from './cluster-pin.js';
 import { mergeErrors } from './merge-errors.js';
 import type { ClientOptions, ReadOptions } from './options.js';
@@ -21,7 +21,7 @@ export interface PageSource {
   readonly sources: RouteSources;
   readonly ring: RingCopy;
   readonly pin: ClusterPin;
-  readonly order: AnswerOrder;
+  readonly order: NodeRanking;
   readonly persistence: Persistence;
   /** Orders the client's later writes after a version that it has read. */
   readonly observe: (version: Version) => void;
@@ -125,8 +125,8 @@ async function attempt(
   order.asked(node);
   try {
     const page = await node.scan(request, ms);
-    const stranger = pin.admit(formatAddress(node.endpoint), page.clusterId);
-    if (stranger !== undefined) return stranger;
+    const foreign = pin.admit(formatAddress(node.endpoint), page.clusterId);
+    if (foreign !== undefined) return foreign;
     order.answered(node);
     for (const { version } of page.entries) observe(version);
     return page;

@@ -40,8 +40,7 @@ export interface ScanPage {
   readonly progress: number;
 }
 
-const atLeast = (least: number, given: unknown): boolean =>
-  typeof given === 'number' && given >= least;
+const atLeast = (min: number, given: unknown): boolean => typeof given === 'number' && given >= min;
 const isWhole = (given: unknown): boolean => Number.isInteger(given) || given === Infinity;
 const AGE = check('a number of milliseconds, 0 or more', (given) => atLeast(0, given));
 const U32_MAX = 0xffff_ffff;

@@ -32,7 +32,7 @@ export class TokenMap {
   readonly #ring: Ring | undefined;
   readonly #copies: ReadonlyMap<string, Readonly<Record<string, number>>>;
   /** Replica counts for namespaces that this map does not know. */
-  readonly #usualCopies: Readonly<Record<string, number>>;
+  readonly #defaultCopies: Readonly<Record<string, number>>;
   readonly #placements: Map<string, Placement>;
   /**
    * Nodes by replica set. Keyed by identity, because a placement returns the same array each time.
@@ -57,7 +57,7 @@ export class TokenMap {
     this.onlyDc = others.length === 0 ? dc : undefined;
     if (before?.epoch === view.epoch && before.#clusterId === view.clusterId) {
       this.#copies = before.#copies;
-      this.#usualCopies = before.#usualCopies;
+      this.#defaultCopies = before.#defaultCopies;
       this.#ring = before.#ring;
       this.#placements = before.#placements;
       return;
@@ -65,7 +65,9 @@ export class TokenMap {
     const owners = serving.filter((node) => node.tokens.length > 0);
     this.#placements = new Map();
     this.#copies = new Map(view.namespaces.map(({ name, copies }) => [name, copies]));
-    this.#usualCopies = Object.fromEntries(owners.map((node) => [node.dc, view.replicationFactor]));
+    this.#defaultCopies = Object.fromEntries(
+      owners.map((node) => [node.dc, view.replicationFactor]),
+    );
     if (owners.length > 0) this.#ring = Ring.of(owners, [before && before.#ring]);
   }
 
@@ -106,7 +108,7 @@ export class TokenMap {
     const name = copies === undefined ? '' : namespace;
     let placement = this.#placements.get(name);
     if (placement === undefined) {
-      placement = Placement.of(this.#ring, copies ?? this.#usualCopies);
+      placement = Placement.of(this.#ring, copies ?? this.#defaultCopies);
       this.#placements.set(name, placement);
     }
     return placement;

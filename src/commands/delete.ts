@@ -79,7 +79,7 @@ With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from
         each.length === 1 ? each[0]!.result : { items: each.flatMap((one) => one.result.items) },
       each,
       warnings: writeWarnings(items.map(({ result }) => result)),
-      text: (look) => (flags.quiet ? '' : renderWritten('deleted', items, look)),
+      text: (renderOptions) => (flags.quiet ? '' : renderWritten('deleted', items, renderOptions)),
     });
   }
 }

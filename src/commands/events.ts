@@ -13,13 +13,13 @@ import {
 } from '../cli/cluster/event-feed.js';
 import { MissingNodes } from '../cli/cluster/missing-nodes.js';
 import { EventLines, type EventLine } from '../cli/cluster/render-events.js';
-import { askEach, type NodeAnswers } from '../cli/each-node.js';
+import { queryEach, type NodeResponses } from '../cli/each-node.js';
 import { durationFlag } from '../cli/flags.js';
 import { missingWarnings } from '../cli/output/envelope.js';
 import { adviceLines, document } from '../cli/output/lines.js';
 import { cleanText } from '../cli/output/show-key.js';
 import { repeatPoll } from '../cli/poll.js';
-import { RoamingClient } from '../cli/roaming-client.js';
+import { FailoverClient } from '../cli/roaming-client.js';
 import { AuditFeed, type AuditPoll } from '../cli/security/audit-feed.js';
 import { AUDIT_FLAGS, auditFilter } from '../cli/security/audit-flags.js';
 import { auditLine } from '../cli/security/render-audit.js';
@@ -106,24 +106,25 @@ The command reads at most a million events in all, so --limit 0 may show only ea
         hints: ['-o ndjson'],
       });
     const audited = auditFilter(flags, filter.sinceMs);
-    const client = new RoamingClient(this.endpoints(), (endpoints) =>
+    const client = new FailoverClient(this.endpoints(), (endpoints) =>
       this.connect(flags, endpoints),
     );
     try {
       if (audited !== undefined) {
         const feed = new AuditFeed({ filter: audited, node, limit });
-        const poll = (): Promise<AuditPoll> => client.ask((one, status) => feed.poll(one, status));
+        const poll = (): Promise<AuditPoll> =>
+          client.query((one, status) => feed.poll(one, status));
         if (flags.follow) await this.#followAudit(poll, flags.interval);
         else await this.#showAudit(await untilInterrupted(poll), audited.data);
         return;
       }
       const found = await untilInterrupted(() =>
-        look(client, node, (_, nodes) => ({
+        fetchEvents(client, node, (_, nodes) => ({
           limit: LIMITS.events,
           selection: firstSelection(filter, { limit, nodes }),
         })),
       );
-      const all = found.answers.flatMap(({ events }) => events);
+      const all = found.responses.flatMap(({ events }) => events);
       const shown = chosenEvents(all, filter).slice(limit === 0 ? 0 : -limit);
       if (!flags.follow) {
         await this.#show(found, shown);
@@ -132,16 +133,16 @@ The command reads at most a million events in all, so --limit 0 may show only ea
       const missing = new MissingNodes();
       for (const line of missing.take(found.missing, [])) await this.note(line);
       const feed = new EventFeed(nowMs);
-      for (const { node: name, events } of found.answers) feed.take(name, events);
-      const lines = new EventLines(this.look);
-      await this.#tell(shown, (event) => event, lines);
+      for (const { node: name, events } of found.responses) feed.take(name, events);
+      const lines = new EventLines(this.renderOptions);
+      await this.#print(shown, (event) => event, lines);
       await this.#follow(client, flags, { feed, missing, lines, filter });
     } finally {
       client.close();
     }
   }
 
-  async #show(found: NodeAnswers<NodeEvents>, events: readonly EventView[]): Promise<void> {
+  async #show(found: NodeResponses<NodeEvents>, events: readonly EventView[]): Promise<void> {
     const { cluster, viewedFrom } = found.status;
     await this.print({
       cluster,
@@ -155,7 +156,7 @@ The command reads at most a million events in all, so --limit 0 may show only ea
   }
 
   async #follow(
-    client: RoamingClient,
+    client: FailoverClient,
     flags: ConnectionFlags & {
       readonly node: string | undefined;
       readonly interval: number | undefined;
@@ -168,17 +169,17 @@ The command reads at most a million events in all, so --limit 0 may show only ea
     },
   ): Promise<void> {
     await this.#repeat(flags.interval, async () => {
-      const { answers, missing } = await look(client, flags.node, (name) => ({
+      const { responses, missing } = await fetchEvents(client, flags.node, (name) => ({
         limit: AT_ONCE,
         selection: { limit: AT_ONCE, sinceMs: on.feed.lastMs(name), severities: [], kinds: [] },
       }));
-      const names = answers.map(({ node }) => node);
+      const names = responses.map(({ node }) => node);
       for (const line of on.missing.take(missing, names)) await this.note(line);
-      const fresh = answers.map(({ node, events }) => ({ node, ...on.feed.take(node, events) }));
+      const fresh = responses.map(({ node, events }) => ({ node, ...on.feed.take(node, events) }));
       for (const { node, missed } of fresh)
         if (missed > 0) await this.note(`missed ${missed} events from ${node}`);
       const events = fresh.flatMap((one) => one.events);
-      await this.#tell(chosenEvents(events, on.filter), (event) => event, on.lines);
+      await this.#print(chosenEvents(events, on.filter), (event) => event, on.lines);
     });
   }
 
@@ -206,12 +207,12 @@ The command reads at most a million events in all, so --limit 0 may show only ea
     intervalMs: number | undefined,
   ): Promise<void> {
     const silent = new MissingNodes();
-    const lines = new EventLines(this.look);
+    const lines = new EventLines(this.renderOptions);
     const step = async (): Promise<void> => {
-      const { records, missing, answered, warnings } = await poll();
-      const notes = [...silent.take(missing, answered), ...warnings.map(({ message }) => message)];
+      const { records, missing, responded, warnings } = await poll();
+      const notes = [...silent.take(missing, responded), ...warnings.map(({ message }) => message)];
       for (const note of notes) await this.note(cleanText(note));
-      await this.#tell(records, auditLine, lines);
+      await this.#print(records, auditLine, lines);
     };
     await untilInterrupted(step);
     await this.#repeat(intervalMs, step);
@@ -226,7 +227,7 @@ The command reads at most a million events in all, so --limit 0 may show only ea
     );
   }
 
-  async #tell<T>(
+  async #print<T>(
     items: readonly T[],
     lineOf: (item: T) => EventLine,
     lines: EventLines,
@@ -239,15 +240,15 @@ The command reads at most a million events in all, so --limit 0 may show only ea
   }
 }
 
-/** Fetches the latest events from one node or all. @throws KvError as `askNodes` */
-async function look(
-  roaming: RoamingClient,
+/** Fetches the latest events from one node or all. @throws KvError as `queryNodes` */
+async function fetchEvents(
+  failover: FailoverClient,
   name: string | undefined,
   queryFor: (node: string, nodes: number) => EventsQuery,
-): Promise<NodeAnswers<NodeEvents>> {
-  return await roaming.ask(async (client: KvClient, status: StatusView) => ({
+): Promise<NodeResponses<NodeEvents>> {
+  return await failover.query(async (client: KvClient, status: StatusView) => ({
     status,
-    ...(await askEach({ among: status.nodes, name }, async ({ name: node, endpoint }) => ({
+    ...(await queryEach({ among: status.nodes, name }, async ({ name: node, endpoint }) => ({
       node,
       events: await client.askNode(endpoint, (one, ms) =>
         one.events(queryFor(node, name === undefined ? status.nodes.length : 1), ms),

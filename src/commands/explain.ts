@@ -24,16 +24,16 @@ export default class Explain extends BaseCommand {
     const { args } = await this.parse(Explain);
     if (args.code === undefined) {
       const codes = allCodes();
-      await this.print({ result: { codes }, text: (look) => renderCodes(codes, look) });
+      await this.print({ result: { codes }, text: (options) => renderCodes(codes, options) });
       return;
     }
     const row = explained(args.code);
     await this.print({
       result: row,
-      text: (look) =>
+      text: (options) =>
         row.kind === 'error'
-          ? renderErrorRow(row.code, row, look)
-          : renderAlertRow(row.code, row, look),
+          ? renderErrorRow(row.code, row, options)
+          : renderAlertRow(row.code, row, options),
     });
   }
 }

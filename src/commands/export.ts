@@ -63,7 +63,7 @@ The file appears only when it is complete. An export is not a snapshot: it may o
     // The data, or the next command in a pipe, may be drawing on the same terminal.
     const screen = this.quiet || file === undefined ? {} : process.stderr;
     const live = new LiveText(screen, (text) => this.output.note(text));
-    const line = new ProgressLine(live, 'key', this.noteLook.width);
+    const line = new ProgressLine(live, 'key', this.noteOptions.width);
     const beganMs = performance.now();
     let keysDone = 0;
     const progress = (count: number, share: number): Promise<void> => {

@@ -81,7 +81,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     );
     const missing = items.filter(({ result }) => !result.found);
     if (!this.wantsJson)
-      for (const { key } of missing) await this.note(`${showKey(key, this.noteLook)} not found`);
+      for (const { key } of missing) await this.note(`${showKey(key, this.noteOptions)} not found`);
     const divided = items.filter(({ result }) => result.values.length > 1);
     await this.#reportSiblings(
       divided,
@@ -97,7 +97,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     await this.print({
       result: { items: documents },
       each: documents.map((item) => ({ result: { items: [item] } })),
-      text: (look) => {
+      text: (renderOptions) => {
         if (items.length > 1) {
           const values = items.flatMap(({ key, result }) =>
             result.values.map((one) => ({ key, result: one })),
@@ -105,12 +105,12 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
           return frameValues(values, { ...form, encoding });
         }
         if (divided.length === 0) return printableValue(items[0]!, form);
-        return document(siblingLines(items[0]!.result, flags.hex, look));
+        return document(siblingLines(items[0]!.result, flags.hex, renderOptions));
       },
       exit: divided.length > 0 ? EXIT.siblings : missing.length > 0 ? EXIT.notFound : undefined,
     });
     if (divided.length > 0 && !this.wantsJson)
-      await this.note(adviceLines(['kv help siblings resolve'], this.noteLook).join('\n'));
+      await this.note(adviceLines(['kv help siblings resolve'], this.noteOptions).join('\n'));
   }
 
   /** Names the keys with several siblings. @throws KvError KV_SIBLINGS if one value is required */

@@ -105,7 +105,7 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
           code: 'KV_INPUT_AMBIGUOUS',
           message,
         })),
-        text: (look) => (isSilent ? '' : renderImport(report, look)),
+        text: (options) => (isSilent ? '' : renderImport(report, options)),
         exit: report.rejected > 0 ? EXIT.rejected : undefined,
       });
     } finally {
@@ -115,7 +115,7 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
 
   async #write(source: ImportSource, flags: ImportFlags): Promise<ImportReport> {
     const live = new LiveText(this.quiet ? {} : process.stderr, (text) => this.output.note(text));
-    const line = new ProgressLine(live, 'row', this.noteLook.width);
+    const line = new ProgressLine(live, 'row', this.noteOptions.width);
     return await settleFirst<ImportReport>(
       (use) => this.withClient(flags, use),
       (client, signal) =>

@@ -117,7 +117,7 @@ With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}
         ...this.idFacts(result),
       },
       warnings: writeWarnings([result]),
-      text: (look) => (flags.quiet ? '' : renderWritten('written', items, look)),
+      text: (renderOptions) => (flags.quiet ? '' : renderWritten('written', items, renderOptions)),
     });
   }
 }

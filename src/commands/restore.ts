@@ -11,7 +11,7 @@ import { parseMoment } from '../cli/restore/moment.js';
 import { renderRestore, type RestoreResult } from '../cli/restore/render-restore.js';
 import { RestoreJobs } from '../cli/restore/restore-jobs.js';
 import { RestoreProgress } from '../cli/restore/restore-progress.js';
-import { RestoreRun, type RestoreOrder } from '../cli/restore/restore-run.js';
+import { RestoreRun, type RestoreOptions } from '../cli/restore/restore-run.js';
 import { shareOf } from '../cli/restore/share-flags.js';
 import type { KvClient } from '../client/client.js';
 import { systemEnv } from '../client/grpc/system-env.js';
@@ -141,24 +141,24 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
 
   async #restore(
     clients: readonly KvClient[],
-    order: Omit<RestoreOrder, 'onProgress' | 'onWaiting'> & { readonly jobs: RestoreJobs },
+    options: Omit<RestoreOptions, 'onProgress' | 'onWaiting'> & { readonly jobs: RestoreJobs },
   ): Promise<void> {
-    const { source, dryRun } = order;
+    const { source, dryRun } = options;
     const at = new Date(source.atMs).toISOString();
     const startMs = performance.now();
     const live = new LiveText(this.quiet ? {} : process.stderr, (text) => this.output.note(text));
     const progress = new RestoreProgress({
       live,
-      width: this.noteLook.width,
+      width: this.noteOptions.width,
       note: (text) => this.note(text),
     });
     let run: RestoreRun | undefined;
     const { cluster, files, warnings, ...report } = await untilInterrupted((interrupt) => {
-      const signal = AbortSignal.any([interrupt, order.jobs.signal]);
+      const signal = AbortSignal.any([interrupt, options.jobs.signal]);
       run = new RestoreRun(
         { ...systemEnv(), clients, signal },
         {
-          ...order,
+          ...options,
           onProgress: (step, done, total) => {
             signal.throwIfAborted();
             progress.update(step, done, total);
@@ -187,7 +187,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
       cluster,
       result,
       warnings,
-      text: (look) => (this.quiet ? '' : renderRestore(result, look)),
+      text: (renderOptions) => (this.quiet ? '' : renderRestore(result, renderOptions)),
     });
   }
 }

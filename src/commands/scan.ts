@@ -92,18 +92,21 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
     if (flags.count) await this.output.data(`${printer.count}\n`);
     if (printer.cursor !== undefined) await this.#offerCursor(printer);
     else if (printer.count === 0) await this.note(emptyText(args.prefix, flags));
-    else if (this.look.bounded && !flags.count) await this.note(countOf(printer.count, 'key'));
+    else if (this.renderOptions.bounded && !flags.count)
+      await this.note(countOf(printer.count, 'key'));
   }
 
   #printerFor(flags: ScanFlags): ScanPrinter {
-    const { output, format, look } = this;
+    const { output, format, renderOptions } = this;
     // The reader of a pipe may be writing to the same terminal.
     const hasRoom =
-      flags.count || fstatSync(process.stdout.fd).isFile() || (look.bounded && !this.wantsJson);
+      flags.count ||
+      fstatSync(process.stdout.fd).isFile() ||
+      (renderOptions.bounded && !this.wantsJson);
     return new ScanPrinter({
       output,
       format,
-      look,
+      renderOptions,
       encoding: flags['key-encoding'],
       keysOnly: flags.keys,
       countsOnly: flags.count,

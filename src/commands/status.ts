@@ -20,7 +20,7 @@ import { durationFlag } from '../cli/flags.js';
 import { FILTER_FLAGS, filteredStatus, type NodeFilter } from '../cli/node/node-filter.js';
 import type { Warning } from '../cli/output/envelope.js';
 import { otherClusters, statusFacts } from '../cli/output/results.js';
-import { RoamingClient } from '../cli/roaming-client.js';
+import { FailoverClient } from '../cli/roaming-client.js';
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
@@ -136,7 +136,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
       ...flags,
       timeout: until === undefined ? flags.timeout : Math.min(timeoutMs, LIMITS.clientTotalMs),
     };
-    const client = new RoamingClient(this.endpoints(), (endpoints) =>
+    const client = new FailoverClient(this.endpoints(), (endpoints) =>
       this.connect(connection, endpoints),
     );
     if (until !== undefined) this.unreadExit = EXIT.unread;
@@ -148,7 +148,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
       return await run((signal) =>
         watchStatus(
           {
-            ask: () => client.status({ complete: this.wantsJson }),
+            fetch: () => client.status({ complete: this.wantsJson }),
             intervalMs: flags.interval ?? INTERVAL_MS,
             until,
             nodes: flags.nodes,
@@ -175,7 +175,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     await this.print({
       ...facts,
       warnings: [...alerts, ...otherClusters(view, clusters), ...warnings],
-      text: (look) => place(renderStatus(view, look, { selected, all: this.#selection.all })),
+      text: (options) => place(renderStatus(view, options, { selected, all: this.#selection.all })),
       exit,
     });
   }

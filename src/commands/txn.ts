@@ -69,7 +69,8 @@ Exits with 76 if the outcome is unknown. Repeat the command with the --id that t
         ...this.idFacts(result),
       },
       warnings: writeWarnings([result]),
-      text: (look) => (flags.quiet ? '' : renderTransaction(writes, result, look)),
+      text: (renderOptions) =>
+        flags.quiet ? '' : renderTransaction(writes, result, renderOptions),
     });
   }
 }

@@ -14,13 +14,13 @@ export default class Whoami extends UserCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Whoami);
-    const view = await this.askUsers(flags, (users, ms) => users.whoAmI(ms));
+    const view = await this.callUsers(flags, (users, ms) => users.whoAmI(ms));
     const { cluster, viewedFrom, user = null, auth, address, stage } = view;
     await this.print({
       cluster,
       viewedFrom,
       result: { user, auth, address, stage },
-      text: (look) => renderCaller(view, look),
+      text: (options) => renderCaller(view, options),
     });
   }
 }

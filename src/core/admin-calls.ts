@@ -1,7 +1,7 @@
-import type { BackupAnswer, BackupCall } from './backup/backup-views.js';
+import type { BackupResult, BackupCall } from './backup/backup-views.js';
 import type { RestoreCalls } from './backup/restore-calls.js';
-import type { TopologyOrder, TopologyView } from './rebalance/topology-views.js';
-import type { RepairAnswer, RepairCall } from './repair/repair-views.js';
+import type { TopologyChangeRequest, TopologyView } from './rebalance/topology-views.js';
+import type { RepairResult, RepairCall } from './repair/repair-views.js';
 import type {
   AuditChange,
   AuditPage,
@@ -35,7 +35,7 @@ export interface AdminCalls {
   status(timeoutMs: number, query?: StatusQuery): Promise<StatusView>;
   ring(options: { readonly all: boolean }, timeoutMs: number): Promise<RingView>;
   /** Plans, starts, shows or cancels repairs driven by the receiving node. */
-  repair(call: RepairCall, timeoutMs: number): Promise<RepairAnswer>;
+  repair(call: RepairCall, timeoutMs: number): Promise<RepairResult>;
   owners(key: Uint8Array, options: OwnersQuery, timeoutMs: number): Promise<OwnersView>;
   gossip(timeoutMs: number): Promise<GossipView>;
   node(name: string, timeoutMs: number): Promise<NodeDetailView>;
@@ -55,11 +55,11 @@ export interface AdminCalls {
   changeNamespace(change: NamespaceChange, timeoutMs: number): Promise<NamespaceChanged>;
   topology(timeoutMs: number): Promise<TopologyView>;
   /** Resolves once the change is decided. A plan that it starts keeps running. */
-  changeTopology(order: TopologyOrder, timeoutMs: number): Promise<TopologyView>;
+  changeTopology(order: TopologyChangeRequest, timeoutMs: number): Promise<TopologyView>;
   /** Makes the receiving node redirect clients, or accept them again. */
   drain(drained: boolean, timeoutMs: number): Promise<DrainView>;
   /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
-  backup?(call: BackupCall, timeoutMs: number): Promise<BackupAnswer>;
+  backup?(call: BackupCall, timeoutMs: number): Promise<BackupResult>;
   /** Reads one page of the receiving node's audit log. */
   audit?(query: AuditQuery, timeoutMs: number): Promise<AuditPage>;
   /** Sets which data operations the cluster audits, and returns the setting. */

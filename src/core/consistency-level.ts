@@ -50,10 +50,10 @@ function isLevel(text: string): text is ConsistencyLevel {
 }
 
 function unknownLevel(text: string): KvError {
-  const meant = nearest(text, CONSISTENCY_LEVELS);
-  const question = meant === undefined ? '' : ` (did you mean ${meant}?)`;
+  const suggestion = nearest(text, CONSISTENCY_LEVELS);
+  const advice = suggestion === undefined ? '' : ` (did you mean ${suggestion}?)`;
   return new KvError(
     'KV_LEVEL_UNKNOWN',
-    `unknown consistency level ${JSON.stringify(shortened(text))}${question}; the levels are ${CONSISTENCY_LEVELS.join(' ')}`,
+    `unknown consistency level ${JSON.stringify(shortened(text))}${advice}; the levels are ${CONSISTENCY_LEVELS.join(' ')}`,
   );
 }

@@ -39,7 +39,7 @@ export const GOSSIP_LIMITS = {
   probeRounds: 64,
   probesForOthers: 64,
   /** Peers that a stopping node notifies directly. The rest find out through gossip. */
-  stoppingTold: 64,
+  stoppingFanout: 64,
   /**
    * With more down peers than this, a link to one is closed after `downLinkRounds` without use. It
    * would otherwise delay the reconnection of other links.

@@ -16,7 +16,7 @@ export const LIMITS = {
   /** Maximum default TTL: 100 years. */
   defaultTtlMaxMs: 100 * 365 * 86_400_000,
   /** How long a namespace change waits to reach all live nodes. */
-  namespaceSpreadMs: 3_000,
+  namespacePropagationMs: 3_000,
   vnodesMin: 1,
   vnodesMax: 256,
   /** Tokens of all members together: one for every second slot. */
@@ -62,20 +62,20 @@ export const LIMITS = {
   /** Concurrent admin calls that a node forwards to other nodes. */
   adminForwards: 64,
   /**
-   * Requests per second at which a node counts as serving clients, sampled every `clientLookMs`.
+   * Requests per second at which a node counts as serving clients, sampled every `clientSampleMs`.
    * Clients count as delayed when event-loop delay exceeds both `clientLateMs` and twice the
-   * baseline. The baseline is capped at `clientLateMostMs`.
+   * baseline. The baseline is capped at `clientMaxLateMs`.
    */
   clientRequests: 10,
-  clientLookMs: 1_000,
+  clientSampleMs: 1_000,
   clientLateMs: 2,
-  clientLateMostMs: 10,
+  clientMaxLateMs: 10,
   /**
    * The baseline delay is measured over this long a period without background work. During
-   * background work it can rise to the minimum of the last `clientUsualLooks` samples.
+   * background work it can rise to the minimum of the last `clientBaselineSamples` samples.
    */
   clientQuietMs: 10_000,
-  clientUsualLooks: 30,
+  clientBaselineSamples: 30,
   /**
    * Background work starts to yield when clients take `from` of a node's time, and yields fully at
    * `to`. A request counts as at most `clientRequestMs`, and as one more per `clientRequestBytes`.
@@ -88,14 +88,14 @@ export const LIMITS = {
   loadRefreshMs: 10_000,
 
   /** How often a node checks for plan work, and the driver checks whether the plan can advance. */
-  planLookMs: 1_000,
+  planPollMs: 1_000,
   /** A plan that makes no progress for this long raises an alert. */
   planStalledMs: 5 * 60_000,
   /** Default rate limit for streaming to a node that gains ranges: about what 10 Gbit/s carries. */
   planBytesPerSecond: 1024 ** 3,
   /** Allowed range of that rate limit. */
-  planLeastBytesPerSecond: 64 * 1024,
-  planMostBytesPerSecond: 16 * 1024 ** 3,
+  planMinBytesPerSecond: 64 * 1024,
+  planMaxBytesPerSecond: 16 * 1024 ** 3,
   /** Default rate at which the owners of a range together refill a node that lost its data. */
   refillBytesPerSecond: 64 * 1024 * 1024,
   /** Range groups that a node moves concurrently, each from its own sources. */
@@ -146,10 +146,10 @@ export const LIMITS = {
   stallUnmeasuredMs: 250,
   /**
    * After a stall this long, a client also uses other data centres and nodes that it must dial. It
-   * probes the stalled node every `silentNodeAskMs` until it responds.
+   * probes the stalled node every `silentNodeProbeMs` until it responds.
    */
   stallFailoverMs: 250,
-  silentNodeAskMs: 1_000,
+  silentNodeProbeMs: 1_000,
   /** After a stall, a client prefers other nodes for as long again, up to this limit. */
   catchUpMaxMs: 1_000,
   /** The largest value or transaction that a client hedges. */
@@ -207,7 +207,7 @@ export const LIMITS = {
    * Timeout for comparing clocks with peers at startup, and the retry interval for silent peers.
    */
   clockCompareMs: 3_000,
-  clockAskMs: 100,
+  clockRequestMs: 100,
 
   /** Peers whose last boot is recorded, to detect clones and old disk images. */
   peersRemembered: 16_384,

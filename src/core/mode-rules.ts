@@ -14,11 +14,11 @@ type ModeSpec = Pick<NamespaceSpec, 'name' | 'mode' | 'home'>;
 export function parseMode(text: string): NamespaceMode {
   const mode = NAMESPACE_MODES.find((one) => one === text);
   if (mode !== undefined) return mode;
-  const meant = nearest(text, NAMESPACE_MODES);
-  const question = meant === undefined ? '' : ` (did you mean ${meant}?)`;
+  const suggestion = nearest(text, NAMESPACE_MODES);
+  const advice = suggestion === undefined ? '' : ` (did you mean ${suggestion}?)`;
   throw new KvError(
     'KV_USAGE',
-    `unknown mode ${JSON.stringify(shortened(text))}${question}; the modes are ${NAMESPACE_MODES.join(', ')}`,
+    `unknown mode ${JSON.stringify(shortened(text))}${advice}; the modes are ${NAMESPACE_MODES.join(', ')}`,
   );
 }
 

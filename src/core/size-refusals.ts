@@ -10,14 +10,14 @@ export function keyRefusal({ length }: Uint8Array): KvError | undefined {
 }
 
 /**
- * Returns the error for a value larger than `mostBytes` or the hard limit of 16 MiB, otherwise
+ * Returns the error for a value larger than `maxBytes` or the hard limit of 16 MiB, otherwise
  * undefined.
  */
 export function valueRefusal(
   { length }: Uint8Array,
-  mostBytes: number = LIMITS.valueBytesHard,
+  maxBytes: number = LIMITS.valueBytesHard,
 ): KvError | undefined {
-  const bound = Math.min(mostBytes, LIMITS.valueBytesHard);
+  const bound = Math.min(maxBytes, LIMITS.valueBytesHard);
   if (length <= bound) return undefined;
   return new KvError(
     'KV_VALUE_TOO_LARGE',

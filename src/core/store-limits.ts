@@ -25,20 +25,20 @@ export const STORE_LIMITS = {
   /** The sweeper speeds up once it is this far behind, and reaches its full speed at the second. */
   sweepBehindMs: 15 * 60_000,
   sweepUrgentMs: 60 * 60_000,
-  sweepRestsPerWork: 3,
+  sweepIdleRatio: 3,
   /**
    * Expired values are swept slowly: millions may expire in one second, and their space is not
    * urgent. Halving the pauses affects the p99 latency of other requests, so they shrink only once
    * the sweeper is far behind.
    */
-  expiredRestsPerWork: { most: 12, least: 1 },
+  expiredIdleRatio: { max: 12, min: 1 },
   sweepBytesPerSecond: 16 * 1024 * 1024,
   /**
    * Interval between checks for records of dropped namespaces, and their idle ratio. A check steps
    * over every deleted entry that is not compacted yet.
    */
   droppedEveryMs: 15_000,
-  droppedRestsPerLook: 100,
+  droppedIdleRatio: 100,
   /**
    * When to clean up unowned ranges: after an ownership change, periodically, and after a failure.
    */
@@ -58,7 +58,7 @@ export const STORE_LIMITS = {
    * Scrub throttle: the idle ratio on schedule and far behind it, bytes per page, and the rate limit
    * of a small store. A large one may read twice as fast as its cycle needs.
    */
-  scrubRestsPerWork: { most: 9, least: 1 / 4 },
+  scrubIdleRatio: { max: 9, min: 1 / 4 },
   scrubPageBytes: 256 * 1024,
   scrubBytesPerSecond: 8 * 1024 * 1024,
   /**
@@ -67,8 +67,8 @@ export const STORE_LIMITS = {
    * delayed like the first scrub.
    */
   tableCheckEveryMs: 3_600_000,
-  tableCheckRestsPerWork: { most: 9, least: 2 },
-  tableCheckBytesPerSecond: { least: 16 * 1024 * 1024, most: 64 * 1024 * 1024 },
+  tableCheckIdleRatio: { max: 9, min: 2 },
+  tableCheckBytesPerSecond: { min: 16 * 1024 * 1024, max: 64 * 1024 * 1024 },
   /** The table check at startup ends at the first of these. Reads verify their blocks anyway. */
   tableCheckAtStartBytes: 512 * 1024 * 1024,
   tableCheckAtStartMs: 10_000,
@@ -76,7 +76,7 @@ export const STORE_LIMITS = {
    * Unhealed corrupt records that the scrub tracks, and the interval for rechecking them or
    * retrying after a failure.
    */
-  scrubOwed: 1_024,
+  scrubMaxPending: 1_024,
   scrubAgainMs: 60_000,
   /** Checksum failures tracked, and how long they are reported. */
   corruptRemembered: 4_096,
@@ -85,7 +85,7 @@ export const STORE_LIMITS = {
   scrubNoteMs: 5 * 60_000,
   /** Table bytes per step of a manual compaction, and its idle ratio. */
   compactPartBytes: 64 * 1024 * 1024,
-  compactRestsPerWork: 1,
+  compactIdleRatio: 1,
   /** A verification stops if its status is not polled for this long. */
   verifyLeaseMs: 30_000,
   /** Time limit for counting tombstones. After it, the count is a lower bound. */
@@ -136,7 +136,7 @@ export const STORE_LIMITS = {
   /** The smallest `--memory`, and the largest record cache. */
   memoryBytesMin: 256 * 1024 * 1024,
   recordCacheBytesMax: 32 * 1024 * 1024 * 1024,
-  diskLookMs: 2_000,
+  diskPollMs: 2_000,
   /** Reads of serial state gathered into one `getMany`. */
   readBatchKeys: 512,
   /** Reads waiting for the store before `overloaded`. */

@@ -22,7 +22,7 @@ interface PlacedProblem {
 /** Maximum size of a settings file. */
 const FILE_BYTES = 1024 * 1024;
 /** Maximum number of syntax errors to report. */
-const ERRORS_MOST = 10;
+const MAX_ERRORS = 10;
 /** Maximum width of the source line shown with an error. */
 const SHOWN_COLUMNS = 100;
 
@@ -115,7 +115,7 @@ function checkSyntax(text: string): {
 } {
   const errors: TomlError[] = [];
   const lines = text.split('\n');
-  while (errors.length < ERRORS_MOST) {
+  while (errors.length < MAX_ERRORS) {
     const valid = lines.join('\n');
     const error = syntaxError(valid);
     if (error === undefined) return { errors, valid };

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 
 /** libuv's default and largest pool sizes. */
-const THREADS = { usual: 4, max: 1024 };
+const THREADS = { default: 4, max: 1024 };
 /** The usual limit of a macOS process, which applies even if `ulimit` says "unlimited". */
 const UNKNOWN_DESCRIPTORS = 10_240;
 
@@ -17,7 +17,7 @@ export function machineMemoryBytes(): number {
 /** Returns the size of libuv's thread pool, which `bin/launch.js` sets. */
 export function poolThreads(): number {
   const given = process.env['UV_THREADPOOL_SIZE'];
-  if (given === undefined) return THREADS.usual;
+  if (given === undefined) return THREADS.default;
   return Math.min(THREADS.max, Math.max(1, Number.parseInt(given, 10) || 1));
 }
 

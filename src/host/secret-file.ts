@@ -65,15 +65,15 @@ function readText(path: string, check: (stats: Stats) => void): string {
   return text.replaceAll(/\r\n?/g, '\n');
 }
 
-/** Reads up to `most` bytes. `check` sees the open file, which cannot be swapped afterwards. */
-export function readAtMost(path: string, most: number, check?: (stats: Stats) => void): Uint8Array {
+/** Reads up to `max` bytes. `check` sees the open file, which cannot be swapped afterwards. */
+export function readAtMost(path: string, max: number, check?: (stats: Stats) => void): Uint8Array {
   const file = openSync(path, 'r');
   try {
     check?.(fstatSync(file));
-    const bytes = new Uint8Array(most);
+    const bytes = new Uint8Array(max);
     let length = 0;
-    while (length < most) {
-      const count = readSync(file, bytes, length, most - length, null);
+    while (length < max) {
+      const count = readSync(file, bytes, length, max - length, null);
       if (count === 0) break;
       length += count;
     }

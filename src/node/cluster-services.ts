@@ -6,11 +6,11 @@ import type { EventLog } from './admin/event-log.js';
 import { Departure } from './identity/departure.js';
 import { OtherClusters } from './identity/other-clusters.js';
 import { PeerAdmission } from './identity/peer-admission.js';
-import { PeerMemoryKeeper } from './identity/peer-memory-keeper.js';
+import { PeerMemoryWriter } from './identity/peer-memory-keeper.js';
 import { FACT, FAILED } from './membership/fact-names.js';
 import { Membership } from './membership/membership.js';
 import { LogService } from './metadata/metadata-service.js';
-import type { NodeFoundation } from './node-foundation.js';
+import type { NodeResources } from './node-foundation.js';
 import { SecurityAdmin } from './security/security-admin.js';
 
 /** The services that track the cluster and its members. */
@@ -28,7 +28,7 @@ export interface ClusterServices {
   };
   readonly membership: Membership;
   readonly metadata: LogService;
-  readonly peerMemory: PeerMemoryKeeper;
+  readonly peerMemory: PeerMemoryWriter;
   readonly admission: PeerAdmission;
   readonly departure: Departure;
   readonly security: SecurityAdmin;
@@ -37,24 +37,24 @@ export interface ClusterServices {
 }
 
 /** Creates gossip, the metadata log and peer admission, without starting them. */
-export function wireCluster(foundation: NodeFoundation): ClusterServices {
-  const { env, directory, events, readiness, end } = foundation;
+export function wireCluster(resources: NodeResources): ClusterServices {
+  const { env, directory, events, readiness, end } = resources;
   const { nodeId, name, boot, meta: storage, stored } = directory;
   // The hello includes the history of the metadata log.
-  const hello = helloOf(foundation, () => metadata.current()?.metadata);
+  const hello = helloOf(resources, () => metadata.current()?.metadata);
   // Gossip triggers log pulls and identity checks, and both depend on gossip. The callbacks break
   // that cycle.
   const membership: Membership = new Membership({
     env,
     self: { nodeId, name, ...boot },
     events,
-    intervalMs: foundation.gossipIntervalMs,
+    intervalMs: resources.gossipIntervalMs,
     addresses: { storage, stored: directory.addresses, onFailed: (error) => failLog(error) },
     onEpochSeen: (epoch, holder) => {
       metadata.observeEpoch(epoch, holder);
     },
     onPeerSeen: (seen) => {
-      admission.hear(seen);
+      admission.onBootClaim(seen);
     },
   });
   readiness.subscribe(() => {
@@ -72,7 +72,7 @@ export function wireCluster(foundation: NodeFoundation): ClusterServices {
     ...log,
     readiness: { fail: failLog, refusesToVote: () => readiness.refusesToVote() },
   });
-  const peerMemory = peerMemoryOf(foundation, failLog);
+  const peerMemory = peerMemoryOf(resources, failLog);
   const admission: PeerAdmission = new PeerAdmission({
     own: hello,
     metadata: () => metadata.current()?.metadata,
@@ -82,14 +82,14 @@ export function wireCluster(foundation: NodeFoundation): ClusterServices {
     onOwnConflict: end,
   });
   const departure = new Departure(directory);
-  const known = { ...shared, others: othersOf(foundation) };
-  const { stopping } = foundation;
+  const known = { ...shared, others: othersOf(resources) };
+  const { stopping } = resources;
   const security = new SecurityAdmin({ ...env, ...shared, ownId: nodeId, metadata, stopping });
   return { shared: known, membership, metadata, peerMemory, admission, departure, security, hello };
 }
 
 /** Creates the tracker for nodes of other clusters and registers its metric. */
-function othersOf({ env }: NodeFoundation): OtherClusters {
+function othersOf({ env }: NodeResources): OtherClusters {
   const others = new OtherClusters(env.clock);
   env.metrics.gaugeFrom(
     {
@@ -102,10 +102,10 @@ function othersOf({ env }: NodeFoundation): OtherClusters {
 }
 
 function peerMemoryOf(
-  { env, directory }: NodeFoundation,
+  { env, directory }: NodeResources,
   onFailed: (error: KvError) => void,
-): PeerMemoryKeeper {
-  return new PeerMemoryKeeper({
+): PeerMemoryWriter {
+  return new PeerMemoryWriter({
     storage: directory.meta,
     stored: directory.peers,
     clock: env.clock,
@@ -114,7 +114,7 @@ function peerMemoryOf(
 }
 
 function helloOf(
-  { directory, store, clusterId }: NodeFoundation,
+  { directory, store, clusterId }: NodeResources,
   metadata: () => ClusterMetadata | undefined,
 ): () => Hello {
   return () => {

@@ -4,11 +4,11 @@ import type { ByteBudget } from './admission/byte-budget.js';
 import { RestoreService } from './backup/restore-service.js';
 import { Coordinator } from './coordinator/coordinator.js';
 import { HintService, type HintServiceParts } from './hints/hint-service.js';
-import type { NodeFoundation } from './node-foundation.js';
+import type { NodeResources } from './node-foundation.js';
 import type { Recovery } from './repair/recovery.js';
 import { Replica } from './replica/replica-service.js';
 import { wireSerial, type SerialParts, type SerialServices } from './serial/wire-serial.js';
-import type { HintKeeper } from './services.js';
+import type { HintSink } from './services.js';
 
 type DataParts = Omit<
   ConstructorParameters<typeof Coordinator>[0],
@@ -34,11 +34,11 @@ export interface DataServices {
 
 /** Creates the replica, the coordinator and the hint service, without starting them. */
 export function wireData(
-  foundation: NodeFoundation,
+  resources: NodeResources,
   parts: DataParts,
   budget: ByteBudget,
 ): DataServices {
-  const { hlc } = foundation;
+  const { hlc } = resources;
   const nowMs = (): number | undefined => (hlc.isCompared() ? hlc.ownMs() : undefined);
   const isReadElsewhere = (namespace: number, token: number): boolean =>
     parts.recovery().isReadElsewhere(namespace, token);
@@ -53,11 +53,11 @@ export function wireData(
   const coordinator: Coordinator = new Coordinator({
     ...parts,
     replica,
-    hints: keeperOf(() => hints),
+    hints: lazyHintSink(() => hints),
     serial: () => serial.coordinator,
     budget: budget.child(LIMITS.clientQueueBytes),
   });
-  const hinting = hintPartsOf(foundation, () => coordinator);
+  const hinting = hintPartsOf(resources, () => coordinator);
   const hints: HintService = new HintService({
     ...parts,
     ...hinting,
@@ -65,7 +65,7 @@ export function wireData(
   });
   const heal = healerOf(parts, coordinator);
   const { peers, peerMemory, recovery } = parts;
-  const serial: SerialServices = wireSerial(foundation, {
+  const serial: SerialServices = wireSerial(resources, {
     peers,
     peerMemory,
     recovery,
@@ -79,7 +79,7 @@ export function wireData(
 }
 
 /** Binds the hint service lazily, because it and the coordinator depend on each other. */
-function keeperOf(hints: () => HintService): HintKeeper {
+function lazyHintSink(hints: () => HintService): HintSink {
   return {
     keep: (missed, done) => {
       hints().keep(missed, done);
@@ -99,7 +99,7 @@ function isLeaving({ metadata, ownId }: Pick<DataParts, 'metadata' | 'ownId'>): 
  * replicas.
  */
 function hintPartsOf(
-  { env, directory, disk }: NodeFoundation,
+  { env, directory, disk }: NodeResources,
   coordinator: () => Coordinator,
 ): Pick<HintServiceParts, 'log' | 'boot' | 'isDiskFull' | 'send' | 'reportCorrupt'> {
   return {

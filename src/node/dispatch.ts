@@ -18,7 +18,7 @@ import type { Membership } from './membership/membership.js';
 import type { LogService } from './metadata/metadata-service.js';
 import type { RepairReplica } from './repair/repair-replica.js';
 import type { SecurityAdmin } from './security/security-admin.js';
-import type { AnswerAdminCall, EventSink, Readiness, ReplicaService } from './services.js';
+import type { HandleAdminCall, EventSink, Readiness, ReplicaService } from './services.js';
 
 export interface DispatchParts {
   readonly membership: Membership;
@@ -29,7 +29,7 @@ export interface DispatchParts {
   readonly events: EventSink;
   readonly report: (brief: BriefRequest | undefined) => MetaReply;
   readonly security: Pick<SecurityAdmin, 'check'>;
-  readonly answerAdmin: AnswerAdminCall;
+  readonly handleAdmin: HandleAdminCall;
   /** Validates each peer's hello and requests. */
   readonly admission: PeerAdmission;
   readonly departure: Pick<Departure, 'endOf'>;
@@ -76,7 +76,7 @@ export class Dispatch implements PeerHandler {
     if (request.kind === 'admin')
       return {
         kind: 'admin',
-        response: await this.#parts.answerAdmin(request.call, remainingMs),
+        response: await this.#parts.handleAdmin(request.call, remainingMs),
       };
     return await this.#parts.metadata.handleMeta(from, request, remainingMs);
   }
@@ -85,7 +85,7 @@ export class Dispatch implements PeerHandler {
     const { admission, readiness, repair } = this.#parts;
     const refusal = readiness.notReady() ?? admission.admitRequest(from, 'repair');
     if (refusal !== undefined) throw refusal;
-    return await repair.answer(request, remainingMs);
+    return await repair.handle(request, remainingMs);
   }
 
   refused(address: PeerAddress, error: KvError, by?: Hello): void {
@@ -93,9 +93,9 @@ export class Dispatch implements PeerHandler {
     const where = formatAddress(address);
     const isOfOther = by !== undefined && this.#isOfOther(by);
     // A link to a node of another cluster redials every second, so emit only one event.
-    const isNews = isOfOther ? others.note(by, address) : true;
+    const isNew = isOfOther ? others.note(by, address) : true;
     // Every peer refuses a node that has left. Its departure is reported once, at shutdown.
-    if (isNews && departure.endOf(error) === undefined)
+    if (isNew && departure.endOf(error) === undefined)
       events.emit({
         kind: 'transport',
         severity: isOfOther ? 'bad' : 'warn',

@@ -14,7 +14,7 @@ const SEED_MS = 5_000;
 /** How often the log repeats that the voters have no majority. */
 const REMIND_MS = 60_000;
 /** How often a joining node retries while ring changes are blocked. */
-const TURN_LOOK_MS = 2_000;
+const JOIN_RETRY_MS = 2_000;
 const DEFAULT_CLUSTER_NAME = 'kv';
 
 export interface Entering {
@@ -97,7 +97,7 @@ async function join(entering: Entering): Promise<string> {
         logged = error.message;
       } else if (!error.row.retryable || !round.lacksVoters) throw error;
       await new Promise<void>((resolve) => {
-        clock.after(TURN_LOOK_MS, resolve);
+        clock.after(JOIN_RETRY_MS, resolve);
       });
     }
   }

@@ -6,7 +6,7 @@ import type { MeasurePinnedFiles } from '../env/pinned-files.js';
 import type { EventLog } from './admin/event-log.js';
 import type { NodeReadiness } from './admin/node-readiness.js';
 import type { OpenedDirectory } from './open-directory.js';
-import type { AnswerAdminCall } from './services.js';
+import type { HandleAdminCall } from './services.js';
 import type { DiskReserve } from './store/disk-reserve.js';
 import type { ExpiryClock } from './store/expiry-clock.js';
 import type { HashTree } from './store/hash-tree/hash-tree.js';
@@ -14,7 +14,7 @@ import type { DurableHlc } from './store/hlc-service.js';
 import type { Store } from './store/store.js';
 
 /** The resources that are opened before the node services are created. */
-export interface NodeFoundation {
+export interface NodeResources {
   readonly env: NodeEnv;
   /** Without it, the node makes no backups. */
   readonly backupFiles?: BackupFiles | undefined;
@@ -30,7 +30,7 @@ export interface NodeFoundation {
   readonly clusterId: () => string;
   readonly clientStreams: () => number;
   readonly securityReport: () => SecurityReport | undefined;
-  readonly answerAdmin: AnswerAdminCall;
+  readonly handleAdmin: HandleAdminCall;
   readonly disk: DiskReserve;
   /** Aborted at shutdown to stop background work. */
   readonly stopping: AbortSignal;

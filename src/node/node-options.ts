@@ -4,7 +4,7 @@ import type { NodeEnv } from '../env/env.js';
 import type { MeasurePinnedFiles } from '../env/pinned-files.js';
 import type { StorageOptions } from '../env/storage.js';
 import type { NodeIntent } from './open-directory.js';
-import type { AnswerAdminCall } from './services.js';
+import type { HandleAdminCall } from './services.js';
 
 /** The configuration and environment of a node. */
 export interface NodeOptions {
@@ -41,5 +41,5 @@ export interface NodeOptions {
   /** Returns the number of open client sessions. */
   readonly clientStreams?: (() => number) | undefined;
   /** Handles admin calls forwarded by other nodes. If absent, such calls are refused. */
-  readonly answerAdmin?: AnswerAdminCall | undefined;
+  readonly handleAdmin?: HandleAdminCall | undefined;
 }

@@ -12,9 +12,9 @@ import { wireBackup } from './backup/wire-backup.js';
 import { wireCluster, type ClusterServices } from './cluster-services.js';
 import { wireData, type DataServices } from './data-services.js';
 import { Dispatch } from './dispatch.js';
-import type { NodeFoundation } from './node-foundation.js';
+import type { NodeResources } from './node-foundation.js';
 import { wireTopology, type TopologyServices } from './rebalance/wire-topology.js';
-import { wireRepair, type RepairFoundation, type RepairServices } from './repair/wire-repair.js';
+import { wireRepair, type RepairResources, type RepairServices } from './repair/wire-repair.js';
 import { ScanCoordinator } from './scan/scan-coordinator.js';
 import { ScanReplica } from './scan/scan-replica.js';
 import { wireStorage, type StorageServices } from './storage-services.js';
@@ -34,7 +34,7 @@ export interface NodeServices extends ClusterServices, DataServices {
 }
 
 /** Creates the node's byte budget for in-flight requests and registers its metric. */
-function budgetOf({ env }: NodeFoundation): ByteBudget {
+function budgetOf({ env }: NodeResources): ByteBudget {
   const budget = new ByteBudget(LIMITS.nodeQueueBytes);
   env.metrics.gaugeFrom(
     { name: 'kv_node_queue_bytes', help: 'Bytes of admitted requests still in flight.' },
@@ -48,7 +48,7 @@ function repairingOf({
   hints,
   replica,
   serial,
-}: DataServices): Pick<RepairFoundation, 'marks' | 'handover' | 'hintTraffic'> {
+}: DataServices): Pick<RepairResources, 'marks' | 'handover' | 'hintTraffic'> {
   return {
     marks: () => hints.marks,
     handover: serial.handover,
@@ -60,18 +60,18 @@ function repairingOf({
 }
 
 /** Creates a node's services without starting them. */
-export function wireServices(foundation: NodeFoundation): NodeServices {
-  const { env, directory, store, hlc, expiry, readiness, end } = foundation;
+export function wireServices(resources: NodeResources): NodeServices {
+  const { env, directory, store, hlc, expiry, readiness, end } = resources;
   const { nodeId, name, boot } = directory;
-  const cluster = wireCluster(foundation);
-  const budget = budgetOf(foundation);
+  const cluster = wireCluster(resources);
+  const budget = budgetOf(resources);
   const { shared, metadata, peerMemory } = cluster;
   const parts = { ...env, ownId: nodeId, name, metadata, hlc, expiry, store, readiness, ...shared };
   const recovery = (): RepairServices['recovery'] => repair.recovery;
-  const data = wireData(foundation, { ...parts, recovery, peerMemory: peerMemory.memory }, budget);
+  const data = wireData(resources, { ...parts, recovery, peerMemory: peerMemory.memory }, budget);
   const { replica, coordinator, hints, serial, heal } = data;
   const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
-  const common = { ...parts, ...foundation, serial, recovery, heal, clients: () => watch.load() };
+  const common = { ...parts, ...resources, serial, recovery, heal, clients: () => watch.load() };
   const scans = new ScanReplica(common);
   const repair = wireRepair({ ...common, ...repairingOf(data), ...boot, scans });
   const report = reporter({
@@ -91,7 +91,7 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const topology = wireTopology({
     ...common,
     repairs: repair.groups,
-    recover: (order, remainingMs) => metadata.recover(order, remainingMs),
+    recover: (request, remainingMs) => metadata.recover(request, remainingMs),
     clear: (namespace, runs, signal) => keeping.clearing.clear(namespace, runs, signal),
     report,
   });
@@ -126,12 +126,12 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
     topology,
     admin,
     forwarder,
-    backups: wireBackup(foundation, { ...common, forwarder }),
+    backups: wireBackup(resources, { ...common, forwarder }),
     dispatch,
   };
 }
 
-async function propertiesOf(store: NodeFoundation['store']): Promise<NodeDetailView['storage']> {
+async function propertiesOf(store: NodeResources['store']): Promise<NodeDetailView['storage']> {
   const properties = await store.properties();
   return Object.entries(properties).map(([name, value]) => ({ name, value }));
 }

@@ -74,10 +74,10 @@ export class KvNode {
       clusterId: () => this.#clusterId,
       clientStreams: options.clientStreams ?? ((): number => 0),
       securityReport: () => this.#peerSecurity.report(),
-      answerAdmin: async (call, remainingMs) =>
+      handleAdmin: async (call, remainingMs) =>
         call.method === PART_METHOD
-          ? await this.backups.answerPart(call.request)
-          : await (options.answerAdmin ?? refuseAdminCall)(call, remainingMs),
+          ? await this.backups.handlePart(call.request)
+          : await (options.handleAdmin ?? refuseAdminCall)(call, remainingMs),
       backupFiles: options.backupFiles,
       measurePinned: options.measurePinned,
       stopping: this.#stopping.signal,
@@ -145,7 +145,7 @@ export class KvNode {
   }
 
   /** Lets peer discovery check for contact with peers and supply their addresses. */
-  get peers(): Pick<NodeServices['membership'], 'isAlone' | 'tellAddress'> {
+  get peers(): Pick<NodeServices['membership'], 'isAlone' | 'setAddress'> {
     return this.#services.membership;
   }
 
@@ -210,7 +210,7 @@ export class KvNode {
   async leave(): Promise<void> {
     this.readiness.drain();
     this.#services.hints.stop();
-    this.#tellSequence();
+    this.#publishSequence();
     this.#left ??= this.#services.membership.announceStopping(ANNOUNCE_MS);
     await this.#left;
   }
@@ -271,7 +271,7 @@ export class KvNode {
       descriptor,
       isLower && directory.plan.kind === 'join' ? undefined : initialNodes,
     );
-    this.#keepHouse();
+    this.#refreshFacts();
     await this.#startClock(view.metadata.settings);
     this.#services.clients.start();
     this.#sweeper.start();
@@ -303,7 +303,7 @@ export class KvNode {
     });
     const compared = await comparison.run();
     // A failed node skips the pull so that it exits immediately.
-    if (this.readiness.failure() === undefined) await this.#services.metadata.hearPeers();
+    if (this.readiness.failure() === undefined) await this.#services.metadata.syncWithPeers();
     unsubscribe();
     const failure = this.readiness.failure();
     if (failure !== undefined) throw failure;
@@ -321,20 +321,20 @@ export class KvNode {
    * Periodically refreshes the facts that this node gossips. Every member merges and stores each
    * change, so a large cluster does this less often.
    */
-  #keepHouse(): void {
+  #refreshFacts(): void {
     const { clock } = this.#options.env;
     const members = this.#services.metadata.current()?.metadata.members.length ?? 1;
-    this.#tellSequence();
+    this.#publishSequence();
     this.#housekeeping = clock.after(
       HOUSEKEEPING_MS * Math.ceil(members / GOSSIP_LIMITS.membersPerSequenceSecond),
       () => {
-        this.#keepHouse();
+        this.#refreshFacts();
       },
     );
   }
 
   /** Gossips the durable sequence so that peers can detect a rolled-back disk. */
-  #tellSequence(): void {
+  #publishSequence(): void {
     this.#services.membership.setFact(FACT.sequence, String(this.#opened.store.sequence()));
   }
 

@@ -5,7 +5,7 @@ import { midSentence } from '../stdx/wording.js';
 import { EventLog } from './admin/event-log.js';
 import { NodeReadiness } from './admin/node-readiness.js';
 import type { Membership } from './membership/membership.js';
-import type { NodeFoundation } from './node-foundation.js';
+import type { NodeResources } from './node-foundation.js';
 import type { NodeOptions } from './node-options.js';
 import type { NodeServices } from './node-services.js';
 import { openDirectory } from './open-directory.js';
@@ -18,7 +18,7 @@ import { STORE_OPTIONS } from './store/store-options.js';
 
 /** The directory, store and clock, opened before the node services are created. */
 export interface OpenedNode extends Pick<
-  NodeFoundation,
+  NodeResources,
   'directory' | 'store' | 'disk' | 'hashTree' | 'hlc' | 'expiry' | 'events' | 'readiness'
 > {
   /**
@@ -53,11 +53,12 @@ export async function openNode(
       cacheBytes: options.cacheBytes,
       treeCacheBytes: options.treeCacheBytes,
       isExpected: directory.plan.kind === 'member',
-      acceptLoss: options.acceptLoss === true ? (what): void => tellLoss(events, what) : undefined,
+      acceptLoss:
+        options.acceptLoss === true ? (what): void => reportLoss(events, what) : undefined,
     });
     disk.reclaimFrom(store.engine);
     const rebuilt = store.engine.logFigures()?.rebuilt;
-    if (rebuilt !== undefined) tellRebuilt(events, rebuilt);
+    if (rebuilt !== undefined) reportRebuilt(events, rebuilt);
     const membership = (): Membership | undefined => services()?.membership;
     const clocks = {
       clock: env.clock,
@@ -83,11 +84,11 @@ export async function openNode(
   }
 }
 
-function tellRebuilt(events: EventLog, why: string): void {
+function reportRebuilt(events: EventLog, why: string): void {
   events.emit({ kind: 'store', severity: 'warn', message: `this node ${rebuiltText(why)}` });
 }
 
-function tellLoss(events: EventLog, what: string): void {
+function reportLoss(events: EventLog, what: string): void {
   const message = `data loss was accepted (${midSentence(what)}): this node continues with its remaining data and is repairing all its ranges`;
   events.emit({ kind: 'store', severity: 'bad', message });
 }

@@ -14,7 +14,7 @@ import type { Token } from '../core/ring/token.js';
 import type { Requester } from '../core/security/requester.js';
 import type { Stamp, Version } from '../core/version/version.js';
 import type { EventView } from '../core/views/event-views.js';
-import type { LivenessState, SightingView } from '../core/views/node-views.js';
+import type { LivenessState, PeerLivenessView } from '../core/views/node-views.js';
 import type { PeerLink } from '../env/transport.js';
 
 /**
@@ -84,8 +84,8 @@ export interface LivenessService {
    * failed, it still applies metadata entries.
    */
   hasFailed(nodeId: NodeId): boolean;
-  sightingOf(nodeId: NodeId): SightingView | undefined;
-  sightings(): readonly SightingView[];
+  livenessOf(nodeId: NodeId): PeerLivenessView | undefined;
+  peerLiveness(): readonly PeerLivenessView[];
   /**
    * Returns the addresses gossiped by a node, which may be this one. If undefined, use the
    * addresses in the metadata.
@@ -155,7 +155,7 @@ export interface MissedWrite {
 }
 
 /** Stores missed writes as hints until they can be delivered (node/hints). */
-export interface HintKeeper {
+export interface HintSink {
   /**
    * Calls `done` once, with true if every target's hint is durable. If a hint cannot be stored, its
    * slot is marked dirty for repair.
@@ -167,7 +167,7 @@ export interface HintKeeper {
  * Handles an encoded admin call on this node.
  * @throws KvError the same errors as a direct client call
  */
-export type AnswerAdminCall = (call: AdminCall, remainingMs: number) => Promise<Uint8Array>;
+export type HandleAdminCall = (call: AdminCall, remainingMs: number) => Promise<Uint8Array>;
 
 /** The bounded event log (node/admin). */
 export interface EventSink {

@@ -108,7 +108,7 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
     recovery: () => repair.cycle.report().recovery,
   });
   const damage = (): DamageReport => ({
-    ...store.rotten.report(),
+    ...store.corruptRecords.report(),
     // Take the maximum, not the sum, because the scrub also counts a damaged table as unreadable.
     unreadable: Math.max(scrubber.view().unreadable, Number(store.isIndexDamaged)),
   });

@@ -14,7 +14,7 @@ export interface HistoryWindow {
   readonly segments: readonly SegmentName[];
 }
 
-interface HistoryOrder {
+interface HistoryOptions {
   /** The node's parts in all backups. */
   readonly parts: readonly BackupLog[];
   readonly skewMs: number;
@@ -51,13 +51,13 @@ interface SegmentNotes {
  */
 export async function windowsOfLog(
   log: BackupLog,
-  order: HistoryOrder,
+  options: HistoryOptions,
 ): Promise<readonly HistoryWindow[]> {
-  const { parts, skewMs, sinceMs, onSegment } = order;
+  const { parts, skewMs, sinceMs, onSegment } = options;
   const known = new Map<string, SegmentName>();
   for (const part of parts) for (const one of await part.segments()) known.set(idOf(one), one);
   const segments = await log.segments();
-  let window = await extend(segments, { log, known, ...order });
+  let window = await extend(segments, { log, known, ...options });
   const windows = [window];
   const present = new Set(segments.map(({ number }) => number));
   for (const last of segments.slice(0, -1).reverse()) {
@@ -69,13 +69,13 @@ export async function windowsOfLog(
     if (lastCeilingMs > 0 && toMs < sinceMs) break;
     const older = kept?.flatMap((one) => known.get(idOf(one)) ?? []);
     if (older === undefined || older.length !== kept?.length) continue;
-    window = { ...(await extend([...older, last], { log, known, ...order })), toMs };
+    window = { ...(await extend([...older, last], { log, known, ...options })), toMs };
     windows.push(window);
   }
   return windows;
 }
 
-interface Search extends HistoryOrder {
+interface Search extends HistoryOptions {
   readonly log: BackupLog;
   readonly known: ReadonlyMap<string, SegmentName>;
 }

@@ -6,7 +6,7 @@ import type { BackupLogs, SegmentName } from './backup-log.js';
 import type { TaskRunner } from './task-runner.js';
 import { damagedWork } from './work-folder.js';
 
-interface MomentOrder {
+interface MomentOptions {
   /** The backups of one cluster, oldest first. */
   readonly series: readonly BackupLogs[];
   readonly backup: BackupLogs;
@@ -27,18 +27,18 @@ const NEARBY_BACKUPS = 2;
  * Returns the logs that hold an earlier moment. Each node's history is one task.
  * @throws KvError KV_USAGE, naming the covered windows; KV_BACKUP_DAMAGED
  */
-export async function logsAt(order: MomentOrder): Promise<BackupLogs> {
-  const { series, backup, atMs, runner } = order;
+export async function logsAt(options: MomentOptions): Promise<BackupLogs> {
+  const { series, backup, atMs, runner } = options;
   const run = async (source: number): Promise<{ count: number; bytes: number } | null> => {
-    const windows = await windowsOf(order, source, atMs);
+    const windows = await windowsOf(options, source, atMs);
     const segments = windows.find(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs)?.segments;
     if (segments === undefined) return null;
     await runner.store(`segments-${source}`, segments);
     return { count: segments.length, bytes: segments.reduce((sum, one) => sum + one.bytes, 0) };
   };
-  if (atMs < sameRingSinceMs(series, backup) || atMs > backup.upToMs) throw await refusal(order);
+  if (atMs < sameRingSinceMs(series, backup) || atMs > backup.upToMs) throw await refusal(options);
   const sizes = await runner.all({ name: 'history', tasks: backup.logs.length, run });
-  if (sizes.includes(null)) throw await refusal(order);
+  if (sizes.includes(null)) throw await refusal(options);
   const logs = backup.logs.map((log, source) => ({
     ...log,
     ...sizes[source],
@@ -52,7 +52,7 @@ export async function logsAt(order: MomentOrder): Promise<BackupLogs> {
 }
 
 function windowsOf(
-  { series, backup, runner, onProgress }: MomentOrder,
+  { series, backup, runner, onProgress }: MomentOptions,
   source: number,
   sinceMs: number,
 ): Promise<readonly HistoryWindow[]> {
@@ -77,11 +77,11 @@ function sameRingSinceMs(series: readonly BackupLogs[], { metadata }: BackupLogs
 }
 
 /** Returns the moments that a backup covers together with the segments of the others. */
-async function spansOf(order: MomentOrder, sinceMs: number): Promise<readonly Span[]> {
-  const { series, backup, runner } = order;
+async function spansOf(options: MomentOptions, sinceMs: number): Promise<readonly Span[]> {
+  const { series, backup, runner } = options;
   const { id, upToMs, logs } = backup;
   const run = async (source: number): Promise<readonly Span[]> =>
-    (await windowsOf(order, source, sinceMs))
+    (await windowsOf(options, source, sinceMs))
       .map(({ fromMs, toMs }) => [fromMs, Math.min(toMs, upToMs)] as const)
       .filter(isSpan);
   let shared: readonly Span[] = [[sameRingSinceMs(series, backup), upToMs]];
@@ -96,13 +96,13 @@ function isSpan([fromMs, toMs]: Span): boolean {
   return fromMs <= toMs && Number.isFinite(fromMs);
 }
 
-async function refusal(order: MomentOrder): Promise<KvError> {
-  const { series, backup, atMs, hints, timeText: text } = order;
+async function refusal(options: MomentOptions): Promise<KvError> {
+  const { series, backup, atMs, hints, timeText: text } = options;
   const index = series.indexOf(backup);
   const first = Math.max(0, index - NEARBY_BACKUPS);
   const spans: Span[] = [];
   for (const nearby of series.slice(first, index + NEARBY_BACKUPS))
-    spans.push(...(await spansOf({ ...order, backup: nearby }, series[first - 1]?.upToMs ?? 0)));
+    spans.push(...(await spansOf({ ...options, backup: nearby }, series[first - 1]?.upToMs ?? 0)));
   const windows: [fromMs: number, toMs: number][] = [];
   for (const [fromMs, toMs] of spans.sort((a, b) => a[0] - b[0])) {
     const last = windows.at(-1);

@@ -116,9 +116,9 @@ async function* merged(runs: readonly Run[]): AsyncGenerator<readonly Item[], vo
   };
   for (const run of runs) await refill(run.blocks());
   const page: Item[] = [];
-  for (let least = heap.pop(); least !== undefined; least = heap.pop()) {
-    if (page.push(least.item) === PAGE_ITEMS) yield page.splice(0);
-    if (!advance(least.blocks, least.items)) await refill(least.blocks);
+  for (let min = heap.pop(); min !== undefined; min = heap.pop()) {
+    if (page.push(min.item) === PAGE_ITEMS) yield page.splice(0);
+    if (!advance(min.blocks, min.items)) await refill(min.blocks);
   }
   yield page;
   for (const run of runs) await run.close();

@@ -72,9 +72,9 @@ export class KeyMerge {
   isUnreadable(): boolean {
     const { owners, needed } = this.#parts;
     const held = this.#held;
-    const hasTwin = ({ version }: KeyEvent): boolean =>
+    const hasDuplicate = ({ version }: KeyEvent): boolean =>
       held.some((one) => one?.kind === 'stored' && isSame(headOfEvent(one).version, version));
-    if (held.every((one) => one?.kind !== 'corrupt' || hasTwin(one))) return false;
+    if (held.every((one) => one?.kind !== 'corrupt' || hasDuplicate(one))) return false;
     return (
       owners.filter(({ isComplete }, at) => isComplete && held[at]?.kind !== 'corrupt').length <
       needed

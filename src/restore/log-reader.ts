@@ -27,7 +27,7 @@ import { headOf, type Place } from '../node/store/log/index-entry.js';
 import { isDataKey } from '../node/store/log/record-keys.js';
 import type { SegmentReader } from '../node/store/log/segment-reader.js';
 import { unsealRuns } from '../node/store/sealed-runs.js';
-import { CEILING_KEY, FLOORS, namespaceOfKey, unsealU48 } from '../node/store/system-keys.js';
+import { CEILING_KEY, WATERMARKS, namespaceOfKey, unsealU48 } from '../node/store/system-keys.js';
 import { equalBytes } from '../stdx/bytes.js';
 import type { SegmentName } from './backup-log.js';
 import type { ExternalSort } from './external-sort.js';
@@ -128,7 +128,11 @@ export class LogReader {
   }
 
   #setRaw(key: Uint8Array, value: Uint8Array): void {
-    if (this.#passedAt !== undefined || key[0] !== FLOORS.gte[0] || key[1] !== FLOORS.gte[1])
+    if (
+      this.#passedAt !== undefined ||
+      key[0] !== WATERMARKS.gte[0] ||
+      key[1] !== WATERMARKS.gte[1]
+    )
       return;
     const namespace = namespaceOfKey(key);
     if (this.#parts.namespaces.has(namespace))

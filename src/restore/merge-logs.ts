@@ -37,7 +37,7 @@ import { eventsFile, sortLogs, type ReadParts, type SortedLogs } from './sort-lo
 import { openSection, SectionWriter } from './spool.js';
 import { damagedWork } from './work-folder.js';
 
-interface MergeOrder extends ReadParts {
+interface MergeOptions extends ReadParts {
   /** Values that have expired by this time are left out. */
   readonly nowMs: number;
 }
@@ -53,11 +53,11 @@ const UNREADABLE_KEYS_KEPT = 100;
  * when every frame and value is verified, so a restore finds damage before its first write.
  * @throws KvError KV_BACKUP_DAMAGED, KV_FORMAT_UNKNOWN, KV_IO_FAILED
  */
-export async function mergeLogs(parts: MergeOrder): Promise<Snapshot> {
-  const order = { ...parts, namespaces: parts.namespaces.toSorted((a, b) => a.id - b.id) };
-  const { backup, namespaces, pieces, folder, runner } = order;
-  const sorted = await sortLogs(order);
-  const merge = new LogMerge(order, sorted);
+export async function mergeLogs(parts: MergeOptions): Promise<Snapshot> {
+  const options = { ...parts, namespaces: parts.namespaces.toSorted((a, b) => a.id - b.id) };
+  const { backup, namespaces, pieces, folder, runner } = options;
+  const sorted = await sortLogs(options);
+  const merge = new LogMerge(options, sorted);
   const results = await runner.own({ name: 'merge', tasks: pieces, run: (at) => merge.run(at) });
   const own = sumOf(results, namespaces);
   const whole = sumOf(await runner.exchange('merge', own), namespaces);
@@ -80,7 +80,7 @@ export async function mergeLogs(parts: MergeOrder): Promise<Snapshot> {
       own: own[at]!,
       whole: whole[at]!,
       unreadableKeys: whole[at]!.unreadableKeys.flatMap((hex) => fromHex(hex) ?? []),
-      read: ({ index }) => keysOf(order, index, at),
+      read: ({ index }) => keysOf(options, index, at),
     })),
     corrupt: sorted.notes
       .map(({ source, corruptValues: values }) => ({ node: backup.logs[source]!.name, values }))
@@ -121,7 +121,7 @@ interface Group {
 }
 
 class LogMerge {
-  readonly #order: MergeOrder;
+  readonly #options: MergeOptions;
   readonly #events: number;
   readonly #owners: BackupOwners;
   readonly #sections: ReadonlyMap<number, number>;
@@ -131,11 +131,11 @@ class LogMerge {
   /** The serial partitions of the current token. */
   readonly #cuts = new Map<string, PartitionCut>();
 
-  constructor(order: MergeOrder, { events, notes }: SortedLogs) {
-    this.#order = order;
+  constructor(options: MergeOptions, { events, notes }: SortedLogs) {
+    this.#options = options;
     this.#events = events;
-    this.#owners = new BackupOwners(order.backup);
-    this.#sections = new Map(order.namespaces.map(({ id }, section) => [id, section]));
+    this.#owners = new BackupOwners(options.backup);
+    this.#sections = new Map(options.namespaces.map(({ id }, section) => [id, section]));
     for (const { source, passedAt, watermarks = {} } of notes) {
       this.#passedAt.set(source, passedAt);
       const maps = Object.entries(watermarks).map(
@@ -147,7 +147,7 @@ class LogMerge {
 
   /** Merges one piece into its file. */
   async run(piece: number): Promise<readonly Tally[]> {
-    const { namespaces, pieces, folder, runner, onProgress } = this.#order;
+    const { namespaces, pieces, folder, runner, onProgress } = this.#options;
     const tasks = runner.ofWorker(pieces);
     const total = (tasks.length * this.#events) / pieces;
     let done = (tasks.indexOf(piece) * this.#events) / pieces;
@@ -181,7 +181,7 @@ class LogMerge {
         }
         const event = decodeKeyEvent(value);
         if (event.kind === 'hinted' && namespaces[section]!.mode === 'siblings')
-          merge.addHintedSet(await load(this.#order.backup, encodeDataKey(subject), event));
+          merge.addHintedSet(await load(this.#options.backup, encodeDataKey(subject), event));
         else if (!this.#isLateRemoval(event)) merge.add(event);
       }
       done += page.length;
@@ -203,12 +203,12 @@ class LogMerge {
     assert(section !== undefined, 'only the chosen namespaces are sorted');
     const isSameToken = section === previous?.section && subject.token === previous.subject.token;
     if (!isSameToken && this.#cuts.size > 0) this.#cuts.clear();
-    const merge = this.#mergeOf(subject, this.#order.namespaces[section]!);
+    const merge = this.#mergeOf(subject, this.#options.namespaces[section]!);
     return { sortKey, subject, section, merge };
   }
 
   #mergeOf(subject: Subject, namespace: Namespace): Group['merge'] {
-    const { backup, atMs = backup.upToMs } = this.#order;
+    const { backup, atMs = backup.upToMs } = this.#options;
     const { settings } = backup.metadata;
     const { writers, voters, needed } = this.#owners.of(namespace, subject.token);
     const owners = writers.map((source) => ({
@@ -241,7 +241,7 @@ class LogMerge {
       return undefined;
     }
     const kept =
-      this.#order.namespaces[section]!.mode === 'siblings'
+      this.#options.namespaces[section]!.mode === 'siblings'
         ? await this.#unionOf(encodeDataKey(subject), merge)
         : this.#winnerOf(merge);
     if (kept !== 'expired') return kept;
@@ -252,11 +252,11 @@ class LogMerge {
   #winnerOf(merge: KeyMerge): KeyEvent | 'expired' | undefined {
     const winner = merge.winner();
     if (winner === undefined || winner.head.tombstone) return undefined;
-    return (winner.head.expiresAtMs ?? Infinity) <= this.#order.nowMs ? 'expired' : winner.event;
+    return (winner.head.expiresAtMs ?? Infinity) <= this.#options.nowMs ? 'expired' : winner.event;
   }
 
   async #unionOf(dataKey: Uint8Array, merge: KeyMerge): Promise<KeyEvent | 'expired' | undefined> {
-    const { backup, nowMs } = this.#order;
+    const { backup, nowMs } = this.#options;
     const set = await merge.union((event) => load(backup, dataKey, event));
     // Expired siblings stay, so that each sibling has the same index when a restore resumes.
     const values = visibleValues(set, 0);
@@ -268,7 +268,7 @@ class LogMerge {
 }
 
 async function* keysOf(
-  { backup, namespaces, folder }: MergeOrder,
+  { backup, namespaces, folder }: MergeOptions,
   piece: number,
   section: number,
 ): AsyncGenerator<SnapshotKey, void, undefined> {

@@ -11,7 +11,7 @@ export interface Stage<T> {
 }
 
 const CHECKSUM = 4;
-const POLL_MS = { first: 10, most: 2_000 };
+const POLL_MS = { first: 10, max: 2_000 };
 /** The missing workers are named after about 3 s, and then every 5 minutes. */
 const NAMED_ROUNDS = { first: 8, every: 150 };
 
@@ -107,7 +107,7 @@ export class TaskRunner {
       if (namesWorkers && round % NAMED_ROUNDS.every === NAMED_ROUNDS.first)
         for (let at = results.length; at < names.length; at++)
           if ((await this.load(names[at]!)) === undefined) missing.push(at + 1);
-      await this.#wait(Math.min(POLL_MS.most, POLL_MS.first * 2 ** round++), missing);
+      await this.#wait(Math.min(POLL_MS.max, POLL_MS.first * 2 ** round++), missing);
     }
     return results;
   }

@@ -75,16 +75,16 @@ const NEVER_SENT =
  * executed.
  * @param reached whether the node was connected when the call ended
  */
-export function orderError(
+export function mutationError(
   target: { readonly host: string; readonly port: number },
   status: StatusObject,
   reached: boolean,
 ): KvError {
   const failure = connectionError(target, status);
   const { code, details } = status;
-  const isAnswered = hasServerError(status) || failure.code !== 'KV_UNREACHABLE';
+  const hasReplied = hasServerError(status) || failure.code !== 'KV_UNREACHABLE';
   const isDropped = code !== codes.DEADLINE_EXCEEDED && code !== codes.CANCELLED;
-  if (isAnswered || NEVER_SENT.test(details) || !(reached || isDropped)) return failure;
+  if (hasReplied || NEVER_SENT.test(details) || !(reached || isDropped)) return failure;
   const message = `${failure.message}; the command may have been executed`;
   return new KvError('KV_ANSWER_LOST', message, { outcome: 'unknown', cause: failure });
 }

@@ -21,7 +21,7 @@ import {
   hasServerError,
   isConnectionLost,
   isCutOff,
-  orderError,
+  mutationError,
 } from './connection-error.js';
 import { DialCredentials, type DialSecurity } from './dial-credentials.js';
 
@@ -288,7 +288,7 @@ export class Connection {
     const refused = this.#handshakeError(call, error);
     if (refused !== undefined) return refused;
     if (isOrder) {
-      const failure = orderError(this.target, error, reached);
+      const failure = mutationError(this.target, error, reached);
       return failure.code === 'KV_ANSWER_LOST' ? failure : this.errorOf(call, error);
     }
     if (reached && error.code === codes.DEADLINE_EXCEEDED)

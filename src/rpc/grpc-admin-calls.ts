@@ -1,9 +1,9 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
 import type { AdminCalls } from '../core/admin-calls.js';
-import type { BackupAnswer, BackupCall } from '../core/backup/backup-views.js';
+import type { BackupResult, BackupCall } from '../core/backup/backup-views.js';
 import { KvError } from '../core/errors.js';
-import type { TopologyOrder, TopologyView } from '../core/rebalance/topology-views.js';
-import type { RepairAnswer, RepairCall } from '../core/repair/repair-views.js';
+import type { TopologyChangeRequest, TopologyView } from '../core/rebalance/topology-views.js';
+import type { RepairResult, RepairCall } from '../core/repair/repair-views.js';
 import type {
   AuditChange,
   AuditPage,
@@ -34,7 +34,7 @@ import { formatAddress } from '../stdx/address.js';
 import { Connection, type ConnectionBounds, type Target } from './connection.js';
 import { KnownTokens } from './known-tokens.js';
 import { watchTicks } from './watch-ticks.js';
-import { backupAnswerFromMessage } from './wire/backup-message.js';
+import { backupResultFromMessage } from './wire/backup-message.js';
 import { BadFrame } from './wire/bad-frame.js';
 import { gossipFromMessage } from './wire/gossip-message.js';
 import {
@@ -42,7 +42,7 @@ import {
   namespaceChangedFromMessage,
   namespacesFromMessage,
 } from './wire/namespace-message.js';
-import { repairAnswerFromMessage, repairCallToMessage } from './wire/repair-job-message.js';
+import { repairResultFromMessage, repairCallToMessage } from './wire/repair-job-message.js';
 import { describeFromMessage, ownersFromMessage, ringFromMessage } from './wire/ring-message.js';
 import {
   eventFromMessage,
@@ -54,7 +54,7 @@ import {
   storageJobFromMessage,
   tombstonesFromMessage,
 } from './wire/storage-message.js';
-import { orderToMessage, topologyFromMessage } from './wire/topology-message.js';
+import { changeRequestToMessage, topologyFromMessage } from './wire/topology-message.js';
 
 /** Sends kv.v1.Admin calls to one node, directly or through another node. */
 export interface AdminCaller {
@@ -126,13 +126,13 @@ export class GrpcAdminCalls implements AdminCalls {
     return this.#read(answer, ownersFromMessage);
   }
 
-  repair(call: RepairCall, timeoutMs: number): Promise<RepairAnswer> {
+  repair(call: RepairCall, timeoutMs: number): Promise<RepairResult> {
     const request = repairCallToMessage(call);
     const answer =
       call.action === 'start'
         ? this.#caller.order(AdminService.repair, request, timeoutMs)
         : this.#caller.unary(AdminService.repair, request, timeoutMs);
-    return this.#read(answer, repairAnswerFromMessage);
+    return this.#read(answer, repairResultFromMessage);
   }
 
   gossip(timeoutMs: number): Promise<GossipView> {
@@ -196,12 +196,12 @@ export class GrpcAdminCalls implements AdminCalls {
       : this.#caller.order(AdminService.changeAudit, change, timeoutMs);
   }
 
-  backup(call: BackupCall, timeoutMs: number): Promise<BackupAnswer> {
+  backup(call: BackupCall, timeoutMs: number): Promise<BackupResult> {
     const answer =
       call.action === 'status'
         ? this.#caller.unary(AdminService.backup, call, timeoutMs)
         : this.#caller.order(AdminService.backup, call, timeoutMs);
-    return this.#read(answer, backupAnswerFromMessage);
+    return this.#read(answer, backupResultFromMessage);
   }
 
   topology(timeoutMs: number): Promise<TopologyView> {
@@ -209,8 +209,8 @@ export class GrpcAdminCalls implements AdminCalls {
     return this.#read(answer, topologyFromMessage);
   }
 
-  changeTopology(order: TopologyOrder, timeoutMs: number): Promise<TopologyView> {
-    const request = orderToMessage(order);
+  changeTopology(order: TopologyChangeRequest, timeoutMs: number): Promise<TopologyView> {
+    const request = changeRequestToMessage(order);
     const answer = order.dryRun
       ? this.#caller.unary(AdminService.changeTopology, request, timeoutMs)
       : this.#caller.order(AdminService.changeTopology, request, timeoutMs);

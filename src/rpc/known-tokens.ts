@@ -10,11 +10,11 @@ export class KnownTokens {
 
   /** Requests a description, and restores the tokens that the node left out. */
   async describe(
-    ask: (request: DescribeRequest) => Promise<DescribeResponse>,
+    fetch: (request: DescribeRequest) => Promise<DescribeResponse>,
   ): Promise<DescribeResponse> {
     const known = this.#latest;
     const request = { knownClusterId: known?.clusterId, knownEpoch: known?.epoch };
-    const { tokensOmitted, ...message } = await ask(request);
+    const { tokensOmitted, ...message } = await fetch(request);
     if (tokensOmitted !== true) {
       if (message.nodes.length > VIEW_LIMITS.completeMembers) this.#latest = message;
       return message;

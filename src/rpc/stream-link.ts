@@ -23,7 +23,7 @@ export interface StreamOwner {
   /** Called when the stream opens locally. Send any hello here. */
   opened(call: FrameCall): void;
   /** Called with the server's response headers. */
-  answered(headers: Metadata): void;
+  onHeaders(headers: Metadata): void;
   /** Handles a message. @throws BadFrame to close the connection */
   frame(bytes: Buffer): void;
   /** Called when the stream breaks or fails to open. Fail all pending requests here. */
@@ -147,7 +147,7 @@ export class StreamLink {
     call.on('metadata', (headers: Metadata) => {
       if (call !== this.#call) return;
       channel.bypass();
-      this.#owner.answered(headers);
+      this.#owner.onHeaders(headers);
     });
     channel.start();
     this.#owner.opened(call);

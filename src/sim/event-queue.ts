@@ -4,7 +4,7 @@
  */
 export class EventQueue<T> {
   readonly #times: number[] = [];
-  readonly #orders: number[] = [];
+  readonly #sequences: number[] = [];
   readonly #events: T[] = [];
   #added = 0;
 
@@ -28,7 +28,7 @@ export class EventQueue<T> {
       place = parent;
     }
     this.#times[place] = atMs;
-    this.#orders[place] = this.#added++;
+    this.#sequences[place] = this.#added++;
     this.#events[place] = event;
   }
 
@@ -46,7 +46,7 @@ export class EventQueue<T> {
     }
     this.#move(last, place);
     this.#times.pop();
-    this.#orders.pop();
+    this.#sequences.pop();
     this.#events.pop();
     return next;
   }
@@ -54,13 +54,13 @@ export class EventQueue<T> {
   #isBefore(a: number, b: number): boolean {
     const aMs = this.#times[a]!;
     const bMs = this.#times[b]!;
-    return aMs === bMs ? this.#orders[a]! < this.#orders[b]! : aMs < bMs;
+    return aMs === bMs ? this.#sequences[a]! < this.#sequences[b]! : aMs < bMs;
   }
 
   /** One statement per array: a shared helper makes V8 box the times. */
   #move(from: number, to: number): void {
     this.#times[to] = this.#times[from]!;
-    this.#orders[to] = this.#orders[from]!;
+    this.#sequences[to] = this.#sequences[from]!;
     this.#events[to] = this.#events[from]!;
   }
 }

@@ -38,7 +38,7 @@ class LogView implements FolderView {
       openStorage: async (folder, options) => {
         const storage = await disk.openStorage(folder, options);
         if (folder !== SHARD_FOLDER) return storage;
-        this.#look();
+        this.#refresh();
         return this.#following(storage);
       },
     });
@@ -86,7 +86,7 @@ class LogView implements FolderView {
     return encodeIndexEntry(key, value, { ...place, length: value.length, head: undefined });
   }
 
-  #look(): void {
+  #refresh(): void {
     this.#shown = new MemoryTable();
     for (const key of this.#disk.rawKeys(SHARD_FOLDER, EVERYTHING)) {
       const held = this.#disk.rawValue(SHARD_FOLDER, key);

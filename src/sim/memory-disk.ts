@@ -63,7 +63,7 @@ export class MemoryDisk implements Disk {
   /** Log size when the free space was set. Free space then follows changes in log size. */
   #filledBytes = 0;
   /** Counts crashes. A call that started before a crash never settles. */
-  #life = 0;
+  #incarnation = 0;
 
   constructor(options: MemoryDiskOptions = {}) {
     this.#hold = options.hold ?? (() => undefined);
@@ -123,8 +123,8 @@ export class MemoryDisk implements Disk {
    * crash.
    */
   session(hold: DiskHold): Disk {
-    const life = this.#life;
-    const silent = (): boolean => life !== this.#life;
+    const incarnation = this.#incarnation;
+    const silent = (): boolean => incarnation !== this.#incarnation;
     return {
       lock: () => (silent() ? silence() : this.lock()),
       unlock: () => (silent() ? silence() : this.unlock()),
@@ -159,7 +159,7 @@ export class MemoryDisk implements Disk {
    * can still lose the unsynced parts of log files.
    */
   crash(left: 'lost' | 'kept' | Survivors = 'lost'): void {
-    this.#life += 1;
+    this.#incarnation += 1;
     this.#locked = false;
     const survivors = left === 'lost' ? (): boolean => false : left;
     for (const folder of this.#folders.values()) {
@@ -287,10 +287,10 @@ export class MemoryDisk implements Disk {
   }
 
   async #replaceFile({ name, content, hold }: FileReplacement): Promise<void> {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     const copy = content.slice();
     await hold('file');
-    if (life !== this.#life) await silence();
+    if (incarnation !== this.#incarnation) await silence();
     if (this.#filesFail)
       throw new KvError('KV_STORE_FAILED', `The disk cannot replace ${name}: input/output error.`);
     this.#files.set(name, copy);
@@ -298,9 +298,9 @@ export class MemoryDisk implements Disk {
 
   /** A folder counts as one table. */
   async *#checkTables(name: string, hold: DiskHold): AsyncGenerator<TableCheck, void, undefined> {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     await hold('read');
-    if (life !== this.#life) await silence();
+    if (incarnation !== this.#incarnation) await silence();
     if (!this.#folders.has(name)) return;
     const keys = this.#faultsOf(name).unreadable.size;
     const isReadable = keys === 0;

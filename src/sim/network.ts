@@ -6,7 +6,7 @@ import type { Scheduler } from './scheduler.js';
 import { SimLink } from './sim-link.js';
 import type { SimProcess } from './sim-process.js';
 import { TrafficRules } from './traffic-rules.js';
-import type { Connection, Listener, Parcel, SimWire } from './wire.js';
+import type { Connection, Listener, Packet, SimWire } from './wire.js';
 
 /** Link behaviour. Latency, loss and duplication can differ per direction. */
 export interface NetworkOptions {
@@ -30,7 +30,7 @@ export interface Traffic {
   readonly clogged: number;
 }
 
-const CALM_NETWORK: NetworkOptions = { latencyMs: () => 0.2, loss: () => 0 };
+const FAULT_FREE_NETWORK: NetworkOptions = { latencyMs: () => 0.2, loss: () => 0 };
 /** Probability that an in-flight message still arrives when its connection is reset. */
 const RECEIVED_BEFORE_RESET = 0.5;
 
@@ -44,7 +44,7 @@ export class SimNetwork implements SimWire {
   readonly #connections = new Set<Connection>();
   readonly #traffic = { delivered: 0, lost: 0, duplicated: 0, cut: 0, clogged: 0 };
 
-  constructor(scheduler: Scheduler, random: Random, options: NetworkOptions = CALM_NETWORK) {
+  constructor(scheduler: Scheduler, random: Random, options: NetworkOptions = FAULT_FREE_NETWORK) {
     this.scheduler = scheduler;
     this.random = random;
     this.options = options;
@@ -134,22 +134,22 @@ export class SimNetwork implements SimWire {
   }
 
   /** Runs `deliver` in the target process after the link's latency, unless the message is lost. */
-  send(parcel: Parcel): void {
-    const { from, to } = parcel;
+  send(packet: Packet): void {
+    const { from, to } = packet;
     if (!from.alive()) return;
     const { loss, duplicates } = this.options;
     if (this.#happens(loss(from.name, to.name))) {
       this.#traffic.lost += 1;
       return;
     }
-    this.#launch(parcel);
+    this.#launch(packet);
     if (duplicates === undefined || !this.#happens(duplicates(from.name, to.name))) return;
     this.#traffic.duplicated += 1;
-    this.#launch(parcel);
+    this.#launch(packet);
   }
 
-  #launch(parcel: Parcel): void {
-    const { from, to, bytes } = parcel;
+  #launch(packet: Packet): void {
+    const { from, to, bytes } = packet;
     const sentMs = this.scheduler.nowMs();
     const queuedMs = this.rules.queue(
       { from: from.name, to: to.name, bytes },
@@ -158,17 +158,17 @@ export class SimNetwork implements SimWire {
     );
     const delayMs = queuedMs + this.options.latencyMs(from.name, to.name);
     this.scheduler.after(delayMs, () => {
-      this.#arrive(parcel, sentMs);
+      this.#arrive(packet, sentMs);
     });
   }
 
-  #arrive(parcel: Parcel, sentMs: number): void {
-    const { from, to, deliver } = parcel;
+  #arrive(packet: Packet, sentMs: number): void {
+    const { from, to, deliver } = packet;
     const clog = this.rules.clogOf(from.name, to.name);
     if (clog !== undefined) {
       this.#traffic.clogged += 1;
       clog.push(() => {
-        this.#arrive(parcel, sentMs);
+        this.#arrive(packet, sentMs);
       });
       return;
     }

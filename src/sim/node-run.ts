@@ -56,18 +56,18 @@ export class NodeRun {
   }
 
   /** Records that the node is serving. */
-  cameUp(node: KvNode): void {
+  markServing(node: KvNode): void {
     this.#node = node;
-    this.#tell();
+    this.#notify();
   }
 
   /** Records that the node exited with an error. */
   failed(error: Error): void {
     this.#error ??= error;
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of this.#listeners.splice(0)) listener();
   }
 }

@@ -5,7 +5,7 @@ import type { Listener } from './wire.js';
 
 /** A request that awaits its reply. Exactly one of the callbacks is called. */
 export interface Pending<Reply> {
-  readonly answer: (reply: Reply) => void;
+  readonly respond: (reply: Reply) => void;
   readonly fail: (error: KvError) => void;
 }
 
@@ -45,9 +45,9 @@ export class PeerExchanges {
       end();
     });
     const pending: Pending<Reply> = {
-      answer: (reply) => {
+      respond: (reply) => {
         finish(() => {
-          settle.answer(reply);
+          settle.respond(reply);
         });
       },
       fail: (error) => {

@@ -91,7 +91,7 @@ export class SimCluster {
     Pick<
       NodeOptions,
       | 'acceptLoss'
-      | 'answerAdmin'
+      | 'handleAdmin'
       | 'backupFiles'
       | 'measurePinned'
       | 'cacheBytes'
@@ -205,7 +205,7 @@ export class SimCluster {
       intent,
     }).then((node) => {
       if (!process.alive()) return;
-      run.cameUp(node);
+      run.markServing(node);
       this.observer?.up(run);
     }, failed);
     return run;
@@ -376,9 +376,9 @@ export class SimCluster {
 
 /** Small enough that segments are constantly created, collected and deleted. */
 const SMALL_LOG: LogLimits = {
-  segmentBytes: { most: 64 * 1024, least: 8 * 1024 },
+  segmentBytes: { max: 64 * 1024, min: 8 * 1024 },
   checkpoint: { bytes: 32 * 1024, operations: 300, ms: 30_000 },
-  garbage: { from: 0.2, to: 0.35, leastBytes: 16 * 1024 },
+  garbage: { from: 0.2, to: 0.35, minBytes: 16 * 1024 },
   removals: 0.1,
   moveBytes: 4 * 1024,
   keyFileShare: 0.8,

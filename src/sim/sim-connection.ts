@@ -9,8 +9,8 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
-import type { TopologyOrder, TopologyView } from '../core/rebalance/topology-views.js';
-import type { RepairAnswer, RepairCall } from '../core/repair/repair-views.js';
+import type { TopologyChangeRequest, TopologyView } from '../core/rebalance/topology-views.js';
+import type { RepairResult, RepairCall } from '../core/repair/repair-views.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
@@ -151,7 +151,7 @@ export class SimConnection implements ClientConnection, Connection {
     return this.#ask(timeoutMs, (admin) => admin.ring(options));
   }
 
-  repair(call: RepairCall, timeoutMs: number): Promise<RepairAnswer> {
+  repair(call: RepairCall, timeoutMs: number): Promise<RepairResult> {
     return this.#ask(timeoutMs, (admin) => admin.repair(call));
   }
 
@@ -199,7 +199,7 @@ export class SimConnection implements ClientConnection, Connection {
     return this.#ask(timeoutMs, (admin) => admin.topology.view());
   }
 
-  changeTopology(order: TopologyOrder, timeoutMs: number): Promise<TopologyView> {
+  changeTopology(order: TopologyChangeRequest, timeoutMs: number): Promise<TopologyView> {
     return this.#ask(timeoutMs, (admin) => admin.topology.change(order, timeoutMs));
   }
 

@@ -24,7 +24,7 @@ import { once } from './once.js';
 import { PeerExchanges, type Pending, type Send } from './peer-exchanges.js';
 import type { SimProcess } from './sim-process.js';
 import { SMALL_BYTES, type Connection, type Listener, type SimWire } from './wire.js';
-import { questionBytes } from '../core/serial/serial-messages.js';
+import { requestBodyBytes } from '../core/serial/serial-messages.js';
 
 /** A call's payload sizes in bytes, on top of `SMALL_BYTES`. */
 interface CallWeight<Reply> {
@@ -87,7 +87,7 @@ export class SimLink implements PeerLink, Connection {
     const bytes =
       request.key.length +
       (request.kind === 'write' ? request.record.length : 0) +
-      (request.kind === 'serial' ? questionBytes(request.question) : 0);
+      (request.kind === 'serial' ? requestBodyBytes(request.body) : 0);
     // An empty queue accepts even a request that exceeds the bound.
     if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > LIMITS.peerQueueBytes) {
       done({ kind: 'failed', code: 'KV_OVERLOADED', message: 'the queue to the peer is full' });
@@ -98,7 +98,7 @@ export class SimLink implements PeerLink, Connection {
       this.#queuedBytes -= bytes;
     });
     const settle: Pending<DataReply> = {
-      answer: (reply) => {
+      respond: (reply) => {
         leaveQueue();
         done(reply);
       },
@@ -119,7 +119,7 @@ export class SimLink implements PeerLink, Connection {
         server.handler.data(this.#hello(), { request, remainingMs }, (reply) => {
           const value = reply.kind === 'value' ? reply.record : undefined;
           this.#receive(server, SMALL_BYTES + (value?.length ?? 0), () => {
-            pending.answer(reply);
+            pending.respond(reply);
           });
         });
       });
@@ -200,19 +200,19 @@ export class SimLink implements PeerLink, Connection {
 
   #call<Reply>(
     remainingMs: number,
-    ask: (server: Listener) => Promise<Reply>,
+    call: (server: Listener) => Promise<Reply>,
     weight: CallWeight<Reply> = { sent: 0, received: () => 0 },
   ): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      this.#exchange<Reply>(remainingMs, { answer: resolve, fail: reject }, (server, pending) => {
+      this.#exchange<Reply>(remainingMs, { respond: resolve, fail: reject }, (server, pending) => {
         this.#send(server, SMALL_BYTES + weight.sent, () => {
           const back = (deliver: () => void, bytes = 0): void => {
             this.#receive(server, SMALL_BYTES + bytes, deliver);
           };
-          ask(server).then(
+          call(server).then(
             (reply) => {
               back(() => {
-                pending.answer(reply);
+                pending.respond(reply);
               }, weight.received(reply));
             },
             (error: unknown) => {

@@ -1,5 +1,5 @@
 /** A message's route and size. */
-export interface Freight {
+export interface MessageInfo {
   readonly from: string;
   readonly to: string;
   readonly bytes: number;
@@ -16,19 +16,19 @@ export class TrafficRules {
 
   /** Cuts one direction. Cuts nest. */
   cut(from: string, to: string): void {
-    const way = wayOf(from, to);
-    this.#cuts.set(way, (this.#cuts.get(way) ?? 0) + 1);
+    const link = linkKey(from, to);
+    this.#cuts.set(link, (this.#cuts.get(link) ?? 0) + 1);
   }
 
   heal(from: string, to: string): void {
-    const way = wayOf(from, to);
-    const depth = (this.#cuts.get(way) ?? 0) - 1;
-    if (depth > 0) this.#cuts.set(way, depth);
-    else this.#cuts.delete(way);
+    const link = linkKey(from, to);
+    const depth = (this.#cuts.get(link) ?? 0) - 1;
+    if (depth > 0) this.#cuts.set(link, depth);
+    else this.#cuts.delete(link);
   }
 
   isCut(from: string, to: string): boolean {
-    return this.#cuts.size > 0 && this.#cuts.has(wayOf(from, to));
+    return this.#cuts.size > 0 && this.#cuts.has(linkKey(from, to));
   }
 
   /** Ends all cuts and clogs. */
@@ -41,50 +41,50 @@ export class TrafficRules {
 
   /** Starts holding messages in this direction. */
   clog(from: string, to: string): void {
-    const way = wayOf(from, to);
-    const clog = this.#clogs.get(way);
-    if (clog === undefined) this.#clogs.set(way, { depth: 1, waiting: [] });
+    const link = linkKey(from, to);
+    const clog = this.#clogs.get(link);
+    if (clog === undefined) this.#clogs.set(link, { depth: 1, waiting: [] });
     else clog.depth += 1;
   }
 
   /** Ends one clog in this direction. Ending the last one delivers the held messages in order. */
   unclog(from: string, to: string): void {
-    const way = wayOf(from, to);
-    const clog = this.#clogs.get(way);
+    const link = linkKey(from, to);
+    const clog = this.#clogs.get(link);
     if (clog === undefined) return;
     clog.depth -= 1;
     if (clog.depth > 0) return;
-    this.#clogs.delete(way);
+    this.#clogs.delete(link);
     for (const arrive of clog.waiting) arrive();
   }
 
   /** The queue of held messages, or undefined if this direction is not clogged. */
   clogOf(from: string, to: string): Waiting | undefined {
-    return this.#clogs.size === 0 ? undefined : this.#clogs.get(wayOf(from, to))?.waiting;
+    return this.#clogs.size === 0 ? undefined : this.#clogs.get(linkKey(from, to))?.waiting;
   }
 
   /** Records a reset of the connections between two machines. */
   reset(one: string, other: string, atMs: number): void {
-    this.#resets.set(wayOf(one, other), atMs);
-    this.#resets.set(wayOf(other, one), atMs);
+    this.#resets.set(linkKey(one, other), atMs);
+    this.#resets.set(linkKey(other, one), atMs);
   }
 
   /** True when the connection has broken since the message was sent. */
   wasReset(from: string, to: string, sentMs: number): boolean {
     if (this.#resets.size === 0) return false;
-    return (this.#resets.get(wayOf(from, to)) ?? Number.NEGATIVE_INFINITY) > sentMs;
+    return (this.#resets.get(linkKey(from, to)) ?? Number.NEGATIVE_INFINITY) > sentMs;
   }
 
   /** Queues a message on its link and returns its queueing and transmission delay. */
-  queue({ from, to, bytes }: Freight, nowMs: number, bytesPerMs: number | undefined): number {
+  queue({ from, to, bytes }: MessageInfo, nowMs: number, bytesPerMs: number | undefined): number {
     if (bytesPerMs === undefined) return 0;
-    const way = wayOf(from, to);
-    const doneMs = Math.max(nowMs, this.#freeAtMs.get(way) ?? 0) + bytes / bytesPerMs;
-    this.#freeAtMs.set(way, doneMs);
+    const link = linkKey(from, to);
+    const doneMs = Math.max(nowMs, this.#freeAtMs.get(link) ?? 0) + bytes / bytesPerMs;
+    this.#freeAtMs.set(link, doneMs);
     return doneMs - nowMs;
   }
 }
 
-function wayOf(from: string, to: string): string {
+function linkKey(from: string, to: string): string {
   return `${from}>${to}`;
 }

@@ -13,7 +13,7 @@ export interface Listener {
 }
 
 /** A message in flight. */
-export interface Parcel {
+export interface Packet {
   readonly from: SimProcess;
   readonly to: SimProcess;
   /** Size, for bandwidth limits. */
@@ -40,7 +40,7 @@ export interface SimWire {
   latencyMs(from: string, to: string): number;
   listenerAt(address: PeerAddress): Listener | undefined;
   /** Delivers a message after the link's latency, unless it is lost. */
-  send(parcel: Parcel): void;
+  send(packet: Packet): void;
   forget(connection: Connection): void;
 }
 

@@ -1,5 +1,5 @@
 /** Deletions between two renewals of an almost empty map. */
-const LEAST_DELETIONS = 64;
+const MIN_DELETIONS = 64;
 
 /**
  * A map for entries that come and go at a high rate. Once a `Map` is old, V8 keeps the values of its
@@ -22,7 +22,7 @@ export class ChurnMap<K, V> {
   }
 
   delete(key: K): void {
-    if (!this.#map.delete(key) || ++this.#deletions < LEAST_DELETIONS + 2 * this.#map.size) return;
+    if (!this.#map.delete(key) || ++this.#deletions < MIN_DELETIONS + 2 * this.#map.size) return;
     this.#map = new Map(this.#map);
     this.#deletions = 0;
   }

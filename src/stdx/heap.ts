@@ -24,13 +24,13 @@ export class Heap<T> {
 
   /** Removes and returns the smallest item in O(log n). */
   pop(): T | undefined {
-    const least = this.#items[0];
+    const min = this.#items[0];
     const last = this.#items.pop();
     if (last !== undefined && this.#items.length > 0) {
       this.#items[0] = last;
       this.#sink(0);
     }
-    return least;
+    return min;
   }
 
   clear(): void {

@@ -29,9 +29,9 @@ export async function actOnHints(
   const errors = new Map<NodeView, string>();
   await eachAtOnce(holders, VIEW_LIMITS.nodesAtOnce, async (node) => {
     try {
-      const asked = source.hints(action, target, node);
-      const answer = await withDeadline(asked, ACT_MS, 'no reply within 4 s');
-      hints += answer.hints;
+      const pending = source.hints(action, target, node);
+      const response = await withDeadline(pending, ACT_MS, 'no reply within 4 s');
+      hints += response.hints;
     } catch (error) {
       errors.set(node, `${node.name}: ${messageOf(error)}`);
     }

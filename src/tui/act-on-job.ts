@@ -11,7 +11,7 @@ const LATE = 'no reply within 10 s: it may have succeeded';
 type Source = Pick<TickSource, 'changePlan' | 'cancelRepair'>;
 
 /** The nodes that a command can be sent to. */
-export interface Askable {
+export interface CommandTargets {
   readonly nodes: readonly NodeView[];
   /** The viewed node. */
   readonly target: SourceNode | undefined;
@@ -24,11 +24,15 @@ const DONE: Readonly<Record<PlanAct['action'], string>> = {
 };
 
 /** Sends a job command to one node and returns the outcome. Never rejects. */
-export async function actOnJob(act: JobAct, source: Source, whom: Askable): Promise<ActEnd> {
+export async function actOnJob(
+  act: JobAct,
+  source: Source,
+  targets: CommandTargets,
+): Promise<ActEnd> {
   try {
     return act.of === 'plan'
-      ? await changePlan(act, source, whom)
-      : await cancelRepair(act, source, whom);
+      ? await changePlan(act, source, targets)
+      : await cancelRepair(act, source, targets);
   } catch (error) {
     return { text: messageOf(error), bad: true };
   }
@@ -37,7 +41,7 @@ export async function actOnJob(act: JobAct, source: Source, whom: Askable): Prom
 async function changePlan(
   { action, plan }: PlanAct,
   source: Source,
-  { target }: Askable,
+  { target }: CommandTargets,
 ): Promise<ActEnd> {
   await withDeadline(source.changePlan({ action, plan }, target), ACT_MS, LATE);
   return { text: `${jobOf({ id: plan })} ${DONE[action]}`, bad: false };
@@ -46,7 +50,7 @@ async function changePlan(
 async function cancelRepair(
   { job, node }: RepairAct,
   source: Source,
-  { nodes }: Askable,
+  { nodes }: CommandTargets,
 ): Promise<ActEnd> {
   const driver = nodes.find(({ name }) => name === node);
   if (driver === undefined)

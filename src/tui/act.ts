@@ -27,7 +27,7 @@ export interface PlanAct {
   readonly action: 'pause' | 'resume' | 'cancel';
   readonly plan: number;
   /** A one-line description of the effect. */
-  readonly told: string;
+  readonly summary: string;
 }
 
 export interface RepairAct {
@@ -36,17 +36,17 @@ export interface RepairAct {
   readonly job: string;
   /** Name of the node that runs the repair. */
   readonly node: string;
-  readonly told: string;
+  readonly summary: string;
 }
 
 /** A cluster operation that runs after the user confirms it. */
 export type Act = HintAct | JobAct;
 
 /** An operation awaiting confirmation. */
-export type Question = Act | { readonly of: 'cluster' };
+export type PendingAction = Act | { readonly of: 'cluster' };
 
 /** Returns the equivalent CLI command. */
-export function commandLine(act: Question): string {
+export function commandLine(act: PendingAction): string {
   switch (act.of) {
     case 'cluster':
       return 'kv dev down';
@@ -60,7 +60,7 @@ export function commandLine(act: Question): string {
 }
 
 /** Describes the effect in one line. Empty if the command is self-explanatory. */
-export function consequence(act: Question): string {
+export function consequence(act: PendingAction): string {
   if (act.of === 'cluster') return 'clients are connected, and this stops the cluster';
-  return act.of === 'hints' ? '' : clean(act.told);
+  return act.of === 'hints' ? '' : clean(act.summary);
 }

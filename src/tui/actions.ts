@@ -1,7 +1,7 @@
 import type { TopologyView } from '../core/rebalance/topology-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
-import type { Act, Question } from './act.js';
-import type { RepairsAnswer } from './job-facts.js';
+import type { Act, PendingAction } from './act.js';
+import type { RepairsResult } from './job-facts.js';
 import type { Link, Lookup, Moment, Prompt, Size, ViewName } from './state.js';
 
 /** How far the selection moves: rows, pages, or to an end. */
@@ -16,7 +16,7 @@ export type Action =
   | { readonly type: 'tick'; readonly tick: WatchTick }
   | { readonly type: 'events'; readonly events: readonly EventView[] }
   | { readonly type: 'topology'; readonly topology: TopologyView }
-  | { readonly type: 'repairs'; readonly answers: readonly RepairsAnswer[] }
+  | { readonly type: 'repairs'; readonly results: readonly RepairsResult[] }
   | { readonly type: 'link'; readonly link: Link }
   | { readonly type: 'time' }
   | { readonly type: 'resize'; readonly size: Size }
@@ -29,7 +29,7 @@ export type Action =
   | { readonly type: 'matrix-column'; readonly count: 1 | -1 }
   | { readonly type: 'back' }
   | { readonly type: 'prompt'; readonly prompt: Prompt | undefined }
-  | { readonly type: 'question'; readonly question: Question | undefined }
+  | { readonly type: 'confirmation'; readonly confirmation: PendingAction | undefined }
   | { readonly type: 'filter'; readonly text: string }
   | { readonly type: 'sort-next' }
   | { readonly type: 'sort'; readonly column: string }

@@ -1,10 +1,10 @@
 import type { Action, Command, Effect } from './actions.js';
-import type { Stroke } from './keys.js';
+import type { Keystroke } from './keys.js';
 import type { State } from './state.js';
 
 /** A key binding and its help text. */
 export interface Binding {
-  readonly strokes: readonly Stroke[];
+  readonly keystrokes: readonly Keystroke[];
   /** The keys as shown in help. Empty if another binding's entry covers this one. */
   readonly label: string;
   /** The description in help. */

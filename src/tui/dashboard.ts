@@ -8,7 +8,7 @@ import { Follower } from './follower.js';
 import { frame } from './frame.js';
 import { JobWatch } from './job-watch.js';
 import { commandsFor } from './keymap.js';
-import type { Stroke } from './keys.js';
+import type { Keystroke } from './keys.js';
 import { plain } from './line.js';
 import { saveSnapshot } from './snapshot.js';
 import type { SourceNode, TickSource } from './source.js';
@@ -49,7 +49,7 @@ export class Dashboard {
       dispatch: (action) => {
         store.dispatch(action);
         // The viewed node is known only after its first tick.
-        if (action.type === 'tick' || action.type === 'link') this.#jobs.look();
+        if (action.type === 'tick' || action.type === 'link') this.#jobs.refresh();
       },
     });
     this.#jobs = new JobWatch({
@@ -71,13 +71,13 @@ export class Dashboard {
   }
 
   /** Applies keystrokes and renders the result before returning. */
-  readonly strokes = (strokes: readonly Stroke[]): void => {
+  readonly keystrokes = (keystrokes: readonly Keystroke[]): void => {
     // Update the time first, because a key's effect can depend on how long a prompt has been open.
     this.#parts.store.dispatch({ type: 'time' });
-    for (const stroke of strokes) {
-      for (const command of commandsFor(this.#parts.store.state, stroke)) this.#perform(command);
+    for (const keystroke of keystrokes) {
+      for (const command of commandsFor(this.#parts.store.state, keystroke)) this.#perform(command);
     }
-    this.#jobs.look();
+    this.#jobs.refresh();
   };
 
   #perform(command: Command): void {
@@ -153,7 +153,7 @@ export class Dashboard {
     this.#note(text, bad);
     this.#follower.refetch();
     this.#jobs.forget();
-    this.#jobs.look();
+    this.#jobs.refresh();
   }
 
   #carryOut(act: Act): Promise<ActEnd> {
@@ -169,8 +169,8 @@ export class Dashboard {
     // Ignore a reply that arrives after esc or after a lookup of another key.
     const isWanted = (): boolean => store.state.lookup?.key === key;
     try {
-      const asked = source.owners(new TextEncoder().encode(key), this.#follower.target);
-      const owners = await withDeadline(asked, LOOK_UP_MS, 'no reply within 5 s');
+      const pending = source.owners(new TextEncoder().encode(key), this.#follower.target);
+      const owners = await withDeadline(pending, LOOK_UP_MS, 'no reply within 5 s');
       if (isWanted()) store.dispatch({ type: 'lookup', lookup: { key, owners, error: undefined } });
     } catch (error) {
       const lookup = { key, owners: undefined, error: messageOf(error) };

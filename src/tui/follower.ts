@@ -37,7 +37,7 @@ export class Follower {
   readonly #dispatch: (action: Action) => void;
   readonly #stopped = new AbortController();
   #stream = new AbortController();
-  #wish: Moved | undefined;
+  #pendingSwitch: Moved | undefined;
   /** When the wait for the next tick started. */
   #waitingMs = 0;
   /** The node being watched or about to be tried. */
@@ -93,15 +93,15 @@ export class Follower {
   }
 
   #move(to: SourceNode | undefined): void {
-    this.#wish = { kind: 'moved', to };
+    this.#pendingSwitch = { kind: 'moved', to };
     this.#stream.abort();
   }
 
   /** Returns and clears the pending switch request. */
-  #takeWish(): Moved | undefined {
-    const wish = this.#wish;
-    this.#wish = undefined;
-    return wish;
+  #takePendingSwitch(): Moved | undefined {
+    const pendingSwitch = this.#pendingSwitch;
+    this.#pendingSwitch = undefined;
+    return pendingSwitch;
   }
 
   async #follow(node: SourceNode | undefined): Promise<Ending> {
@@ -117,7 +117,7 @@ export class Follower {
     } finally {
       stream.abort();
     }
-    return this.#takeWish() ?? { kind: this.#wasStopped() ? 'stopped' : 'failed', reason };
+    return this.#takePendingSwitch() ?? { kind: this.#wasStopped() ? 'stopped' : 'failed', reason };
   }
 
   /**
@@ -164,8 +164,8 @@ export class Follower {
 
   async #fetchEvents(): Promise<void> {
     try {
-      const asked = this.#source.events(EVENTS_BEFORE, this.#target);
-      const events = await withDeadline(asked, EVENTS_MS, 'no reply');
+      const pending = this.#source.events(EVENTS_BEFORE, this.#target);
+      const events = await withDeadline(pending, EVENTS_MS, 'no reply');
       this.#dispatch({ type: 'events', events });
     } catch (error) {
       const text = `cannot load earlier events: ${messageOf(error)}`;
@@ -216,8 +216,8 @@ export class Follower {
         resolve();
       });
     });
-    const wish = this.#takeWish();
-    if (wish !== undefined) this.#target = wish.to;
+    const pendingSwitch = this.#takePendingSwitch();
+    if (pendingSwitch !== undefined) this.#target = pendingSwitch.to;
   }
 }
 

@@ -1,4 +1,4 @@
-import { commandLine, consequence, type Question } from './act.js';
+import { commandLine, consequence, type PendingAction } from './act.js';
 import type { Binding } from './binding.js';
 import { globalBindings } from './global-bindings.js';
 import {
@@ -33,15 +33,18 @@ function positionRule(state: State, window: Window, theme: Theme): Line {
 }
 
 /** Returns the effect of the operation awaiting confirmation, or else the active filter. */
-function ruleTitle({ question, places, view, size }: State, { glyphs }: Theme): Line | undefined {
-  const told = question === undefined ? '' : consequence(question);
-  if (told !== '') return [span(clipText(told, size.columns - 6, glyphs.cut), 'warn')];
+function ruleTitle(
+  { confirmation, places, view, size }: State,
+  { glyphs }: Theme,
+): Line | undefined {
+  const shown = confirmation === undefined ? '' : consequence(confirmation);
+  if (shown !== '') return [span(clipText(shown, size.columns - 6, glyphs.cut), 'warn')];
   const { filter } = places[view];
   return filter === '' ? undefined : [span('filter '), span(clean(filter), 'accent')];
 }
 
 function lastLine(state: State, width: number, theme: Theme): Line {
-  if (state.question !== undefined) return questionLine(state.question, width, theme);
+  if (state.confirmation !== undefined) return confirmationLine(state.confirmation, width, theme);
   if (state.prompt !== undefined) return promptLine(state, state.prompt, width);
   const { notice, now } = state;
   if (notice !== undefined && now.monoMs < notice.untilMs) {
@@ -55,7 +58,7 @@ function lastLine(state: State, width: number, theme: Theme): Line {
 }
 
 /** Renders the command to confirm. The keys stay visible even if the command is truncated. */
-function questionLine(question: Question, width: number, theme: Theme): Line {
+function confirmationLine(confirmation: PendingAction, width: number, theme: Theme): Line {
   const keys: Line = [
     span(' y', 'bold'),
     span(' confirm  ', 'dim'),
@@ -63,7 +66,7 @@ function questionLine(question: Question, width: number, theme: Theme): Line {
     span(' back', 'dim'),
   ];
   const room = width - lineWidth(keys) - 2;
-  const text = clip([span(commandLine(question), 'accent')], room, theme.glyphs.cut);
+  const text = clip([span(commandLine(confirmation), 'accent')], room, theme.glyphs.cut);
   return [span(' '), ...text, span(' '), ...keys];
 }
 

@@ -1,6 +1,6 @@
 import { footLines } from './footer.js';
 import { headLines } from './header.js';
-import { bodyArea, LEAST, tooSmall } from './layout.js';
+import { bodyArea, MIN_SIZE, tooSmall } from './layout.js';
 import { clean, clip, clipText, pad, recolour, span, type Line } from './line.js';
 import { isStale, shownFacts, type Size, type State } from './state.js';
 import type { Theme } from './theme.js';
@@ -50,7 +50,7 @@ function waitingLines({ link }: State): readonly Line[] {
 
 /** Renders the size warning on one or two lines, clipped to the screen. */
 function tooSmallLines({ columns, rows }: Size): readonly Line[] {
-  const need = `need ${LEAST.columns}x${LEAST.rows}`;
+  const need = `need ${MIN_SIZE.columns}x${MIN_SIZE.rows}`;
   const have = `have ${columns}x${rows}`;
   const long = `terminal too small: ${need}, ${have}`;
   const texts = long.length <= columns ? [long] : [need, have];

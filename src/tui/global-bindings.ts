@@ -1,6 +1,6 @@
 import type { Action } from './actions.js';
 import { act, causes, does, effect, type Binding } from './binding.js';
-import type { Stroke } from './keys.js';
+import type { Keystroke } from './keys.js';
 import { quitBinding } from './quit.js';
 import { eventId } from './rows.js';
 import { TABBED_VIEWS, type State } from './state.js';
@@ -8,12 +8,12 @@ import { TABBED_VIEWS, type State } from './state.js';
 const INTERVAL_STEP_MS = 250;
 
 const move = (
-  made: Pick<Binding, 'strokes' | 'label' | 'text' | 'hint'>,
+  made: Pick<Binding, 'keystrokes' | 'label' | 'text' | 'hint'>,
   motion: Extract<Action, { type: 'move' }>['motion'],
 ): Binding => does(made, { type: 'move', motion });
 
-const interval = (label: string, strokes: readonly Stroke[], step: number): Binding => ({
-  strokes,
+const interval = (label: string, keystrokes: readonly Keystroke[], step: number): Binding => ({
+  keystrokes,
   label,
   text: 'longer, shorter refresh interval',
   run: ({ intervalMs }) =>
@@ -23,31 +23,34 @@ const interval = (label: string, strokes: readonly Stroke[], step: number): Bind
 const moving: readonly Binding[] = [
   move(
     {
-      strokes: ['j', 'down'],
+      keystrokes: ['j', 'down'],
       label: 'j k',
       text: 'down, up; also arrow keys',
       hint: [1, 'j/k move'],
     },
     { by: 'row', count: 1 },
   ),
-  move({ strokes: ['k', 'up'], label: '', text: '' }, { by: 'row', count: -1 }),
+  move({ keystrokes: ['k', 'up'], label: '', text: '' }, { by: 'row', count: -1 }),
   move(
-    { strokes: ['ctrl-d'], label: 'ctrl-d ctrl-u', text: 'half a page down, up' },
+    { keystrokes: ['ctrl-d'], label: 'ctrl-d ctrl-u', text: 'half a page down, up' },
     { by: 'half', count: 1 },
   ),
-  move({ strokes: ['ctrl-u'], label: '', text: '' }, { by: 'half', count: -1 }),
-  move({ strokes: ['pgdn'], label: 'PgDn PgUp', text: 'page down, up' }, { by: 'page', count: 1 }),
-  move({ strokes: ['pgup'], label: '', text: '' }, { by: 'page', count: -1 }),
+  move({ keystrokes: ['ctrl-u'], label: '', text: '' }, { by: 'half', count: -1 }),
   move(
-    { strokes: ['g', 'home'], label: 'g G', text: 'first row, last row; also Home, End' },
+    { keystrokes: ['pgdn'], label: 'PgDn PgUp', text: 'page down, up' },
+    { by: 'page', count: 1 },
+  ),
+  move({ keystrokes: ['pgup'], label: '', text: '' }, { by: 'page', count: -1 }),
+  move(
+    { keystrokes: ['g', 'home'], label: 'g G', text: 'first row, last row; also Home, End' },
     { by: 'end', count: -1 },
   ),
-  move({ strokes: ['G', 'end'], label: '', text: '' }, { by: 'end', count: 1 }),
+  move({ keystrokes: ['G', 'end'], label: '', text: '' }, { by: 'end', count: 1 }),
 ];
 
 const searching: readonly Binding[] = [
   {
-    strokes: ['/'],
+    keystrokes: ['/'],
     label: '/',
     text: 'filter rows by text',
     hint: [3, '/ filter'],
@@ -56,10 +59,13 @@ const searching: readonly Binding[] = [
       return act({ type: 'prompt', prompt: { kind: 'filter', text: filter, before: filter } });
     },
   },
-  move({ strokes: ['n'], label: 'n N', text: 'next, previous match' }, { by: 'match', count: 1 }),
-  move({ strokes: ['N'], label: '', text: '' }, { by: 'match', count: -1 }),
+  move(
+    { keystrokes: ['n'], label: 'n N', text: 'next, previous match' },
+    { by: 'match', count: 1 },
+  ),
+  move({ keystrokes: ['N'], label: '', text: '' }, { by: 'match', count: -1 }),
   {
-    strokes: [':'],
+    keystrokes: [':'],
     label: ':',
     text: 'type a command',
     hint: [7, ': command'],
@@ -71,23 +77,26 @@ const switching: readonly Binding[] = [
   ...TABBED_VIEWS.map((view, i) => {
     const label = i === 0 ? `1 to ${TABBED_VIEWS.length}` : '';
     return does(
-      { strokes: [String(i + 1)], label, text: TABBED_VIEWS.join(', ') },
+      { keystrokes: [String(i + 1)], label, text: TABBED_VIEWS.join(', ') },
       { type: 'view', view },
     );
   }),
   does(
-    { strokes: ['tab'], label: 'tab shift-tab', text: 'next, previous view' },
+    { keystrokes: ['tab'], label: 'tab shift-tab', text: 'next, previous view' },
     { type: 'next-view', count: 1 },
   ),
-  does({ strokes: ['shift-tab'], label: '', text: '' }, { type: 'next-view', count: -1 }),
-  does({ strokes: ['-'], label: '-', text: 'return to the last view' }, { type: 'last-view' }),
-  does({ strokes: ['esc'], label: 'esc', text: 'back: key, filter, sort, view' }, { type: 'back' }),
+  does({ keystrokes: ['shift-tab'], label: '', text: '' }, { type: 'next-view', count: -1 }),
+  does({ keystrokes: ['-'], label: '-', text: 'return to the last view' }, { type: 'last-view' }),
+  does(
+    { keystrokes: ['esc'], label: 'esc', text: 'back: key, filter, sort, view' },
+    { type: 'back' },
+  ),
 ];
 
 const display: readonly Binding[] = [
   does(
     {
-      strokes: ['p', 'space'],
+      keystrokes: ['p', 'space'],
       label: 'p',
       text: 'pause, resume; also space',
       hint: [8, 'p pause'],
@@ -98,18 +107,18 @@ const display: readonly Binding[] = [
   // `-` returns to the last view, as in k9s, so use `_`, the same key with shift.
   interval('', ['_'], -INTERVAL_STEP_MS),
   does(
-    { strokes: ['w'], label: 'w', text: 'wide table: hide the side pane' },
+    { keystrokes: ['w'], label: 'w', text: 'wide table: hide the side pane' },
     { type: 'toggle', what: 'wide' },
   ),
   does(
-    { strokes: ['e'], label: 'e', text: 'toggle the header' },
+    { keystrokes: ['e'], label: 'e', text: 'toggle the header' },
     { type: 'toggle', what: 'header' },
   ),
 ];
 
 const doing: readonly Binding[] = [
   {
-    strokes: ['c'],
+    keystrokes: ['c'],
     label: 'c',
     text: 'copy the row to the clipboard (OSC 52)',
     run: (state, id) => {
@@ -118,17 +127,20 @@ const doing: readonly Binding[] = [
     },
   },
   causes(
-    { strokes: ['ctrl-s'], label: 'ctrl-s', text: 'save a JSON and text snapshot' },
+    { keystrokes: ['ctrl-s'], label: 'ctrl-s', text: 'save a JSON and text snapshot' },
     { type: 'save' },
   ),
-  causes({ strokes: ['ctrl-r'], label: 'ctrl-r', text: 'refresh now' }, { type: 'refetch' }),
-  causes({ strokes: ['ctrl-l'], label: 'ctrl-l', text: 'redraw the screen' }, { type: 'repaint' }),
-  causes({ strokes: ['ctrl-z'], label: 'ctrl-z', text: 'suspend' }, { type: 'suspend' }),
+  causes({ keystrokes: ['ctrl-r'], label: 'ctrl-r', text: 'refresh now' }, { type: 'refetch' }),
+  causes(
+    { keystrokes: ['ctrl-l'], label: 'ctrl-l', text: 'redraw the screen' },
+    { type: 'repaint' },
+  ),
+  causes({ keystrokes: ['ctrl-z'], label: 'ctrl-z', text: 'suspend' }, { type: 'suspend' }),
   does(
-    { strokes: ['?', '0'], label: '?', text: 'toggle help', hint: [9, '? help'] },
+    { keystrokes: ['?', '0'], label: '?', text: 'toggle help', hint: [9, '? help'] },
     { type: 'view', view: 'help' },
   ),
-  causes({ strokes: ['ctrl-c'], label: '', text: '' }, { type: 'quit' }),
+  causes({ keystrokes: ['ctrl-c'], label: '', text: '' }, { type: 'quit' }),
 ];
 
 /** Keys that work in every view. */

@@ -10,7 +10,7 @@ import {
   formatRate,
   formatStopwatch,
 } from './format.js';
-import { ROOMY_COLUMNS } from './layout.js';
+import { MIN_WIDE_COLUMNS } from './layout.js';
 import {
   clean,
   clipText,
@@ -31,7 +31,7 @@ import { rule } from './widgets/rule.js';
 /** Minimum width for showing both plan progress and latencies. */
 const WIDE_COLUMNS = 100;
 /** A node switch faster than this shows no banner. */
-const PATIENCE_MS = 500;
+const BANNER_DELAY_MS = 500;
 
 /**
  * Renders the header: cluster totals, tabs, and a rule that becomes a banner when the connection is
@@ -56,11 +56,11 @@ function headerLine(state: State, width: number): Line {
   const change = changeSpan(tick.status);
   // On narrow screens, plan progress replaces the latencies. Fixed thresholds keep fields from
   // flickering as the numbers change width.
-  const roomy = width >= ROOMY_COLUMNS && (change === undefined || width >= WIDE_COLUMNS);
+  const isWide = width >= MIN_WIDE_COLUMNS && (change === undefined || width >= WIDE_COLUMNS);
   const operation = (letter: string, { perSecond, p99Ms }: typeof reads): Line => [
     span(`${letter} `, 'dim'),
     span(formatRate(perSecond)),
-    span(roomy ? `/s ${formatLatency(p99Ms)}` : ''),
+    span(isWide ? `/s ${formatLatency(p99Ms)}` : ''),
   ];
   const name: Line = [
     span(clipText(clean(cluster), 20, '~'), 'bold'),
@@ -76,7 +76,7 @@ function headerLine(state: State, width: number): Line {
     operation('w', writes),
   ];
   return spread(
-    [span(' '), ...joinFitting(parts, room - 1, width >= ROOMY_COLUMNS ? 2 : 1)],
+    [span(' '), ...joinFitting(parts, room - 1, width >= MIN_WIDE_COLUMNS ? 2 : 1)],
     end,
     width,
   );
@@ -153,7 +153,7 @@ function bannerText(state: State): string | undefined {
     return `${who} ${formatLasting(now.monoMs - link.sinceMs)}${next}${age}${reason}`;
   }
   const waited = link.kind === 'connecting' ? now.monoMs - link.sinceMs : 0;
-  if (link.kind === 'connecting' && facts.tick !== undefined && waited > PATIENCE_MS) {
+  if (link.kind === 'connecting' && facts.tick !== undefined && waited > BANNER_DELAY_MS) {
     return `trying ${clean(link.node ?? 'another node')}${age}`;
   }
   if (!isStale(state)) return undefined;

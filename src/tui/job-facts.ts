@@ -19,7 +19,7 @@ export interface JobFacts {
 export const NO_JOBS: JobFacts = { topology: undefined, repairs: new Map() };
 
 /** A node's repair jobs, or the error from requesting them. */
-export interface RepairsAnswer {
+export interface RepairsResult {
   readonly node: string;
   readonly jobs: readonly RepairJobView[] | undefined;
   readonly problem: string;
@@ -28,10 +28,10 @@ export interface RepairsAnswer {
 /** Merges replies into the known repairs. A node that did not reply retains its previous jobs. */
 export function withRepairs(
   known: ReadonlyMap<string, NodeRepairs>,
-  answers: readonly RepairsAnswer[],
+  results: readonly RepairsResult[],
 ): ReadonlyMap<string, NodeRepairs> {
   const next = new Map(known);
-  for (const { node, jobs, problem } of answers) {
+  for (const { node, jobs, problem } of results) {
     next.set(node, { jobs: jobs ?? known.get(node)?.jobs ?? [], problem });
   }
   return next;

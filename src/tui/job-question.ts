@@ -3,28 +3,28 @@ import type { PlanView } from '../core/rebalance/topology-views.js';
 import type { RepairJobView } from '../core/repair/repair-views.js';
 import type { Command } from './actions.js';
 import type { JobRow } from './job-rows.js';
-import { askFor, refuse } from './question.js';
+import { requestConfirmation, refuse } from './question.js';
 
 const NOT_BEGUN = 'not started: commit or discard it from the command line';
 
 /** Prompts to pause or resume a job, or explains why that is not possible. */
-export function askPause({ of }: JobRow): Command {
+export function confirmPause({ of }: JobRow): Command {
   if (of.kind === 'staged') return refuse(NOT_BEGUN);
   if (of.kind === 'repair')
     return refuse(hasEnded(of.job) ?? 'repairs cannot be paused: C cancels');
   const { id, paused } = of.plan;
-  return askFor({
+  return requestConfirmation({
     of: 'plan',
     action: paused ? 'resume' : 'pause',
     plan: id,
-    told: paused
+    summary: paused
       ? 'continues where it paused'
       : 'no data moves until you resume; reads and writes continue',
   });
 }
 
 /** Prompts to cancel a job, or explains why that is not possible. */
-export function askCancel({ of }: JobRow): Command {
+export function confirmCancel({ of }: JobRow): Command {
   switch (of.kind) {
     case 'staged':
       return refuse(NOT_BEGUN);
@@ -42,11 +42,11 @@ function cancelPlan(plan: PlanView): Command {
   const joiners = plan.changes.filter(({ kind }) => kind === 'join' || kind === 'replace');
   const names = joiners.map(({ node }) => node).join(' ');
   const again = names === '' ? '' : `; restart ${names} with an empty directory`;
-  return askFor({
+  return requestConfirmation({
     of: 'plan',
     action: 'cancel',
     plan: plan.id,
-    told: `the ring is unchanged${again}`,
+    summary: `the ring is unchanged${again}`,
   });
 }
 
@@ -54,12 +54,12 @@ function cancelRepair(job: RepairJobView): Command {
   const ended = hasEnded(job);
   if (ended !== undefined) return refuse(ended);
   const { id, node } = job;
-  return askFor({
+  return requestConfirmation({
     of: 'repair',
     action: 'cancel',
     job: id,
     node,
-    told: 'completed work is kept',
+    summary: 'completed work is kept',
   });
 }
 

@@ -1,9 +1,9 @@
 import type { Key } from 'ink';
 
 /** A key name such as `space`, `ctrl-d`, `up` or `esc`, or a literal character such as `G`. */
-export type Stroke = string;
+export type Keystroke = string;
 
-const NAMED: readonly (readonly [keyof Key, Stroke])[] = [
+const NAMED: readonly (readonly [keyof Key, Keystroke])[] = [
   ['upArrow', 'up'],
   ['downArrow', 'down'],
   ['leftArrow', 'left'],
@@ -20,16 +20,16 @@ const NAMED: readonly (readonly [keyof Key, Stroke])[] = [
 ];
 
 /** Splits input into keystrokes. Terminals deliver fast typing and pasted text as one chunk. */
-export function strokesOf(input: string, key: Key): readonly Stroke[] {
+export function keystrokesOf(input: string, key: Key): readonly Keystroke[] {
   if (key.tab) return [key.shift ? 'shift-tab' : 'tab'];
-  for (const [name, stroke] of NAMED) if (key[name] === true) return [stroke];
+  for (const [name, keystroke] of NAMED) if (key[name] === true) return [keystroke];
   if (key.ctrl) return input === '' ? [] : [`ctrl-${input}`];
   // Ignore Alt combinations, mouse reports and unknown escape sequences.
   if (key.meta || input.startsWith('[')) return input === '[' ? ['['] : [];
-  return Array.from(input, strokeOf);
+  return Array.from(input, keystrokeOf);
 }
 
-function strokeOf(character: string): Stroke {
+function keystrokeOf(character: string): Keystroke {
   switch (character) {
     case ' ':
       return 'space';

@@ -1,9 +1,9 @@
 import type { Size, State } from './state.js';
 
 /** Minimum terminal size. */
-export const LEAST: Size = { columns: 60, rows: 15 };
+export const MIN_SIZE: Size = { columns: 60, rows: 15 };
 /** Minimum width for sparkline and rack columns. */
-export const ROOMY_COLUMNS = 79;
+export const MIN_WIDE_COLUMNS = 79;
 const PANE_FROM_COLUMNS = 120;
 const PANE_COLUMNS = 40;
 const TALL_ROWS = 40;
@@ -19,7 +19,7 @@ export interface Area {
 }
 
 export function tooSmall({ columns, rows }: Size): boolean {
-  return columns < LEAST.columns || rows < LEAST.rows;
+  return columns < MIN_SIZE.columns || rows < MIN_SIZE.rows;
 }
 
 /** Rows above the body: header, tabs and a rule, or the rule alone. */

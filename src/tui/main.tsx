@@ -115,10 +115,10 @@ function draw(
   },
 ): Instance {
   const { store, dashboard, options } = parts;
-  const onStrokes = dashboard.strokes;
+  const onKeystrokes = dashboard.keystrokes;
   const onFrame = (lines: readonly string[]): void => terminal.writer.show(lines);
   const theme = themeOf(options);
-  return render(<App store={store} theme={theme} onStrokes={onStrokes} onFrame={onFrame} />, {
+  return render(<App store={store} theme={theme} onKeystrokes={onKeystrokes} onFrame={onFrame} />, {
     stdin: options.stdin,
     stdout: inkOutput(() => terminal.size().columns),
     stderr: options.stderr,

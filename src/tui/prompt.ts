@@ -1,7 +1,7 @@
 import { parseDuration } from '../stdx/duration.js';
 import type { Action, Command } from './actions.js';
 import { COMMANDS } from './command-list.js';
-import type { Stroke } from './keys.js';
+import type { Keystroke } from './keys.js';
 import { quitCommand } from './quit.js';
 import { shownFacts, type Prompt, type State } from './state.js';
 import { currentView } from './views/registry.js';
@@ -9,8 +9,12 @@ import { currentView } from './views/registry.js';
 const LONGEST = 256;
 
 /** Handles a keystroke that edits, cancels or submits the prompt. */
-export function promptCommands(state: State, prompt: Prompt, stroke: Stroke): readonly Command[] {
-  switch (stroke) {
+export function promptCommands(
+  state: State,
+  prompt: Prompt,
+  keystroke: Keystroke,
+): readonly Command[] {
+  switch (keystroke) {
     case 'enter':
       return [{ action: { type: 'prompt', prompt: undefined } }, ...submit(prompt, state)];
     case 'esc':
@@ -25,7 +29,7 @@ export function promptCommands(state: State, prompt: Prompt, stroke: Stroke): re
     case 'tab':
       return typed(prompt, complete(state, prompt));
     default: {
-      const character = stroke === 'space' ? ' ' : stroke;
+      const character = keystroke === 'space' ? ' ' : keystroke;
       const isText = Array.from(character).length === 1;
       return isText && prompt.text.length < LONGEST ? typed(prompt, prompt.text + character) : [];
     }

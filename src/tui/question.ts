@@ -1,13 +1,13 @@
-import type { Question } from './act.js';
+import type { PendingAction } from './act.js';
 import type { Command } from './actions.js';
-import type { Stroke } from './keys.js';
+import type { Keystroke } from './keys.js';
 
 /** Input this soon after a confirmation opens is pasted or buffered text, not a response. */
 const UNREAD_MS = 200;
 
 /** Asks the user for confirmation. */
-export function askFor(question: Question): Command {
-  return { action: { type: 'question', question } };
+export function requestConfirmation(confirmation: PendingAction): Command {
+  return { action: { type: 'confirmation', confirmation } };
 }
 
 /** Shows why an operation is unavailable. */
@@ -16,19 +16,22 @@ export function refuse(text: string): Command {
 }
 
 /** Handles a keystroke during a confirmation. `y` confirms, and unrelated keys are ignored. */
-export function answerCommands(
-  question: Question,
-  stroke: Stroke,
+export function confirmationCommands(
+  confirmation: PendingAction,
+  keystroke: Keystroke,
   openMs: number,
 ): readonly Command[] {
   const quit: Command = { effect: { type: 'quit' } };
   // ctrl-c must always be able to quit.
-  if (question.of === 'cluster' && stroke === 'ctrl-c') return [quit];
+  if (confirmation.of === 'cluster' && keystroke === 'ctrl-c') return [quit];
   if (openMs < UNREAD_MS) return [];
-  const close: Command = { action: { type: 'question', question: undefined } };
-  switch (stroke) {
+  const close: Command = { action: { type: 'confirmation', confirmation: undefined } };
+  switch (keystroke) {
     case 'y':
-      return [close, question.of === 'cluster' ? quit : { effect: { type: 'act', act: question } }];
+      return [
+        close,
+        confirmation.of === 'cluster' ? quit : { effect: { type: 'act', act: confirmation } },
+      ];
     case 'n':
     case 'q':
     case 'esc':

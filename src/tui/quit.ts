@@ -1,10 +1,10 @@
 import type { Command } from './actions.js';
 import type { Binding } from './binding.js';
-import { askFor } from './question.js';
+import { requestConfirmation } from './question.js';
 import type { State } from './state.js';
 
 const QUIT: Binding = {
-  strokes: ['q'],
+  keystrokes: ['q'],
   label: 'q',
   text: 'quit; also ctrl-c',
   hint: [99, 'q quit'],
@@ -25,7 +25,7 @@ export function quitBinding({ stopsCluster }: State): Binding {
 /** Quits, asking for confirmation if that would stop a cluster with clients. */
 export function quitCommand(state: State): Command {
   return state.stopsCluster && hasClients(state)
-    ? askFor({ of: 'cluster' })
+    ? requestConfirmation({ of: 'cluster' })
     : { effect: { type: 'quit' } };
 }
 

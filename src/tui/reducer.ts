@@ -28,7 +28,7 @@ export function reduce(before: State, { action, now }: Timed): State {
     case 'topology':
       return { ...state, facts: withJobs(state.facts, { topology: action.topology }) };
     case 'repairs': {
-      const repairs = withRepairs(state.facts.jobs.repairs, action.answers);
+      const repairs = withRepairs(state.facts.jobs.repairs, action.results);
       const facts = withJobs(state.facts, { repairs });
       const tracks = trackRepairs(facts.tracks, repairJobs(facts), now.monoMs);
       return { ...state, facts: { ...facts, tracks } };
@@ -41,8 +41,8 @@ export function reduce(before: State, { action, now }: Timed): State {
       return { ...state, size: action.size };
     case 'prompt':
       return { ...state, prompt: action.prompt };
-    case 'question':
-      return { ...state, question: action.question, askedMs: now.monoMs };
+    case 'confirmation':
+      return { ...state, confirmation: action.confirmation, confirmationOpenedMs: now.monoMs };
     case 'interval':
       return { ...state, intervalMs: action.intervalMs };
     case 'freeze':
@@ -81,7 +81,7 @@ type Still =
   | 'time'
   | 'resize'
   | 'prompt'
-  | 'question'
+  | 'confirmation'
   | 'interval';
 type Shown = 'freeze' | 'lookup' | 'notice' | 'severity' | 'toggle';
 type Moving = Exclude<Action, { type: Still | Shown }>;

@@ -56,13 +56,13 @@ function rowsOf({ status, ring, gossip }: WatchTick): NodeRows {
       : rows;
   const dissenting = new Set(gossip.groups?.slice(1).flatMap(({ observers }) => observers));
   const silent = new Set(silentObservers(gossip));
-  const answered = first(observersOf(gossip), ({ node }) => !silent.has(node));
+  const responded = first(observersOf(gossip), ({ node }) => !silent.has(node));
   return {
     byName: new Map(status.nodes.map((node) => [node.name, node])),
     status: first(byHost(status.nodes), isUnusual),
     ring: first(ring.nodes, ({ state }) => state !== 'up'),
     gossip: first(gossip.nodes, ({ upIn, askedIn }) => upIn < askedIn),
-    observers: first(answered, ({ node }) => dissenting.has(node)),
+    observers: first(responded, ({ node }) => dissenting.has(node)),
   };
 }
 
@@ -113,11 +113,11 @@ export function hintRows(state: State): readonly TargetHints[] {
 /** Events of at least the chosen severity, newest first. */
 export function eventRows(state: State): readonly EventView[] {
   const { filter } = state.places.events;
-  const least = RANK[state.severity];
+  const min = RANK[state.severity];
   return shownFacts(state)
     .events.filter(
       (event) =>
-        RANK[event.severity] >= least &&
+        RANK[event.severity] >= min &&
         matches(filter, [event.node, event.kind, event.severity, clean(event.message)]),
     )
     .reverse();

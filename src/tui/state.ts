@@ -1,6 +1,6 @@
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { OwnersView } from '../core/views/ring-views.js';
-import type { Question } from './act.js';
+import type { PendingAction } from './act.js';
 import { NO_HISTORY, type History } from './history.js';
 import { NO_JOBS, type JobFacts } from './job-facts.js';
 import { NO_TRACKS, type Tracks } from './tracks.js';
@@ -111,9 +111,9 @@ export interface State {
   readonly stopsCluster: boolean;
   readonly prompt: Prompt | undefined;
   /** The operation awaiting confirmation. It captures all keys. */
-  readonly question: Question | undefined;
+  readonly confirmation: PendingAction | undefined;
   /** When the last confirmation opened. */
-  readonly askedMs: number;
+  readonly confirmationOpenedMs: number;
   readonly lookup: Lookup | undefined;
   readonly notice: Notice | undefined;
   readonly header: boolean;
@@ -183,8 +183,8 @@ export function initialState(
     intervalMs: options.intervalMs,
     stopsCluster: options.stopsCluster ?? false,
     prompt: undefined,
-    question: undefined,
-    askedMs: now.monoMs,
+    confirmation: undefined,
+    confirmationOpenedMs: now.monoMs,
     lookup: undefined,
     notice: undefined,
     header: true,

@@ -7,8 +7,8 @@ const FRAME_MS = 100;
 /**
  * Refresh interval for views that show ages in tenths of a second, slow enough to stay readable.
  */
-const LIVELY_MS = 250;
-const CALM_MS = 1000;
+const FAST_REFRESH_MS = 250;
+const SLOW_REFRESH_MS = 1000;
 
 /** Reads both clocks. */
 export type ReadMoment = () => Moment;
@@ -88,11 +88,11 @@ export class Store {
    */
   #wind(): void {
     if (this.#closed) return;
-    const lively =
+    const isFast =
       this.#state.frozen === undefined &&
       (this.#state.view === 'gossip' || this.#state.view === 'node');
     const { wallMs } = this.#read();
-    const delay = lively ? LIVELY_MS : CALM_MS - (wallMs % CALM_MS);
+    const delay = isFast ? FAST_REFRESH_MS : SLOW_REFRESH_MS - (wallMs % SLOW_REFRESH_MS);
     this.#clock = setTimeout(() => {
       this.dispatch({ type: 'time' });
       this.#wind();

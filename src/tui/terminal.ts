@@ -105,7 +105,7 @@ export class Terminal {
 type Listener = (warning: Error) => void;
 
 /** Maximum number of buffered warnings. */
-const MOST = 20;
+const MAX_WARNINGS = 20;
 
 /**
  * Buffers Node.js warnings so that they do not overwrite the frame. The returned function restores
@@ -115,7 +115,7 @@ function holdWarnings(): () => void {
   const held: Error[] = [];
   const before = process.listeners('warning');
   const hold: Listener = (warning) => {
-    if (held.length < MOST) held.push(warning);
+    if (held.length < MAX_WARNINGS) held.push(warning);
   };
   process.removeAllListeners('warning');
   process.on('warning', hold);

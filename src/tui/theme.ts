@@ -119,12 +119,12 @@ function inMono(role: Role): readonly Sgr[] {
 
 /** Creates a theme with 16 colours or none, and line drawing or ASCII. */
 export function makeTheme(options: { readonly color: boolean; readonly ascii: boolean }): Theme {
-  const look = options.color ? inColour : inMono;
+  const styles = options.color ? inColour : inMono;
   const codes = new Map<Role, Sgr>();
   const codesOf = (role: Role): Sgr => {
     let found = codes.get(role);
     if (found === undefined) {
-      const pairs = look(role);
+      const pairs = styles(role);
       const closing = [...pairs].reverse();
       found = [pairs.map(([open]) => open).join(''), closing.map(([, close]) => close).join('')];
       codes.set(role, found);

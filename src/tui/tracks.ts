@@ -25,7 +25,7 @@ export interface Track {
   readonly step: string;
   readonly points: readonly Point[];
   /** The node's last plan report. Set only on per-node tracks. */
-  readonly said?: PlanReport;
+  readonly lastReport?: PlanReport;
 }
 
 /** Tracks by job name. A per-node track has a key such as `p-12/n4`. */
@@ -46,18 +46,23 @@ export function trackPlan(tracks: Tracks, { plan, nodes }: StatusView, atMs: num
   for (const { name, report } of nodes) {
     const id = trackOfNode(job, name);
     const track = tracks.get(id);
-    const said = report?.planReport;
-    if (said?.plan === plan.id) {
-      const share = said.ranges === 0 ? 0 : said.rangesDone / said.ranges;
-      const seen = { step: String(said.stepEpoch), atMs, bytes: said.movedBytes, share };
-      next.set(id, { ...extend(track, seen), said });
+    const lastReport = report?.planReport;
+    if (lastReport?.plan === plan.id) {
+      const share = lastReport.ranges === 0 ? 0 : lastReport.rangesDone / lastReport.ranges;
+      const seen = {
+        step: String(lastReport.stepEpoch),
+        atMs,
+        bytes: lastReport.movedBytes,
+        share,
+      };
+      next.set(id, { ...extend(track, seen), lastReport });
     } else if (track !== undefined) {
       // Keep the last report of a silent node. Otherwise all its bytes would count as newly moved
       // when it reports again.
       next.set(id, track);
     }
   }
-  const reports = [...next.values()].map(({ said }) => said);
+  const reports = [...next.values()].map(({ lastReport }) => lastReport);
   const { movedBytes, share = 0 } = planProgress(plan.id, reports);
   // Reset the samples when a node first reports, because it may have moved a lot of data already.
   const step = `${plan.step} of ${next.size - repairs.length} nodes`;

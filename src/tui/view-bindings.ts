@@ -2,15 +2,15 @@ import type { TargetHints } from '../core/views/hint-backlog.js';
 import type { HintAct } from './act.js';
 import type { Command } from './actions.js';
 import { act, does, effect, type Binding } from './binding.js';
-import { askCancel, askPause } from './job-question.js';
+import { confirmCancel, confirmPause } from './job-question.js';
 import { jobRows, type JobRow } from './job-rows.js';
-import { askFor, refuse } from './question.js';
+import { requestConfirmation, refuse } from './question.js';
 import { hintRows } from './rows.js';
 import { shownFacts, type State, type ViewName } from './state.js';
 import { subjectOf } from './views/node.js';
 
 const openNode: Binding = {
-  strokes: ['enter'],
+  keystrokes: ['enter'],
   label: 'enter',
   text: 'show the selected node',
   hint: [2, 'enter node'],
@@ -28,7 +28,7 @@ const openTarget: Binding = {
 };
 
 const viewFrom: Binding = {
-  strokes: ['V'],
+  keystrokes: ['V'],
   label: 'V',
   text: 'view the cluster from the selected node',
   hint: [10, 'V view from it'],
@@ -39,7 +39,12 @@ const viewFrom: Binding = {
 };
 
 const nextSort = does(
-  { strokes: ['s'], label: 's S', text: 'sort by the next column, reverse', hint: [4, 's sort'] },
+  {
+    keystrokes: ['s'],
+    label: 's S',
+    text: 'sort by the next column, reverse',
+    hint: [4, 's sort'],
+  },
   { type: 'sort-next' },
 );
 
@@ -50,24 +55,24 @@ function selectedHints(state: State, selected: string | undefined): TargetHints 
 
 const onHints: readonly Binding[] = [
   {
-    strokes: ['r'],
+    keystrokes: ['r'],
     label: 'r',
     text: 'replay its hints now; asks first',
     hint: [2.5, 'r replay'],
     run: (state, selected) => {
       const hints = selectedHints(state, selected);
-      return hints === undefined ? undefined : askHints(hints, 'replay');
+      return hints === undefined ? undefined : confirmHints(hints, 'replay');
     },
   },
   {
-    strokes: ['P'],
+    keystrokes: ['P'],
     label: 'P',
     text: 'pause or resume its hint replay; asks first',
     hint: [2.6, 'P hold back'],
     run: (state, selected) => {
       const hints = selectedHints(state, selected);
       if (hints === undefined) return undefined;
-      return askHints(hints, hints.state === 'paused' ? 'resume' : 'pause');
+      return confirmHints(hints, hints.state === 'paused' ? 'resume' : 'pause');
     },
   },
 ];
@@ -87,30 +92,30 @@ const onJobs: readonly Binding[] = [
   },
   {
     // P matches the hints view.
-    strokes: ['z', 'P'],
+    keystrokes: ['z', 'P'],
     label: 'z',
     text: 'pause or resume the plan; asks first; also P',
     hint: [2.5, 'z pause/resume'],
     run: (state, selected) => {
       const job = selectedJob(state, selected);
-      return job === undefined ? undefined : askPause(job);
+      return job === undefined ? undefined : confirmPause(job);
     },
   },
   {
-    strokes: ['C'],
+    keystrokes: ['C'],
     label: 'C',
     text: 'cancel the plan or repair; asks first',
     hint: [2.6, 'C cancel'],
     run: (state, selected) => {
       const job = selectedJob(state, selected);
-      return job === undefined ? undefined : askCancel(job);
+      return job === undefined ? undefined : confirmCancel(job);
     },
   },
 ];
 
 const sorting: readonly Binding[] = [
   nextSort,
-  does({ strokes: ['S', 'r'], label: '', text: '' }, { type: 'sort-reverse' }),
+  does({ keystrokes: ['S', 'r'], label: '', text: '' }, { type: 'sort-reverse' }),
 ];
 
 /** Per-view bindings, which override the global ones. */
@@ -118,7 +123,7 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
   overview: [openNode, viewFrom, ...sorting],
   ring: [
     {
-      strokes: ['g'],
+      keystrokes: ['g'],
       label: 'g',
       text: "look up a key's owners",
       hint: [1.5, 'g find a key'],
@@ -131,51 +136,51 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
   gossip: [
     openNode,
     does(
-      { strokes: ['M'], label: 'M', text: 'toggle liveness matrix', hint: [5, 'M matrix'] },
+      { keystrokes: ['M'], label: 'M', text: 'toggle liveness matrix', hint: [5, 'M matrix'] },
       { type: 'toggle', what: 'matrix' },
     ),
     viewFrom,
     does(
-      { strokes: ['l', 'right'], label: 'h l', text: 'scroll matrix columns' },
+      { keystrokes: ['l', 'right'], label: 'h l', text: 'scroll matrix columns' },
       { type: 'matrix-column', count: 1 },
     ),
-    does({ strokes: ['h', 'left'], label: '', text: '' }, { type: 'matrix-column', count: -1 }),
+    does({ keystrokes: ['h', 'left'], label: '', text: '' }, { type: 'matrix-column', count: -1 }),
     ...sorting,
   ],
   hints: [
     openTarget,
     ...onHints,
     nextSort,
-    does({ strokes: ['S'], label: '', text: '' }, { type: 'sort-reverse' }),
+    does({ keystrokes: ['S'], label: '', text: '' }, { type: 'sort-reverse' }),
   ],
   jobs: [
     ...onJobs,
     nextSort,
-    does({ strokes: ['S'], label: '', text: '' }, { type: 'sort-reverse' }),
+    does({ keystrokes: ['S'], label: '', text: '' }, { type: 'sort-reverse' }),
   ],
   node: [
     does(
       {
-        strokes: ['['],
+        keystrokes: ['['],
         label: '[ ]',
         text: 'previous, next node',
         hint: [2, '[] other node'],
       },
       { type: 'next-node', count: -1 },
     ),
-    does({ strokes: [']'], label: '', text: '' }, { type: 'next-node', count: 1 }),
+    does({ keystrokes: [']'], label: '', text: '' }, { type: 'next-node', count: 1 }),
     { ...openNode, hint: undefined },
     viewFrom,
     ...sorting,
   ],
   events: [
     does(
-      { strokes: ['f'], label: 'f', text: 'follow the newest event', hint: [2, 'f follow'] },
+      { keystrokes: ['f'], label: 'f', text: 'follow the newest event', hint: [2, 'f follow'] },
       { type: 'follow' },
     ),
     does(
       {
-        strokes: ['v'],
+        keystrokes: ['v'],
         label: 'v',
         text: 'cycle the minimum severity',
         hint: [4, 'v severity'],
@@ -183,12 +188,12 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
       { type: 'severity' },
     ),
     does(
-      { strokes: ['t'], label: 't', text: 'show time of day or age', hint: [5, 't times'] },
+      { keystrokes: ['t'], label: 't', text: 'show time of day or age', hint: [5, 't times'] },
       { type: 'toggle', what: 'ages' },
     ),
     does(
       {
-        strokes: ['w'],
+        keystrokes: ['w'],
         label: 'w',
         text: 'full text of the selected event',
         hint: [6, 'w full text'],
@@ -200,20 +205,22 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
 };
 
 /** Prompts to confirm a hint operation, or explains why it would have no effect. */
-function askHints(
+function confirmHints(
   hints: Pick<TargetHints, 'target' | 'targetState' | 'state'>,
   action: HintAct['action'],
 ): Command {
   const { target } = hints;
-  const futile = action === 'replay' ? replayFails(hints) : undefined;
-  return futile === undefined ? askFor({ of: 'hints', action, target }) : refuse(futile);
+  const noEffect = action === 'replay' ? replayFails(hints) : undefined;
+  return noEffect === undefined
+    ? requestConfirmation({ of: 'hints', action, target })
+    : refuse(noEffect);
 }
 
 function replayFails({
   target,
   targetState,
   state,
-}: Parameters<typeof askHints>[0]): string | undefined {
+}: Parameters<typeof confirmHints>[0]): string | undefined {
   if (state === 'paused') return `the hints for ${target} are paused: P resumes them`;
   const isAway = targetState === 'down' || targetState === 'suspect';
   return isAway ? `${target} is ${targetState}: hints replay when it is up` : undefined;

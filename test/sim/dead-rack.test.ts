@@ -31,7 +31,7 @@ it(
     expect(brokenRules(report)).toEqual([]);
     expect(report.faults).toEqual({ crash: NODES / 3, join: 1, status: 4 });
     expect(report.operations.acknowledged).toBeGreaterThan(0.8 * report.operations.total);
-    const statuses = report.chronicle.filter(({ what }) => what.startsWith('reports status'));
+    const statuses = report.timeline.filter(({ what }) => what.startsWith('reports status'));
     expect(statuses.at(-1)?.what).toContain(`${NODES + 1} nodes`);
     // A status of 300 nodes must stay below 1 MB.
     expect(report.viewBytes.status / NODES).toBeLessThan(1e6 / 300);

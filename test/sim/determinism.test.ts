@@ -7,14 +7,14 @@ describe('a simulation', () => {
     const second = await runSeed(11, { minutes: 0.5 });
     expect(second.traceHash).toBe(first.traceHash);
     expect(second.history).toEqual(first.history);
-    expect(second.chronicle).toEqual(first.chronicle);
+    expect(second.timeline).toEqual(first.timeline);
   });
 
   it('produces the same trace when a key is followed', async () => {
     const plain = await runSeed(12, { minutes: 0.5 });
     const followed = await runSeed(12, { minutes: 0.5, follow: 'hot-1' });
     expect(followed.traceHash).toBe(plain.traceHash);
-    expect(followed.chronicle.length).toBeGreaterThan(plain.chronicle.length);
+    expect(followed.timeline.length).toBeGreaterThan(plain.timeline.length);
   });
 
   it('produces a different trace for a different seed or different faults', async () => {

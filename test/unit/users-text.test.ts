@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { EventLines } from '../../src/cli/cluster/render-events.js';
 import { errorText } from '../../src/cli/errors/error-text.js';
-import { PLAIN_LOOK } from '../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../src/cli/output/look.js';
 import { showKey } from '../../src/cli/output/show-key.js';
 import { renderTable } from '../../src/cli/output/table.js';
 import { auditLine } from '../../src/cli/security/render-audit.js';
@@ -13,7 +13,7 @@ import { formatLine, parseLine } from '../../src/node/security/io/audit-line.js'
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { ACTIVE_TEXT as TEXT, TOOK_EFFECT } from '../support/active-text.js';
 
-const PIPE = { ...PLAIN_LOOK, bounded: false };
+const PIPE = { ...PLAIN_OPTIONS, bounded: false };
 
 function logged(format: 'json' | 'pretty'): string {
   let output = '';

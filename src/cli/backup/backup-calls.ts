@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KvClient } from '../../client/client.js';
-import type { BackupAnswer, BackupCall, BackupJobView } from '../../core/backup/backup-views.js';
+import type { BackupResult, BackupCall, BackupJobView } from '../../core/backup/backup-views.js';
 import { isErrorCode, KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { askEach, type AskedNode } from '../each-node.js';
+import { queryEach, type QueriedNode } from '../each-node.js';
 import type { MissingPart } from '../output/envelope.js';
 
-const POLL_MS = { first: 25, most: 400 };
+const POLL_MS = { first: 25, max: 400 };
 /** A large cluster's progress is large, and changes only as often as its driver polls. */
 const POLL_MS_PER_NODE = 5;
 const SEARCH_EVERY_MS = 1000;
@@ -16,9 +16,9 @@ const TAKEOVER_MS = 90_000;
 const OUTAGE_MS = 120_000;
 
 /** Sends backup calls to one node. */
-type AskBackup = (call: BackupCall) => Promise<BackupAnswer>;
+type SendBackupCall = (call: BackupCall) => Promise<BackupResult>;
 
-function askerOf(client: KvClient, { name, endpoint }: AskedNode): AskBackup {
+function backupCallerOf(client: KvClient, { name, endpoint }: QueriedNode): SendBackupCall {
   return async (call) => {
     try {
       return await client.askNode(endpoint, async (node, ms) => {
@@ -32,16 +32,20 @@ function askerOf(client: KvClient, { name, endpoint }: AskedNode): AskBackup {
 }
 
 /** Addresses the node that reported the status. @throws KvError */
-export async function askViewer(client: KvClient, status: StatusView): Promise<AskBackup> {
+export async function viewerBackupCaller(
+  client: KvClient,
+  status: StatusView,
+): Promise<SendBackupCall> {
   const chosen = { among: status.nodes, name: status.viewedFrom };
-  const [ask] = (await askEach(chosen, async (node) => askerOf(client, node))).answers;
-  if (ask === undefined) throw new KvError('KV_UNREACHABLE', `${chosen.name} has no valid address`);
-  return ask;
+  const [call] = (await queryEach(chosen, async (node) => backupCallerOf(client, node))).responses;
+  if (call === undefined)
+    throw new KvError('KV_UNREACHABLE', `${chosen.name} has no valid address`);
+  return call;
 }
 
 /** A backup, and the way to the node that drives or drove it. */
 interface DrivenBackup {
-  readonly ask: AskBackup;
+  readonly call: SendBackupCall;
   readonly job: BackupJobView;
 }
 
@@ -50,34 +54,34 @@ interface Search {
   readonly missing: readonly MissingPart[];
   readonly found: DrivenBackup | undefined;
   /** A backup that nodes are working on, but that no node which responds drives. */
-  readonly undriven: BackupAnswer['running'];
+  readonly undriven: BackupResult['running'];
 }
 
 /** Asks two nodes if a backup is running, because each knows the driver. Otherwise it asks all. */
 async function search(client: KvClient, id: string | undefined): Promise<Search> {
   const status = await client.status();
-  const askAmong = (among: StatusView['nodes']) =>
-    askEach({ among, name: undefined }, async (node) => {
-      const ask = askerOf(client, node);
-      return { ask, ...(await ask({ action: 'status', id })) };
+  const queryAmong = (among: StatusView['nodes']) =>
+    queryEach({ among, name: undefined }, async (node) => {
+      const call = backupCallerOf(client, node);
+      return { call, ...(await call({ action: 'status', id })) };
     });
-  const askOne = async (name: string | undefined) =>
-    (await askAmong(status.nodes.filter((node) => node.name === name))).answers[0];
-  const driver = await askOne((await askOne(status.viewedFrom))?.running?.driver);
+  const queryOne = async (name: string | undefined) =>
+    (await queryAmong(status.nodes.filter((node) => node.name === name))).responses[0];
+  const driver = await queryOne((await queryOne(status.viewedFrom))?.running?.driver);
   if (driver?.job?.state === 'running')
     return {
       status,
       missing: [],
-      found: { ask: driver.ask, job: driver.job },
+      found: { call: driver.call, job: driver.job },
       undriven: undefined,
     };
-  const { answers, missing } = await askAmong(status.nodes);
-  const driven = answers
-    .flatMap(({ ask, job }) => (job === undefined ? [] : { ask, job }))
+  const { responses, missing } = await queryAmong(status.nodes);
+  const driven = responses
+    .flatMap(({ call, job }) => (job === undefined ? [] : { call, job }))
     .sort((a, b) => a.job.upToMs - b.job.upToMs);
   const running = driven.find(({ job }) => job.state === 'running');
-  const undriven = answers
-    .flatMap((answer) => answer.running ?? [])
+  const undriven = responses
+    .flatMap((response) => response.running ?? [])
     .find((one) => (id ?? one.id) === one.id && !driven.some(({ job }) => job.id === one.id));
   return {
     status,
@@ -123,16 +127,16 @@ export async function followBackup(
   started: DrivenBackup,
   { signal, seen, action = 'status' }: Following,
 ): Promise<BackupJobView> {
-  let { ask, job } = started;
+  let { call: send, job } = started;
   let call: BackupCall = { action, id: job.id };
-  const mostMs = Math.max(POLL_MS.most, job.parts.length * POLL_MS_PER_NODE);
-  for (let waitMs = POLL_MS.first; job.state === 'running'; waitMs = Math.min(2 * waitMs, mostMs)) {
+  const maxMs = Math.max(POLL_MS.max, job.parts.length * POLL_MS_PER_NODE);
+  for (let waitMs = POLL_MS.first; job.state === 'running'; waitMs = Math.min(2 * waitMs, maxMs)) {
     await seen?.(job);
     if (call.action === 'status') await sleep(waitMs, undefined, { signal });
-    const polled: BackupJobView | undefined = (await ask(call).catch(unlessPassing))?.job;
+    const polled: BackupJobView | undefined = (await send(call).catch(unlessPassing))?.job;
     call = { action: polled === undefined ? action : 'status', id: job.id };
-    ({ ask, job } =
-      polled === undefined ? await findAgain(client, job, signal) : { ask, job: polled });
+    ({ call: send, job } =
+      polled === undefined ? await findAgain(client, job, signal) : { call: send, job: polled });
   }
   return job;
 }

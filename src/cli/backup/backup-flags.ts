@@ -1,6 +1,6 @@
 import { posix, resolve } from 'node:path';
 import { Args, Flags, type Interfaces } from '@oclif/core';
-import { BACKUP_LIMITS, checkOrder, type BackupOrder } from '../../core/backup/backup-order.js';
+import { BACKUP_LIMITS, checkBackupSpec, type BackupSpec } from '../../core/backup/backup-order.js';
 import { KvError } from '../../core/errors.js';
 import { parsePath } from '../../host/paths.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
@@ -12,11 +12,11 @@ export const dirArg = Args.custom({
   parse: async (text) => localPath(expanded(text)),
 });
 
-/** A backup directory on each node, for `orderOf`. */
+/** A backup directory on each node, for `specOf`. */
 export const nodeDirArg = Args.custom({ ignoreStdin: true, parse: async (text) => expanded(text) });
 
 /** The flags that manual and scheduled backups share. */
-export const ORDER_FLAGS = {
+export const SPEC_FLAGS = {
   to: pathFlag({
     helpValue: 'DIR',
     summary: 'also copy the backup to this directory on each node',
@@ -31,7 +31,7 @@ export const ORDER_FLAGS = {
   }),
   rate: Flags.custom<number>({
     helpValue: 'SIZE',
-    summary: `bytes per second that each node may copy [default: ${formatSize(BACKUP_LIMITS.bytesPerSecond.usual)}]`,
+    summary: `bytes per second that each node may copy [default: ${formatSize(BACKUP_LIMITS.bytesPerSecond.default)}]`,
     parse: async (text) => {
       const bytes = parseSize(text.replace(/\/s$/, ''));
       if (bytes !== undefined) return bytes;
@@ -41,18 +41,18 @@ export const ORDER_FLAGS = {
 };
 
 /** @throws KvError KV_USAGE */
-export function orderOf(
+export function specOf(
   dir: string,
-  flags: Pick<Interfaces.InferredFlags<typeof ORDER_FLAGS>, keyof typeof ORDER_FLAGS>,
-): BackupOrder {
-  const order = {
+  flags: Pick<Interfaces.InferredFlags<typeof SPEC_FLAGS>, keyof typeof SPEC_FLAGS>,
+): BackupSpec {
+  const spec = {
     dir: nodePath(dir),
     to: flags.to === undefined ? undefined : nodePath(flags.to),
     namespaces: [...new Set(flags.namespace)],
-    bytesPerSecond: flags.rate ?? BACKUP_LIMITS.bytesPerSecond.usual,
+    bytesPerSecond: flags.rate ?? BACKUP_LIMITS.bytesPerSecond.default,
   };
-  checkOrder(order);
-  return order;
+  checkBackupSpec(spec);
+  return spec;
 }
 
 function expanded(text: string): string {

@@ -2,7 +2,7 @@ import { addedBytesOf } from '../../host/backup/added-bytes.js';
 import type { StoredBackup } from '../../host/backup/read-backups.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderTable, type Column } from '../output/table.js';
 import { timeText } from './render-backup.js';
 
@@ -45,7 +45,7 @@ export async function backupRows(backups: readonly StoredBackup[]): Promise<read
   });
 }
 
-export function backupTable(rows: readonly BackupRow[], look: Look): readonly string[] {
+export function backupTable(rows: readonly BackupRow[], options: RenderOptions): readonly string[] {
   const clusters = new Set(rows.flatMap(({ cluster }) => cluster ?? []));
   const columns: readonly Column<BackupRow>[] = [
     { title: 'ID', cell: ({ id }) => id },
@@ -75,5 +75,5 @@ export function backupTable(rows: readonly BackupRow[], look: Look): readonly st
       wide: rows.every(({ allNamespaces }) => allNamespaces),
     },
   ];
-  return renderTable(columns, rows, look);
+  return renderTable(columns, rows, options);
 }

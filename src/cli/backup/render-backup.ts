@@ -1,4 +1,4 @@
-import type { BackupOrder } from '../../core/backup/backup-order.js';
+import type { BackupSpec } from '../../core/backup/backup-order.js';
 import {
   scheduleStateText,
   type BackupJobView,
@@ -10,7 +10,7 @@ import { formatLasting } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { Warning } from '../output/envelope.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { isTooLong, renderLongTable } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
@@ -30,18 +30,18 @@ export function timeText(ms: number): string {
 }
 
 /** Renders a backup's outcome or progress, with a row per node. */
-export function jobLines(job: BackupJobView, look: Look): readonly string[] {
+export function jobLines(job: BackupJobView, options: RenderOptions): readonly string[] {
   const { id, state, order, error } = job;
   if (state === 'cancelled' || state === 'failed')
     return [
-      `backup ${id} ${look.paint('bad', 'was not made')}: ${cleanText(error?.message ?? state)}`,
+      `backup ${id} ${options.paint('bad', 'was not made')}: ${cleanText(error?.message ?? state)}`,
       ...keptLines(job),
     ];
-  const table = ['', ...partLines(job, look)];
+  const table = ['', ...partLines(job, options)];
   if (state === 'running') return [progressText(job), ...placeLines(order), ...table];
   const writes = job.absent.length === 0 ? 'every write' : 'every quorum write';
   return [
-    `backup ${id} ${look.paint('ok', 'is complete')} (${formatDuration(job.tookMs)})`,
+    `backup ${id} ${options.paint('ok', 'is complete')} (${formatDuration(job.tookMs)})`,
     `  holds  ${writes} acknowledged before ${timeText(job.upToMs)}`,
     ...placeLines(order),
     ...table,
@@ -55,22 +55,22 @@ export function keptLines({ parts }: BackupJobView): readonly string[] {
 }
 
 /** In a large cluster, a terminal shows the nodes with the most left to do, or the largest. */
-function partLines({ parts, order }: BackupJobView, look: Look): readonly string[] {
+function partLines({ parts, order }: BackupJobView, options: RenderOptions): readonly string[] {
   const rank = (part: BackupPartView): number => bytesLeft(part, order);
   const largestFirst = parts.toSorted((a, b) => b.bytes - a.bytes);
   return renderLongTable(
     { columns: PART_COLUMNS, rank, first: 'the most left to copy' },
-    isTooLong(parts.length, look) ? largestFirst : parts,
-    look,
+    isTooLong(parts.length, options) ? largestFirst : parts,
+    options,
   );
 }
 
-function bytesLeft(part: BackupPartView, { to }: BackupOrder): number {
+function bytesLeft(part: BackupPartView, { to }: BackupSpec): number {
   const { bytes, linkedBytes, copiedBytes, reusedBytes } = part;
   return Math.max(0, bytes * (to === undefined ? 1 : 2) - linkedBytes - copiedBytes - reusedBytes);
 }
 
-function placeLines({ dir, to, namespaces }: BackupOrder): readonly string[] {
+function placeLines({ dir, to, namespaces }: BackupSpec): readonly string[] {
   return [
     ...(namespaces.length === 0 ? [] : [`  only   ${namespaces.join(', ')}`]),
     `  in     ${dir} on each node`,
@@ -113,7 +113,7 @@ export function absenceWarnings(
 export function scheduleLines(
   view: ScheduleView | undefined,
   nowMs: number,
-  { paint }: Look,
+  { paint }: RenderOptions,
 ): readonly string[] {
   if (view === undefined) return ['no backups are scheduled'];
   const { schedule, last, problem, overdue, nextAtMs } = view;

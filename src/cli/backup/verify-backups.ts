@@ -17,7 +17,7 @@ import { shortened } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 
 const FOLDERS_AT_ONCE = 4;
@@ -155,7 +155,7 @@ async function verifyPart(
 
 export function verifiedLines(
   { id, nodes, segments, bytes, problems }: Verified,
-  { paint }: Look,
+  { paint }: RenderOptions,
 ): readonly string[] {
   if (problems.length > 0)
     return [

@@ -2,7 +2,7 @@ import type { KvClient } from '../../client/client.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { LogFigures } from '../../core/views/log-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { askEach, type AskedNode, type NodeAnswers } from '../each-node.js';
+import { queryEach, type QueriedNode, type NodeResponses } from '../each-node.js';
 import { FIRST_RELEASE, RECORD_LOG_RELEASE, type NodeFormats } from './upgrade-view.js';
 
 /**
@@ -10,11 +10,11 @@ import { FIRST_RELEASE, RECORD_LOG_RELEASE, type NodeFormats } from './upgrade-v
  * differ in whether they have a record log.
  * @throws KvError if no endpoint responds
  */
-export async function askFormats(client: KvClient): Promise<NodeAnswers<NodeFormats>> {
+export async function fetchFormats(client: KvClient): Promise<NodeResponses<NodeFormats>> {
   const status = await client.status();
   // A node without a record log drops that part of its peers' reports.
   const relaysLogs = status.nodes.some(({ report }) => report?.log !== undefined);
-  const logOf = async ({ name, endpoint }: AskedNode): Promise<LogFigures | undefined> => {
+  const logOf = async ({ name, endpoint }: QueriedNode): Promise<LogFigures | undefined> => {
     if (relaysLogs || name === status.viewedFrom)
       return status.nodes.find(({ nodeId }) => nodeId === endpoint.node)?.report?.log;
     return (await client.askNode(endpoint, (node, ms) => node.storage(ms))).shards[0]?.log;
@@ -22,22 +22,22 @@ export async function askFormats(client: KvClient): Promise<NodeAnswers<NodeForm
   // Each description lists every member, so a large cluster is asked once per release.
   const described = new Map<string, Promise<DescribeView>>();
   const releases = new Map(status.nodes.map(({ nodeId, report }) => [nodeId, report?.release]));
-  const describe = ({ endpoint }: AskedNode): Promise<DescribeView> => {
-    const ask = (): Promise<DescribeView> =>
+  const describe = ({ endpoint }: QueriedNode): Promise<DescribeView> => {
+    const fetch = (): Promise<DescribeView> =>
       client.askNode(endpoint, (node, ms) => node.describe(ms));
-    if (status.nodes.length <= VIEW_LIMITS.completeMembers) return ask();
+    if (status.nodes.length <= VIEW_LIMITS.completeMembers) return fetch();
     const release = releases.get(endpoint.node) ?? '';
-    const answer = described.get(release)?.catch(ask) ?? ask();
-    described.set(release, answer);
-    return answer;
+    const response = described.get(release)?.catch(fetch) ?? fetch();
+    described.set(release, response);
+    return response;
   };
-  const found = await askEach<NodeFormats>(
+  const found = await queryEach<NodeFormats>(
     { among: status.nodes, name: undefined },
-    async (asked) => {
-      const nodeId = asked.endpoint.node;
-      const log = await logOf(asked);
+    async (node) => {
+      const nodeId = node.endpoint.node;
+      const log = await logOf(node);
       if (log === undefined) return { nodeId, ...FIRST_RELEASE };
-      const { formats } = await describe(asked);
+      const { formats } = await describe(node);
       return { nodeId, migration: log.migration, ...(formats ?? RECORD_LOG_RELEASE) };
     },
   );

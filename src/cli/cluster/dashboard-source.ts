@@ -5,14 +5,14 @@ import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
-import type { RepairAnswer, RepairCall, RepairJobView } from '../../core/repair/repair-views.js';
+import type { RepairResult, RepairCall, RepairJobView } from '../../core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../../core/views/hint-views.js';
 import type { OwnersView } from '../../core/views/ring-views.js';
 import { parseAddress } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../../tui/source.js';
-import { askOwners } from '../ring/ask-owners.js';
+import { fetchOwners } from '../ring/ask-owners.js';
 
 type Connect = (endpoints: readonly Endpoint[], onWarning: (warning: KvError) => void) => KvClient;
 
@@ -73,27 +73,27 @@ export class DashboardSource implements TickSource {
   }
 
   async owners(key: Uint8Array, node: SourceNode | undefined): Promise<OwnersView> {
-    const { view } = await askOwners((offline) =>
-      this.#ask(node, (one, ms) => one.owners(key, { offline, namespace: this.#namespace }, ms)),
+    const { view } = await fetchOwners((offline) =>
+      this.#query(node, (one, ms) => one.owners(key, { offline, namespace: this.#namespace }, ms)),
     );
     return view;
   }
 
   async events(limit: number, node: SourceNode | undefined): Promise<readonly EventView[]> {
-    return await this.#ask(node, (one, ms) => one.events({ limit }, ms));
+    return await this.#query(node, (one, ms) => one.events({ limit }, ms));
   }
 
   async hints(action: HintsAction, target: string, node: SourceNode): Promise<HintsDone> {
-    return await this.#ask(node, (one, ms) => one.hints(action, target, ms));
+    return await this.#query(node, (one, ms) => one.hints(action, target, ms));
   }
 
   async topology(node: SourceNode | undefined): Promise<TopologyView> {
-    return await this.#ask(node, (one, ms) => one.topology(ms));
+    return await this.#query(node, (one, ms) => one.topology(ms));
   }
 
   async changePlan(change: PlanChange, node: SourceNode | undefined): Promise<TopologyView> {
-    const order = { change, checks: 'strict', commit: false, dryRun: false } as const;
-    return await this.#ask(node, (one, ms) => one.changeTopology(order, ms));
+    const request = { change, checks: 'strict', commit: false, dryRun: false } as const;
+    return await this.#query(node, (one, ms) => one.changeTopology(request, ms));
   }
 
   async repairs(node: SourceNode): Promise<readonly RepairJobView[]> {
@@ -149,21 +149,21 @@ export class DashboardSource implements TickSource {
   }
 
   /** @throws KvError KV_UNREACHABLE if a different node now has that address */
-  async #repair(node: SourceNode, call: RepairCall): Promise<RepairAnswer> {
-    const answer = await this.#ask(node, (one, ms) => one.repair(call, ms));
-    if (answer.node === node.name) return answer;
-    throw new KvError('KV_UNREACHABLE', `${answer.node} now has the address ${node.address}`);
+  async #repair(node: SourceNode, call: RepairCall): Promise<RepairResult> {
+    const response = await this.#query(node, (one, ms) => one.repair(call, ms));
+    if (response.node === node.name) return response;
+    throw new KvError('KV_UNREACHABLE', `${response.node} now has the address ${node.address}`);
   }
 
   /** Queries the given node, or the best endpoint by default. @throws KvError */
-  async #ask<T>(
+  async #query<T>(
     node: SourceNode | undefined,
-    question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
+    query: (node: AdminCalls, timeoutMs: number) => Promise<T>,
   ): Promise<T> {
     const client = this.#client();
     const [endpoint] = node === undefined ? await client.usableEndpoints() : [endpointOf(node)];
     if (endpoint === undefined) throw new KvError('KV_UNREACHABLE', 'no known endpoint');
-    return await client.askNode(endpoint, question);
+    return await client.askNode(endpoint, query);
   }
 
   #client(): KvClient {

@@ -29,10 +29,10 @@ export class EventFeed {
 
   /** @param events the node's latest events, oldest first */
   take(node: string, events: readonly EventView[]): FreshEvents {
-    const isHeard = this.#last.has(node);
+    const isKnown = this.#last.has(node);
     const last = this.#last.get(node);
     this.#last.set(node, events.at(-1) ?? last);
-    if (!isHeard) return { events: events.filter(({ atMs }) => atMs >= this.#sinceMs), missed: 0 };
+    if (!isKnown) return { events: events.filter(({ atMs }) => atMs >= this.#sinceMs), missed: 0 };
     if (last === undefined || isAnotherRun(last, events)) return { events, missed: 0 };
     const fresh = events.filter(({ sequence }) => sequence > last.sequence);
     const [first] = fresh;
@@ -78,9 +78,9 @@ export function chosenEvents(
   events: readonly EventView[],
   { severity, kind, sinceMs }: EventFilter,
 ): readonly EventView[] {
-  const least = SEVERITIES.indexOf(severity);
+  const min = SEVERITIES.indexOf(severity);
   return events
-    .filter((event) => SEVERITIES.indexOf(event.severity) >= least)
+    .filter((event) => SEVERITIES.indexOf(event.severity) >= min)
     .filter((event) => (kind === undefined || event.kind === kind) && event.atMs >= sinceMs)
     .sort((a, b) => a.atMs - b.atMs || a.sequence - b.sequence);
 }

@@ -2,7 +2,7 @@ import { observerGroups, silentObservers, type GossipView } from '../../core/vie
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { noteLines } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import { wrapText } from '../output/text-width.js';
@@ -14,16 +14,18 @@ const ALL_UP = new Uint8Array(0);
  * Renders a large cluster's liveness matrix as groups of nodes with the same view: the most common
  * view, then how the others differ from it.
  */
-export function renderGossipGroups(view: GossipView, look: Look): string {
+export function renderGossipGroups(view: GossipView, options: RenderOptions): string {
   const groups = observerGroups(view);
   const silent = silentObservers(view);
   const line = (text: string, indent = ''): readonly string[] =>
-    wrapText(cleanText(text), look.width - indent.length).map((part) => indent + part);
+    wrapText(cleanText(text), options.width - indent.length).map((part) => indent + part);
   const described = groups.slice(0, GROUPS_SHOWN).flatMap(({ observers, liveness }, rank) => {
-    const usual = rank === 0 ? ALL_UP : groups[0]!.liveness;
+    const commonest = rank === 0 ? ALL_UP : groups[0]!.liveness;
     const differences = (['down', 'suspect', 'up'] as const).flatMap((state) => {
       const names = view.nodes
-        .filter((_, at) => livenessAt(liveness, at) === state && livenessAt(usual, at) !== state)
+        .filter(
+          (_, at) => livenessAt(liveness, at) === state && livenessAt(commonest, at) !== state,
+        )
         .map(({ name }) => name);
       return names.length === 0 ? [] : line(`${names.length} ${state}: ${namesText(names)}`, '  ');
     });
@@ -44,7 +46,7 @@ export function renderGossipGroups(view: GossipView, look: Look): string {
     ...(silent.length === 0 ? [] : line(`no reply from ${silent.length}: ${namesText(silent)}`)),
     ...noteLines(
       `${more > 0 ? `${countOf(more, 'more view')}; ` : ''}-o wide shows the whole matrix`,
-      look,
+      options,
     ),
   ]);
 }

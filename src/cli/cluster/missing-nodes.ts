@@ -5,12 +5,12 @@ import { fewWarnings, missingWarnings, type MissingPart } from '../output/envelo
 export class MissingNodes {
   #missing: ReadonlySet<string> = new Set();
 
-  /** Returns a line per change. @param answered names of the nodes that responded to this poll */
-  take(missing: readonly MissingPart[], answered: readonly string[]): readonly string[] {
+  /** Returns a line per change. @param responded names of the nodes that responded to this poll */
+  take(missing: readonly MissingPart[], responded: readonly string[]): readonly string[] {
     const before = this.#missing;
     this.#missing = new Set(missing.map(({ node }) => node));
     const gone = missingWarnings(missing.filter(({ node }) => !before.has(node)));
-    const back = answered.filter((node) => before.has(node));
+    const back = responded.filter((node) => before.has(node));
     return [
       ...fewWarnings(gone).map(({ message }) => message),
       ...(back.length === 0

@@ -1,7 +1,7 @@
 import type { StatusView } from '../../core/views/status-views.js';
 import { countStates } from '../node/render-node-state.js';
 import { adviceLines, document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { wrapText } from '../output/text-width.js';
 import { planChangeCommands, planChangeLines } from '../rebalance/render-plan-change.js';
@@ -9,24 +9,28 @@ import { planChangeCommands, planChangeLines } from '../rebalance/render-plan-ch
 const LABEL = 10;
 
 /**
- * Renders a cluster's properties, one per line. `usualCopies` is the default replication factor.
+ * Renders a cluster's properties, one per line. `defaultCopies` is the default replication factor.
  */
-export function renderCluster(view: StatusView, usualCopies: number, look: Look): string {
+export function renderCluster(
+  view: StatusView,
+  defaultCopies: number,
+  options: RenderOptions,
+): string {
   const { clusterId, ring, nodes, voters, opened } = view;
   const line = (label: string, text: string): readonly string[] =>
-    wrapText(text, look.width - LABEL - 2).map(
+    wrapText(text, options.width - LABEL - 2).map(
       (part, i) => `  ${(i === 0 ? label : '').padEnd(LABEL)}${part}`,
     );
   const names = nodes.filter(({ voter }) => voter).map(({ name }) => name);
   return document([
-    look.paint('bold', cleanText(view.cluster)),
+    options.paint('bold', cleanText(view.cluster)),
     ...line('id', clusterId),
     ...line('epoch', `${ring.epoch}, ring ${ring.hash.slice(0, 8)}, view of ${view.viewedFrom}`),
-    ...line('replicas', `${usualCopies} unless a namespace overrides it`),
+    ...line('replicas', `${defaultCopies} unless a namespace overrides it`),
     ...line('data', opened ? 'yes' : 'none yet'),
-    ...line('members', countStates(nodes, look.paint)),
+    ...line('members', countStates(nodes, options.paint)),
     ...line('voters', `${cleanText(names.join(' '))}: ${voters.alive} of ${voters.total} alive`),
-    ...planChangeLines(view, look),
-    ...adviceLines(planChangeCommands(view), look),
+    ...planChangeLines(view, options),
+    ...adviceLines(planChangeCommands(view), options),
   ]);
 }

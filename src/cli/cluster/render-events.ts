@@ -1,5 +1,5 @@
 import type { EventView } from '../../core/views/event-views.js';
-import { tableWidth, type Look } from '../output/look.js';
+import { tableWidth, type RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { padText, textWidth, wrapText } from '../output/text-width.js';
 
@@ -16,12 +16,12 @@ export interface EventLine extends Pick<EventView, 'atMs' | 'node' | 'severity' 
  * each event is one line with date and time.
  */
 export class EventLines {
-  readonly #look: Look;
+  readonly #renderOptions: RenderOptions;
   #day = '';
   #nodeWidth = 0;
 
-  constructor(look: Look) {
-    this.#look = look;
+  constructor(options: RenderOptions) {
+    this.#renderOptions = options;
   }
 
   lines(events: readonly EventLine[]): readonly string[] {
@@ -31,21 +31,21 @@ export class EventLines {
   }
 
   #dayLine({ atMs }: EventLine): readonly string[] {
-    if (!this.#look.bounded) return [];
+    if (!this.#renderOptions.bounded) return [];
     const day = new Date(atMs).toISOString().slice(0, 10);
     if (day === this.#day) return [];
     this.#day = day;
-    return [this.#look.paint('dim', `${day} UTC`)];
+    return [this.#renderOptions.paint('dim', `${day} UTC`)];
   }
 
   #eventLines({ atMs, node, kind, severity, message }: EventLine): readonly string[] {
-    const { paint, bounded } = this.#look;
+    const { paint, bounded } = this.#renderOptions;
     const at = new Date(atMs).toISOString();
     const time = bounded ? at.slice(11, 19) : `${at.slice(0, 19)}Z`;
     const head = `${MARKS[severity]} ${time} ${padText(cleanText(node), this.#nodeWidth)} ${kind.padEnd(KIND_WIDTH)} `;
     const text = cleanText(message).replaceAll('\n', ' ');
     const indent = textWidth(head);
-    const wrapped = wrapText(text, Math.max(20, tableWidth(this.#look) - indent));
+    const wrapped = wrapText(text, Math.max(20, tableWidth(this.#renderOptions) - indent));
     const role = severity === 'info' ? undefined : severity;
     return wrapped.map((line, i) => {
       const shown = role === undefined ? line : paint(role, line);

@@ -5,9 +5,9 @@ import {
 } from '../../core/views/gossip-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatAge, UNKNOWN } from '../../stdx/figures.js';
-import { sightMark, stateMark, stateRole, stateText } from '../node/render-node-state.js';
+import { livenessMark, stateMark, stateRole, stateText } from '../node/render-node-state.js';
 import { document, flow } from '../output/lines.js';
-import { tableWidth, type Look } from '../output/look.js';
+import { tableWidth, type RenderOptions } from '../output/look.js';
 import { fewOf, isTooLong, renderLongTable } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
@@ -21,25 +21,25 @@ const FULL = 4;
 const CLOCK_NOTE_MS = 100;
 
 /** Renders one node's gossip state and how many peers agree with it. */
-export function renderGossip(view: GossipView, look: Look): string {
+export function renderGossip(view: GossipView, options: RenderOptions): string {
   return document([
-    ...headLines(view, look),
+    ...headLines(view, options),
     ...renderLongTable(
-      { columns: columns(view), rank: doubt, first: 'the most doubtful' },
+      { columns: columns(view), rank: disputeRank, first: 'the most doubtful' },
       view.nodes,
-      look,
+      options,
     ),
-    ...noteLines(view, look),
+    ...noteLines(view, options),
   ]);
 }
 
 /** Ranks disputed nodes first, then those that are down, then the rest by suspicion. */
-function doubt({ upIn, askedIn, phi = 0 }: GossipNodeView): number {
+function disputeRank({ upIn, askedIn, phi = 0 }: GossipNodeView): number {
   if (upIn === askedIn) return phi / (1 + phi);
   return upIn === 0 ? 1 : 2;
 }
 
-function headLines(view: GossipView, { width, paint }: Look): readonly string[] {
+function headLines(view: GossipView, { width, paint }: RenderOptions): readonly string[] {
   const { hash, agreed, asked } = view.ring;
   const agreement = `ring ${hash.slice(0, 8)} (${agreed} of ${asked} agree)`;
   return flow(
@@ -107,8 +107,8 @@ function signed(ms: number | undefined): string {
   return `${ms < 0 ? '' : '+'}${formatDuration(ms)}`;
 }
 
-function noteLines({ nodes }: GossipView, look: Look): readonly string[] {
-  const { width, paint } = look;
+function noteLines({ nodes }: GossipView, options: RenderOptions): readonly string[] {
+  const { width, paint } = options;
   const notes = [
     ...releaseNotes(nodes),
     ...nodes.flatMap(({ name, clockOffsetMs }) =>
@@ -120,7 +120,7 @@ function noteLines({ nodes }: GossipView, look: Look): readonly string[] {
   return flow(
     fewOf(
       notes.map((note) => [`${paint('warn', '!')} ${cleanText(note)}`]),
-      look,
+      options,
     ),
     width,
     '     ',
@@ -132,10 +132,10 @@ function releaseNotes(nodes: readonly GossipNodeView[]): readonly string[] {
   const counts = new Map<string, number>();
   for (const { release } of nodes) counts.set(release, (counts.get(release) ?? 0) + 1);
   if (counts.size < 2) return [];
-  const [[most] = ['']] = [...counts].sort(([, a], [, b]) => b - a);
+  const [[commonest] = ['']] = [...counts].sort(([, a], [, b]) => b - a);
   return nodes
-    .filter(({ release }) => release !== most)
-    .map(({ name, release }) => `${name} runs ${release}, most run ${most}`);
+    .filter(({ release }) => release !== commonest)
+    .map(({ name, release }) => `${name} runs ${release}, most run ${commonest}`);
 }
 
 const CORNER = 'from\\sees';
@@ -143,18 +143,21 @@ const CORNER = 'from\\sees';
 const NAME = 16;
 
 /** Renders the liveness matrix: a row per observer and a column per observed node. */
-export function renderGossipMatrix(given: GossipView, look: Look): string {
-  if (isTooLong(given.nodes.length, look)) return renderGossipGroups(given, look);
+export function renderGossipMatrix(given: GossipView, options: RenderOptions): string {
+  if (isTooLong(given.nodes.length, options)) return renderGossipGroups(given, options);
   const view = { ...given, observers: observersOf(given) };
   const names = view.nodes.map(({ name }) => cleanText(name));
-  const most = tableWidth(look) === Infinity ? Infinity : NAME;
-  const rowNames = view.observers.map(({ node }) => clipText(cleanText(node), most));
+  const max = tableWidth(options) === Infinity ? Infinity : NAME;
+  const rowNames = view.observers.map(({ node }) => clipText(cleanText(node), max));
   const first = Math.max(CORNER.length, ...rowNames.map(textWidth)) + 2;
-  const cell = Math.max(2, ...names.map((name) => Math.min(most, textWidth(name)))) + 1;
-  const room = Math.min(names.length, Math.max(1, Math.floor((tableWidth(look) - first) / cell)));
+  const cell = Math.max(2, ...names.map((name) => Math.min(max, textWidth(name)))) + 1;
+  const room = Math.min(
+    names.length,
+    Math.max(1, Math.floor((tableWidth(options) - first) / cell)),
+  );
   const lines = [`view of ${view.viewedFrom}   . up   x down   ? suspect   blank: no reply`];
   for (let from = 0; from < names.length; from += room)
-    lines.push(...block(view, { from, to: from + room, first, cell }, look));
+    lines.push(...block(view, { from, to: from + room, first, cell }, options));
   return document(lines.map((line) => line.trimEnd()));
 }
 
@@ -165,17 +168,21 @@ interface Block {
   readonly cell: number;
 }
 
-function block(view: GossipView, { from, to, first, cell }: Block, look: Look): readonly string[] {
+function block(
+  view: GossipView,
+  { from, to, first, cell }: Block,
+  options: RenderOptions,
+): readonly string[] {
   const subjects = view.nodes.slice(from, to).map(({ name }) => name);
   const heads = subjects.map((name) => padText(clipText(cleanText(name), cell - 1), cell, 'right'));
   const rows = view.observers.map(({ node, sees }) => {
     const marks = subjects.map((name) => {
       const state = sees?.[name];
-      const mark = sightMark(state).padStart(cell);
+      const mark = livenessMark(state).padStart(cell);
       const role = state === undefined || state === 'up' ? undefined : stateRole(state);
-      return role === undefined ? mark : look.paint(role, mark);
+      return role === undefined ? mark : options.paint(role, mark);
     });
     return padText(clipText(cleanText(node), first - 2), first - 1) + marks.join('');
   });
-  return look.header ? [CORNER.padEnd(first - 1) + heads.join(''), ...rows] : rows;
+  return options.header ? [CORNER.padEnd(first - 1) + heads.join(''), ...rows] : rows;
 }

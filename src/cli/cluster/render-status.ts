@@ -15,7 +15,7 @@ import { namesText } from '../../stdx/wording.js';
 import { countStates, nodeMark, nodeRole, nodeStateText } from '../node/render-node-state.js';
 import type { Role } from '../output/colour.js';
 import { adviceLines, document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { isTooLong } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
@@ -35,21 +35,21 @@ export interface StatusSelection {
 /** Renders cluster health, a row per node or a summary of many, alerts and next steps. */
 export function renderStatus(
   view: StatusView,
-  look: Look,
+  options: RenderOptions,
   { selected = view, all }: StatusSelection = {},
 ): string {
   const nodes = byHost(selected.nodes);
-  const isSummary = all !== true && isTooLong(nodes.length, look);
-  const alerts = alertLines(isSummary ? fewAlerts(selected.alerts) : selected.alerts, look);
-  const commands = [...alertCommands(selected.alerts, look), ...planChangeCommands(view)];
-  const advice = adviceLines(commands, look);
+  const isSummary = all !== true && isTooLong(nodes.length, options);
+  const alerts = alertLines(isSummary ? fewAlerts(selected.alerts) : selected.alerts, options);
+  const commands = [...alertCommands(selected.alerts, options), ...planChangeCommands(view)];
+  const advice = adviceLines(commands, options);
   const columns = nodeColumns(view);
   return document([
-    ...verdictLines(view, look),
+    ...verdictLines(view, options),
     '',
     ...(isSummary
-      ? summaryLines({ nodes, alerts: selected.alerts }, columns, look)
-      : renderTable(columns, nodes, look)),
+      ? summaryLines({ nodes, alerts: selected.alerts }, columns, options)
+      : renderTable(columns, nodes, options)),
     ...(alerts.length + advice.length === 0 ? [] : ['', ...alerts, ...advice]),
   ]);
 }
@@ -61,8 +61,8 @@ const HEALTH_ROLE: Readonly<Record<StatusView['health'], Role>> = {
   UNKNOWN: 'warn',
 };
 
-function verdictLines(view: StatusView, look: Look): readonly string[] {
-  const { paint, width } = look;
+function verdictLines(view: StatusView, options: RenderOptions): readonly string[] {
+  const { paint, width } = options;
   const { ring } = view;
   const agreed = `agreed by ${ring.agreed} of ${ring.asked} reachable ${ring.asked === 1 ? 'node' : 'nodes'}`;
   const refused = refusedWritesText(view);
@@ -95,22 +95,22 @@ function verdictLines(view: StatusView, look: Look): readonly string[] {
       ],
       width,
     ),
-    ...flow(dataTexts(view, look), width),
+    ...flow(dataTexts(view, options), width),
     ...flow(pinnedSpaceTexts(view), width, ', '),
     ...flow(repairTexts(view, paint), width),
-    ...securityLines(view, look),
+    ...securityLines(view, options),
     ...backupLines(view, paint),
-    ...planChangeLines(view, look),
+    ...planChangeLines(view, options),
   ];
 }
 
 /** Number of namespaces to list, unless the output is wide. */
-const NAMESPACES_TOLD = 5;
+const MAX_NAMESPACES_SHOWN = 5;
 
-function dataTexts({ usage }: StatusView, { wide }: Look): readonly string[] {
+function dataTexts({ usage }: StatusView, { wide }: RenderOptions): readonly string[] {
   const all = usageTexts(usage).map((text, at) => cleanText(at === 0 ? `data: ${text}` : text));
-  const more = wide ? 0 : all.length - NAMESPACES_TOLD;
-  return more > 0 ? [...all.slice(0, NAMESPACES_TOLD), `and ${more} more`] : all;
+  const more = wide ? 0 : all.length - MAX_NAMESPACES_SHOWN;
+  return more > 0 ? [...all.slice(0, MAX_NAMESPACES_SHOWN), `and ${more} more`] : all;
 }
 
 /** Less pinned space than this, over all nodes, is not worth a line. */
@@ -133,13 +133,16 @@ function pinnedSpaceTexts({ nodes }: StatusView): readonly string[] {
   );
 }
 
-function backupLines({ backup, atMs }: StatusView, paint: Look['paint']): readonly string[] {
+function backupLines(
+  { backup, atMs }: StatusView,
+  paint: RenderOptions['paint'],
+): readonly string[] {
   if (backup === undefined) return [];
   const text = cleanText(scheduleStateText(backup, atMs));
   return [`backup: ${backup.overdue ? paint('warn', text) : text}`];
 }
 
-function repairTexts({ nodes }: StatusView, paint: Look['paint']): readonly string[] {
+function repairTexts({ nodes }: StatusView, paint: RenderOptions['paint']): readonly string[] {
   const oldest = oldestRepair(nodes);
   if (oldest === undefined) return [];
   const { node, ageMs, cycleMs } = oldest;
@@ -152,7 +155,7 @@ function replication({ replicationFactor, effectiveReplication }: StatusView): s
   return `rf ${replicationFactor}${short ? ` (${effectiveReplication} now)` : ''}`;
 }
 
-function rangesText({ ranges }: StatusView, paint: Look['paint']): string {
+function rangesText({ ranges }: StatusView, paint: RenderOptions['paint']): string {
   const { total, full, degraded, noQuorum, readOnly } = ranges;
   const unserved =
     readOnly > 0 && noQuorum === 0
@@ -161,7 +164,7 @@ function rangesText({ ranges }: StatusView, paint: Look['paint']): string {
   return `ranges ${total}: ${full} full, ${degraded} degraded, ${unserved}`;
 }
 
-function quorumText({ ranges, initialNodes }: StatusView, paint: Look['paint']): string {
+function quorumText({ ranges, initialNodes }: StatusView, paint: RenderOptions['paint']): string {
   const { noQuorum, noQuorumIn, total } = ranges;
   const takesWrites = ranges.readOnly === 0 && initialNodes === undefined;
   if (noQuorum === 0) return paint('ok', takesWrites ? 'reads OK writes OK' : 'reads OK');
@@ -256,11 +259,11 @@ function upOf(node: NodeView): string {
 }
 
 /** Renders alerts, most severe first. */
-function alertLines(alerts: readonly AlertView[], look: Look): readonly string[] {
-  return alerts.flatMap((alert) => oneAlert(alert, look));
+function alertLines(alerts: readonly AlertView[], options: RenderOptions): readonly string[] {
+  return alerts.flatMap((alert) => oneAlert(alert, options));
 }
 
-function oneAlert(alert: AlertView, { width, paint }: Look): readonly string[] {
+function oneAlert(alert: AlertView, { width, paint }: RenderOptions): readonly string[] {
   const bad = alert.severity === 'bad';
   const subject = alert.node === undefined ? '' : `${alert.node} `;
   const text = wrapText(cleanText(`${subject}${alert.message}`), width - 2);
@@ -279,7 +282,7 @@ const COMMANDS = 3;
 /** Picks the first suggested command of each alert, most severe first. */
 function alertCommands(
   alerts: readonly AlertView[],
-  { advise }: Pick<Look, 'advise'>,
+  { advise }: Pick<RenderOptions, 'advise'>,
 ): readonly string[] {
   const firsts = alerts.flatMap((alert) =>
     hasSteps(alert) ? alert.hints : (alert.hints.find((hint) => advise(hint) !== undefined) ?? []),

@@ -4,7 +4,7 @@ import { UNKNOWN } from '../../stdx/figures.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
 import { adviceLines, document } from '../output/lines.js';
-import { tableWidth, type Look } from '../output/look.js';
+import { tableWidth, type RenderOptions } from '../output/look.js';
 import { fewOf, renderLongTable } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
@@ -32,12 +32,17 @@ const COLUMNS: readonly Column<UpgradeNode>[] = [
 ];
 
 /** Renders each node's formats, the waiting features, the ways back and the next step. */
-export function renderUpgrade(view: UpgradeView, status: StatusView, look: Look): string {
+export function renderUpgrade(
+  view: UpgradeView,
+  status: StatusView,
+  options: RenderOptions,
+): string {
   const { nodes, features, downgrades, targetFormat } = view;
   const done = nodes.filter(({ upgrade }) => upgrade === 'done').length;
-  const wrapped = (text: string): readonly string[] => wrapText(cleanText(text), tableWidth(look));
+  const wrapped = (text: string): readonly string[] =>
+    wrapText(cleanText(text), tableWidth(options));
   const line = (label: string, text: string): readonly string[] =>
-    wrapText(cleanText(text), tableWidth(look) - LABEL - 2).map(
+    wrapText(cleanText(text), tableWidth(options) - LABEL - 2).map(
       (part, i) => `  ${(i === 0 ? label : '').padEnd(LABEL)}${part}`,
     );
   return document([
@@ -52,18 +57,18 @@ export function renderUpgrade(view: UpgradeView, status: StatusView, look: Look)
         first: 'those not done',
       },
       nodes,
-      look,
+      options,
     ),
     ...fewOf(
       nodes.map(({ name, migration }) =>
         migration === undefined ? [] : wrapped(`${name} ${migrationText(migration)}`),
       ),
-      look,
+      options,
     ),
     '',
-    look.paint('bold', 'Features'),
+    options.paint('bold', 'Features'),
     ...features.flatMap((feature) => line(feature.title, featureText(feature))),
-    ...(downgrades.length === 0 ? [] : ['', look.paint('bold', 'Going back to a version with')]),
+    ...(downgrades.length === 0 ? [] : ['', options.paint('bold', 'Going back to a version with')]),
     ...downgrades.flatMap(({ metadataFormat, dataFormat, possible, reason }) =>
       line(`metadata ${metadataFormat}, data ${dataFormat}`, `${possible}: ${reason}`),
     ),
@@ -71,7 +76,7 @@ export function renderUpgrade(view: UpgradeView, status: StatusView, look: Look)
     ...wrapped(nextStep(view, status)),
     ...adviceLines(
       view.complete ? [] : [done < nodes.length ? 'kv status --until healthy' : 'kv storage show'],
-      look,
+      options,
     ),
   ]);
 }

@@ -7,7 +7,7 @@ import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { noteLines, SUMMARY_ROWS } from '../output/many-rows.js';
 import { renderTable, type Column } from '../output/table.js';
 
@@ -20,7 +20,7 @@ interface Rack {
 export function summaryLines(
   { nodes, alerts }: { readonly nodes: readonly NodeView[]; readonly alerts: readonly AlertView[] },
   columns: readonly Column<NodeView>[],
-  look: Look,
+  options: RenderOptions,
 ): readonly string[] {
   const alerted = new Set(alerts.flatMap(({ node }) => node ?? []));
   const unusual = nodes.filter((node) => isUnusual(node) || alerted.has(node.name));
@@ -32,15 +32,15 @@ export function summaryLines(
       ? 'no node needs attention'
       : `${shown.length} of ${countOf(unusual.length, 'node')} that ${unusual.length === 1 ? 'needs' : 'need'} attention`;
   return [
-    ...rackLines(nodes, look),
-    ...flow(extremes(nodes), look.width),
+    ...rackLines(nodes, options),
+    ...flow(extremes(nodes), options.width),
     '',
-    ...(shown.length === 0 ? [] : renderTable(columns, shown, look)),
-    ...noteLines(`${what}; for more, add --all, --host or --rack`, look),
+    ...(shown.length === 0 ? [] : renderTable(columns, shown, options)),
+    ...noteLines(`${what}; for more, add --all, --host or --rack`, options),
   ];
 }
 
-function rackLines(nodes: readonly NodeView[], look: Look): readonly string[] {
+function rackLines(nodes: readonly NodeView[], options: RenderOptions): readonly string[] {
   const hasCentres = new Set(nodes.map(({ dc }) => dc)).size > 1;
   const byName = new Map<string, NodeView[]>();
   for (const node of nodes) {
@@ -54,8 +54,8 @@ function rackLines(nodes: readonly NodeView[], look: Look): readonly string[] {
     .sort((a, b) => notUp(b) - notUp(a));
   const more = racks.length - SUMMARY_ROWS;
   return [
-    ...renderTable(RACK_COLUMNS, racks.slice(0, SUMMARY_ROWS), look),
-    ...(more > 0 ? noteLines(`and ${countOf(more, 'more rack')}`, look) : []),
+    ...renderTable(RACK_COLUMNS, racks.slice(0, SUMMARY_ROWS), options),
+    ...(more > 0 ? noteLines(`and ${countOf(more, 'more rack')}`, options) : []),
   ];
 }
 

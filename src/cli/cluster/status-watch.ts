@@ -38,7 +38,7 @@ export function lackOfNodes(view: StatusView, wanted: number | undefined): strin
 }
 
 export interface StatusWatch {
-  readonly ask: () => Promise<StatusView>;
+  readonly fetch: () => Promise<StatusView>;
   readonly intervalMs: number;
   /** Stop when health reaches this state. Undefined watches indefinitely. */
   readonly until: HealthName | undefined;
@@ -66,7 +66,7 @@ export async function watchStatus(watch: StatusWatch, signal: AbortSignal): Prom
   for (;;) {
     const startedMs = performance.now();
     const first = last === undefined;
-    last = await pollOnce(watch.ask, signal);
+    last = await pollOnce(watch.fetch, signal);
     if (last instanceof KvError) {
       if (!last.row.retryable || (first && until === undefined)) throw last;
       await watch.lost(last);

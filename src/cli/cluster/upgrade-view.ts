@@ -59,17 +59,17 @@ export interface UpgradeView {
 /** Works out how far an upgrade has come. */
 export function upgradeView(
   members: readonly NodeView[],
-  answers: readonly NodeFormats[],
+  responses: readonly NodeFormats[],
 ): UpgradeView {
-  const targetFormat = Math.max(METADATA_FORMAT, ...answers.map(({ metadata }) => metadata));
-  const reported = answers.flatMap(({ metadataInUse }) => metadataInUse ?? []);
+  const targetFormat = Math.max(METADATA_FORMAT, ...responses.map(({ metadata }) => metadata));
+  const reported = responses.flatMap(({ metadataInUse }) => metadataInUse ?? []);
   const formatInUse = reported.length === 0 ? null : Math.max(...reported);
   const newest = members
     .flatMap(({ report }) => report?.release ?? [])
     .sort(compareReleases)
     .at(-1);
   const nodes = members.map(({ nodeId, name, state, report }): UpgradeNode => {
-    const found = answers.find((one) => one.nodeId === nodeId);
+    const found = responses.find((one) => one.nodeId === nodeId);
     const isNewest = (report?.release ?? newest) === newest;
     const known = found?.metadata === targetFormat && isNewest ? 'done' : 'needed';
     return {
@@ -93,7 +93,7 @@ export function upgradeView(
     unconfirmed: (formatInUse ?? 0) >= format ? [] : namesOf(nodes, isUnknown),
   }));
   const downgrades = [RECORD_LOG_RELEASE, FIRST_RELEASE]
-    .filter((build) => answers.some(({ metadata }) => metadata > build.metadata))
+    .filter((build) => responses.some(({ metadata }) => metadata > build.metadata))
     .map((build) => ({
       metadataFormat: build.metadata,
       dataFormat: build.data,

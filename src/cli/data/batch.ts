@@ -17,7 +17,7 @@ import { Pipeline, type Settled, type Task } from './pipeline.js';
 import {
   decodeBytes,
   jsonLine,
-  meantField,
+  likelyField,
   RECORD_FIELDS,
   recordKey,
   recordValue,
@@ -58,7 +58,7 @@ export interface BatchEnd {
   readonly note: string | undefined;
 }
 
-interface Answer {
+interface LineResult {
   readonly item: object;
   readonly exit: number;
 }
@@ -75,7 +75,7 @@ export class Batch {
   #failed = 0;
   #firstFailure: string | undefined;
   #failureExit: number | undefined;
-  #answerExit: number = EXIT.done;
+  #resultExit: number = EXIT.done;
   #mayHaveWritten = false;
 
   constructor(job: BatchJob, env: BatchEnv) {
@@ -85,7 +85,7 @@ export class Batch {
 
   /** @throws KvError or Interrupted if it stops early. Lines without a result were not sent. */
   async run(input: Input): Promise<BatchEnd> {
-    const pipeline = new Pipeline<Answer>({
+    const pipeline = new Pipeline<LineResult>({
       atOnce: AT_ONCE[this.#job.kind],
       prepare: (row) => this.#prepare(row),
       report: (settled) => this.#env.write(settled.map((one) => this.#lineOf(one)).join('')),
@@ -94,7 +94,7 @@ export class Batch {
     if (reason !== undefined) throw this.#stopped(reason);
     const failed = `${this.#failed} of ${countOf(this.#lines, 'line')} failed`;
     return {
-      exit: this.#failureExit ?? this.#answerExit,
+      exit: this.#failureExit ?? this.#resultExit,
       note: this.#firstFailure && `${failed}; ${this.#firstFailure}`,
     };
   }
@@ -105,7 +105,7 @@ export class Batch {
     yield* this.#source.rows;
   }
 
-  #prepare(row: Row): Task<Answer> {
+  #prepare(row: Row): Task<LineResult> {
     assert(this.#source !== undefined, 'a row comes from an open source');
     const fields = this.#source.fieldsOf(row);
     const key = recordKey(fields, this.#job.encoding);
@@ -122,14 +122,14 @@ export class Batch {
     };
   }
 
-  async #get(key: Uint8Array, options: PutOptions): Promise<Answer> {
+  async #get(key: Uint8Array, options: PutOptions): Promise<LineResult> {
     const result = await this.#env.client.get(key, options);
     const exit =
       result.values.length > 1 ? EXIT.siblings : result.found ? EXIT.done : EXIT.notFound;
     return { item: getItem(key, this.#job.encoding, result), exit };
   }
 
-  async #change(key: Uint8Array, fields: Fields, defaults: PutOptions): Promise<Answer> {
+  async #change(key: Uint8Array, fields: Fields, defaults: PutOptions): Promise<LineResult> {
     const options = lineOptions(fields, defaults);
     const result = await (this.#job.kind === 'put'
       ? this.#put(key, fields, options)
@@ -163,13 +163,13 @@ export class Batch {
     }
   }
 
-  #lineOf(settled: Settled<Answer>): string {
+  #lineOf(settled: Settled<LineResult>): string {
     const { row } = settled;
     const key = this.#keys.get(row);
     this.#keys.delete(row);
     this.#lines += 1;
     if (settled.kind === 'done') {
-      this.#answerExit = Math.max(this.#answerExit, settled.result.exit);
+      this.#resultExit = Math.max(this.#resultExit, settled.result.exit);
       return jsonLine(settled.result.item);
     }
     const thrown = settled.error;
@@ -204,7 +204,7 @@ function checkNames(fields: Fields, kind: BatchJob['kind']): void {
     const matters =
       kind === 'put' ||
       name.toLowerCase() === 'namespace' ||
-      meantField(name, OPTION_FIELDS[kind]) !== undefined ||
+      likelyField(name, OPTION_FIELDS[kind]) !== undefined ||
       (kind === 'delete' && /^(?:if|ttl)/i.test(name));
     if (matters) throw unknownField(name, LINE_FIELDS);
   }

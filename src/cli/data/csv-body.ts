@@ -61,7 +61,7 @@ export class CsvBody {
           this.emptyRows += 1;
           continue;
         }
-        if (!isOwn) this.#doubtDialect(read);
+        if (!isOwn) this.#warnOfDialect(read);
         const problem = keepHeaders === true ? undefined : this.#headerProblem(read);
         const row = problem === undefined ? read : { problem, ...read };
         this.#isFirst = false;
@@ -116,7 +116,7 @@ export class CsvBody {
   }
 
   /** Warns of a row that fits another reading of its quotes or backslashes. */
-  #doubtDialect(row: Row): void {
+  #warnOfDialect(row: Row): void {
     const { line, text, cells = [] } = row;
     const { dialect, first } = this.#heading.layout;
     const warn = (topic: string, message: string): void => this.#input.warn(topic, message, line);

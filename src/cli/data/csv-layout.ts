@@ -14,7 +14,7 @@ const SAMPLE_ROWS_MIN = 3;
 /** The first two rows are read however long they are. A later one of this size ends the sample. */
 const LONG_ROW_BYTES = 1024 * 1024;
 /** A separator is a rival if it fits this share of the rows that the best one fits. */
-const RIVAL_SHARE = 0.8;
+const ALTERNATIVE_SHARE = 0.8;
 
 /** What the user has said about a table. The rest is detected. */
 export interface CsvOptions {
@@ -101,13 +101,13 @@ function choose(input: Input, layouts: CsvLayout[], search: Search): CsvLayout {
       `${input.name}, line ${search.firstLine}: no header was found: check its quotes, or pass its line as --header-line`,
     );
   const fitting = layouts.filter(
-    ({ fit, width }) => width > 1 && fit > 0 && fit >= RIVAL_SHARE * top.fit,
+    ({ fit, width }) => width > 1 && fit > 0 && fit >= ALTERNATIVE_SHARE * top.fit,
   );
   if (fitting[0] !== top) return top;
   const strays = Math.min(...fitting.map((one) => one.strays));
-  const rivals = fitting.filter((one) => one.strays === strays);
-  const [best = top, next] = rivals;
-  const tabs = rivals.find(({ dialect }) => dialect.separator === '\t');
+  const alternatives = fitting.filter((one) => one.strays === strays);
+  const [best = top, next] = alternatives;
+  const tabs = alternatives.find(({ dialect }) => dialect.separator === '\t');
   if (tabs !== undefined && ['.tsv', '.tab'].includes(input.extension)) return tabs;
   if (next === undefined) return best;
   const [one, other] = [best, next].map(({ dialect }) =>
@@ -121,11 +121,12 @@ function choose(input: Input, layouts: CsvLayout[], search: Search): CsvLayout {
 }
 
 /** A comma in a number or before a space may be text. A first field rarely holds a separator. */
-function isLikelier({ dialect, rows, score }: CsvLayout, rival: CsvLayout): boolean {
+function isLikelier({ dialect, rows, score }: CsvLayout, alternative: CsvLayout): boolean {
   const isText = ({ text }: Row): boolean => !/(?<!\d),(?! )|,(?![\d ])/.test(text);
   if (dialect.separator === ',' && rows.every(isText)) return false;
-  const isPlain = ({ cells = [] }: Row): boolean => !cells[0]?.includes(rival.dialect.separator);
-  return score > rival.score || rows.every(isPlain);
+  const isPlain = ({ cells = [] }: Row): boolean =>
+    !cells[0]?.includes(alternative.dialect.separator);
+  return score > alternative.score || rows.every(isPlain);
 }
 
 async function layoutIn(
@@ -188,13 +189,13 @@ async function sampleRows(
  */
 function findHeader(rows: readonly Row[], wanted: readonly string[]): Row | undefined {
   const filled = rows.map(filledCells);
-  const usual = commonest(filled);
+  const typical = commonest(filled);
   const possible = rows.filter(
     (row, i) =>
       filled.slice(0, i).every((count) => count < filled[i]!) ||
       (filled[i]! <= 2 && row.line > rows[i - 1]!.line + 1),
   );
-  const isWide = (row: Row): boolean => 2 * filledCells(row) > usual;
+  const isWide = (row: Row): boolean => 2 * filledCells(row) > typical;
   const named = possible.filter((row) => hasColumns(row, wanted));
   return named.find(isWide) ?? named[0] ?? possible.find(isWide);
 }
@@ -207,15 +208,15 @@ function warnOfRowsAbove(
 ): void {
   const above = rows.slice(0, rows.indexOf(first));
   const { cells: titles = [] } = first;
-  const doubtful = above.find(
+  const ambiguous = above.find(
     (row, i) =>
       (i > 0 && hasColumns(above[i - 1]!, wanted)) ||
       ((row.cells?.length ?? 0) >= titles.length &&
         filledCells(row) >= Math.min(2, filledCells(first))),
   );
-  if (doubtful === undefined) return;
+  if (ambiguous === undefined) return;
   const message = `this row may be data, but is skipped because the header is on line ${first.line}; confirm that with --header-line, or name the columns with --columns`;
-  input.warn('above', message, doubtful.line);
+  input.warn('above', message, ambiguous.line);
 }
 
 /** Returns the most frequent number, or the earliest of several. */

@@ -162,10 +162,10 @@ export class CsvSplitter implements Splitter {
     let length = 0;
     for (let at = 0; at < bytes.length; at++) {
       const byte = bytes[at]!;
-      const meant =
+      const suggestion =
         hasEscapes && byte === BACKSLASH ? this.#escapes.get(bytes[at + 1] ?? -1) : undefined;
-      if (meant !== undefined || (isQuoted && byte === this.#quoteCode)) at += 1;
-      bytes[length++] = meant ?? byte;
+      if (suggestion !== undefined || (isQuoted && byte === this.#quoteCode)) at += 1;
+      bytes[length++] = suggestion ?? byte;
     }
     return bytes.toString('utf8', 0, length);
   }

@@ -50,7 +50,7 @@ export interface ImportReport extends Readonly<ImportCounts> {
   readonly preview?: readonly KeyRecord[];
 }
 
-type Fate = 'new' | 'duplicate' | 'expired';
+type RecordOutcome = 'new' | 'duplicate' | 'expired';
 
 /** Reads the whole source and reports what an import would do. It needs no cluster. */
 export async function previewImport(source: ImportSource, nowMs: number): Promise<ImportReport> {
@@ -62,9 +62,9 @@ export async function previewImport(source: ImportSource, nowMs: number): Promis
     for (const row of rows) {
       try {
         const record = withinLimits(source.recordOf(row), DEFAULT_SETTINGS.valueBytesMax, nowMs);
-        const fate = fateOf(record, seen.repeats(fingerprintOf(record.key)), nowMs);
-        if (fate !== 'expired' && preview.length < SHOWN) preview.push(record);
-        count(counts, fate);
+        const outcome = outcomeOf(record, seen.repeats(fingerprintOf(record.key)), nowMs);
+        if (outcome !== 'expired' && preview.length < SHOWN) preview.push(record);
+        count(counts, outcome);
       } catch (error) {
         if (!(error instanceof RowError)) throw error;
         if (problems.length < SHOWN) problems.push({ line: row.line, reason: error.message });
@@ -83,8 +83,8 @@ export async function runImport(
   source: ImportSource,
   options: ImportOptions,
 ): Promise<ImportReport> {
-  const { survey, name } = source.input;
-  const rejectedPath = options.rejectedPath ?? `${survey === undefined ? 'stdin' : name}.rejected`;
+  const { profile, name } = source.input;
+  const rejectedPath = options.rejectedPath ?? `${profile === undefined ? 'stdin' : name}.rejected`;
   const earlier = await unlessMissing(stat(rejectedPath)).catch((cause: unknown) => {
     throw fileError(`write ${rejectedPath}`, cause, 'choose another place with --rejected');
   });
@@ -96,13 +96,13 @@ export async function runImport(
   const { id, mode } = namespaceNamed(namespaces, options.namespace);
   // A device such as /dev/null has no directory worth writing to.
   const beside = earlier?.isFile() === false ? name : rejectedPath;
-  const flags = JSON.stringify([source.options, survey?.encoding, options.ttlMs]);
+  const flags = JSON.stringify([source.options, profile?.encoding, options.ttlMs]);
   const journal = new ImportJournal({
     rejectedPath,
     rejectedHeader: source.table.rejectedHeader,
-    progressPath: survey && join(dirname(beside), `${basename(name)}.progress`),
-    identity: { file: survey?.sha256 ?? '', flags, cluster: clusterId, namespace: id },
-    mode: ((survey?.stats.mode ?? 0) & 0o666) | 0o600,
+    progressPath: profile && join(dirname(beside), `${basename(name)}.progress`),
+    identity: { file: profile?.sha256 ?? '', flags, cluster: clusterId, namespace: id },
+    mode: ((profile?.stats.mode ?? 0) & 0o666) | 0o600,
     isInput: (file) => source.input.reads(file),
     warn: (text) => options.note(`warning: ${text}`),
   });
@@ -134,7 +134,7 @@ class ImportRun {
   readonly #options: ImportOptions;
   readonly #seen = new SeenKeys();
   readonly #problems: ImportReport['problems'][number][] = [];
-  readonly #pipeline = new Pipeline<Fate>({
+  readonly #pipeline = new Pipeline<RecordOutcome>({
     atOnce: AT_ONCE,
     prepare: (row) => this.#prepare(row),
     report: (settled) => this.#report(settled),
@@ -186,7 +186,7 @@ class ImportRun {
     }
   }
 
-  #prepare(row: Row): Task<Fate> {
+  #prepare(row: Row): Task<RecordOutcome> {
     const { valueBytesMax } = this.#target;
     const record = withinLimits(this.#source.recordOf(row), valueBytesMax, this.#options.nowMs());
     if (record.values.length > 1 && !this.#target.hasSiblings)
@@ -197,12 +197,12 @@ class ImportRun {
   }
 
   /** Writes that share a context replace the key's siblings, but not each other. */
-  async #write(record: KeyRecord, repeats: boolean, signal: AbortSignal): Promise<Fate> {
+  async #write(record: KeyRecord, repeats: boolean, signal: AbortSignal): Promise<RecordOutcome> {
     const { client, hasSiblings } = this.#target;
     const { namespace, level, nowMs } = this.#options;
     const { key, values } = record;
-    const fate = fateOf(record, repeats, nowMs());
-    if (fate === 'expired') return fate;
+    const outcome = outcomeOf(record, repeats, nowMs());
+    if (outcome === 'expired') return outcome;
     const read = hasSiblings ? await client.exists(key, { namespace, level, signal }) : undefined;
     let stored = 0;
     try {
@@ -223,10 +223,10 @@ class ImportRun {
       throw error;
     }
     this.#touched += 1;
-    return fate;
+    return outcome;
   }
 
-  async #report(settled: readonly Settled<Fate>[]): Promise<void> {
+  async #report(settled: readonly Settled<RecordOutcome>[]): Promise<void> {
     const { journal } = this.#target;
     const { table, input } = this.#source;
     const counts = { ...this.#counts };
@@ -285,13 +285,13 @@ function withinLimits(record: KeyRecord, limitBytes: number, nowMs: number): Key
   return record;
 }
 
-function fateOf({ values }: KeyRecord, repeats: boolean, nowMs: number): Fate {
+function outcomeOf({ values }: KeyRecord, repeats: boolean, nowMs: number): RecordOutcome {
   const isOver = ({ expiresAtMs = Infinity }: RecordValue): boolean => expiresAtMs <= nowMs;
   return values.every(isOver) ? 'expired' : repeats ? 'duplicate' : 'new';
 }
 
-function count(counts: ImportCounts, fate: Fate | 'rejected'): void {
+function count(counts: ImportCounts, outcome: RecordOutcome | 'rejected'): void {
   counts.rows += 1;
-  if (fate === 'duplicate') counts.duplicates += 1;
-  counts[fate === 'new' || fate === 'duplicate' ? 'written' : fate] += 1;
+  if (outcome === 'duplicate') counts.duplicates += 1;
+  counts[outcome === 'new' || outcome === 'duplicate' ? 'written' : outcome] += 1;
 }

@@ -9,7 +9,7 @@ import { compileKey, templateColumns } from './key-template.js';
 import {
   decodeBytes,
   decodeKey,
-  meantField,
+  likelyField,
   RECORD_FIELDS,
   recordKey,
   recordValues,
@@ -128,9 +128,9 @@ function recordReader(
       return { key: recordKey(fields), values: recordValues(fields) };
     };
   const advice = `name the key column with --key; the columns are ${listColumns(columns)}`;
-  const meant = columns.includes('key') ? meantField(unknown ?? '', known) : undefined;
-  if (unknown === undefined || meant === undefined) throw new KvError('KV_USAGE', advice);
-  const message = `the field ${quoted(unknown)} is unknown: rename it to ${quoted(meant)}, or ${advice}`;
+  const suggestion = columns.includes('key') ? likelyField(unknown ?? '', known) : undefined;
+  if (unknown === undefined || suggestion === undefined) throw new KvError('KV_USAGE', advice);
+  const message = `the field ${quoted(unknown)} is unknown: rename it to ${quoted(suggestion)}, or ${advice}`;
   throw new KvError('KV_USAGE', message);
 }
 
@@ -144,7 +144,7 @@ function valueAt(row: Fields, path: Path): string {
 /** Reads an exported record whose columns the flags name, perhaps under another key. @throws RowError */
 function namedRecord(fields: Fields, key: string | undefined): KeyRecord {
   for (const name of fields.names)
-    if (!RECORD_FIELDS.has(name) && meantField(name, OPTIONAL_FIELDS) !== undefined)
+    if (!RECORD_FIELDS.has(name) && likelyField(name, OPTIONAL_FIELDS) !== undefined)
       throw unknownField(name, OPTIONAL_FIELDS);
   if (key === undefined) return { key: recordKey(fields), values: recordValues(fields) };
   if ((fields.text('encoding') || 'utf8') !== 'utf8')

@@ -12,7 +12,7 @@ import { Transcoder } from './transcoder.js';
 const HEAD_CHARACTERS = 64 * 1024;
 
 /** What a first pass learns about a regular file. A pipe allows no such pass. */
-interface Survey {
+interface FileProfile {
   readonly stats: Stats;
   readonly sha256: string;
   readonly encoding: string;
@@ -21,7 +21,7 @@ interface Survey {
 /** A file or pipe, unpacked if necessary and read once as text. */
 export class Input {
   readonly name: string;
-  readonly survey: Survey | undefined;
+  readonly profile: FileProfile | undefined;
   readonly #stream: Readable;
   readonly #transcoder: Transcoder;
   readonly #text: AsyncGenerator<Buffer>;
@@ -33,10 +33,13 @@ export class Input {
   constructor(
     name: string,
     stream: Readable,
-    { encoding, survey }: { encoding?: string | undefined; survey?: Survey | undefined } = {},
+    {
+      encoding,
+      profile,
+    }: { encoding?: string | undefined; profile?: FileProfile | undefined } = {},
   ) {
     this.name = name;
-    this.survey = survey;
+    this.profile = profile;
     this.#stream = stream;
     this.#transcoder = new Transcoder(name, encoding);
     this.#text = this.#convert();
@@ -57,25 +60,25 @@ export class Input {
     if (stats === undefined) throw new KvError('KV_USAGE', `cannot read ${path}: no such file`);
     if (stats.isDirectory())
       throw new KvError('KV_USAGE', `cannot read ${path}: it is a directory`);
-    const survey = stats.isFile() ? await surveyFile(path, stats, encoding) : undefined;
-    return new Input(path, createReadStream(path), { encoding, survey });
+    const profile = stats.isFile() ? await profileFile(path, stats, encoding) : undefined;
+    return new Input(path, createReadStream(path), { encoding, profile });
   }
 
   /** For a pipe, this describes only the text read so far. */
   get encoding(): string {
-    return this.survey?.encoding ?? this.#transcoder.encoding;
+    return this.profile?.encoding ?? this.#transcoder.encoding;
   }
 
   /** The share that has been read, from 0 to 1. Undefined for a pipe. */
   get share(): number | undefined {
-    return this.survey && Math.min(1, this.#readBytes / Math.max(1, this.survey.stats.size));
+    return this.profile && Math.min(1, this.#readBytes / Math.max(1, this.profile.stats.size));
   }
 
   /** Whether this reads the given regular file, by name or through a redirection. */
   reads(file: Stats): boolean {
     if (!file.isFile()) return false;
     const { fd } = this.#stream as { readonly fd?: unknown };
-    const own = this.survey?.stats ?? (typeof fd === 'number' ? fstatSync(fd) : undefined);
+    const own = this.profile?.stats ?? (typeof fd === 'number' ? fstatSync(fd) : undefined);
     return file.ino === own?.ino && file.dev === own.dev;
   }
 
@@ -141,7 +144,7 @@ export class Input {
 
   #converted(chunk?: Buffer): Buffer {
     const text = this.#transcoder.convert(chunk);
-    if (this.#transcoder.isDoubtful)
+    if (this.#transcoder.isGuess)
       this.warn(
         'encoding',
         'the text is not UTF-8 and is read as Windows-1252; if it is in another encoding, save it as UTF-8',
@@ -150,7 +153,11 @@ export class Input {
   }
 }
 
-async function surveyFile(path: string, stats: Stats, given: string | undefined): Promise<Survey> {
+async function profileFile(
+  path: string,
+  stats: Stats,
+  given: string | undefined,
+): Promise<FileProfile> {
   const hash = createHash('sha256');
   const transcoder = new Transcoder(path, given);
   const bytes = bytesOf(path, createReadStream(path), (chunk) => hash.update(chunk));

@@ -63,7 +63,7 @@ const TIME =
 const EXPIRY_END_MS = 2 ** 48;
 
 /** Returns the known field that a name probably stands for, such as `expiresAt` for `expires_at`. */
-export function meantField(name: string, known: ReadonlySet<string>): string | undefined {
+export function likelyField(name: string, known: ReadonlySet<string>): string | undefined {
   const alias = ALIASES.find(([pattern]) => pattern.test(name))?.[1];
   return nearest(name, [...known]) ?? (known.has(alias ?? '') ? alias : undefined);
 }
@@ -77,8 +77,8 @@ const ALIASES = [
 
 /** Builds the error for a field that would otherwise be ignored. */
 export function unknownField(name: string, known: ReadonlySet<string>): RowError {
-  const meant = meantField(name, known);
-  const advice = meant === undefined ? 'remove it' : `did you mean ${quoted(meant)}?`;
+  const suggestion = likelyField(name, known);
+  const advice = suggestion === undefined ? 'remove it' : `did you mean ${quoted(suggestion)}?`;
   return new RowError(`the field ${quoted(name)} is unknown: ${advice}`);
 }
 

@@ -3,7 +3,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { shortened } from '../../stdx/nearest.js';
 import { countOf } from '../../stdx/wording.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText, showKey } from '../output/show-key.js';
 import { listColumns } from './columns.js';
 import type { ImportReport } from './import-run.js';
@@ -59,7 +59,7 @@ export function renderLayout(
 /** Renders the result of an import or a dry run. */
 export function renderImport(
   report: ImportReport & { readonly namespace: string; readonly tookMs: number },
-  look: Look,
+  options: RenderOptions,
 ): string {
   const { preview, namespace, written, duplicates, expired, emptyRows, rejected } = report;
   const rows = `${countOf(written, 'row')} into namespace ${namespace}`;
@@ -73,7 +73,7 @@ export function renderImport(
   ] as const;
   return cleanText(
     document([
-      ...(preview ?? []).flatMap((record) => previewLines(record, look)),
+      ...(preview ?? []).flatMap((record) => previewLines(record, options)),
       preview === undefined
         ? `imported ${rows} in ${formatDuration(report.tookMs)}`
         : `would import ${rows}; nothing was written`,
@@ -83,10 +83,10 @@ export function renderImport(
   );
 }
 
-function previewLines({ key, values }: KeyRecord, look: Look): readonly string[] {
+function previewLines({ key, values }: KeyRecord, options: RenderOptions): readonly string[] {
   return values.map(({ value }) => {
     const text = utf8DecodeStrict(value) ?? `(${countOf(value.length, 'byte')}, not text)`;
     const shown = text.length > VALUE_SHOWN ? `${text.slice(0, VALUE_SHOWN)}...` : text;
-    return `${showKey(key, look)}  ${shown.replaceAll('\n', '\\n')}`;
+    return `${showKey(key, options)}  ${shown.replaceAll('\n', '\\n')}`;
   });
 }

@@ -64,7 +64,7 @@ export class Transcoder {
   }
 
   /** Whether the encoding is a guess that the text cannot prove. */
-  get isDoubtful(): boolean {
+  get isGuess(): boolean {
     return this.#isGuess && this.#encoding !== 'utf-8';
   }
 
@@ -159,7 +159,7 @@ function completeLength(bytes: Buffer): number {
 function unmarkedUtf16(head: string): string | undefined {
   const zeros = [...head.matchAll(/\0/g)];
   const odd = zeros.filter(({ index }) => index % 2 === 1).length;
-  const lead = 2 * odd - zeros.length;
-  if (Math.abs(lead) < Math.max(2, head.length / 32, zeros.length / 2)) return undefined;
-  return lead > 0 ? 'utf-16le' : 'utf-16be';
+  const margin = 2 * odd - zeros.length;
+  if (Math.abs(margin) < Math.max(2, head.length / 32, zeros.length / 2)) return undefined;
+  return margin > 0 ? 'utf-16le' : 'utf-16be';
 }

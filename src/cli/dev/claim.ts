@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { LevelDisk } from '../../node/io/level/level-disk.js';
-import { askControl, serveControl, type ControlRequest } from './control-socket.js';
+import { callSupervisor, serveControl, type ControlRequest } from './control-socket.js';
 import { nodePaths, type DevPaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
 import { isAlive, readDevState, type DevNode, type DevState } from './dev-state.js';
@@ -25,7 +25,7 @@ export async function claim(
   },
 ): Promise<Claim> {
   const { dir, socket, stateFile, lockDir } = paths;
-  const running = await askControl(socket, { op: 'status' });
+  const running = await callSupervisor(socket, { op: 'status' });
   if (running !== undefined)
     throw taken(dir, `a local cluster is already running in ${dir} (process ${running.pid})`);
   const disk = new LevelDisk(lockDir);
@@ -83,7 +83,7 @@ function unusable(dir: string, cause: unknown): KvError {
 }
 
 const END_MS = 12_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 /**
  * Waits for the orphaned nodes of a killed supervisor to exit. They exit on their own, but paused
@@ -92,7 +92,7 @@ const LOOK_MS = 50;
 async function endLeftovers(nodes: readonly DevNode[]): Promise<void> {
   const pids = nodes.flatMap(({ pid }) => (pid !== undefined && letGoOn(pid) ? pid : []));
   const deadlineMs = performance.now() + END_MS;
-  while (pids.some(isAlive) && performance.now() < deadlineMs) await sleep(LOOK_MS);
+  while (pids.some(isAlive) && performance.now() < deadlineMs) await sleep(POLL_MS);
 }
 
 /**

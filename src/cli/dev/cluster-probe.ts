@@ -7,7 +7,7 @@ import { loadTls } from '../security/load-login.js';
 import { devLogin } from './dev-dir.js';
 import type { ClusterProbe } from './supervisor.js';
 
-const ASK_MS = 2_000;
+const REQUEST_TIMEOUT_MS = 2_000;
 const PAUSE_MS = 100;
 
 /** Queries the nodes of the local cluster in `dir` over gRPC. */
@@ -51,8 +51,8 @@ function clientOf(dir: string, endpoints: readonly string[]): ReturnType<typeof 
   const security = { tls: loadTls(devLogin(dir)) };
   return connect({
     endpoints: addresses,
-    dialTimeoutMs: ASK_MS,
-    timeoutMs: ASK_MS,
+    dialTimeoutMs: REQUEST_TIMEOUT_MS,
+    timeoutMs: REQUEST_TIMEOUT_MS,
     security,
     clusterChoice: 'first',
   });

@@ -32,7 +32,7 @@ export function serveControl(
   const server = createServer((socket) => {
     socket.on('error', () => socket.destroy());
     readLine(socket, (line) => {
-      answer(line, handle).then(
+      respond(line, handle).then(
         (reply) => socket.end(`${JSON.stringify(reply)}\n`),
         () => socket.destroy(),
       );
@@ -50,7 +50,7 @@ export function serveControl(
  * Sends a request to the supervisor. Returns undefined if none is running or the signal aborts.
  * @throws KvError if the request is rejected
  */
-export function askControl(
+export function callSupervisor(
   path: string,
   request: ControlRequest,
   signal?: AbortSignal,
@@ -95,7 +95,7 @@ function readLine(socket: Socket, done: (line: string) => void): void {
   });
 }
 
-async function answer(
+async function respond(
   line: string,
   handle: (request: ControlRequest) => Promise<DevState>,
 ): Promise<ControlReply> {
@@ -130,7 +130,7 @@ function parseRequest(line: string): ControlRequest {
 function parseReply(line: string): ControlReply {
   const value: unknown = JSON.parse(line);
   if (typeof value === 'object' && value !== null && 'ok' in value) {
-    // Both ends run the same version, so `answer` above produced this shape.
+    // Both ends run the same version, so `respond` above produced this shape.
     return value as ControlReply;
   }
   const message = 'the supervisor sent an invalid reply';

@@ -3,9 +3,9 @@ import { KvError } from '../../core/errors.js';
 import { BaseCommand } from '../base-command.js';
 import { pathFlag } from '../flags.js';
 import { adviceLines } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderTable, type Column } from '../output/table.js';
-import { askControl, type ControlRequest } from './control-socket.js';
+import { callSupervisor, type ControlRequest } from './control-socket.js';
 import { devDir, devPaths, isSecure } from './dev-dir.js';
 import { devHint, nodesHint } from './dev-hint.js';
 import { readDevState, type DevNode, type DevState } from './dev-state.js';
@@ -60,9 +60,12 @@ export abstract class DevCommand extends BaseCommand {
   }
 
   /** Sends a request to the supervisor. @throws KvError KV_UNREACHABLE if none is running */
-  protected async ask(dirFlag: string | undefined, request: ControlRequest): Promise<DevState> {
+  protected async callSupervisor(
+    dirFlag: string | undefined,
+    request: ControlRequest,
+  ): Promise<DevState> {
     const { dir, socket } = devPaths(devDir(dirFlag, process.env));
-    const state = await askControl(socket, request);
+    const state = await callSupervisor(socket, request);
     if (state !== undefined) return state;
     throw new KvError('KV_UNREACHABLE', `no local cluster is running in ${dir}`, {
       hints: [devHint(dir, 'kv dev up')],
@@ -86,7 +89,7 @@ export abstract class DevCommand extends BaseCommand {
     const { dir, nodes } = state;
     await this.print({
       result: { dir, running: state.pid !== 0, secure: isSecure(dir), nodes: nodes.map(withPid) },
-      text: (look) => `${[...lines(state, look)].join('\n')}\n`,
+      text: (options) => `${[...lines(state, options)].join('\n')}\n`,
     });
   }
 }
@@ -96,16 +99,16 @@ function withPid(node: DevNode): object {
   return { ...node, pid: node.pid ?? null };
 }
 
-function* lines(state: DevState, look: Look): Iterable<string> {
+function* lines(state: DevState, options: RenderOptions): Iterable<string> {
   const { dir, pid, mode, nodes } = state;
   yield pid === 0
     ? `local cluster in ${dir}: not running`
     : `local cluster in ${dir}: process ${pid}, ${mode}`;
   if (isSecure(dir)) yield `secure: certificates are in ${devPaths(dir).certsDir}`;
-  if (nodes.length > 0) yield* renderTable(COLUMNS, nodes, look);
+  if (nodes.length > 0) yield* renderTable(COLUMNS, nodes, options);
   const next =
     pid === 0
       ? [devHint(dir, 'kv dev up')]
       : ['kv status', 'kv dashboard', 'kv help dev'].map((command) => nodesHint(state, command));
-  yield* adviceLines(next, look);
+  yield* adviceLines(next, options);
 }

@@ -7,7 +7,7 @@ import type { DevState } from './dev-state.js';
 
 /** Adds --dir to a suggested `kv dev` command unless the directory is the default. */
 export function devHint(dir: string, command: string): string {
-  if (isUsual(dir)) return command;
+  if (isDefault(dir)) return command;
   // Use a function: a replacement string would expand `$&` in the path.
   return command.replace(/kv dev \w+/, (start) => `${start} --dir ${shellQuote(dir)}`);
 }
@@ -24,12 +24,12 @@ export function nodesHint(state: DevState, command: string): string {
  */
 export function localFlags({ dir, nodes }: DevState): readonly string[] {
   const endpoint = nodes.find((node) => node.pid !== undefined)?.listen;
-  if (!isUsual(dir)) return flagWords({ endpoint, ...devLogin(dir) });
+  if (!isDefault(dir)) return flagWords({ endpoint, ...devLogin(dir) });
   const isDiverted =
     hasContexts(process.env) || readVariable(process.env, 'KV_ENDPOINTS') !== undefined;
   return isDiverted ? flagWords({ endpoint }) : [];
 }
 
-function isUsual(dir: string): boolean {
+function isDefault(dir: string): boolean {
   return dir === devDir(undefined, process.env);
 }

@@ -23,11 +23,11 @@ export function failedStart(start: {
   const { name, why, logFile, from } = start;
   const text = readFileSync(logFile).subarray(from).toString('utf8').trimEnd();
   const lines = text === '' ? [] : text.split('\n').map(parsed);
-  const told = lines.map(({ entry }) => errorIn(entry)).findLast((error) => error !== undefined);
-  if (told !== undefined)
-    return new KvError(told.code, `${name} did not start: ${told.message}`, {
-      hints: told.hints,
-      cause: told,
+  const errors = lines.map(({ entry }) => errorIn(entry)).findLast((error) => error !== undefined);
+  if (errors !== undefined)
+    return new KvError(errors.code, `${name} did not start: ${errors.message}`, {
+      hints: errors.hints,
+      cause: errors,
     });
   const last = lines.slice(-LOG_LINES).map(({ line, entry }) => textOf(entry, 'msg') ?? line);
   return new KvError(

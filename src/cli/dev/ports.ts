@@ -9,7 +9,7 @@ export interface NodePorts {
 }
 
 /** Returns the default ports of the n-th node, starting at 7401, 8401 and 9401 for node 1. */
-export function usualPorts(number: number): NodePorts {
+export function defaultPorts(number: number): NodePorts {
   return { client: 7400 + number, peer: 8400 + number, http: 9400 + number };
 }
 

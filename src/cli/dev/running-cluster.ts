@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askControl } from './control-socket.js';
+import { callSupervisor } from './control-socket.js';
 import type { DevPaths } from './dev-dir.js';
 import type { DevState } from './dev-state.js';
 
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** Longer than any startup or shutdown. */
 const SETTLE_MS = 60_000;
 
@@ -17,10 +17,10 @@ export async function runningCluster(
 ): Promise<DevState | undefined> {
   const deadlineMs = performance.now() + SETTLE_MS;
   for (;;) {
-    const state = await askControl(socket, { op: 'status' }, signal);
+    const state = await callSupervisor(socket, { op: 'status' }, signal);
     const isSettled = state === undefined || !isChanging(state);
     if (isSettled || signal.aborted || performance.now() > deadlineMs) return state;
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
   }
 }
 

@@ -19,7 +19,7 @@ import {
 import { devHint } from './dev-hint.js';
 import { readDevState, writeDevState, type DevState } from './dev-state.js';
 import { NodeProcess } from './node-process.js';
-import { freePorts, recordedPorts, samePorts, usualPorts } from './ports.js';
+import { freePorts, recordedPorts, samePorts, defaultPorts } from './ports.js';
 
 const DEFAULT_NODES = 3;
 const STOP_MS = 12_000;
@@ -135,9 +135,9 @@ export class Supervisor {
     const left = await this.#startMembers(wanted);
     const members = this.#nodes.length;
     this.#refuseFewer(wanted, members);
-    const usual = old.length === 0 ? DEFAULT_NODES : old.length - left;
-    const newcomers = await this.#make(this.#freeNames((wanted === 0 ? usual : wanted) - members));
-    await this.#add(newcomers);
+    const fallback = old.length === 0 ? DEFAULT_NODES : old.length - left;
+    const joiners = await this.#make(this.#freeNames((wanted === 0 ? fallback : wanted) - members));
+    await this.#add(joiners);
     await this.#agreed();
   }
 
@@ -151,14 +151,14 @@ export class Supervisor {
     const members = this.#nodes.length;
     this.#refuseFewer(wanted, members);
     this.#isGrowing = true;
-    let newcomers: readonly NodeProcess[] = [];
+    let joiners: readonly NodeProcess[] = [];
     try {
-      newcomers = await this.#make(this.#freeNames(wanted - members));
-      await this.#add(newcomers);
+      joiners = await this.#make(this.#freeNames(wanted - members));
+      await this.#add(joiners);
       await this.#agreed();
     } catch (error) {
       // Drop nodes that failed to start. Nodes that are joining or waiting to join keep running.
-      this.#nodes = this.#nodes.filter((node) => !newcomers.includes(node) || node.running());
+      this.#nodes = this.#nodes.filter((node) => !joiners.includes(node) || node.running());
       throw error;
     } finally {
       this.#isGrowing = false;
@@ -198,7 +198,7 @@ export class Supervisor {
     for (const name of names) {
       const recorded = old.find((node) => node.name === name);
       const wanted =
-        recorded === undefined ? usualPorts(nodeNumber(name)) : recordedPorts(recorded);
+        recorded === undefined ? defaultPorts(nodeNumber(name)) : recordedPorts(recorded);
       const { dir, binary } = this.#options;
       const changed = (): void => {
         if (!this.#stopping) this.#record();
@@ -246,10 +246,10 @@ export class Supervisor {
   }
 
   /** Joins new nodes concurrently. In an empty cluster, the first node initialises it. */
-  async #add(newcomers: readonly NodeProcess[]): Promise<void> {
-    const [first, ...rest] = newcomers;
+  async #add(joiners: readonly NodeProcess[]): Promise<void> {
+    const [first, ...rest] = joiners;
     if (first === undefined) return;
-    const initial = ['--initial-nodes', String(newcomers.length)];
+    const initial = ['--initial-nodes', String(joiners.length)];
     if (this.endpoints().length === 0)
       await this.#start(first, ['--init', ...initial, '--cluster-name', DEV_CLUSTER]);
     else rest.unshift(first);

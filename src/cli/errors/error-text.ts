@@ -10,7 +10,7 @@ import { nextCommands } from './next-commands.js';
 const INDENT = '  ';
 const LABEL = 9;
 
-interface ErrorLook {
+interface ErrorRenderOptions {
   readonly width: number;
   readonly paint: Paint;
   /** True for writes, whose errors include an outcome line. */
@@ -24,25 +24,25 @@ interface ErrorLook {
  * Formats an error: message, replica states, outcome, code and next steps. All lines but the first
  * are indented. The stack trace appears only with `debug`.
  */
-export function errorText(error: KvError, look: ErrorLook): string {
-  const { paint } = look;
+export function errorText(error: KvError, options: ErrorRenderOptions): string {
+  const { paint } = options;
   const [first, ...rest] = cleanText(error.message).split('\n');
   const lines = [
     `${paint('bad', 'Error:')} ${first ?? ''}`,
     ...rest.map((line) => `${INDENT}${line}`),
-    ...replicaLines(error.replicas, look),
+    ...replicaLines(error.replicas, options),
     ...conditionLines(error),
-    ...outcomeLine(error, look.writes),
+    ...outcomeLine(error, options.writes),
     label('code', paint('bold', error.code)),
-    ...nextLines(error, look),
+    ...nextLines(error, options),
   ];
-  if (look.debug) lines.push(...stackLines(error));
+  if (options.debug) lines.push(...stackLines(error));
   return `${lines.join('\n')}\n`;
 }
 
 function replicaLines(
   replicas: readonly ReplicaReport[],
-  { width, paint }: ErrorLook,
+  { width, paint }: ErrorRenderOptions,
 ): readonly string[] {
   const lines: string[] = [];
   let line = '';
@@ -99,7 +99,7 @@ function outcomeLine(error: KvError, writes: boolean): readonly string[] {
 /** Lists commands to try, one per line for pasting, then flags to add to the failed command. */
 function nextLines(
   { code, hints, row }: KvError,
-  { width, advise = (command) => command }: ErrorLook,
+  { width, advise = (command) => command }: ErrorRenderOptions,
 ): readonly string[] {
   const isFlag = (hint: string): boolean => hint.startsWith('-');
   const flags = hints.filter(isFlag);

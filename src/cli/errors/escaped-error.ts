@@ -17,8 +17,8 @@ export function reportEscaped(thrown: unknown, argv: readonly string[]): number 
   const failure: Failure = failureOf(known ?? thrown);
   const { stderr, env } = process;
   const paint = wantsColour(earlyFlags(argv).colour, stderr, env) ? colourPaint : plainPaint;
-  const look = { width: 80, paint, writes: false, debug: isSwitchedOn(env, 'KV_DEBUG') };
-  stderr.write(terminalText(errorText(failure.error, look), stderr));
+  const options = { width: 80, paint, writes: false, debug: isSwitchedOn(env, 'KV_DEBUG') };
+  stderr.write(terminalText(errorText(failure.error, options), stderr));
   return failure.exit;
 }
 

@@ -15,7 +15,7 @@ export const EXIT = {
   /** `status --fail-on`, `cluster upgrade --check`: the cluster is not in the wanted state. */
   belowHealth: 5,
   /** `storage verify`: data is inconsistent with the records, or unreadable. */
-  unsound: 5,
+  damaged: 5,
   /** `import` and `--batch`: some rows were rejected, and the others were processed. */
   rejected: 65,
   /** `storage verify`: some of the requested data was not checked. */

@@ -22,11 +22,11 @@ export interface TypedLine {
   /** The first flag and everything after it. */
   readonly rest: readonly string[];
   /** Whether the user asked for help. */
-  readonly asksHelp: boolean;
+  readonly wantsHelp: boolean;
 }
 
 /** A likely intended command, and the number of typed words that it replaces. */
-interface Meant {
+interface Suggestion {
   readonly id: string;
   readonly count: number;
   /** Whether the typed arguments can be reused. */
@@ -37,7 +37,7 @@ interface Meant {
 export const commandNotFound: Hook.CommandNotFound = async function ({ id, argv, config }) {
   const words = id.startsWith('-') ? [] : id.split(':');
   const rest = id.startsWith('-') ? [id, ...(argv ?? [])] : (argv ?? []);
-  reportUnknown({ words, rest, asksHelp: false }, config.commands);
+  reportUnknown({ words, rest, wantsHelp: false }, config.commands);
 };
 
 /** Prints an unknown-command error in the standard format and sets the exit code. */
@@ -52,8 +52,8 @@ export function reportUnknown(line: TypedLine, commands: Commands): void {
     stderr.write(terminalText(`Error: ${error.message}\n`, stderr));
   } else {
     const paint = wantsColour(early.colour, stderr, process.env) ? colourPaint : plainPaint;
-    const look = { width: 80, paint, writes: false, debug: false };
-    stderr.write(terminalText(errorText(error, look), stderr));
+    const options = { width: 80, paint, writes: false, debug: false };
+    stderr.write(terminalText(errorText(error, options), stderr));
   }
   process.exitCode = exit;
 }
@@ -65,9 +65,9 @@ export function unknownCommand(line: TypedLine, commands: Commands): KvError {
   if (first === undefined) return flagsFirst(rest, commands);
   const parent = longestCommand(words, commands);
   if (parent !== undefined && !commands.some(({ id }) => id.startsWith(`${parent}:`))) {
-    const spoken = parent.replaceAll(':', ' ');
+    const typed = parent.replaceAll(':', ' ');
     const extra = words.slice(parent.split(':').length).join(' ');
-    return usage(`unexpected argument: ${extra} (kv ${spoken} takes none)`, [`kv help ${spoken}`]);
+    return usage(`unexpected argument: ${extra} (kv ${typed} takes none)`, [`kv help ${typed}`]);
   }
   const known = commands.filter(({ hidden }) => !hidden);
   if (listsKeys(first))
@@ -76,17 +76,17 @@ export function unknownCommand(line: TypedLine, commands: Commands): KvError {
       'kv namespace list',
       'kv node list',
     ]);
-  const meant = meantBy(words, known);
+  const suggestion = suggestionsFor(words, known);
   const isTopic = known.some(({ id }) => id.startsWith(`${first}:`));
-  if (meant.length === 0) {
+  if (suggestion.length === 0) {
     const wrong = words.slice(0, isTopic ? 2 : 1).join(' ');
     return usage(`kv ${wrong} is not a command`, [isTopic ? `kv help ${first}` : 'kv help']);
   }
-  const count = Math.max(...meant.map((one) => one.count));
-  const names = meant.map(({ id }) => `kv ${id.replaceAll(':', ' ')}`);
+  const count = Math.max(...suggestion.map((one) => one.count));
+  const names = suggestion.map(({ id }) => `kv ${id.replaceAll(':', ' ')}`);
   return usage(
     `kv ${words.slice(0, count).join(' ')} is not a command; did you mean ${names.join(' or ')}?`,
-    meant.map((one) => corrected(line, one, known)),
+    suggestion.map((one) => corrected(line, one, known)),
   );
 }
 
@@ -111,15 +111,21 @@ function flagsFirst(rest: readonly string[], commands: Commands): KvError {
 /**
  * Rewrites the line with the suggested command. Keeps the arguments unless that command takes none.
  */
-function corrected({ words, rest, asksHelp }: TypedLine, meant: Meant, commands: Commands): string {
-  const name = meant.id.replaceAll(':', ' ');
-  const places = Object.values(commands.find(({ id }) => id === meant.id)?.args ?? {});
-  const operands = places.length === 0 ? [] : words.slice(meant.count);
+function corrected(
+  { words, rest, wantsHelp }: TypedLine,
+  suggestion: Suggestion,
+  commands: Commands,
+): string {
+  const name = suggestion.id.replaceAll(':', ' ');
+  const places = Object.values(commands.find(({ id }) => id === suggestion.id)?.args ?? {});
+  const operands = places.length === 0 ? [] : words.slice(suggestion.count);
   const line = `kv ${[name, ...[...operands, ...rest].map(shellQuote)].join(' ')}`;
   const fits =
     operands.length >= places.filter(({ required }) => required).length &&
     (operands.length <= places.length || places.some(({ multiple }) => multiple));
-  return !asksHelp && meant.keepsArguments && fits && isHarmless(line) ? line : `kv help ${name}`;
+  return !wantsHelp && suggestion.keepsArguments && fits && isHarmless(line)
+    ? line
+    : `kv help ${name}`;
 }
 
 function longestCommand(words: readonly string[], commands: Commands): string | undefined {
@@ -134,7 +140,7 @@ function longestCommand(words: readonly string[], commands: Commands): string | 
  * Finds likely commands: the equivalent of another tool's command, or else the closest by edit
  * distance.
  */
-function meantBy(words: readonly string[], commands: Commands): readonly Meant[] {
+function suggestionsFor(words: readonly string[], commands: Commands): readonly Suggestion[] {
   const known = commandOfOthers(words);
   if (known !== undefined) return [{ ...known, id: known.id.replaceAll(' ', ':') }];
   const topic = `${words[0]}:`;

@@ -69,8 +69,9 @@ function unknownFlag(word: string, { flags }: Accepts): string {
     return `unknown flag ${name}${isWord ? ': put arguments that start with - after --' : ''}`;
   }
   const others = flagOfOthers(name);
-  const meant = nearest(name.slice(2), Object.keys(flags)) ?? (others && flags[others] && others);
-  return `unknown flag ${name}${meant === undefined ? '' : ` (did you mean --${meant}?)`}`;
+  const suggestion =
+    nearest(name.slice(2), Object.keys(flags)) ?? (others && flags[others] && others);
+  return `unknown flag ${name}${suggestion === undefined ? '' : ` (did you mean --${suggestion}?)`}`;
 }
 
 /** Returns the command line with one mistyped flag corrected, or undefined if more is wrong. */
@@ -78,11 +79,11 @@ function corrected({ flags: unknown }: ParseErrorFields, accepts: Accepts): stri
   const [word = ''] = unknown ?? [];
   if (unknown?.length !== 1 || !word.startsWith('--')) return undefined;
   const name = word.replace(/=.*$/, '');
-  const meant = nearest(name.slice(2), Object.keys(accepts.flags));
-  if (meant === undefined) return undefined;
+  const suggestion = nearest(name.slice(2), Object.keys(accepts.flags));
+  if (suggestion === undefined) return undefined;
   const words = accepts.argv.map((typed) =>
     typed === name || typed.startsWith(`${name}=`)
-      ? `--${meant}${typed.slice(name.length)}`
+      ? `--${suggestion}${typed.slice(name.length)}`
       : typed,
   );
   const line = `kv ${accepts.command} ${words.map(shellQuote).join(' ')}`;

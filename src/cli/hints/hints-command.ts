@@ -5,7 +5,7 @@ import type { HintsAction } from '../../core/views/hint-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { namesText } from '../../stdx/wording.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
-import { askEach, missingExit, nodesNamed } from '../each-node.js';
+import { queryEach, missingExit, nodesNamed } from '../each-node.js';
 import { missingWarnings, type Warning } from '../output/envelope.js';
 
 const WORDS: Readonly<Record<HintsAction, string>> = {
@@ -47,7 +47,7 @@ export abstract class HintsCommand extends ClientCommand {
       readonly target?: string | undefined;
     },
   ): Promise<void> {
-    const { status, answers, missing, held } = await this.withClient(flags, async (client) => {
+    const { status, responses, missing, held } = await this.withClient(flags, async (client) => {
       const view = await client.status({ about: target, complete: target === '' });
       if (target !== '') hintsOf(view, target);
       const holders = holdersOf(view, flags.holder);
@@ -55,12 +55,12 @@ export abstract class HintsCommand extends ClientCommand {
       return {
         status: view,
         held: action === 'replay' ? heldHints(view, target, names) : NOTHING_HELD,
-        ...(await askEach({ among: holders, name: flags.holder }, ({ endpoint }) =>
+        ...(await queryEach({ among: holders, name: flags.holder }, ({ endpoint }) =>
           client.hints(endpoint, action, target),
         )),
       };
     });
-    const acted = answers.map(({ node, hints }) => ({
+    const acted = responses.map(({ node, hints }) => ({
       node,
       hints: Math.max(0, hints - (held.on.get(node) ?? 0)),
     }));
@@ -147,7 +147,7 @@ export function heldHints(
   target: string,
   holders: readonly string[],
 ): HeldHints {
-  const asked = new Set(holders);
+  const queried = new Set(holders);
   const on = new Map<string, number>();
   const warnings: Warning[] = [];
   for (const hints of hintsByTarget(view)) {
@@ -155,18 +155,18 @@ export function heldHints(
     const away = awayState(view, hints);
     const held = hints.holders.filter(
       ({ node, count, state }) =>
-        asked.has(node) &&
+        queried.has(node) &&
         count > 0 &&
         (state === 'paused' || (away !== '' && state === 'waiting')),
     );
     for (const { node, count } of held) on.set(node, (on.get(node) ?? 0) + count);
     const paused = held.flatMap(({ node, state }) => (state === 'paused' ? [node] : []));
-    const say = (message: string): unknown => warnings.push({ code: 'KV_HINTS_HELD', message });
+    const print = (message: string): unknown => warnings.push({ code: 'KV_HINTS_HELD', message });
     if (held.length > paused.length)
-      say(`${hints.target} is ${away}: its hints will be replayed when it is back`);
+      print(`${hints.target} is ${away}: its hints will be replayed when it is back`);
     const where = paused.length === hints.holders.length ? '' : ` on ${namesText(paused)}`;
     if (paused.length > 0)
-      say(`hints for ${hints.target} are paused${where} until you resume them`);
+      print(`hints for ${hints.target} are paused${where} until you resume them`);
   }
   return { on, warnings };
 }

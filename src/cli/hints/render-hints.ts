@@ -10,13 +10,13 @@ import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { adviceLines, document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { Column } from '../output/table.js';
 import { wrapText } from '../output/text-width.js';
 
 /** Renders stored hints, one row per target node. */
-export function renderHints(view: StatusView, look: Look): string {
+export function renderHints(view: StatusView, options: RenderOptions): string {
   const targets = hintsByTarget(view);
   const marks = repairMarks(view);
   const table =
@@ -25,28 +25,28 @@ export function renderHints(view: StatusView, look: Look): string {
       : renderLongTable(
           { columns: COLUMNS, rank: ({ bytes }) => bytes, first: 'the largest' },
           targets,
-          look,
+          options,
         );
   return document([
     ...table,
-    ...unlistedLines(view, look),
-    ...(marks === 0 ? [] : ['', ...markLines(marks, look)]),
+    ...unlistedLines(view, options),
+    ...(marks === 0 ? [] : ['', ...markLines(marks, options)]),
   ]);
 }
 
-function unlistedLines(view: StatusView, look: Look): readonly string[] {
+function unlistedLines(view: StatusView, options: RenderOptions): readonly string[] {
   const { count, bytes } = unlistedHints(view);
   if (count === 0) return [];
   const text = `${count} more hints (${formatSize(bytes)}) are not in these rows, because each holder lists only its largest targets. Name a node for its exact figures.`;
   const [largest] = hintsByTarget(view);
   return [
     '',
-    ...wrapText(text, look.width),
-    ...adviceLines([`kv hints list ${largest?.target ?? ''}`], look),
+    ...wrapText(text, options.width),
+    ...adviceLines([`kv hints list ${largest?.target ?? ''}`], options),
   ];
 }
 
-function markLines(marks: number, { width, paint }: Look): readonly string[] {
+function markLines(marks: number, { width, paint }: RenderOptions): readonly string[] {
   const slots = marks === 1 ? '1 slot' : `${marks} slots`;
   const text = `${slots} of the ring marked for repair: hints could not be stored or were purged.`;
   const [first, ...rest] = wrapText(text, width - 2);

@@ -1,7 +1,7 @@
 import { shellQuote } from '../../stdx/shell-words.js';
 
 /** Flags that a suggested command must repeat to act on the same data. */
-const TELLING: Readonly<Record<string, string>> = {
+const REPEATED_FLAGS: Readonly<Record<string, string>> = {
   namespace: '-n ',
   endpoint: '-e ',
   'dial-timeout': '--dial-timeout ',
@@ -23,7 +23,7 @@ export interface Token {
 /** Returns the given flags that identify the data, quoted for pasting: `-n orders`, `--ttl 1h`. */
 export function givenFlags(tokens: readonly Token[]): readonly string[] {
   return tokens.flatMap(({ flag, input }) => {
-    const name = flag === undefined ? undefined : TELLING[flag];
+    const name = flag === undefined ? undefined : REPEATED_FLAGS[flag];
     return name === undefined ? [] : [`${name}${shellQuote(input)}`];
   });
 }

@@ -145,7 +145,7 @@ export abstract class OperationCommand extends ClientCommand {
     if (trace === undefined || this.wantsJson) return;
     const { renderTrace, summariseTrace } = await import('./render-trace.js');
     const render = this.#traces ? renderTrace : summariseTrace;
-    await this.output.note(render(trace, key, this.noteLook));
+    await this.output.note(render(trace, key, this.noteOptions));
   }
 }
 

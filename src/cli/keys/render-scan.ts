@@ -4,7 +4,7 @@ import { formatVersion } from '../../core/version/version.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { inertJson } from '../../stdx/inert-text.js';
 import { formatSize } from '../../stdx/size.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { isPrintable, showKey } from '../output/show-key.js';
 import { clipText, padText, textWidth } from '../output/text-width.js';
 import { encodeKey, encodeValue, type KeyEncoding } from './keys.js';
@@ -16,23 +16,23 @@ export interface ScanForm {
 }
 
 const GAP = '  ';
-const LEAST_VALUE_CELLS = 16;
+const MIN_VALUE_CELLS = 16;
 
 /** Renders a scan as it arrives: a table on a terminal, and tab-separated lines elsewhere. */
 export class ScanTable {
   readonly #form: ScanForm;
-  readonly #look: Look;
+  readonly #renderOptions: RenderOptions;
   /** Columns only ever widen, because earlier rows are already on the screen. */
   readonly #widths: number[] = [];
 
-  constructor(form: ScanForm, look: Look) {
+  constructor(form: ScanForm, options: RenderOptions) {
     this.#form = form;
-    this.#look = look;
+    this.#renderOptions = options;
   }
 
   /** Returns one line per key, or per sibling. */
   render(entries: readonly ScanEntry[]): string {
-    const { bounded, header, wide, width, paint } = this.#look;
+    const { bounded, header, wide, width, paint } = this.#renderOptions;
     const rows = entries.flatMap((entry) =>
       (entry.siblings ?? [entry]).map((one) => this.#cells(entry, one)),
     );
@@ -55,13 +55,13 @@ export class ScanTable {
   }
 
   #line(cells: readonly string[]): string {
-    const { wide, width } = this.#look;
+    const { wide, width } = this.#renderOptions;
     const start = this.#widths
       .map((cellWidth, at) => padText(cells[at]!, cellWidth) + GAP)
       .join('');
     const last = cells.at(-1) ?? '';
     return (
-      start + (wide ? last : clipText(last, Math.max(LEAST_VALUE_CELLS, width - textWidth(start))))
+      start + (wide ? last : clipText(last, Math.max(MIN_VALUE_CELLS, width - textWidth(start))))
     );
   }
 
@@ -73,7 +73,7 @@ export class ScanTable {
     const cells = [
       encoding === 'utf8' ? showKey(key, { bounded: false }) : encodeKey(key, encoding).text,
     ];
-    if (this.#look.wide)
+    if (this.#renderOptions.wide)
       cells.push(
         formatSize(keysOnly ? sizeBytes : value.length),
         timeText(version.ms),

@@ -2,7 +2,7 @@ import { parseVersion } from '../../core/version/version.js';
 import type { TraceStep, TraceView } from '../../core/views/trace-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { document, flow } from '../output/lines.js';
-import { tableWidth, type Look } from '../output/look.js';
+import { tableWidth, type RenderOptions } from '../output/look.js';
 import { cleanText, showKey } from '../output/show-key.js';
 import { clipText, padText, textWidth } from '../output/text-width.js';
 
@@ -22,35 +22,35 @@ interface Frame {
 }
 
 /** Renders a trace with one bar per step, timed from when the coordinator received the request. */
-export function renderTrace(trace: TraceView, key: Uint8Array, look: Look): string {
+export function renderTrace(trace: TraceView, key: Uint8Array, options: RenderOptions): string {
   const frame: Frame = {
     tookMs: trace.tookMs,
-    label: labelWidth(trace, look),
-    bar: tableWidth(look) < NARROW ? SHORT_BAR : BAR,
+    label: labelWidth(trace, options),
+    bar: tableWidth(options) < NARROW ? SHORT_BAR : BAR,
   };
   return document([
-    ...headLines(trace, key, look),
+    ...headLines(trace, key, options),
     scaleLine(frame),
-    ...trace.steps.map((step) => stepLine(step, frame, look)),
+    ...trace.steps.map((step) => stepLine(step, frame, options)),
     ...(trace.operation !== 'get' && trace.operation !== 'exists'
       ? []
-      : flow([`read-repair ${cleanText(trace.readRepair)}`], look.width)),
+      : flow([`read-repair ${cleanText(trace.readRepair)}`], options.width)),
   ]);
 }
 
 /** Renders only the trace header, for `-v`. */
-export function summariseTrace(trace: TraceView, key: Uint8Array, look: Look): string {
-  return document(headLines(trace, key, look));
+export function summariseTrace(trace: TraceView, key: Uint8Array, options: RenderOptions): string {
+  return document(headLines(trace, key, options));
 }
 
-function headLines(trace: TraceView, key: Uint8Array, look: Look): readonly string[] {
-  const { width, paint } = look;
+function headLines(trace: TraceView, key: Uint8Array, options: RenderOptions): readonly string[] {
+  const { width, paint } = options;
   const { level, needed, replicas, tookMs, outcome, coordinator } = trace;
   const verdict = outcome === 'ok' ? paint('ok', 'OK') : paint('bad', outcome.replace('_', ' '));
   const hop = trace.coordinatorIsReplica ? 'a replica' : 'not a replica: +1 hop';
   return flow(
     [
-      `${cleanText(trace.operation)} ${showKey(key, look)}  ${level} ${needed}/${replicas}  ${verdict} ${formatDuration(tookMs)}`,
+      `${cleanText(trace.operation)} ${showKey(key, options)}  ${level} ${needed}/${replicas}  ${verdict} ${formatDuration(tookMs)}`,
       `coordinator ${cleanText(coordinator)} (${hop})`,
     ],
     width,
@@ -58,8 +58,8 @@ function headLines(trace: TraceView, key: Uint8Array, look: Look): readonly stri
 }
 
 /** Truncates long labels on a terminal. Elsewhere the column grows to fit. */
-function labelWidth({ steps }: TraceView, look: Look): number {
-  if (tableWidth(look) < Infinity) return LABEL;
+function labelWidth({ steps }: TraceView, options: RenderOptions): number {
+  if (tableWidth(options) < Infinity) return LABEL;
   return Math.max(LABEL, ...steps.map((step) => textWidth(labelOf(step)) + 1));
 }
 
@@ -72,14 +72,14 @@ function scaleLine({ tookMs, label, bar }: Frame): string {
   return `${' '.repeat(label + 1)}0${end.padStart(bar - 1)}`;
 }
 
-function stepLine(step: TraceStep, frame: Frame, look: Look): string {
+function stepLine(step: TraceStep, frame: Frame, options: RenderOptions): string {
   const { label } = frame;
   const name = padText(clipText(labelOf(step), label - 1), label);
   const took = step.tookMs === undefined ? '' : formatDuration(step.tookMs);
   const note = noteOf(step);
-  const lead = `${name}|${barOf(step, frame)}|${took.padStart(TOOK)}`;
-  const room = tableWidth(look) - textWidth(lead) - 2;
-  return note === '' ? lead : `${lead}  ${clipText(note, Math.max(8, room))}`;
+  const prefix = `${name}|${barOf(step, frame)}|${took.padStart(TOOK)}`;
+  const room = tableWidth(options) - textWidth(prefix) - 2;
+  return note === '' ? prefix : `${prefix}  ${clipText(note, Math.max(8, room))}`;
 }
 
 function noteOf({ note, tookMs }: TraceStep): string {

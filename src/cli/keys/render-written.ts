@@ -2,17 +2,17 @@ import type { WriteResult } from '../../client/client.js';
 import { formatVersion } from '../../core/version/version.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { showKey } from '../output/show-key.js';
 
 /** One line per key: `cart:9 written by n2 n3 in 3.4ms, version ...`. */
 export function renderWritten(
   verb: 'written' | 'deleted',
   items: readonly { readonly key: Uint8Array; readonly result: WriteResult }[],
-  look: Look,
+  options: RenderOptions,
 ): string {
   return document(
-    items.map(({ key, result }) => `${showKey(key, look)} ${verb} ${receipt(result)}`),
+    items.map(({ key, result }) => `${showKey(key, options)} ${verb} ${receipt(result)}`),
   );
 }
 
@@ -24,14 +24,14 @@ export function renderTransaction(
     readonly sum: bigint | undefined;
   }[],
   result: WriteResult,
-  look: Look,
+  options: RenderOptions,
 ): string {
   if (writes.length === 0) return document(['all conditions hold']);
   return document([
     `applied ${receipt(result)}`,
     ...writes.map(({ kind, key, sum }) => {
       const verb = kind === 'delete' ? 'deleted' : 'written';
-      return `  ${showKey(key, look)} ${sum === undefined ? verb : `= ${sum}`}`;
+      return `  ${showKey(key, options)} ${sum === undefined ? verb : `= ${sum}`}`;
     }),
   ]);
 }

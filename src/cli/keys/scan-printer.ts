@@ -6,14 +6,14 @@ import type { Failure } from '../errors/exit-codes.js';
 import type { OutputFormat } from '../flags.js';
 import { errorEnvelope, successEnvelope } from '../output/envelope.js';
 import type { LiveText } from '../output/live-text.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import type { Output } from '../output/output.js';
 import { scanItem, ScanTable, type ScanForm } from './render-scan.js';
 
 interface PrinterParts extends ScanForm {
   readonly output: Output;
   readonly format: OutputFormat;
-  readonly look: Look;
+  readonly renderOptions: RenderOptions;
   readonly countsOnly: boolean;
   /** Shows how far a slow scan has come. */
   readonly progress: LiveText | undefined;
@@ -34,7 +34,7 @@ export class ScanPrinter {
 
   constructor(parts: PrinterParts) {
     this.#parts = parts;
-    this.#table = new ScanTable(parts, parts.look);
+    this.#table = new ScanTable(parts, parts.renderOptions);
   }
 
   get count(): number {
@@ -52,13 +52,18 @@ export class ScanPrinter {
   }
 
   async add({ entries, cursor, progress: share }: ScanPage): Promise<void> {
-    const { countsOnly, look, progress } = this.#parts;
+    const { countsOnly, renderOptions, progress } = this.#parts;
     this.#count += entries.length;
     this.#cursor = cursor;
     if (!countsOnly) this.#held.push(...entries);
     const isDue = performance.now() - this.#shownMs >= BATCH.ms;
     const bytes = this.#held.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    if (!look.bounded || isDue || this.#held.length >= BATCH.entries || bytes >= BATCH.bytes)
+    if (
+      !renderOptions.bounded ||
+      isDue ||
+      this.#held.length >= BATCH.entries ||
+      bytes >= BATCH.bytes
+    )
       await this.#flush();
     if (!isDue) return;
     this.#shownMs = performance.now();
@@ -87,12 +92,12 @@ export class ScanPrinter {
   }
 
   async #flush(): Promise<void> {
-    const { output, progress, look } = this.#parts;
+    const { output, progress, renderOptions } = this.#parts;
     if (this.#held.length === 0) return;
     const text = this.#render(this.#held);
     this.#held = [];
     // Both writes are queued at once, so an interruption cannot come between them.
-    await Promise.all([look.bounded ? progress?.end() : undefined, output.data(text)]);
+    await Promise.all([renderOptions.bounded ? progress?.end() : undefined, output.data(text)]);
   }
 
   #render(entries: readonly ScanEntry[]): string {

@@ -3,7 +3,7 @@ import type { GetResult } from '../../client/get-result.js';
 import { KvError } from '../../core/errors.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { showKey } from '../output/show-key.js';
 
 /** Control characters other than tabs and line endings. A lone carriage return could hide text. */
@@ -32,7 +32,7 @@ export function siblingCount(key: Uint8Array, { values }: GetResult): string {
 export function siblingLines(
   { values }: GetResult,
   hex: boolean,
-  { paint }: Look,
+  { paint }: RenderOptions,
 ): readonly string[] {
   return values.flatMap(({ value, version, expiresAtMs }, i) => {
     const text = hex ? undefined : utf8DecodeStrict(value);

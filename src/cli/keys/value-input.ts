@@ -22,10 +22,10 @@ export interface Input {
 }
 
 /** Prints a note for the user. */
-type Tell = (line: string) => Promise<void>;
+type PrintNote = (line: string) => Promise<void>;
 
 /** Delay before printing a note that the command is waiting for standard input. */
-const PATIENCE_MS = 1000;
+const NOTE_DELAY_MS = 1000;
 const HINTS = ['kv help put'];
 const LITERAL = 'to store a literal -, use --value=-';
 
@@ -39,7 +39,7 @@ const LITERAL = 'to store a literal -, use --value=-';
 export async function readValue(
   source: ValueSource,
   input: Input,
-  tell: Tell,
+  printNote: PrintNote,
 ): Promise<Uint8Array> {
   const { argument, file } = source;
   const given = [argument, source.literal, file].filter((one) => one !== undefined);
@@ -51,16 +51,18 @@ export async function readValue(
     const value = argumentBytes(text, 'pass the value with --file or on standard input');
     return checkSize(value, 'VALUE');
   }
-  return argument === '-' ? await readAsked(input, tell) : await readUnasked(input, tell);
+  return argument === '-'
+    ? await readExplicit(input, printNote)
+    : await readImplicit(input, printNote);
 }
 
 /** Handles `-` by reading standard input, whatever its type. */
-async function readAsked(input: Input, tell: Tell): Promise<Uint8Array> {
-  if (isatty(input.fd)) await tell('type the value, then press Ctrl-D on a new line');
+async function readExplicit(input: Input, printNote: PrintNote): Promise<Uint8Array> {
+  if (isatty(input.fd)) await printNote('type the value, then press Ctrl-D on a new line');
   const isRest = wasReadBefore(input.fd);
-  const value = await readPatiently(input, tell);
+  const value = await readWithNote(input, printNote);
   const size = sizeText(value);
-  await tell(
+  await printNote(
     isRest
       ? `value: the last ${size} of standard input, which was already partly read, as in a shell loop; ${LITERAL}`
       : `value: ${size} from standard input; ${LITERAL}`,
@@ -69,7 +71,7 @@ async function readAsked(input: Input, tell: Tell): Promise<Uint8Array> {
 }
 
 /** Handles a missing VALUE. Accepts only a pipe or an unread file. */
-async function readUnasked(input: Input, tell: Tell): Promise<Uint8Array> {
+async function readImplicit(input: Input, printNote: PrintNote): Promise<Uint8Array> {
   const stat = statOf(input.fd);
   // Some programs connect a child's standard input through a socket.
   if (stat === undefined || !(stat.isFIFO() || stat.isFile() || stat.isSocket())) {
@@ -77,11 +79,11 @@ async function readUnasked(input: Input, tell: Tell): Promise<Uint8Array> {
     throw missing(`standard input is ${what}`);
   }
   if (wasReadBefore(input.fd)) throw sharedWithLoop();
-  const value = await readPatiently(input, tell);
+  const value = await readWithNote(input, printNote);
   // If the system does not report the file offset, a short read reveals it.
   if (stat.isFile() && value.length < stat.size) throw sharedWithLoop();
   const size = sizeText(value);
-  await tell(`value: ${size} from standard input, because no VALUE was given`);
+  await printNote(`value: ${size} from standard input, because no VALUE was given`);
   return value;
 }
 
@@ -120,15 +122,15 @@ function wasReadBefore(fd: number): boolean {
 }
 
 /** Reads all of standard input, and explains the wait if it takes long. */
-async function readPatiently(input: Input, tell: Tell): Promise<Uint8Array> {
+async function readWithNote(input: Input, printNote: PrintNote): Promise<Uint8Array> {
   const notice = isatty(input.fd)
     ? undefined
     : setTimeout(() => {
         // Failures of standard error are handled by the other writes to it.
-        tell('reading the value from standard input; waiting for end of input').catch(
+        printNote('reading the value from standard input; waiting for end of input').catch(
           () => undefined,
         );
-      }, PATIENCE_MS);
+      }, NOTE_DELAY_MS);
   try {
     return await readAll(input.open(), 'standard input');
   } finally {

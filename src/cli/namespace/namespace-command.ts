@@ -46,7 +46,7 @@ export abstract class NamespaceCommand extends TopologyCommand {
       viewedFrom: node,
       result: { done, epoch, namespace, behind },
       warnings: warningsOf(behind, done),
-      text: (look) => (this.quiet ? '' : renderNamespaceChanged(changed, done, look)),
+      text: (options) => (this.quiet ? '' : renderNamespaceChanged(changed, done, options)),
     });
   }
 }

@@ -8,19 +8,22 @@ import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { SizedNamespace, SizedNamespaces } from './namespace-sizes.js';
 
 /** Renders one row per namespace. */
-export function renderNamespaces({ namespaces }: SizedNamespaces, look: Look): string {
+export function renderNamespaces({ namespaces }: SizedNamespaces, options: RenderOptions): string {
   const notes = namespaces.flatMap((one) => {
     const restore = unfinishedRestore(one);
     if (restore === undefined) return [];
-    return look.paint('warn', cleanText(`the restore of ${one.name} is ${restoreText(restore)}`));
+    return options.paint(
+      'warn',
+      cleanText(`the restore of ${one.name} is ${restoreText(restore)}`),
+    );
   });
-  const table = renderTable(COLUMNS, namespaces, look);
+  const table = renderTable(COLUMNS, namespaces, options);
   return document(notes.length === 0 ? table : [...table, '', ...notes]);
 }
 
@@ -28,7 +31,7 @@ const COLUMNS: readonly Column<SizedNamespace>[] = [
   { title: 'NAME', cell: ({ name }) => name },
   { title: 'REPLICATION', cell: replicationText },
   { title: 'REPLICAS', cell: ({ copies }) => countsText(copies) },
-  { title: 'TTL', align: 'right', cell: lifeText },
+  { title: 'TTL', align: 'right', cell: ttlText },
   { title: 'CONSISTENCY', cell: ({ defaultLevel }) => defaultLevel },
   { title: 'MODE', cell: modeText, drop: 1 },
   { title: 'ID', align: 'right', cell: ({ id }) => String(id), drop: 2 },
@@ -37,13 +40,13 @@ const COLUMNS: readonly Column<SizedNamespace>[] = [
 ];
 
 /** Renders a namespace's properties, one per line. */
-export function renderNamespace(namespace: SizedNamespace, look: Look): string {
+export function renderNamespace(namespace: SizedNamespace, options: RenderOptions): string {
   const { name, copies, defaultLevel, id, restore } = namespace;
   return document([
-    look.paint('bold', cleanText(name)),
+    options.paint('bold', cleanText(name)),
     `  replication  ${replicationText(namespace)}`,
     `  replicas     ${countsText(copies)}`,
-    `  ttl          ${lifeText(namespace)}`,
+    `  ttl          ${ttlText(namespace)}`,
     `  consistency  ${defaultLevel}`,
     `  mode         ${modeText(namespace)}`,
     `  id           ${id}`,
@@ -58,11 +61,11 @@ export function renderNamespace(namespace: SizedNamespace, look: Look): string {
 export function renderNamespaceChanged(
   { namespace, epoch }: NamespaceChanged,
   done: 'created' | 'altered' | 'dropped',
-  look: Look,
+  options: RenderOptions,
 ): string {
   const head = `${done} ${cleanText(namespace.name)}, epoch ${epoch}`;
   if (done === 'dropped') return document([head]);
-  return document([head, '']) + renderNamespace(namespace, look);
+  return document([head, '']) + renderNamespace(namespace, options);
 }
 
 /** `serial, home dc1` */
@@ -80,7 +83,7 @@ export function countsText(counts: Readonly<Record<string, number>>): string {
   return entries.map(([dc, count]) => `${cleanText(dc)}=${count}`).join(',') || 'none';
 }
 
-function lifeText({ defaultTtlMs }: NamespaceView): string {
+function ttlText({ defaultTtlMs }: NamespaceView): string {
   return defaultTtlMs === undefined ? 'none' : formatDuration(defaultTtlMs);
 }
 

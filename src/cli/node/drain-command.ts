@@ -6,10 +6,10 @@ import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import type { DrainView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
-import { askEach, missingExit, nodesNamed, type AskedNode } from '../each-node.js';
+import { queryEach, missingExit, nodesNamed, type QueriedNode } from '../each-node.js';
 import { missingWarnings } from '../output/envelope.js';
 import { adviceLines, document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { hostText, type NodeTarget } from './node-target.js';
 
@@ -32,10 +32,10 @@ export abstract class DrainCommand extends ClientCommand {
     const { status, view } = await this.withClient(flags, async (client) => {
       const before = await client.status();
       if (drained) checkOthers(before, nodesNamed(before.nodes, name), name);
-      const { answers } = await askEach({ among: before.nodes, name }, (node) =>
+      const { responses } = await queryEach({ among: before.nodes, name }, (node) =>
         drainedOf(client, node, drained),
       );
-      return { status: before, view: answers[0]! };
+      return { status: before, view: responses[0]! };
     });
     const { node, queuedBytes } = view;
     const shown = cleanText(node);
@@ -43,27 +43,28 @@ export abstract class DrainCommand extends ClientCommand {
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,
       result: { node, drained, queuedBytes },
-      text: (look) => (this.quiet ? '' : textOf(view, { subject: shown, words: shown }, look)),
+      text: (options) =>
+        this.quiet ? '' : textOf(view, { subject: shown, words: shown }, options),
     });
   }
 
   /** Nodes that do not respond are reported as missing, and do not stop the others. */
   async #turnHost(drained: boolean, flags: ConnectionFlags, host: string): Promise<void> {
-    const { status, answers, missing } = await this.withClient(flags, async (client) => {
+    const { status, responses, missing } = await this.withClient(flags, async (client) => {
       const before = await client.status();
       const present = before.nodes.filter(({ membership }) => membership !== 'removed');
       const among = membersOfHost(present, host);
       if (drained) checkOthers(before, among, `host ${host}`);
-      const turned = await askEach({ among, name: undefined }, (node) =>
+      const turned = await queryEach({ among, name: undefined }, (node) =>
         drainedOf(client, node, drained),
       );
       return { status: before, ...turned };
     });
-    if (answers.length === 0)
+    if (responses.length === 0)
       throw new KvError('KV_UNREACHABLE', `no node on host ${host} responded`, {
         hints: ['kv status'],
       });
-    const nodes = answers.map(({ node, queuedBytes }) => ({ node, drained, queuedBytes }));
+    const nodes = responses.map(({ node, queuedBytes }) => ({ node, drained, queuedBytes }));
     const queuedBytes = nodes.reduce((sum, one) => sum + one.queuedBytes, 0);
     const subject = hostText(
       host,
@@ -77,7 +78,7 @@ export abstract class DrainCommand extends ClientCommand {
       warnings: missingWarnings(missing),
       partial: missing,
       exit: missingExit(missing),
-      text: (look) => (this.quiet ? '' : textOf({ drained, queuedBytes }, names, look)),
+      text: (options) => (this.quiet ? '' : textOf({ drained, queuedBytes }, names, options)),
     });
   }
 }
@@ -85,7 +86,7 @@ export abstract class DrainCommand extends ClientCommand {
 /** Drains or resumes the node. A drain waits up to the request timeout for in-flight requests. */
 async function drainedOf(
   client: KvClient,
-  { endpoint }: AskedNode,
+  { endpoint }: QueriedNode,
   drained: boolean,
 ): Promise<DrainView> {
   const untilMs = performance.now() + LIMITS.requestMs;
@@ -111,13 +112,13 @@ function checkOthers({ nodes }: StatusView, own: StatusView['nodes'], subject: s
 function textOf(
   { drained, queuedBytes }: Omit<DrainView, 'node'>,
   { subject, words }: { readonly subject: string; readonly words: string },
-  look: Look,
+  options: RenderOptions,
 ): string {
   if (!drained) return `${subject} is accepting clients.\n`;
   const rest = queuedBytes === 0 ? '' : ' Some requests are still in flight.';
   return document([
     `${subject} is drained: it accepts no clients but remains a replica.${rest}`,
     'You can stop it now, or resume it to accept clients again.',
-    ...adviceLines([`kv node resume ${words}`], look),
+    ...adviceLines([`kv node resume ${words}`], options),
   ]);
 }

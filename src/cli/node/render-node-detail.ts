@@ -10,7 +10,7 @@ import { formatAge, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { flow, document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { isTooLong } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import { wrapText } from '../output/text-width.js';
@@ -19,7 +19,7 @@ import { nodeRole, nodeStateText, stateRole } from './render-node-state.js';
 const LABEL = 10;
 
 /** Renders a node's location, ownership, process statistics and liveness as seen by its peers. */
-export function renderNodeDetail(view: NodeDetailView, look: Look): string {
+export function renderNodeDetail(view: NodeDetailView, options: RenderOptions): string {
   const { node } = view;
   const state = nodeStateText(node);
   const role = nodeRole(node);
@@ -29,26 +29,26 @@ export function renderNodeDetail(view: NodeDetailView, look: Look): string {
     ['location', [`host ${node.host}`, `rack ${node.rack}`, `dc ${node.dc}`]],
     ['ring', ringParts(node)],
     ...reportSections(node.report),
-    ...(isTooLong(view.seenBy.length, look)
+    ...(isTooLong(view.seenBy.length, options)
       ? peerSummary(view)
-      : [['seen by', seenParts(view, look)] as const]),
+      : [['seen by', seenParts(view, options)] as const]),
   ];
   return document([
-    `${node.name}  ${role === undefined ? state : look.paint(role, state)}   ${cleanText(view.cluster)}, view of ${view.viewedFrom}`,
-    ...sections.flatMap(([name, parts]) => section(name, parts, look)),
-    ...storageLines(view, look),
+    `${node.name}  ${role === undefined ? state : options.paint(role, state)}   ${cleanText(view.cluster)}, view of ${view.viewedFrom}`,
+    ...sections.flatMap(([name, parts]) => section(name, parts, options)),
+    ...storageLines(view, options),
   ]);
 }
 
 /** Renders storage engine statistics: non-zero values, then the engine's preformatted tables. */
-function storageLines({ storage }: NodeDetailView, look: Look): readonly string[] {
+function storageLines({ storage }: NodeDetailView, options: RenderOptions): readonly string[] {
   const figures = storage.filter(({ value }) => value !== '0' && !value.includes('\n'));
   const tables = storage.filter(({ value }) => value.includes('\n'));
   return [
     ...section(
       'storage',
       figures.map(({ name, value }) => `${name} ${value}`),
-      look,
+      options,
     ),
     ...tables.flatMap(({ value }) =>
       value
@@ -59,10 +59,14 @@ function storageLines({ storage }: NodeDetailView, look: Look): readonly string[
   ];
 }
 
-function section(name: string, parts: readonly string[], look: Look): readonly string[] {
-  const width = look.width - LABEL;
+function section(
+  name: string,
+  parts: readonly string[],
+  options: RenderOptions,
+): readonly string[] {
+  const width = options.width - LABEL;
   const lines = flow(parts.map(cleanParts), width).flatMap((line) => wrapText(line, width));
-  return lines.map((line, i) => look.paint('dim', (i === 0 ? name : '').padEnd(LABEL)) + line);
+  return lines.map((line, i) => options.paint('dim', (i === 0 ? name : '').padEnd(LABEL)) + line);
 }
 
 /** Sanitises a part. Coloured parts contain only trusted text and are left unchanged. */
@@ -151,7 +155,7 @@ function clockText(offsetMs: number | undefined): string {
   return `${offsetMs < 0 ? '' : '+'}${formatDuration(offsetMs)} from the peer median`;
 }
 
-function seenParts({ seenBy }: NodeDetailView, { paint }: Look): readonly string[] {
+function seenParts({ seenBy }: NodeDetailView, { paint }: RenderOptions): readonly string[] {
   return seenBy.map(({ node, liveness, phi, heartbeatAgeMs }) => {
     if (liveness === undefined) return `${node} ${paint('dim', 'no reply')}`;
     const role = stateRole(liveness) ?? 'info';

@@ -4,13 +4,13 @@ import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderTable, type Column } from '../output/table.js';
 import { nodeMark, nodeRole, nodeStateText } from './render-node-state.js';
 
 /** Renders the cluster members, focusing on configuration rather than health. */
-export function renderNodeList(view: StatusView, look: Look): string {
-  return document(renderTable(columns(view.nodes), byHost(view.nodes), look));
+export function renderNodeList(view: StatusView, options: RenderOptions): string {
+  return document(renderTable(columns(view.nodes), byHost(view.nodes), options));
 }
 
 const columns = (nodes: readonly NodeView[]): readonly Column<NodeView>[] => [

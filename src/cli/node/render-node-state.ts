@@ -30,7 +30,7 @@ export function stateMark(state: ShownState): string {
  * Returns a one-character marker for an observer's view of a peer. Blank if the observer did not
  * reply.
  */
-export function sightMark(liveness: LivenessState | undefined): string {
+export function livenessMark(liveness: LivenessState | undefined): string {
   if (liveness === undefined) return ' ';
   return liveness === 'up' ? '.' : stateMark(liveness);
 }

@@ -1,5 +1,5 @@
 import { advised } from '../errors/advice.js';
-import type { Look } from './look.js';
+import type { RenderOptions } from './look.js';
 import { cleanText } from './show-key.js';
 import { textWidth } from './text-width.js';
 
@@ -28,7 +28,7 @@ export function document(lines: readonly string[]): string {
 /** Lists suggested commands, one per line for pasting. */
 export function adviceLines(
   commands: readonly string[],
-  { advise }: Pick<Look, 'advise'>,
+  { advise }: Pick<RenderOptions, 'advise'>,
 ): readonly string[] {
   const [first, ...others] = advised([...new Set(commands)], advise).map(cleanText);
   return first === undefined

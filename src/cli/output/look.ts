@@ -2,7 +2,7 @@ import type { Advise } from '../errors/advice.js';
 import { plainPaint, type Paint } from './colour.js';
 
 /** Rendering options: everything a renderer knows about its destination. */
-export interface Look {
+export interface RenderOptions {
   /** Line width in cells, for wrapping. */
   readonly width: number;
   /**
@@ -22,7 +22,7 @@ export interface Look {
 }
 
 /** An 80-column ASCII terminal without colour. */
-export const PLAIN_LOOK: Look = {
+export const PLAIN_OPTIONS: RenderOptions = {
   width: 80,
   bounded: true,
   wide: false,
@@ -33,6 +33,6 @@ export const PLAIN_LOOK: Look = {
 };
 
 /** Maximum table width in cells. */
-export function tableWidth({ width, wide, bounded }: Look): number {
+export function tableWidth({ width, wide, bounded }: RenderOptions): number {
   return wide || !bounded ? Number.POSITIVE_INFINITY : width;
 }

@@ -1,5 +1,5 @@
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import type { Look } from './look.js';
+import type { RenderOptions } from './look.js';
 import { renderTable, type Column } from './table.js';
 import { wrapText } from './text-width.js';
 
@@ -10,9 +10,9 @@ export const SUMMARY_ROWS = 16;
  * Whether a list is too long to read, and should be summarised. A pipe takes more rows than a
  * terminal, and `-o wide` and output without a header have all.
  */
-export function isTooLong(rows: number, { wide, header, bounded }: Look): boolean {
-  const most = bounded ? VIEW_LIMITS.readableRows : VIEW_LIMITS.completeOnRequestMembers;
-  return rows > most && header && !wide;
+export function isTooLong(rows: number, { wide, header, bounded }: RenderOptions): boolean {
+  const max = bounded ? VIEW_LIMITS.readableRows : VIEW_LIMITS.completeOnRequestMembers;
+  return rows > max && header && !wide;
 }
 
 /** How to choose the rows of a summary. */
@@ -26,14 +26,14 @@ export interface Ranking<Row> {
 /** Returns all rows, or the highest-ranked ones and a note about the rest. */
 export function summarised<Row>(
   rows: readonly Row[],
-  look: Look,
+  options: RenderOptions,
   { rank, first }: Ranking<Row>,
 ): { readonly rows: readonly Row[]; readonly note: readonly string[] } {
-  if (!isTooLong(rows.length, look)) return { rows, note: [] };
+  if (!isTooLong(rows.length, options)) return { rows, note: [] };
   const text = `${SUMMARY_ROWS} of ${rows.length} rows, ${first} first: -o wide shows all`;
   return {
     rows: rows.toSorted((a, b) => rank(b) - rank(a)).slice(0, SUMMARY_ROWS),
-    note: noteLines(text, look),
+    note: noteLines(text, options),
   };
 }
 
@@ -41,20 +41,23 @@ export function summarised<Row>(
 export function renderLongTable<Row>(
   table: Ranking<Row> & { readonly columns: readonly Column<Row>[] },
   all: readonly Row[],
-  look: Look,
+  options: RenderOptions,
 ): readonly string[] {
-  const { rows, note } = summarised(all, look, table);
-  return [...renderTable(table.columns, rows, look), ...note];
+  const { rows, note } = summarised(all, options, table);
+  return [...renderTable(table.columns, rows, options), ...note];
 }
 
 /** Keeps the first few items of a list that is too long, each of which may have several lines. */
-export function fewOf(items: readonly (readonly string[])[], look: Look): readonly string[] {
+export function fewOf(
+  items: readonly (readonly string[])[],
+  options: RenderOptions,
+): readonly string[] {
   const filled = items.filter((lines) => lines.length > 0);
-  if (!isTooLong(filled.length, look)) return filled.flat();
+  if (!isTooLong(filled.length, options)) return filled.flat();
   const more = `and ${filled.length - SUMMARY_ROWS} more: -o wide shows all`;
-  return [...filled.slice(0, SUMMARY_ROWS).flat(), ...noteLines(more, look)];
+  return [...filled.slice(0, SUMMARY_ROWS).flat(), ...noteLines(more, options)];
 }
 
-export function noteLines(text: string, { width, paint }: Look): readonly string[] {
+export function noteLines(text: string, { width, paint }: RenderOptions): readonly string[] {
   return wrapText(text, width).map((line) => paint('dim', line));
 }

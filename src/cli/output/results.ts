@@ -153,7 +153,7 @@ export function gossipMatrixFacts(view: GossipView): Facts {
       observers: view.observers.map(({ node, sees }) => ({ node, sees: sees ?? null })),
       groups: groupItems(view),
     },
-    partial: silentObservers(view).map((node) => ({ node, error: NO_ANSWER })),
+    partial: silentObservers(view).map((node) => ({ node, error: NO_RESPONSE })),
   };
 }
 
@@ -197,12 +197,12 @@ export function streamsFacts(view: StatusView): Facts {
   };
 }
 
-const NO_ANSWER = { code: 'KV_UNREACHABLE', message: 'no response' };
+const NO_RESPONSE = { code: 'KV_UNREACHABLE', message: 'no response' };
 
 /** Returns the nodes that sent no report. */
 function silentParts({ nodes }: StatusView): readonly MissingPart[] {
   return nodes.flatMap(({ name, report, error }) =>
-    report === undefined ? [{ node: name, error: error ?? NO_ANSWER }] : [],
+    report === undefined ? [{ node: name, error: error ?? NO_RESPONSE }] : [],
   );
 }
 

@@ -1,5 +1,5 @@
 import type { Role } from './colour.js';
-import { tableWidth, type Look } from './look.js';
+import { tableWidth, type RenderOptions } from './look.js';
 import { cleanText } from './show-key.js';
 import { clipText, textWidth } from './text-width.js';
 
@@ -32,25 +32,26 @@ interface Fitted {
 export function renderTable<Row>(
   columns: readonly Column<Row>[],
   rows: readonly Row[],
-  look: Look,
+  options: RenderOptions,
 ): readonly string[] {
   const shown = columns
-    .filter((column) => look.wide || column.wide !== true)
-    .map((column) => measured(column, rows, look.header));
-  const { fitted, gap } = fit(shown, tableWidth(look));
+    .filter((column) => options.wide || column.wide !== true)
+    .map((column) => measured(column, rows, options.header));
+  const { fitted, gap } = fit(shown, tableWidth(options));
   const line = (cellOf: (column: Fitted) => Fitted['cells'][number]): string =>
     fitted
       .map((column) => {
         const { text, role } = cellOf(column);
         const clipped = clipText(text, column.width);
-        const painted = role === undefined || clipped === '' ? clipped : look.paint(role, clipped);
+        const painted =
+          role === undefined || clipped === '' ? clipped : options.paint(role, clipped);
         const blanks = ' '.repeat(column.width - textWidth(clipped));
         return column.align === 'left' ? painted + blanks : blanks + painted;
       })
       .join(' '.repeat(gap))
       .trimEnd();
   const lines = rows.map((_, at) => line(({ cells }) => cells[at]!));
-  return look.header ? [line(({ title }) => ({ text: title, role: 'dim' })), ...lines] : lines;
+  return options.header ? [line(({ title }) => ({ text: title, role: 'dim' })), ...lines] : lines;
 }
 
 function measured<Row>(column: Column<Row>, rows: readonly Row[], header: boolean): Fitted {
@@ -58,13 +59,13 @@ function measured<Row>(column: Column<Row>, rows: readonly Row[], header: boolea
     text: cleanText(column.cell(row)).replaceAll('\n', ' '),
     role: column.role?.(row),
   }));
-  const least = header ? column.title.length : 0;
+  const min = header ? column.title.length : 0;
   return {
     align: column.align ?? 'left',
     drop: column.drop ?? 0,
     title: column.title,
     cells,
-    width: cells.reduce((widest, { text }) => Math.max(widest, textWidth(text)), least),
+    width: cells.reduce((widest, { text }) => Math.max(widest, textWidth(text)), min),
   };
 }
 

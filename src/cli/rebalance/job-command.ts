@@ -8,7 +8,7 @@ import type {
 } from '../../core/rebalance/topology-views.js';
 import { EXIT } from '../errors/exit-codes.js';
 import { adviceLines, document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { endedOfJob, endedText, planOfJob } from './plan-job.js';
 import { TopologyCommand, topologyResult } from './topology-command.js';
 
@@ -63,15 +63,15 @@ export abstract class JobCommand extends TopologyCommand {
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
       result: topologyResult(view),
-      text: (look) => (this.quiet ? '' : turnedText(jobOf(plan), action, look)),
+      text: (options) => (this.quiet ? '' : turnedText(jobOf(plan), action, options)),
     });
   }
 }
 
-function turnedText(job: string, action: 'pause' | 'resume', look: Look): string {
+function turnedText(job: string, action: 'pause' | 'resume', options: RenderOptions): string {
   const [text, next] =
     action === 'pause'
       ? [`Paused ${job}: no data moves until you resume it. Reads and writes continue.`, 'resume']
       : [`Resumed ${job}.`, 'watch'];
-  return document([text, ...adviceLines([`kv job ${next} ${job}`], look)]);
+  return document([text, ...adviceLines([`kv job ${next} ${job}`], options)]);
 }

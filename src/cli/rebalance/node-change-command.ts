@@ -18,12 +18,12 @@ interface NodeChange {
 export abstract class NodeChangeCommand extends TopologyCommand {
   protected async changeNode(flags: NodeChangeFlags, { change, what }: NodeChange): Promise<void> {
     await this.withClient(flags, async (client, signal) => {
-      const asked = await this.describe(client);
+      const described = await this.describe(client);
       const [name, subject] =
         'host' in change
-          ? [change.host, hostText(change.host, namesOnHost(asked.described, change.host))]
+          ? [change.host, hostText(change.host, namesOnHost(described.described, change.host))]
           : [change.node, change.node];
-      const wish = {
+      const request = {
         change,
         checks: flags.checks,
         stage: flags.stage,
@@ -31,13 +31,13 @@ export abstract class NodeChangeCommand extends TopologyCommand {
         detach: flags.detach,
         confirm: () =>
           confirmByName({
-            name: change.action === 'forget' ? asked.described.cluster : name,
+            name: change.action === 'forget' ? described.described.cluster : name,
             what: what(subject),
             given: flags.confirm,
             interactive: this.interactive(flags),
           }),
       };
-      await this.carryOut(asked, wish, signal);
+      await this.carryOut(described, request, signal);
     });
   }
 }

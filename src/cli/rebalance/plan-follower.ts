@@ -7,7 +7,7 @@ import type {
   PlanView,
   TopologyView,
 } from '../../core/rebalance/topology-views.js';
-import type { MemberAsker } from '../member-asker.js';
+import type { MemberCaller } from '../member-asker.js';
 import { planEnd, type PlanEnd } from './plan-end.js';
 
 const POLL_MS = 500;
@@ -17,7 +17,7 @@ const POLL_MS_PER_NODE = 5;
 const LOST_MS = 60_000;
 
 /** Receives a plan's progress. */
-export interface PlanSpectator {
+export interface PlanObserver {
   readonly seen: (view: TopologyView & { readonly plan: PlanView }) => Promise<void>;
   /** Called once for each plan that interrupts it. Polling continues. */
   readonly interrupted?: (by: PlanView) => Promise<void>;
@@ -41,27 +41,27 @@ export interface EndedPlan {
  * @throws KvError if no node responds for a minute; on abort, the signal's reason or an AbortError
  */
 export async function followPlan(
-  members: Pick<MemberAsker, 'ask'>,
+  members: Pick<MemberCaller, 'query'>,
   plan: PlanSummary,
-  { seen, interrupted, lost, signal }: PlanSpectator & { readonly signal: AbortSignal },
+  { seen, interrupted, lost, signal }: PlanObserver & { readonly signal: AbortSignal },
 ): Promise<EndedPlan> {
-  const asker: typeof members = {
-    ask: async (question) => {
-      const answer = await members.ask(question);
+  const caller: typeof members = {
+    query: async (query) => {
+      const response = await members.query(query);
       // A reply can arrive after the abort. Drawing it would erase the output printed since.
       signal.throwIfAborted();
-      return answer;
+      return response;
     },
   };
-  let heardMs = performance.now();
-  let told = false;
+  let lastReplyMs = performance.now();
+  let hasReported = false;
   let interrupter: number | undefined;
   let pollMs = POLL_MS;
   for (;;) {
     try {
-      const view = await asker.ask((node, ms) => node.topology(ms));
-      heardMs = performance.now();
-      told = false;
+      const view = await caller.query((node, ms) => node.topology(ms));
+      lastReplyMs = performance.now();
+      hasReported = false;
       pollMs = Math.max(POLL_MS, POLL_MS_PER_NODE * (view.preview?.nodes.length ?? 0));
       if (isRunning(view, plan)) await seen(view);
       else if (view.plan?.interrupted?.id === plan.id) {
@@ -70,15 +70,15 @@ export async function followPlan(
       }
       // A lagging node has not seen the plan yet.
       else if (view.epoch >= plan.id) {
-        const end = await ended(asker, plan, view);
+        const end = await ended(caller, plan, view);
         if (end !== undefined) return end;
       }
     } catch (error) {
       if (signal.aborted || !(error instanceof KvError)) throw error;
-      const isLost = performance.now() - heardMs > LOST_MS;
+      const isLost = performance.now() - lastReplyMs > LOST_MS;
       if (isLost || !error.row.retryable) throw unwatched(error, plan);
-      if (!told) await lost(error);
-      told = true;
+      if (!hasReported) await lost(error);
+      hasReported = true;
     }
     await sleep(pollMs, undefined, { signal });
   }
@@ -102,7 +102,7 @@ function isRunning(
 }
 
 async function ended(
-  asker: Pick<MemberAsker, 'ask'>,
+  caller: Pick<MemberCaller, 'query'>,
   plan: PlanSummary,
   { cluster, viewedFrom, epoch, ended: remembered }: TopologyView,
 ): Promise<EndedPlan | undefined> {
@@ -111,8 +111,8 @@ async function ended(
   const known = remembered.find(({ id }) => id === plan.id);
   if (known !== undefined) return { ...found, end: known.end };
   // Nodes record only the last few plans, and older releases record none.
-  const described = await asker.ask((node, ms) => node.describe(ms));
-  const named = await asker.ask((node, ms) => node.namespaces(ms));
+  const described = await caller.query((node, ms) => node.describe(ms));
+  const named = await caller.query((node, ms) => node.namespaces(ms));
   // These replies may come from another node that has not seen the plan finish.
   if (Math.min(described.epoch, named.epoch) < epoch) return undefined;
   const end = planEnd(changes, { nodes: described.nodes, namespaces: named.namespaces });

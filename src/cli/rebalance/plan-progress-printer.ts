@@ -2,7 +2,7 @@ import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { OutputFormat } from '../flags.js';
 import { LiveText } from '../output/live-text.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import type { Output } from '../output/output.js';
 import { progressOf } from './render-plan.js';
 import { planFrame, planLine, planWaits } from './render-plan-progress.js';
@@ -16,7 +16,7 @@ export interface PlanProgressPrinterParts {
   readonly format: OutputFormat;
   readonly quiet: boolean;
   /** Rendering options for standard error. */
-  readonly look: () => Look;
+  readonly renderOptions: () => RenderOptions;
   readonly output: Output;
 }
 
@@ -28,7 +28,7 @@ export class PlanProgressPrinter {
   readonly #parts: PlanProgressPrinterParts;
   readonly #live: LiveText;
   #line = '';
-  #saidMs = 0;
+  #printedMs = 0;
 
   constructor(parts: PlanProgressPrinterParts) {
     this.#parts = parts;
@@ -37,11 +37,11 @@ export class PlanProgressPrinter {
     });
   }
 
-  async tell(view: Running): Promise<void> {
-    const { format, quiet, look } = this.#parts;
+  async print(view: Running): Promise<void> {
+    const { format, quiet, renderOptions } = this.#parts;
     if (format === 'ndjson') await this.#document(view);
     else if (quiet) return;
-    else if (this.#live.paints) await this.#live.show(planFrame(view, look()));
+    else if (this.#live.paints) await this.#live.show(planFrame(view, renderOptions()));
     else await this.#lineOf(view);
   }
 
@@ -60,11 +60,11 @@ export class PlanProgressPrinter {
     const key = JSON.stringify([plan.step, plan.paused, plan.pausedFor, twentieth(view)]);
     const nowMs = performance.now();
     const waits = planWaits(view);
-    const isNews = key !== this.#line;
-    if (!isNews && (nowMs - this.#saidMs < SILENT_MS || waits.length === 0)) return;
+    const hasChanged = key !== this.#line;
+    if (!hasChanged && (nowMs - this.#printedMs < SILENT_MS || waits.length === 0)) return;
     this.#line = key;
-    this.#saidMs = nowMs;
-    const why = isNews ? '' : `  ${waits.join('; ')}`;
+    this.#printedMs = nowMs;
+    const why = hasChanged ? '' : `  ${waits.join('; ')}`;
     await this.#parts.output.note(`${planLine({ plan, preview })}${why}\n`);
   }
 }

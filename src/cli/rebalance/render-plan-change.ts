@@ -2,7 +2,7 @@ import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { wrapText } from '../output/text-width.js';
 import { planParts, waitingText } from './plan-words.js';
 
@@ -17,7 +17,7 @@ export function planChangeCommands({ staged, plan }: StatusView): readonly strin
 /** Renders status lines for staged and running ring changes, if any. */
 export function planChangeLines(
   { staged, plan, nodes }: StatusView,
-  { paint, width }: Look,
+  { paint, width }: RenderOptions,
 ): readonly string[] {
   const reports = nodes.map(({ report }): PlanReport | undefined => report?.planReport);
   const lines: string[] = [];

@@ -4,7 +4,7 @@ import type { PlanView, TopologyView } from '../../core/rebalance/topology-views
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import { silentText, type KnownRepairs } from '../repair/known-repairs.js';
@@ -77,9 +77,9 @@ function repairRow({ id, step, ranges, done, scope, node, restarts }: RepairJobV
 export function renderJobRows(
   rows: readonly JobRow[],
   missing: KnownRepairs['missing'],
-  look: Look,
+  options: RenderOptions,
 ): string {
-  if (rows.length > 0) return document(renderTable(COLUMNS, rows, look));
+  if (rows.length > 0) return document(renderTable(COLUMNS, rows, options));
   const unknown = missing.length === 0 ? '' : `; ${cleanText(silentText(missing))}`;
   return document([`no running jobs${unknown}`]);
 }

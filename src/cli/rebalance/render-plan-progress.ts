@@ -3,7 +3,7 @@ import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanNodeView, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import { clipText } from '../output/text-width.js';
@@ -16,10 +16,10 @@ type Running = TopologyView & { readonly plan: PlanView };
  * Renders a live frame of a running plan: its progress, a row per streaming node, and what it is
  * waiting for.
  */
-export function planFrame({ plan, preview }: Running, look: Look): string {
+export function planFrame({ plan, preview }: Running, options: RenderOptions): string {
   const nodes = (preview?.nodes ?? []).filter((node) => isBusy(node, plan));
   return document([
-    ...planHead(plan, preview, look),
+    ...planHead(plan, preview, options),
     ...(nodes.length === 0
       ? []
       : renderLongTable(
@@ -29,9 +29,9 @@ export function planFrame({ plan, preview }: Running, look: Look): string {
             first: 'the most ranges left',
           },
           nodes,
-          look,
+          options,
         )),
-    ...planWaits({ plan, preview }).map((text) => clipText(text, look.width)),
+    ...planWaits({ plan, preview }).map((text) => clipText(text, options.width)),
   ]);
 }
 

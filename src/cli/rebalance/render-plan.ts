@@ -17,7 +17,7 @@ import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
 import { adviceLines, document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
@@ -36,18 +36,20 @@ export interface PlanFrame {
 /**
  * Renders a staged or running plan: changes, data movement, a row per node, checks and next steps.
  */
-export function renderPlan(view: TopologyView, frame: PlanFrame, look: Look): string {
+export function renderPlan(view: TopologyView, frame: PlanFrame, options: RenderOptions): string {
   const { plan, staged, preview } = view;
   if (plan === undefined && staged.length === 0)
-    return document(['no staged changes, no running plan', ...nextLines(frame.next, look)]);
+    return document(['no staged changes, no running plan', ...nextLines(frame.next, options)]);
   const changes = plan?.changes ?? staged;
   const isStaged = plan === undefined && frame.isTried !== true;
   return document([
-    ...(plan === undefined ? [] : planLines(plan, preview, look)),
-    ...labelled(isStaged ? 'staged' : 'changes', changes.map(textOf), look),
-    ...(plan === undefined ? [] : laterLines(plan, staged, look)),
-    ...(preview === undefined ? [] : previewLines(view, preview, { frame, look })),
-    ...nextLines(frame.next, look),
+    ...(plan === undefined ? [] : planLines(plan, preview, options)),
+    ...labelled(isStaged ? 'staged' : 'changes', changes.map(textOf), options),
+    ...(plan === undefined ? [] : laterLines(plan, staged, options)),
+    ...(preview === undefined
+      ? []
+      : previewLines(view, preview, { frame, renderOptions: options })),
+    ...nextLines(frame.next, options),
   ]);
 }
 
@@ -55,7 +57,7 @@ export function renderPlan(view: TopologyView, frame: PlanFrame, look: Look): st
 function laterLines(
   { interrupted }: PlanView,
   staged: TopologyView['staged'],
-  look: Look,
+  options: RenderOptions,
 ): readonly string[] {
   const resumes =
     interrupted === undefined
@@ -63,7 +65,10 @@ function laterLines(
       : [
           `${jobOf(interrupted)} is interrupted and resumes: ${interrupted.changes.map(textOf).join(', ')}`,
         ];
-  return [...labelled('then', resumes, look), ...labelled('staged', staged.map(textOf), look)];
+  return [
+    ...labelled('then', resumes, options),
+    ...labelled('staged', staged.map(textOf), options),
+  ];
 }
 
 function textOf({ text }: { readonly text: string }): string {
@@ -73,13 +78,15 @@ function textOf({ text }: { readonly text: string }): string {
 function planLines(
   plan: PlanView,
   preview: PlanPreview | undefined,
-  look: Look,
+  options: RenderOptions,
 ): readonly string[] {
   // A previewed plan has no id yet.
   if (preview !== undefined && preview.checks.length > 0) return [];
   return [
-    ...planHead(plan, preview, look),
-    ...(plan.waitsFor === '' ? [] : labelled('waits', [`for ${cleanText(plan.waitsFor)}`], look)),
+    ...planHead(plan, preview, options),
+    ...(plan.waitsFor === ''
+      ? []
+      : labelled('waits', [`for ${cleanText(plan.waitsFor)}`], options)),
   ];
 }
 
@@ -87,7 +94,7 @@ function planLines(
 export function planHead(
   plan: PlanView,
   preview: PlanPreview | undefined,
-  { paint, width }: Look,
+  { paint, width }: RenderOptions,
 ): readonly string[] {
   const { share, movedBytes } = progressOf(plan, preview);
   return flow(
@@ -113,11 +120,11 @@ export function progressOf(
 function previewLines(
   { plan, streamBytesPerSecond }: TopologyView,
   preview: PlanPreview,
-  { frame, look }: { readonly frame: PlanFrame; readonly look: Look },
+  { frame, renderOptions }: { readonly frame: PlanFrame; readonly renderOptions: RenderOptions },
 ): readonly string[] {
   const { nodes, checks } = preview;
   return [
-    ...labelled('moves', [movesText(preview, streamBytesPerSecond)], look),
+    ...labelled('moves', [movesText(preview, streamBytesPerSecond)], renderOptions),
     '',
     ...renderLongTable(
       {
@@ -126,9 +133,9 @@ function previewLines(
         first: 'the largest changes',
       },
       nodes,
-      look,
+      renderOptions,
     ),
-    ...(checks.length === 0 ? [] : ['', ...checkLines(checks, frame.checks, look)]),
+    ...(checks.length === 0 ? [] : ['', ...checkLines(checks, frame.checks, renderOptions)]),
   ];
 }
 
@@ -197,21 +204,25 @@ function sizeOf(bytes: number | undefined): string {
 function checkLines(
   checks: readonly PlanCheck[],
   strictness: PlanChecks,
-  look: Look,
+  options: RenderOptions,
 ): readonly string[] {
   const blockers = blockersOf(checks, strictness);
   return checks.flatMap((check, i) => {
     const role = check.passed ? 'ok' : blockers.includes(check) ? 'bad' : 'warn';
     const word = { ok: 'OK', bad: 'FAIL', warn: 'WARN' }[role];
-    const head = `${(i === 0 ? 'checks' : '').padEnd(LABEL)}${look.paint(role, word)}${' '.repeat(6 - word.length)}`;
-    return hanging(head, LABEL + 6, wrapText(cleanText(check.message), look.width - LABEL - 6));
+    const head = `${(i === 0 ? 'checks' : '').padEnd(LABEL)}${options.paint(role, word)}${' '.repeat(6 - word.length)}`;
+    return hanging(head, LABEL + 6, wrapText(cleanText(check.message), options.width - LABEL - 6));
   });
 }
 
 const LABEL = 9;
 
 /** Wraps text with a hanging indent after a label. */
-function labelled(label: string, texts: readonly string[], { width }: Look): readonly string[] {
+function labelled(
+  label: string,
+  texts: readonly string[],
+  { width }: RenderOptions,
+): readonly string[] {
   const lines = texts.flatMap((text) => wrapText(text, width - LABEL));
   return hanging(label.padEnd(LABEL), LABEL, lines);
 }
@@ -220,7 +231,7 @@ function hanging(head: string, indent: number, lines: readonly string[]): readon
   return lines.map((line, i) => `${i === 0 ? head : ' '.repeat(indent)}${line}`);
 }
 
-function nextLines(next: readonly string[], look: Look): readonly string[] {
-  const lines = adviceLines(next, look);
+function nextLines(next: readonly string[], options: RenderOptions): readonly string[] {
+  const lines = adviceLines(next, options);
   return lines.length === 0 ? [] : ['', ...lines];
 }

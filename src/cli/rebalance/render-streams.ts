@@ -7,7 +7,7 @@ import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
@@ -26,19 +26,19 @@ export interface StreamRow extends PlanStream {
 /** Lists the active streams reported by reachable nodes, grouped by node. */
 export function streamRows({ plan, nodes }: StatusView): readonly StreamRow[] {
   return nodes.flatMap(({ name, report }) => {
-    const told = report?.planReport;
-    if (told === undefined || told.plan !== plan?.id) return [];
-    return told.streams.map((stream): StreamRow => {
+    const planReport = report?.planReport;
+    if (planReport === undefined || planReport.plan !== plan?.id) return [];
+    return planReport.streams.map((stream): StreamRow => {
       const { movedBytes, forMs } = stream;
       const bytesPerSecond =
         movedBytes === 0 || forMs <= 0 ? undefined : (movedBytes * 1000) / forMs;
-      return { ...stream, node: name, bytesPerSecond, slowedBy: told.slowedBy };
+      return { ...stream, node: name, bytesPerSecond, slowedBy: planReport.slowedBy };
     });
   });
 }
 
 /** Renders one row per stream, and the rate limit. */
-export function renderStreams(status: StatusView, look: Look): string {
+export function renderStreams(status: StatusView, options: RenderOptions): string {
   const rows = streamRows(status);
   const lines =
     rows.length === 0
@@ -46,12 +46,12 @@ export function renderStreams(status: StatusView, look: Look): string {
       : renderLongTable(
           { columns: COLUMNS, rank: ({ forMs }) => forMs, first: 'the oldest' },
           rows,
-          look,
+          options,
         );
   return document([
-    ...lines.flatMap((line) => (rows.length === 0 ? wrapText(line, look.width) : [line])),
+    ...lines.flatMap((line) => (rows.length === 0 ? wrapText(line, options.width) : [line])),
     ...moreLines(status),
-    ...slowLines(rows).flatMap((line) => wrapText(cleanText(line), look.width)),
+    ...slowLines(rows).flatMap((line) => wrapText(cleanText(line), options.width)),
     limitText(status),
   ]);
 }
@@ -75,9 +75,9 @@ export function limitText({ streamBytesPerSecond }: StatusView): string {
 
 function idleLines({ plan, nodes }: StatusView): readonly string[] {
   if (plan === undefined) return ['no active streams: no plan is running'];
-  const told = nodes.map(({ name, report }) => ({ node: name, report: report?.planReport }));
+  const planReport = nodes.map(({ name, report }) => ({ node: name, report: report?.planReport }));
   const head = `no active streams: plan ${jobOf(plan)} (${changesText(plan.changes)}), ${plan.step}`;
-  return [head, ...planWaits(plan, told)].map(cleanText);
+  return [head, ...planWaits(plan, planReport)].map(cleanText);
 }
 
 const COLUMNS: readonly Column<StreamRow>[] = [

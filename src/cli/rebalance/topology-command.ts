@@ -2,7 +2,7 @@ import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
-import { commitCommand, laxerChecks } from '../../core/rebalance/plan-words.js';
+import { commitCommand, strictestPassingChecks } from '../../core/rebalance/plan-words.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
   PlanSummary,
@@ -16,7 +16,7 @@ import type { DescribeView } from '../../core/views/describe-views.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
 import { hasUser } from '../confirm.js';
 import { EXIT, Interrupted } from '../errors/exit-codes.js';
-import { describedEndpoint, MemberAsker } from '../member-asker.js';
+import { describedEndpoint, MemberCaller } from '../member-asker.js';
 import { adviceLines, document } from '../output/lines.js';
 import { followPlan, type EndedPlan } from './plan-follower.js';
 import { PlanProgressPrinter } from './plan-progress-printer.js';
@@ -30,7 +30,7 @@ export interface Described {
 }
 
 /** A requested ring change and its options. */
-export interface PlanWish {
+export interface PlanRequest {
   readonly change: TopologyChange;
   readonly checks: PlanChecks;
   /** Stage the change without starting it. */
@@ -63,7 +63,7 @@ export abstract class TopologyCommand extends ClientCommand {
     } catch (error) {
       const isDetached = error instanceof Interrupted && error.outcome === undefined;
       if (!isDetached || this.#followed === undefined) throw error;
-      const next = adviceLines([`kv job watch ${this.#followed}`], this.noteLook);
+      const next = adviceLines([`kv job watch ${this.#followed}`], this.noteOptions);
       await this.note(['Detached; the plan continues.', ...next].join('\n'));
       throw new Interrupted('');
     }
@@ -92,80 +92,88 @@ export abstract class TopologyCommand extends ClientCommand {
       readonly expected?: readonly string[] | undefined;
     } = {},
   ): Promise<TopologyView> {
-    const order = { change, checks: 'strict', commit: false, dryRun: false, ...how } as const;
+    const request = { change, checks: 'strict', commit: false, dryRun: false, ...how } as const;
     try {
       return await client.askNode(describedEndpoint(described), (node, ms) =>
-        node.changeTopology(order, ms),
+        node.changeTopology(request, ms),
       );
     } catch (error) {
       // An older node ignores the host, and looks for a node without a name.
       const isOlder = error instanceof KvError && /has no node named\s*$/.test(error.message);
-      const asked = described.nodes.filter(({ nodeId }) => nodeId === described.nodeId);
-      throw 'host' in change && isOlder ? waitsForUpgrade(asked.map(({ name }) => name)) : error;
+      const cluster = described.nodes.filter(({ nodeId }) => nodeId === described.nodeId);
+      throw 'host' in change && isOlder ? waitsForUpgrade(cluster.map(({ name }) => name)) : error;
     }
   }
 
   /**
    * Previews, confirms, starts and watches a change. `dryRun`, `stage` and `detach` stop earlier.
    */
-  protected async carryOut(asked: Described, wish: PlanWish, signal: AbortSignal): Promise<void> {
-    const { change, checks, stage, dryRun } = wish;
+  protected async carryOut(
+    described: Described,
+    request: PlanRequest,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { change, checks, stage, dryRun } = request;
     const how = { checks, commit: !stage };
-    const shown = await this.change(asked, change, { ...how, dryRun: true });
+    const shown = await this.change(described, change, { ...how, dryRun: true });
     const found = shown.preview?.checks ?? [];
     const blockers = blockersOf(found, checks);
-    const laxer = laxerChecks(found);
+    const passingChecks = strictestPassingChecks(found);
     if (dryRun) {
-      await this.#printDryRun(shown, { checks, isBlocked: blockers.length > 0, laxer });
+      await this.#printDryRun(shown, { checks, isBlocked: blockers.length > 0, passingChecks });
       return;
     }
     if (!this.wantsJson)
       await this.note(
-        renderPlan(shown, { checks, next: [], isTried: true }, this.noteLook).trimEnd(),
+        renderPlan(shown, { checks, next: [], isTried: true }, this.noteOptions).trimEnd(),
       );
-    if (blockers.length > 0 && !stage) throw refusal(blockers, laxer);
-    await wish.confirm();
+    if (blockers.length > 0 && !stage) throw refusal(blockers, passingChecks);
+    await request.confirm();
     const expected = stage ? undefined : shown.plan?.changes.map(({ text }) => text);
-    const view = await this.change(asked, change, { ...how, expected });
+    const view = await this.change(described, change, { ...how, expected });
     if (stage) await this.#printStaged(view, checks);
-    else if (wish.detach) await this.#printDetached(view);
-    else await this.#attach(asked, view, signal);
+    else if (request.detach) await this.#printDetached(view);
+    else await this.#attach(described, view, signal);
   }
 
   /**
    * Watches a plan until it finishes, printing progress to standard error. Ctrl-C detaches.
    * @throws KvError, Interrupted
    */
-  protected async follow(asked: Described, plan: PlanSummary, signal: AbortSignal): Promise<void> {
-    const asker = new MemberAsker(asked.client, asked.described);
-    const teller = new PlanProgressPrinter({
+  protected async follow(
+    described: Described,
+    plan: PlanSummary,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const caller = new MemberCaller(described.client, described.described);
+    const printer = new PlanProgressPrinter({
       format: this.format,
       quiet: this.quiet,
-      look: () => this.noteLook,
+      renderOptions: () => this.noteOptions,
       output: this.output,
     });
     this.#followed = jobOf(plan);
     try {
-      const end = await followPlan(asker, plan, {
-        seen: (view) => teller.tell(view),
+      const end = await followPlan(caller, plan, {
+        seen: (view) => printer.print(view),
         interrupted: async (by) => {
-          await teller.end();
+          await printer.end();
           await this.note(
             `Plan ${jobOf(plan)} is interrupted by ${jobOf(by)} (${changesText(by.changes)}), and resumes afterwards.`,
           );
         },
         lost: async (error) => {
           // Clear the progress first, or the next redraw would erase this note.
-          await teller.end();
+          await printer.end();
           await this.note(`${error.message}; retrying while the plan continues`);
         },
         signal,
       });
-      await teller.end();
+      await printer.end();
       await this.printEnd(end);
     } catch (error) {
       // Leave the last frame on screen after a detach.
-      if (!signal.aborted) await teller.end();
+      if (!signal.aborted) await printer.end();
       throw error;
     }
   }
@@ -196,14 +204,14 @@ export abstract class TopologyCommand extends ClientCommand {
     {
       checks,
       isBlocked,
-      laxer,
+      passingChecks,
     }: {
       readonly checks: PlanChecks;
       readonly isBlocked: boolean;
-      readonly laxer: PlanChecks | undefined;
+      readonly passingChecks: PlanChecks | undefined;
     },
   ): Promise<void> {
-    const next = isBlocked ? waysRound(laxer) : [];
+    const next = isBlocked ? workarounds(passingChecks) : [];
     const verdict = isBlocked
       ? 'Not ready: the plan would be refused (exit 6).'
       : 'Ready: nothing was changed.';
@@ -212,7 +220,8 @@ export abstract class TopologyCommand extends ClientCommand {
       viewedFrom: view.viewedFrom,
       result: { dryRun: true, ready: !isBlocked, ...triedResult(view) },
       exit: isBlocked ? REFUSED_EXIT : undefined,
-      text: (look) => `${renderPlan(view, { checks, next, isTried: true }, look)}${verdict}\n`,
+      text: (options) =>
+        `${renderPlan(view, { checks, next, isTried: true }, options)}${verdict}\n`,
     });
   }
 
@@ -223,8 +232,8 @@ export abstract class TopologyCommand extends ClientCommand {
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
       result: { dryRun: false, ...topologyResult(view) },
-      text: (look) =>
-        this.quiet ? '' : document([`${waitingText(view.staged)}.`, ...adviceLines(next, look)]),
+      text: (options) =>
+        this.quiet ? '' : document([`${waitingText(view.staged)}.`, ...adviceLines(next, options)]),
     });
   }
 
@@ -234,23 +243,23 @@ export abstract class TopologyCommand extends ClientCommand {
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
       result: { dryRun: false, ...topologyResult(view) },
-      text: (look) => {
+      text: (options) => {
         if (plan === undefined) return 'The plan started and has already ended.\n';
         return document([
           `Plan ${jobOf(plan)} ${begunText(plan)}: ${changesText(plan.changes)}.`,
-          ...adviceLines([`kv job watch ${jobOf(plan)}`], look),
+          ...adviceLines([`kv job watch ${jobOf(plan)}`], options),
         ]);
       },
     });
   }
 
-  async #attach(asked: Described, { plan }: TopologyView, signal: AbortSignal): Promise<void> {
+  async #attach(described: Described, { plan }: TopologyView, signal: AbortSignal): Promise<void> {
     if (plan === undefined)
       throw new KvError('KV_NOT_A_KV_NODE', 'the node did not start a plan', {
         hints: ['kv cluster plan', 'kv job list'],
       });
     await this.note(`Plan ${jobOf(plan)} ${begunText(plan)}. Ctrl-C detaches; the plan continues.`);
-    await this.follow(asked, plan, signal);
+    await this.follow(described, plan, signal);
   }
 }
 
@@ -273,14 +282,14 @@ function triedResult(view: TopologyView): object {
   return { epoch, staged: plan?.changes ?? staged, plan: undefined, preview, ended };
 }
 
-/** Builds the error for a refused plan. `laxer` is a strictness that would allow it, if any. */
-function refusal(blockers: readonly PlanCheck[], laxer: PlanChecks | undefined): KvError {
+/** Builds the error for a refused plan. `passingChecks` is a strictness that would allow it, if any. */
+function refusal(blockers: readonly PlanCheck[], passingChecks: PlanChecks | undefined): KvError {
   const reasons = blockers.map(({ message }) => message).join('; ');
   return new KvError('KV_PLAN_REFUSED', `the plan was not started: ${reasons}`, {
-    hints: waysRound(laxer),
+    hints: workarounds(passingChecks),
   });
 }
 
-function waysRound(laxer: PlanChecks | undefined): readonly string[] {
-  return ['kv status', ...(laxer === undefined ? [] : [`--checks ${laxer}`])];
+function workarounds(passingChecks: PlanChecks | undefined): readonly string[] {
+  return ['kv status', ...(passingChecks === undefined ? [] : [`--checks ${passingChecks}`])];
 }

@@ -13,7 +13,7 @@ import { formatSize } from '../../stdx/size.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { Role } from '../output/colour.js';
 import { document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { isTooLong } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
@@ -26,7 +26,11 @@ export interface ShownRepairPlan extends RepairPlanView {
 }
 
 /** Renders the scope of a repair and anything that prevents a full repair. */
-export function renderRepairPlan(plan: ShownRepairPlan, scope: string, look: Look): string {
+export function renderRepairPlan(
+  plan: ShownRepairPlan,
+  scope: string,
+  options: RenderOptions,
+): string {
   const { ranges, slots, owners, bytesPerSecond } = plan;
   if (ranges === 0) return document([`Plan  ${scope}: no ranges, nothing to repair`]);
   return document([
@@ -35,13 +39,13 @@ export function renderRepairPlan(plan: ShownRepairPlan, scope: string, look: Loo
         `Plan  ${cleanText(scope)}: ${countOf(ranges, 'range')}, ${countOf(slots, 'slot')}`,
         `at most ${formatSize(bytesPerSecond)}/s`,
       ],
-      look.width,
+      options.width,
     ),
     ...wrapText(
-      `owners ${isTooLong(owners.length, look) ? countOf(owners.length, 'node') : owners.map(({ node, ranges: of }) => `${cleanText(node)} ${of}`).join(', ')}`,
-      look.width - 6,
+      `owners ${isTooLong(owners.length, options) ? countOf(owners.length, 'node') : owners.map(({ node, ranges: of }) => `${cleanText(node)} ${of}`).join(', ')}`,
+      options.width - 6,
     ).map((line) => `      ${line}`),
-    ...blockers(plan).flatMap((text) => marked(text, look)),
+    ...blockers(plan).flatMap((text) => marked(text, options)),
   ]);
 }
 
@@ -68,8 +72,8 @@ export function blockers({
 }
 
 /** Renders a repair's progress and anything blocking it. */
-export function renderRepairJob(job: RepairJobView, look: Look): string {
-  const { paint, width } = look;
+export function renderRepairJob(job: RepairJobView, options: RenderOptions): string {
+  const { paint, width } = options;
   const { ranges, done, repaired, partial, failed } = job;
   const head = `${job.id}  ${paint(ROLES[job.state], repairState(job))}  ${formatDuration(job.tookMs)}`;
   return document([
@@ -85,7 +89,7 @@ export function renderRepairJob(job: RepairJobView, look: Look): string {
     ...(job.state === 'running' && job.step !== '' ? [`  now ${cleanText(repairStep(job))}`] : []),
     ...slowTexts(job),
     ...restartTexts(job),
-    ...stuckTexts(job).flatMap((text) => marked(text, look)),
+    ...stuckTexts(job).flatMap((text) => marked(text, options)),
   ]);
 }
 
@@ -93,13 +97,13 @@ export function renderRepairJob(job: RepairJobView, look: Look): string {
  * Renders one row per repair, newest first. If there are none, also names the nodes that did not
  * respond.
  */
-export function renderRepairJobs({ found, missing }: KnownRepairs, look: Look): string {
+export function renderRepairJobs({ found, missing }: KnownRepairs, options: RenderOptions): string {
   const jobs = found.map(({ job }) => job);
   if (jobs.length === 0 && missing.length > 0)
     return document([cleanText(`no repair found; ${silentText(missing)}`)]);
   if (jobs.length === 0)
     return document(['no repairs requested (nodes repair automatically in the background)']);
-  return document([...renderTable(COLUMNS, jobs, look)]);
+  return document([...renderTable(COLUMNS, jobs, options)]);
 }
 
 /** Formats a repair's progress as one line. */
@@ -179,7 +183,7 @@ function awayText({ away, partial }: RepairJobView): string {
   return partial > 0 ? ` (without ${names})` : `; ${names} unavailable`;
 }
 
-function marked(text: string, { paint, width }: Look): readonly string[] {
+function marked(text: string, { paint, width }: RenderOptions): readonly string[] {
   const [first, ...rest] = wrapText(text, width - 4);
   return [`  ${paint('warn', '!')} ${first ?? ''}`, ...rest.map((line) => `    ${line}`)];
 }

@@ -52,7 +52,7 @@ export abstract class RepairCommand extends ClientCommand {
         await this.#seen(last.job, progress);
         await sleep(POLL_MS, undefined, { signal });
         last =
-          (await this.#ask(client, last)) ??
+          (await this.#poll(client, last)) ??
           (await this.#await(client, last, { progress, signal }));
       }
       return last.job;
@@ -73,7 +73,7 @@ export abstract class RepairCommand extends ClientCommand {
   protected async printJob(
     job: RepairJobView,
     about: Partial<StatusView> & { readonly missing?: readonly MissingPart[] },
-    told?: Warning,
+    hasReported?: Warning,
   ): Promise<void> {
     const { missing = [] } = about;
     await this.print({
@@ -82,12 +82,12 @@ export abstract class RepairCommand extends ClientCommand {
       result: { ...job, dryRun: false },
       partial: missing,
       warnings: [
-        ...(told === undefined ? [] : [told]),
+        ...(hasReported === undefined ? [] : [hasReported]),
         ...jobWarnings(job),
         ...missingWarnings(missing),
       ],
-      exit: UNDONE.has(job.state) && told === undefined ? FAILED_EXIT : undefined,
-      text: (look) => renderRepairJob(job, look),
+      exit: UNDONE.has(job.state) && hasReported === undefined ? FAILED_EXIT : undefined,
+      text: (options) => renderRepairJob(job, options),
     });
   }
 
@@ -98,7 +98,7 @@ export abstract class RepairCommand extends ClientCommand {
   async #seen(job: RepairJobView, progress: Progress): Promise<void> {
     if (this.format === 'ndjson')
       await this.output.data(`${JSON.stringify({ event: 'progress', ...job })}\n`);
-    else if (!this.quiet) await progress.say(() => repairProgress(job));
+    else if (!this.quiet) await progress.print(() => repairProgress(job));
   }
 
   /** Polls an unresponsive node long enough for it to restart. @throws KvError KV_UNREACHABLE */
@@ -109,16 +109,16 @@ export abstract class RepairCommand extends ClientCommand {
   ): Promise<FoundRepair> {
     const { id, node } = last.job;
     const sinceMs = performance.now();
-    let isTold = false;
+    let hasWarned = false;
     for (;;) {
       await sleep(SILENT_POLL_MS, undefined, { signal });
-      const next = (await this.#ask(client, last)) ?? (await this.#askAll(client, last));
+      const next = (await this.#poll(client, last)) ?? (await this.#findInCluster(client, last));
       const silentMs = performance.now() - sinceMs;
-      if (next !== undefined && isTold) await this.note(`${node} is responding again.`);
+      if (next !== undefined && hasWarned) await this.note(`${node} is responding again.`);
       if (next !== undefined) return next;
       if (silentMs > LOST_MS) throw lost(last.job);
-      if (isTold || silentMs < SILENT_MS) continue;
-      isTold = true;
+      if (hasWarned || silentMs < SILENT_MS) continue;
+      hasWarned = true;
       await progress.end();
       await this.note(
         this.#withWatch(
@@ -131,14 +131,14 @@ export abstract class RepairCommand extends ClientCommand {
 
   /** Appends the command that reattaches to the repair. */
   #withWatch(text: string, id: string): string {
-    return [text, ...adviceLines([`kv repair watch ${id}`], this.noteLook)].join('\n');
+    return [text, ...adviceLines([`kv repair watch ${id}`], this.noteOptions)].join('\n');
   }
 
   /**
    * Polls the repair. Returns undefined if its node does not respond.
    * @throws KvError KV_UNAVAILABLE if the node no longer has the job
    */
-  async #ask(client: KvClient, { endpoint, job }: FoundRepair): Promise<FoundRepair | undefined> {
+  async #poll(client: KvClient, { endpoint, job }: FoundRepair): Promise<FoundRepair | undefined> {
     try {
       const { node, jobs } = await client.repair(endpoint, { action: 'jobs', job: job.id });
       // Another node may have taken over the address.
@@ -154,7 +154,7 @@ export abstract class RepairCommand extends ClientCommand {
   }
 
   /** Finds the repair through the cluster, in case its node has a new address. */
-  async #askAll(client: KvClient, { job }: FoundRepair): Promise<FoundRepair | undefined> {
+  async #findInCluster(client: KvClient, { job }: FoundRepair): Promise<FoundRepair | undefined> {
     try {
       const { found } = await this.repairs(client, job.id);
       return found.find((one) => one.job.node === job.node);

@@ -3,7 +3,7 @@ import type { RestoreSource, Snapshot } from '../../core/backup/snapshot.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { RestoredNamespace, RestoreReport } from './restore-run.js';
@@ -20,7 +20,7 @@ export interface RestoreResult extends Omit<RestoreReport, 'cluster' | 'files' |
 
 type Count = 'keys' | 'verified' | 'changed' | 'expired' | 'unreadable';
 
-export function renderRestore(result: RestoreResult, look: Look): string {
+export function renderRestore(result: RestoreResult, options: RenderOptions): string {
   const { backup, namespaces, dryRun, resumed, tookMs, worker, workers, missing } = result;
   const { nodes = 0, segments = 0, bytes } = backup;
   if (bytes === undefined)
@@ -46,7 +46,7 @@ export function renderRestore(result: RestoreResult, look: Look): string {
     cleanText(`backup ${backup.id} of cluster ${backup.cluster}, as of ${backup.at}`),
     `${countOf(segments, 'segment')} of ${countOf(nodes, 'node')} (${formatSize(bytes)}) checked against the manifests`,
     '',
-    ...renderTable(columns, namespaces, look),
+    ...renderTable(columns, namespaces, options),
     '',
     ...note('expired', 'left out: expired'),
     ...note('unreadable', 'left out: corrupt'),

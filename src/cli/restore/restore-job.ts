@@ -11,7 +11,7 @@ import { RestoreWriter } from './restore-writer.js';
 import { writeShare, type WritePlan } from './write-share.js';
 
 /** The first message to a job. The second is a `WritePlan`. */
-export interface JobOrder {
+export interface JobSetup {
   readonly request: BackupRequest;
   readonly connections: readonly Omit<Parameters<typeof connect>[0], 'onWarning'>[];
   readonly target: readonly string[];
@@ -31,7 +31,7 @@ async function receive<T>(): Promise<T> {
   return ((await messages.next()).value as [T])[0];
 }
 
-async function run({ request, connections, target, nowMs }: JobOrder): Promise<void> {
+async function run({ request, connections, target, nowMs }: JobSetup): Promise<void> {
   await withBackup(request, async (source) => {
     const onProgress = (): undefined => undefined;
     await source.prepare(target);
@@ -44,7 +44,7 @@ async function run({ request, connections, target, nowMs }: JobOrder): Promise<v
   });
 }
 
-await run(await receive<JobOrder>()).catch((error: unknown) => {
+await run(await receive<JobSetup>()).catch((error: unknown) => {
   const { code, message, hints } =
     error instanceof KvError ? error : new KvError('KV_INTERNAL', asError(error).message);
   process.send?.({ code, message, hints } satisfies JobFailure);

@@ -2,18 +2,18 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { KvError } from '../../core/errors.js';
-import type { JobFailure, JobOrder } from './restore-job.js';
+import type { JobFailure, JobSetup } from './restore-job.js';
 import type { OtherJobs } from './restore-run.js';
 import type { WritePlan } from './write-share.js';
 
 /** The other processes of a worker. Each ends when this process does, even if it is killed. */
 export class RestoreJobs implements OtherJobs {
-  readonly #order: Omit<JobOrder, 'target' | 'nowMs'>;
+  readonly #setup: Omit<JobSetup, 'target' | 'nowMs'>;
   readonly #failed = new AbortController();
   readonly #running = new Set<ChildProcess>();
 
-  constructor(order: Omit<JobOrder, 'target' | 'nowMs'>) {
-    this.#order = order;
+  constructor(setup: Omit<JobSetup, 'target' | 'nowMs'>) {
+    this.#setup = setup;
   }
 
   /** Aborts with the first failure of a job. */
@@ -22,7 +22,7 @@ export class RestoreJobs implements OtherJobs {
   }
 
   start(target: readonly string[], nowMs: number): void {
-    const { request, connections } = this.#order;
+    const { request, connections } = this.#setup;
     for (let job = 1; job < request.share.jobs; job++) {
       const child = fork(fileURLToPath(new URL('./restore-job.js', import.meta.url)), {
         serialization: 'advanced',
@@ -30,7 +30,7 @@ export class RestoreJobs implements OtherJobs {
       });
       this.#watch(child);
       const share = { ...request.share, job };
-      child.send({ request: { ...request, share }, connections, target, nowMs } satisfies JobOrder);
+      child.send({ request: { ...request, share }, connections, target, nowMs } satisfies JobSetup);
     }
   }
 

@@ -35,7 +35,7 @@ export interface OtherJobs {
   write(plan: WritePlan): void;
 }
 
-export interface RestoreOrder extends TargetChoice {
+export interface RestoreOptions extends TargetChoice {
   readonly source: RestoreSource;
   readonly dryRun: boolean;
   /** Leaves out unreadable keys instead of refusing the backup. */
@@ -89,25 +89,25 @@ const CLOCK_SLACK_MS = 60_000;
  */
 export class RestoreRun {
   readonly #env: RestoreEnv;
-  readonly #order: RestoreOrder;
+  readonly #options: RestoreOptions;
   readonly #writer: RestoreWriter;
   readonly #writerId: Writer;
   #folder: string | undefined;
   /** Set once the cluster may have changed. */
   #keys: { done: number; readonly total: number } | undefined;
 
-  constructor(env: RestoreEnv, order: RestoreOrder) {
-    const { id, atMs, namespaces, share } = order.source;
+  constructor(env: RestoreEnv, options: RestoreOptions) {
+    const { id, atMs, namespaces, share } = options.source;
     this.#env = env;
-    this.#order = order;
-    this.#writer = new RestoreWriter(env, share, order.batchLimits);
+    this.#options = options;
+    this.#writer = new RestoreWriter(env, share, options.batchLimits);
     this.#writerId = writerOf([id, atMs, ...namespaces.map((one) => one.id)]);
   }
 
   /** Describes what a run that ended early has left behind. */
   get leftBehind(): string {
     if (this.#folder === undefined) return 'nothing was written';
-    const again = `to resume, run it again with --backup ${this.#order.source.id}`;
+    const again = `to resume, run it again with --backup ${this.#options.source.id}`;
     if (this.#keys === undefined) return `nothing was written; ${again}, or delete ${this.#folder}`;
     const { done, total } = this.#keys;
     return `the restore stopped after ${done} of ${countOf(total, 'key')}; ${again}`;
@@ -133,7 +133,7 @@ export class RestoreRun {
   }
 
   async #run(): Promise<RestoreReport> {
-    const { source, dryRun, as } = this.#order;
+    const { source, dryRun, as } = this.#options;
     // Reading can take hours, so check the target before and after.
     const before = await this.#inspect(this.#env.clients[0]!);
     const { cluster, clusterId, atMs = this.#env.clock.wallMs() } = before.cluster.described;
@@ -146,12 +146,12 @@ export class RestoreRun {
       const nothing = { files: undefined, written: 0, missing: [], namespaces: [], warnings: [] };
       return { cluster, resumed, ...nothing };
     }
-    this.#order.jobs?.start(target, atMs);
+    this.#options.jobs?.start(target, atMs);
     const snapshot = await this.#read(atMs, folder);
-    const damage = damageOf(snapshot, this.#order);
+    const damage = damageOf(snapshot, this.#options);
     const after = await this.#writer.retrying((client) => this.#inspect(client));
     const plans = snapshot.namespaces.map((one) =>
-      planTarget(one.namespace, after.cluster, this.#order),
+      planTarget(one.namespace, after.cluster, this.#options),
     );
     const { checked, ...written } = dryRun
       ? { written: 0, missing: [], checked: [] }
@@ -176,7 +176,7 @@ export class RestoreRun {
 
   #read(nowMs: number, folder: string): Promise<Snapshot> {
     const { clock, signal } = this.#env;
-    const { source, onProgress, onWaiting } = this.#order;
+    const { source, onProgress, onWaiting } = this.#options;
     const wait = async (delayMs: number, workers: readonly number[]): Promise<void> => {
       if (workers.length > 0) onWaiting(workers, folder);
       await pause(clock, delayMs, signal);
@@ -187,13 +187,13 @@ export class RestoreRun {
 
   /** @throws KvError if the targets hold other data, or the cluster would refuse the restore */
   async #inspect(client: KvClient): Promise<Inspection> {
-    const { source, as } = this.#order;
+    const { source, as } = this.#options;
     const described = await client.describe();
     const { namespaces, epoch } = await client.namespaces();
     const cluster = { described, namespaces };
     for (const one of source.namespaces)
       if (!source.namespaces.some((other) => other !== one && other.name === one.name))
-        planTarget(one, cluster, this.#order);
+        planTarget(one, cluster, this.#options);
     const names = new Set(source.namespaces.map(({ name }) => as ?? name));
     const targets = namespaces.filter(({ name }) => names.has(name));
     const check = (version: Version): Promise<unknown> =>
@@ -231,7 +231,7 @@ export class RestoreRun {
     } catch (error) {
       // A dry run only reads, so it does without the admin role.
       const isForbidden = error instanceof KvError && error.code === 'KV_FORBIDDEN';
-      if (!isForbidden || !this.#order.dryRun) throw error;
+      if (!isForbidden || !this.#options.dryRun) throw error;
     }
   }
 
@@ -241,7 +241,7 @@ export class RestoreRun {
       return await call;
     } catch (error) {
       const isOlder = error instanceof KvError && error.code === 'KV_PLAN_REFUSED';
-      if (isOlder && this.#order.source.share.workers === 1) return undefined;
+      if (isOlder && this.#options.source.share.workers === 1) return undefined;
       throw error;
     }
   }
@@ -251,7 +251,7 @@ export class RestoreRun {
     targets: readonly NamespaceView[],
     version: Version,
   ): Omit<RestoreChange, 'epoch'> {
-    const { id: backup, share } = this.#order.source;
+    const { id: backup, share } = this.#options.source;
     const { worker, workers } = share;
     const namespaceIds = targets.map(({ id }) => id);
     return { step, namespaceIds, backup, version: formatVersion(version), workers, worker };
@@ -262,7 +262,7 @@ export class RestoreRun {
     plans: readonly TargetPlan[],
     { cluster, earlier, resumed }: Inspection & { readonly resumed: boolean },
   ): Promise<Written> {
-    const { source, jobs } = this.#order;
+    const { source, jobs } = this.#options;
     const writer = this.#writer;
     const mark = { backup: source.id, namespaces: plans.map(({ name }) => name) };
     const step = resumed ? 'resume' : 'begin';
@@ -281,7 +281,7 @@ export class RestoreRun {
     jobs?.write(plan);
     const onProgress: OnProgress = (now, done, total) => {
       keys.done = now === 'verifying' ? total : done;
-      this.#order.onProgress(now, done, total);
+      this.#options.onProgress(now, done, total);
     };
     const written = await writeShare({ writer, snapshot, onProgress, ...plan });
 
@@ -300,7 +300,7 @@ export class RestoreRun {
   #checkClocks(clusterMs: number): void {
     const clocks = [
       ['this machine', this.#env.clock.wallMs()],
-      ['the backup', this.#order.source.atMs],
+      ['the backup', this.#options.source.atMs],
     ] as const;
     for (const [name, ms] of clocks)
       if (ms - clusterMs > CLOCK_SLACK_MS)
@@ -342,7 +342,7 @@ function rowOf(
 /** Returns warnings about corrupt values. @throws KvError if keys are lost and that is not accepted */
 function damageOf(
   { namespaces, corrupt }: Snapshot,
-  { acceptsLoss }: RestoreOrder,
+  { acceptsLoss }: RestoreOptions,
 ): readonly string[] {
   const warnings = corrupt.map(
     ({ node, values }) =>

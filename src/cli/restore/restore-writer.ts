@@ -24,7 +24,7 @@ const RETRY_MS = { alone: 30_000, workers: 600_000 };
 /** A batch takes longer than an ordinary request, and waits for clients' writes. */
 const LOAD_MS = 20_000;
 
-interface WriteOrder extends Omit<LoadBatch, 'records'> {
+interface WriteTarget extends Omit<LoadBatch, 'records'> {
   readonly keys: AsyncIterable<SnapshotKey>;
   /** The number of leading keys to leave out. */
   readonly skip: number;
@@ -50,7 +50,7 @@ export class RestoreWriter {
   }
 
   /** @throws KvError once no batch is in flight */
-  async write({ keys, skip, onKeys, ...header }: WriteOrder): Promise<void> {
+  async write({ keys, skip, onKeys, ...header }: WriteTarget): Promise<void> {
     const inFlight: Promise<number | Error>[] = [];
     const finishOldest = async (): Promise<void> => {
       const result = (await inFlight.shift()) ?? 0;

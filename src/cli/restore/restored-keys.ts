@@ -101,9 +101,10 @@ export async function compareKeys(
   let next: IteratorResult<ScanEntry> | undefined;
   for await (const expected of keys) {
     next ??= await entries.next();
-    while (next.done !== true && orderOf(next.value.key, expected) < 0) next = await entries.next();
+    while (next.done !== true && compareToExpected(next.value.key, expected) < 0)
+      next = await entries.next();
     // A key that has expired or was deleted still has its version.
-    const isListed = next.done !== true && orderOf(next.value.key, expected) === 0;
+    const isListed = next.done !== true && compareToExpected(next.value.key, expected) === 0;
     const { version: held } =
       isListed && next.done !== true
         ? next.value
@@ -140,6 +141,6 @@ async function* scanPiece(
   }
 }
 
-function orderOf(key: Uint8Array, expected: SnapshotKey): number {
+function compareToExpected(key: Uint8Array, expected: SnapshotKey): number {
   return tokenOf(key) - expected.token || compareBytes(key, expected.key);
 }

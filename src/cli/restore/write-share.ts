@@ -19,7 +19,7 @@ export interface WritePlan {
   readonly runId: string;
 }
 
-interface ShareOrder extends WritePlan {
+interface ShareTask extends WritePlan {
   readonly writer: RestoreWriter;
   readonly snapshot: Snapshot;
   readonly onProgress: OnProgress;
@@ -34,18 +34,18 @@ export type Checked = Pick<Comparison, 'verified' | 'changed'>;
  * @throws KvError
  */
 export async function writeShare(
-  order: ShareOrder,
+  task: ShareTask,
 ): Promise<{ readonly written: number; readonly checked: readonly Checked[] }> {
-  const { snapshot, targets, version, runId } = order;
+  const { snapshot, targets, version, runId } = task;
   // A namespace that was dropped and created again has none of the earlier results.
   const ids = hex32(crc32c(utf8Encode(targets.map(({ id }) => id).join())));
   const stage = `write-${formatVersion(version)}-${ids}`;
   const writes = await snapshot.eachPiece(stage, async (piece) => ({
     runId,
-    keys: await writePiece(order, piece),
+    keys: await writePiece(task, piece),
   }));
   const checks = await snapshot.eachPiece(`check-${stage}`, async (piece) => {
-    const found = await comparePiece(order, piece, 'verifying');
+    const found = await comparePiece(task, piece, 'verifying');
     const at = found.findIndex(({ missing }) => missing !== undefined);
     const missing = found[at]?.missing;
     if (missing === undefined) return found.map(({ verified, changed }) => ({ verified, changed }));
@@ -67,9 +67,9 @@ export async function writeShare(
   };
 }
 
-async function writePiece(order: ShareOrder, piece: Piece): Promise<number> {
-  const { writer, snapshot, clusterId, targets, version, isResumed, onProgress } = order;
-  const found = isResumed ? await comparePiece(order, piece, 'resuming') : [];
+async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
+  const { writer, snapshot, clusterId, targets, version, isResumed, onProgress } = task;
+  const found = isResumed ? await comparePiece(task, piece, 'resuming') : [];
   const total = ownKeys(snapshot);
   let [done, written] = [piece.keysBefore, 0];
   const onKeys = (count: number): void => {
@@ -87,7 +87,7 @@ async function writePiece(order: ShareOrder, piece: Piece): Promise<number> {
 }
 
 function comparePiece(
-  { writer, snapshot, clusterId, targets, version, onProgress }: ShareOrder,
+  { writer, snapshot, clusterId, targets, version, onProgress }: ShareTask,
   piece: Piece,
   step: 'resuming' | 'verifying',
 ): Promise<readonly Comparison[]> {

@@ -2,7 +2,7 @@ import type { KvClient } from '../../client/client.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
 import type { RingView } from '../../core/views/ring-views.js';
-import type { RingAnswers } from './ring-picture.js';
+import type { RingResponses } from './ring-picture.js';
 
 /** Maximum number of attempts to get responses from a single epoch. */
 const TRIES = 4;
@@ -11,29 +11,29 @@ const TRIES = 4;
  * Fetches ring data for a single epoch from any node.
  * @throws KvError; KV_EPOCH_CHANGED if the ring keeps changing
  */
-export async function askRing(client: Pick<KvClient, 'askAny'>): Promise<RingAnswers> {
-  return await sameEpoch(client, answersOf, epochsOf);
+export async function fetchRing(client: Pick<KvClient, 'askAny'>): Promise<RingResponses> {
+  return await sameEpoch(client, responsesOf, epochsOf);
 }
 
-/** Like `askRing`, but also fetches the node's ring view. @throws KvError as `askRing` */
-export async function askRingView(
+/** Like `fetchRing`, but also fetches the node's ring view. @throws KvError as `fetchRing` */
+export async function fetchRingView(
   client: Pick<KvClient, 'askAny'>,
   options: { readonly all: boolean },
-): Promise<RingAnswers & { readonly ring: RingView }> {
+): Promise<RingResponses & { readonly ring: RingView }> {
   return await sameEpoch(
     client,
     async (node, timeoutMs) => {
-      const [answers, ring] = await Promise.all([
-        answersOf(node, timeoutMs),
+      const [responses, ring] = await Promise.all([
+        responsesOf(node, timeoutMs),
         node.ring(options, timeoutMs),
       ]);
-      return { ...answers, ring };
+      return { ...responses, ring };
     },
-    (answers) => [...epochsOf(answers), answers.ring.epoch],
+    (responses) => [...epochsOf(responses), responses.ring.epoch],
   );
 }
 
-async function answersOf(node: AdminCalls, timeoutMs: number): Promise<RingAnswers> {
+async function responsesOf(node: AdminCalls, timeoutMs: number): Promise<RingResponses> {
   const [described, namespaces, status] = await Promise.all([
     node.describe(timeoutMs),
     node.namespaces(timeoutMs),
@@ -42,19 +42,19 @@ async function answersOf(node: AdminCalls, timeoutMs: number): Promise<RingAnswe
   return { described, namespaces, status };
 }
 
-function epochsOf({ described, namespaces, status }: RingAnswers): readonly number[] {
+function epochsOf({ described, namespaces, status }: RingResponses): readonly number[] {
   return [described.epoch, namespaces.epoch, status.ring.epoch];
 }
 
 async function sameEpoch<T>(
   client: Pick<KvClient, 'askAny'>,
-  ask: (node: AdminCalls, timeoutMs: number) => Promise<T>,
-  epochs: (answers: T) => readonly number[],
+  fetch: (node: AdminCalls, timeoutMs: number) => Promise<T>,
+  epochs: (responses: T) => readonly number[],
 ): Promise<T> {
   return await client.askAny(async (node, timeoutMs) => {
     for (let tried = 0; tried < TRIES; tried++) {
-      const answers = await ask(node, timeoutMs);
-      if (new Set(epochs(answers)).size === 1) return answers;
+      const responses = await fetch(node, timeoutMs);
+      if (new Set(epochs(responses)).size === 1) return responses;
     }
     throw new KvError('KV_EPOCH_CHANGED', 'the ring kept changing while it was being read');
   });

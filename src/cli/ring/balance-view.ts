@@ -6,9 +6,9 @@ import { imbalanceOf } from '../../core/ring/ownership.js';
 import type { LayoutMember, RingLayout } from '../../core/ring/ring-layout.js';
 import type { ShownState } from '../../core/views/node-views.js';
 import { compareNames } from '../../stdx/compare-names.js';
-import { becomingOf, type Becoming } from './becoming.js';
+import { transitionOf, type PendingTransition } from './becoming.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
-import type { RingPicture } from './ring-picture.js';
+import type { RingSnapshot } from './ring-picture.js';
 
 /** A node's share of all keys (0..1), and its ratio to the mean of its group. */
 interface Owned {
@@ -23,7 +23,7 @@ export interface BalanceNode extends Owned {
   readonly node: string;
   readonly state: ShownState;
   /** The node's pending transition, if any. */
-  readonly becomes: Becoming | undefined;
+  readonly becomes: PendingTransition | undefined;
   readonly dc: string;
   readonly rack: string;
   /** Bytes stored; undefined if not reported. */
@@ -58,12 +58,12 @@ export interface Balance {
  * @throws KvError KV_NAMESPACE_UNKNOWN
  */
 export function balanceView(
-  picture: RingPicture,
+  snapshot: RingSnapshot,
   namespace: string | undefined,
 ): Balance & { readonly frame: RingFrame } {
-  const { frame, pieces } = namespaceRing(picture, namespace);
-  const { now, pending, stateOf, loadOf } = picture;
-  const becomes: BalanceParts['becomes'] = (name) => becomingOf(pending?.changes ?? [], name);
+  const { frame, pieces } = namespaceRing(snapshot, namespace);
+  const { now, pending, stateOf, loadOf } = snapshot;
+  const becomes: BalanceParts['becomes'] = (name) => transitionOf(pending?.changes ?? [], name);
   return {
     frame,
     ...balanceOf({ pieces, now, next: pending?.layout, stateOf, becomes, loadOf }),
@@ -77,7 +77,7 @@ export interface BalanceParts {
   readonly next: RingLayout | undefined;
   readonly stateOf: (nodeId: NodeId) => ShownState;
   /** Looks up a pending transition by node name. */
-  readonly becomes: (name: string) => Becoming | undefined;
+  readonly becomes: (name: string) => PendingTransition | undefined;
   readonly loadOf: (nodeId: NodeId) => number | undefined;
 }
 

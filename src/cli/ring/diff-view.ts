@@ -5,7 +5,7 @@ import { nodeShares } from '../../core/ring/node-shares.js';
 import { copiesMade, ownerMovements } from '../../core/ring/owner-movements.js';
 import { changesOwners, type OwnerPiece } from '../../core/ring/owner-pieces.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
-import type { RingPicture } from './ring-picture.js';
+import type { RingSnapshot } from './ring-picture.js';
 
 /** The ranges that move between the same source and destination nodes. */
 export interface Movement {
@@ -49,20 +49,21 @@ export interface DiffView {
  * Computes the ownership changes of the staged or running plan.
  * @throws KvError KV_NAMESPACE_UNKNOWN
  */
-export function diffView(picture: RingPicture, namespace: string | undefined): DiffView {
-  const ring = namespaceRing(picture, namespace);
+export function diffView(snapshot: RingSnapshot, namespace: string | undefined): DiffView {
+  const ring = namespaceRing(snapshot, namespace);
   const { frame } = ring;
   if (frame.pending === undefined) return { frame, moves: undefined, otherNamespaces: [] };
-  const names = picture.now.namespaces.map(({ name }) => name);
+  const names = snapshot.now.namespaces.map(({ name }) => name);
   return {
     frame,
     moves: movesOf(ring.pieces, {
       nameOf: ring.nameOf,
-      bytes: bytesIn(picture, ring),
-      bytesPerSecond: picture.streamBytesPerSecond,
+      bytes: bytesIn(snapshot, ring),
+      bytesPerSecond: snapshot.streamBytesPerSecond,
     }),
     otherNamespaces: names.filter(
-      (name) => name !== frame.namespace && namespaceRing(picture, name).pieces.some(changesOwners),
+      (name) =>
+        name !== frame.namespace && namespaceRing(snapshot, name).pieces.some(changesOwners),
     ),
   };
 }
@@ -71,14 +72,14 @@ export function diffView(picture: RingPicture, namespace: string | undefined): D
  * Estimates the unreplicated data size from node loads. Available only for the `default` namespace.
  */
 export function bytesIn(
-  picture: RingPicture,
+  snapshot: RingSnapshot,
   { frame, pieces }: { readonly frame: RingFrame; readonly pieces: readonly OwnerPiece[] },
 ): number | undefined {
   if (frame.namespace !== DEFAULT_NAMESPACE.name) return undefined;
   const sharesOf = nodeShares(pieces);
   return bytesOfRing(
-    picture.now.members.map(({ nodeId }) => {
-      return { holds: sharesOf(nodeId).holds, loadBytes: picture.loadOf(nodeId) };
+    snapshot.now.members.map(({ nodeId }) => {
+      return { holds: sharesOf(nodeId).holds, loadBytes: snapshot.loadOf(nodeId) };
     }),
   );
 }
@@ -101,7 +102,7 @@ export function movesOf(
   const moving = pieces.filter(changesOwners);
   const made = copiesMade(movements);
   const copies = pieces.reduce((sum, { share, next }) => sum + share * next.length, 0);
-  const most = mostGained(pieces);
+  const max = maxGained(pieces);
   const about = (share: number): number | undefined => bytes && Math.round(share * bytes);
   return {
     ranges: pieces.length,
@@ -109,7 +110,7 @@ export function movesOf(
     movingShare: moving.reduce((sum, { share }) => sum + share, 0),
     copiedShare: copies === 0 ? 0 : made / copies,
     bytes: about(made),
-    ms: bytes && (most * bytes * 1000) / bytesPerSecond,
+    ms: bytes && (max * bytes * 1000) / bytesPerSecond,
     bytesPerSecond,
     movements: movements.map(({ from, to, ranges, share }): Movement => {
       const names = (ids: readonly NodeId[]): readonly string[] => ids.map(nameOf).sort();
@@ -118,7 +119,7 @@ export function movesOf(
   };
 }
 
-function mostGained(pieces: readonly OwnerPiece[]): number {
+function maxGained(pieces: readonly OwnerPiece[]): number {
   const sharesOf = nodeShares(pieces);
   const nodeIds = new Set(pieces.flatMap(({ next }) => next));
   return Math.max(0, ...[...nodeIds].map((nodeId) => sharesOf(nodeId).gains));

@@ -7,7 +7,7 @@ import {
   type OwnerPiece,
 } from '../../core/ring/owner-pieces.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
-import type { RingPicture } from './ring-picture.js';
+import type { RingSnapshot } from './ring-picture.js';
 
 /** A node's role for a range. */
 export type RangeKind = 'primary' | 'replica' | 'none';
@@ -66,9 +66,9 @@ export interface RangesQuery {
  * Lists the ranges of one node or all, with current and next owners.
  * @throws KvError KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN
  */
-export function rangesView(picture: RingPicture, query: RangesQuery): RangesView {
-  const { frame, pieces, nameOf } = namespaceRing(picture, query.namespace);
-  const nodeId = query.node === undefined ? undefined : presentId(picture, query.node);
+export function rangesView(snapshot: RingSnapshot, query: RangesQuery): RangesView {
+  const { frame, pieces, nameOf } = namespaceRing(snapshot, query.namespace);
+  const nodeId = query.node === undefined ? undefined : presentId(snapshot, query.node);
   const isWanted = (piece: OwnerPiece): boolean =>
     (nodeId === undefined || piece.now.includes(nodeId) || piece.next.includes(nodeId)) &&
     (!query.moving || changesOwners(piece));
@@ -104,7 +104,7 @@ export function rangesView(picture: RingPicture, query: RangesQuery): RangesView
 }
 
 /** Resolves a member's name or id to its id. @throws KvError KV_USAGE */
-export function presentId({ now }: Pick<RingPicture, 'now'>, name: string): NodeId {
+export function presentId({ now }: Pick<RingSnapshot, 'now'>, name: string): NodeId {
   const present = now.members.filter(({ state }) => state !== 'removed');
   const found = present.find((one) => one.name === name || one.nodeId === name);
   if (found !== undefined) return found.nodeId;

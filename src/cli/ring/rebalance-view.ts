@@ -2,7 +2,7 @@ import { imbalanceWithinRacks, ownershipOf } from '../../core/ring/ownership.js'
 import { rebalanceMoves } from '../../core/ring/rebalance.js';
 import { ringOf } from '../../core/ring/ring-layout.js';
 import { nameIn } from './ring-frame.js';
-import type { RingPicture } from './ring-picture.js';
+import type { RingSnapshot } from './ring-picture.js';
 
 /** The moves that balance a ring. */
 export interface Rebalance {
@@ -16,7 +16,7 @@ export interface Rebalance {
  * Chooses vnodes to move so that no node holds more than `target` times its rack's mean. Assumes
  * the default replication.
  */
-export function rebalanceOf({ now }: Pick<RingPicture, 'now'>, target: number): Rebalance {
+export function rebalanceOf({ now }: Pick<RingSnapshot, 'now'>, target: number): Rebalance {
   const ring = ringOf(now);
   const nameOf = nameIn(now);
   const dcs = [...new Set(ring.members.map(({ dc }) => dc))];

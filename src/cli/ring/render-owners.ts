@@ -8,7 +8,7 @@ import { formatSize } from '../../stdx/size.js';
 import { modeText } from '../namespace/render-namespaces.js';
 import { stateRole, stateText } from '../node/render-node-state.js';
 import { adviceLines, document, flow } from '../output/lines.js';
-import { tableWidth, type Look } from '../output/look.js';
+import { tableWidth, type RenderOptions } from '../output/look.js';
 import { cleanText, keyCommand, showKey } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import { clipText } from '../output/text-width.js';
@@ -19,20 +19,20 @@ const RING_SIZE = 0x1_0000_0000;
 export function renderOwners(
   view: OwnersView,
   options: { readonly offline: boolean },
-  look: Look,
+  renderOptions: RenderOptions,
 ): string {
   const inNamespace = view.namespace === 'default' ? [] : [`-n ${shellQuote(view.namespace)}`];
   const get = keyCommand('kv get', view.key, { flags: [...inNamespace, '--trace'] });
   return document([
-    ...headLines(view, look),
+    ...headLines(view, renderOptions),
     '',
-    ...renderTable(ownerColumns(view, options.offline), view.replicas, look),
-    ...adviceLines([get, 'kv ring show'], look),
+    ...renderTable(ownerColumns(view, options.offline), view.replicas, renderOptions),
+    ...adviceLines([get, 'kv ring show'], renderOptions),
   ]);
 }
 
-function headLines(view: OwnersView, look: Look): readonly string[] {
-  const { width, paint } = look;
+function headLines(view: OwnersView, options: RenderOptions): readonly string[] {
+  const { width, paint } = options;
   const { namespace, key, token, range, quorum, alive, replicas, home } = view;
   const encoding = utf8DecodeStrict(key) === undefined ? 'binary' : 'utf8';
   const reached = alive >= quorum;
@@ -40,7 +40,7 @@ function headLines(view: OwnersView, look: Look): readonly string[] {
   return [
     ...flow(
       [
-        `key    ${clipText(showKey(key, look), tableWidth(look) - 24)} (${key.length} B ${encoding})`,
+        `key    ${clipText(showKey(key, options), tableWidth(options) - 24)} (${key.length} B ${encoding})`,
         ...(namespace === 'default' ? [] : [`namespace ${cleanText(namespace)}`]),
         view.mode === undefined ? '' : `mode ${modeText(view)}`,
         `token 0x${hex32(token)} (at ${((100 * token) / RING_SIZE).toFixed(1)}% of the ring)`,

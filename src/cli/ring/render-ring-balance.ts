@@ -2,7 +2,7 @@ import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
 import { adviceLines, document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { Balance, BalanceGroup, BalanceNode, Evenness } from './balance-view.js';
@@ -12,7 +12,10 @@ import type { RingFrame } from './ring-frame.js';
 /**
  * Renders how evenly keys are distributed across nodes and racks, now and after any pending change.
  */
-export function renderBalance(view: Balance & { readonly frame: RingFrame }, look: Look): string {
+export function renderBalance(
+  view: Balance & { readonly frame: RingFrame },
+  options: RenderOptions,
+): string {
   const { frame } = view;
   const of = namespaceArgument(frame);
   const next =
@@ -20,16 +23,19 @@ export function renderBalance(view: Balance & { readonly frame: RingFrame }, loo
       ? [`kv ring ranges${of}`, `kv ring simulate --add 1${of}`]
       : ['kv cluster plan', `kv ring diff${of}`, `kv ring ranges --moving${of}`];
   return document([
-    ...frameLines(frame, look),
+    ...frameLines(frame, options),
     '',
-    ...balanceTables(view, look),
+    ...balanceTables(view, options),
     '',
-    ...adviceLines(next, look),
+    ...adviceLines(next, options),
   ]);
 }
 
 /** A row for each node, then one for each data centre and rack. */
-export function balanceTables({ nodes, groups }: Balance, look: Look): readonly string[] {
+export function balanceTables(
+  { nodes, groups }: Balance,
+  options: RenderOptions,
+): readonly string[] {
   const racks = new Set(nodes.map(({ dc, rack }) => JSON.stringify([dc, rack]))).size > 1;
   const dcs = new Set(nodes.map(({ dc }) => dc)).size > 1;
   return [
@@ -40,10 +46,10 @@ export function balanceTables({ nodes, groups }: Balance, look: Look): readonly 
         first: 'changing nodes and the largest shares',
       },
       nodes,
-      look,
+      options,
     ),
     '',
-    ...renderTable(groupColumns(dcs, hasNext(groups)), groups, look),
+    ...renderTable(groupColumns(dcs, hasNext(groups)), groups, options),
   ];
 }
 

@@ -4,7 +4,7 @@ import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { adviceLines, document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
@@ -17,24 +17,27 @@ import {
 } from './render-ring-frame.js';
 
 /** Renders the ownership changes of a staged or running plan, grouped by source and destination. */
-export function renderDiff({ frame, moves, otherNamespaces }: DiffView, look: Look): string {
+export function renderDiff(
+  { frame, moves, otherNamespaces }: DiffView,
+  options: RenderOptions,
+): string {
   const { pending } = frame;
-  if (pending === undefined || moves === undefined) return document(nothingPlanned(frame, look));
+  if (pending === undefined || moves === undefined) return document(nothingPlanned(frame, options));
   const copies = copiesChange(frame.copies, pending.copies);
   const of = namespaceArgument(frame);
   return document([
-    ...frameLines(frame, look),
+    ...frameLines(frame, options),
     ...flow(
       [
         `becomes ring ${pending.hash}`,
         countOf(pending.vnodes, 'vnode'),
-        copies === undefined ? '' : look.paint('warn', copies),
+        copies === undefined ? '' : options.paint('warn', copies),
       ],
-      look.width,
+      options.width,
       '  ',
     ),
-    ...movesLines(moves, look),
-    ...movementLines(moves, look),
+    ...movesLines(moves, options),
+    ...movementLines(moves, options),
     ...otherNamespaces.map((name) => `also changes namespace ${cleanText(name)}`),
     ...adviceLines(
       [
@@ -42,25 +45,25 @@ export function renderDiff({ frame, moves, otherNamespaces }: DiffView, look: Lo
         ...otherNamespaces.slice(0, 1).map((name) => `kv ring diff -n ${shellQuote(name)}`),
         'kv cluster plan',
       ],
-      look,
+      options,
     ),
   ]);
 }
 
 /** Summarises data movement: `384 of 512 ranges change owners: 75.0% of the keys, ...`. */
-export function movesLines(moves: Moves, { width }: Look): readonly string[] {
+export function movesLines(moves: Moves, { width }: RenderOptions): readonly string[] {
   const { ranges, movingRanges, movingShare, copiedShare, bytes, ms, bytesPerSecond } = moves;
   if (movingRanges === 0) return [`all ${countOf(ranges, 'range')} keep their owners`];
   const made =
     copiedShare === 0
       ? 'no data is streamed'
       : `${formatShare(copiedShare)} of all replicas are streamed`;
-  const isTold = bytes !== undefined && ms !== undefined && bytes > 0;
+  const isKnown = bytes !== undefined && ms !== undefined && bytes > 0;
   return flow(
     [
       `${movingRanges} of ${countOf(ranges, 'range')} ${movingRanges === 1 ? 'changes' : 'change'} owners:`,
       `${formatShare(movingShare)} of the keys,`,
-      ...(isTold
+      ...(isKnown
         ? [`${made},`, `about ${formatSize(bytes)}:`, timeText(ms, bytesPerSecond)]
         : [made]),
     ],
@@ -74,27 +77,27 @@ function timeText(ms: number, bytesPerSecond: number): string {
 }
 
 /** A line for each group of nodes that lose and gain the same ranges. */
-function movementLines({ movements }: Moves, look: Look): readonly string[] {
+function movementLines({ movements }: Moves, options: RenderOptions): readonly string[] {
   if (movements.length === 0) return [];
   return [
     '',
     ...renderLongTable(
       { columns: movementColumns(movements), rank: ({ share }) => share, first: 'the largest' },
       movements,
-      look,
+      options,
     ),
     '',
   ];
 }
 
 function movementColumns(movements: readonly Movement[]): readonly Column<Movement>[] {
-  const isTold = movements.some(({ bytes }) => bytes !== undefined);
+  const isKnown = movements.some(({ bytes }) => bytes !== undefined);
   return [
     { title: 'FROM', cell: ({ from }) => ownersText(from) },
     { title: 'TO', cell: ({ to }) => ownersText(to) },
     { title: 'RANGES', align: 'right', cell: ({ ranges }) => String(ranges) },
     { title: 'SHARE', align: 'right', cell: ({ share }) => formatShare(share) },
-    ...(isTold
+    ...(isKnown
       ? [
           {
             title: 'BYTES',

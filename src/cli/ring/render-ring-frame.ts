@@ -1,7 +1,7 @@
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { countOf } from '../../stdx/wording.js';
 import { adviceLines, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { changesText, waitingText } from '../rebalance/plan-words.js';
 import type { Copies, PendingFrame, RingFrame } from './ring-frame.js';
@@ -10,7 +10,7 @@ import type { Copies, PendingFrame, RingFrame } from './ring-frame.js';
  * Renders the ring header and any pending change: `ring 9f3c21aa  epoch 42  5 nodes, 640 vnodes  3
  * replicas  view of n1`.
  */
-export function frameLines(frame: RingFrame, look: Look): readonly string[] {
+export function frameLines(frame: RingFrame, options: RenderOptions): readonly string[] {
   const { hash, epoch, nodes, vnodes, copies, pending } = frame;
   return [
     ...flow(
@@ -22,17 +22,17 @@ export function frameLines(frame: RingFrame, look: Look): readonly string[] {
         copiesText(copies),
         `view of ${cleanText(frame.viewedFrom)}`,
       ],
-      look.width,
+      options.width,
       '  ',
     ),
-    ...(pending === undefined ? [] : pendingLines(pending, look)),
+    ...(pending === undefined ? [] : pendingLines(pending, options)),
   ];
 }
 
 /** Renders the pending change: `plan p-43: n4 joins; write-both (paused)`. */
 export function pendingLines(
   { job, step, paused, changes }: PendingFrame,
-  { width, paint }: Look,
+  { width, paint }: RenderOptions,
 ): readonly string[] {
   if (job === undefined) return [paint('warn', waitingText(changes))];
   const parts = [`plan ${job}:`, `${changesText(changes)};`, step ?? '', paused ? '(paused)' : ''];
@@ -60,11 +60,11 @@ export function namespaceArgument({ namespace }: Pick<RingFrame, 'namespace'>): 
 }
 
 /** Renders a ring with no pending change. */
-export function nothingPlanned(frame: RingFrame, look: Look): readonly string[] {
+export function nothingPlanned(frame: RingFrame, options: RenderOptions): readonly string[] {
   return [
-    ...frameLines(frame, look),
+    ...frameLines(frame, options),
     'no staged changes, no running plan: the ring is unchanged',
-    ...adviceLines(['kv ring simulate --add 1', 'kv cluster plan'], look),
+    ...adviceLines(['kv ring simulate --add 1', 'kv cluster plan'], options),
   ];
 }
 

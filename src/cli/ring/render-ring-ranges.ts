@@ -2,7 +2,7 @@ import { hex32 } from '../../stdx/bytes.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { countOf } from '../../stdx/wording.js';
 import { document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { HeldRanges, RangeKind, RangeRow, RangesView } from './ranges-view.js';
@@ -15,33 +15,36 @@ import { frameLines, namespaceArgument, nothingPlanned } from './render-ring-fra
 export function renderRanges(
   view: RangesView,
   { moving }: { readonly moving: boolean },
-  look: Look,
+  options: RenderOptions,
 ): string {
   const { frame, ranges } = view;
-  if (moving && frame.pending === undefined) return document(nothingPlanned(frame, look));
+  if (moving && frame.pending === undefined) return document(nothingPlanned(frame, options));
   return document([
-    ...frameLines(frame, look),
-    ...summaryLines(view, look),
+    ...frameLines(frame, options),
+    ...summaryLines(view, options),
     ...(ranges.length === 0
       ? [emptyLine(view, moving)]
-      : ['', ...renderTable(rangeColumns(view), ranges, look)]),
+      : ['', ...renderTable(rangeColumns(view), ranges, options)]),
   ]);
 }
 
-function summaryLines(view: RangesView, look: Look): readonly string[] {
+function summaryLines(view: RangesView, options: RenderOptions): readonly string[] {
   const { frame, node, held, heldNext } = view;
   const lines: string[] = [];
   if (node !== undefined && held !== undefined) {
     const name = cleanText(node);
-    if (held.share > 0) lines.push(...flow(heldParts(`${name} holds`, held), look.width, ' '));
+    if (held.share > 0) lines.push(...flow(heldParts(`${name} holds`, held), options.width, ' '));
     if (heldNext !== undefined && heldNext.share > 0)
-      lines.push(...flow(heldParts(`${name} will hold`, heldNext), look.width, ' '));
+      lines.push(...flow(heldParts(`${name} will hold`, heldNext), options.width, ' '));
   }
-  if (frame.pending !== undefined) lines.push(...movingLines(view, look));
+  if (frame.pending !== undefined) lines.push(...movingLines(view, options));
   return lines;
 }
 
-function movingLines({ frame, total, moving }: RangesView, { width }: Look): readonly string[] {
+function movingLines(
+  { frame, total, moving }: RangesView,
+  { width }: RenderOptions,
+): readonly string[] {
   const change = moving === 1 ? 'changes' : 'change';
   // New tokens split existing ranges, so the count is of the resulting pieces.
   const cut = total > frame.vnodes ? ', split at the tokens of both rings' : '';

@@ -1,6 +1,6 @@
 import { countOf } from '../../stdx/wording.js';
 import { document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { balanceTables } from './render-ring-balance.js';
 import { movesLines } from './render-ring-diff.js';
@@ -8,17 +8,17 @@ import { copiesChange, frameLines } from './render-ring-frame.js';
 import type { SimulateView } from './simulate-view.js';
 
 /** Renders a simulated ring change: members, data movement and resulting balance. */
-export function renderSimulation(view: SimulateView, look: Look): string {
+export function renderSimulation(view: SimulateView, options: RenderOptions): string {
   const { frame, moves } = view;
   return document([
-    ...frameLines(frame, look),
+    ...frameLines(frame, options),
     ...(frame.pending === undefined
       ? []
       : ['the simulation starts from the ring after that change']),
-    ...trialLines(view, look),
-    ...movesLines(moves, look),
+    ...trialLines(view, options),
+    ...movesLines(moves, options),
     '',
-    ...balanceTables(view, look),
+    ...balanceTables(view, options),
     '',
     'nothing was changed',
   ]);
@@ -26,7 +26,7 @@ export function renderSimulation(view: SimulateView, look: Look): string {
 
 function trialLines(
   { add, remove, frame, copiesNext }: SimulateView,
-  { width, paint }: Look,
+  { width, paint }: RenderOptions,
 ): readonly string[] {
   const racks = new Set(add.map(({ rack }) => rack)).size > 1;
   const names = add.map(({ node, rack }) => (racks ? `${node} (${cleanText(rack)})` : node));

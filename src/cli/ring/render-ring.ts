@@ -7,7 +7,7 @@ import type {
 import { formatShare } from '../../stdx/figures.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
 import { adviceLines, document, flow } from '../output/lines.js';
-import { tableWidth, type Look } from '../output/look.js';
+import { tableWidth, type RenderOptions } from '../output/look.js';
 import { summarised } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
@@ -24,7 +24,7 @@ const STRIP = 40;
 /** Width of the strip's borders and the two share columns. */
 const FIXED = 3 + 9 + 8;
 /** Minimum name width. */
-const LEAST_NAME = 8;
+const MIN_NAME_WIDTH = 8;
 /** Width of the AFTER column. */
 const AFTER = 7;
 const RING_SIZE = 0x1_0000_0000;
@@ -33,29 +33,36 @@ const RING_SIZE = 0x1_0000_0000;
  * Renders token ownership, balance, replica placement across racks and hosts, and any pending
  * change.
  */
-export function renderRing(view: RingView, look: Look, planned?: PlannedRingView): string {
+export function renderRing(
+  view: RingView,
+  options: RenderOptions,
+  planned?: PlannedRingView,
+): string {
   const ranges =
-    planned === undefined ? rangeLines(view.ranges, look) : plannedRanges(planned, look);
+    planned === undefined ? rangeLines(view.ranges, options) : plannedRanges(planned, options);
   return document([
-    ...headLines(view, look),
-    ...(planned === undefined ? [] : pendingLines(planned, look)),
-    ...stripLines(view, planned, look),
-    ...balanceLines(view, look),
-    ...spreadLines(view, look),
-    ...(view.ranges.length === 0 ? moreLines(planned, look) : ['', ...ranges]),
+    ...headLines(view, options),
+    ...(planned === undefined ? [] : pendingLines(planned, options)),
+    ...stripLines(view, planned, options),
+    ...balanceLines(view, options),
+    ...diversityLines(view, options),
+    ...(view.ranges.length === 0 ? moreLines(planned, options) : ['', ...ranges]),
   ]);
 }
 
-function moreLines(planned: PlannedRingView | undefined, look: Look): readonly string[] {
+function moreLines(
+  planned: PlannedRingView | undefined,
+  options: RenderOptions,
+): readonly string[] {
   return adviceLines(
     planned === undefined
       ? ['kv ring show --all', 'kv ring balance']
       : ['kv cluster plan', 'kv ring diff', 'kv ring ranges --moving'],
-    look,
+    options,
   );
 }
 
-function headLines(view: RingView, { width, paint }: Look): readonly string[] {
+function headLines(view: RingView, { width, paint }: RenderOptions): readonly string[] {
   const counts = new Set(view.nodes.map(({ vnodes }) => vnodes));
   const total = view.nodes.reduce((sum, { vnodes }) => sum + vnodes, 0);
   const [each] = counts;
@@ -84,22 +91,22 @@ function headLines(view: RingView, { width, paint }: Look): readonly string[] {
 function stripLines(
   view: RingView,
   planned: PlannedRingView | undefined,
-  look: Look,
+  options: RenderOptions,
 ): readonly string[] {
   const racks = new Set(view.nodes.map(({ rack }) => rack)).size > 1;
   const label = ({ name, rack }: RingNodeView): string =>
     cleanText(racks ? `${name} ${rack}` : name);
-  const left = tableWidth(look) - (planned === undefined ? FIXED : FIXED + AFTER) - 2;
-  const cells = left < STRIP + LEAST_NAME ? STRIP / 2 : STRIP;
+  const left = tableWidth(options) - (planned === undefined ? FIXED : FIXED + AFTER) - 2;
+  const cells = left < STRIP + MIN_NAME_WIDTH ? STRIP / 2 : STRIP;
   const room = Math.max(4, left - cells);
   const nextOf = new Map(planned?.nodes.map((one) => [one.node, one]));
-  const { rows: nodes, note } = summarised(view.nodes, look, {
+  const { rows: nodes, note } = summarised(view.nodes, options, {
     rank: ({ name, holds }) => Number(nextOf.get(name)?.becomes !== undefined) + holds,
     first: 'changing nodes and the largest shares',
   });
   const labels = nodes.map((node) => clipText(label(node), room));
   const width = Math.max(...labels.map(textWidth), 4);
-  const greatest = nodes.reduce((most, { strip }) => Math.max(most, ...strip), 0);
+  const greatest = nodes.reduce((max, { strip }) => Math.max(max, ...strip), 0);
   const scale =
     cells === STRIP
       ? `0%${'25%'.padStart(11)}${'50%'.padStart(10)}${'75%'.padStart(10)}${'100%'.padStart(9)}`
@@ -110,26 +117,26 @@ function stripLines(
     const state = next?.becomes ?? node.state;
     const role = stateRole(state);
     const name = labels[i]! + ' '.repeat(width - textWidth(labels[i]!));
-    const lead = `${stateMark(state)} ${name}`;
+    const prefix = `${stateMark(state)} ${name}`;
     const after = next === undefined ? '' : formatShare(next.holds);
     const shares = `${formatShare(node.primary).padStart(9)}${formatShare(node.holds).padStart(8)}`;
-    const painted = role === undefined || state === 'up' ? lead : look.paint(role, lead);
-    const line = `${painted} |${stripText(node, { greatest, cells }, look)}|${shares}`;
+    const painted = role === undefined || state === 'up' ? prefix : options.paint(role, prefix);
+    const line = `${painted} |${stripText(node, { greatest, cells }, options)}|${shares}`;
     return planned === undefined ? line : `${line}${after.padStart(AFTER)}`;
   });
-  return look.header ? [header, ...rows, ...note] : rows;
+  return options.header ? [header, ...rows, ...note] : rows;
 }
 
 function stripText(
   { state, strip, primary }: RingNodeView,
   { greatest, cells }: { readonly greatest: number; readonly cells: number },
-  look: Look,
+  options: RenderOptions,
 ): string {
   if (primary === 0) {
     const word = state.padStart(Math.ceil((cells + state.length) / 2)).padEnd(cells);
-    return look.paint('dim', word);
+    return options.paint('dim', word);
   }
-  const levels = look.unicode ? UNICODE_LEVELS : ASCII_LEVELS;
+  const levels = options.unicode ? UNICODE_LEVELS : ASCII_LEVELS;
   const each = STRIP / cells;
   return Array.from({ length: cells }, (_, cell) => {
     const parts = strip.slice(cell * each, (cell + 1) * each);
@@ -144,7 +151,7 @@ function levelOf(share: number, greatest: number, levels: readonly string[]): st
   return levels[at]!;
 }
 
-function balanceLines({ balance }: RingView, { width }: Look): readonly string[] {
+function balanceLines({ balance }: RingView, { width }: RenderOptions): readonly string[] {
   if (balance.length === 0) return [];
   const dcs = new Set(balance.map(({ dc }) => dc)).size > 1;
   const nameOf = ({ dc, rack }: BalanceView): string => {
@@ -158,14 +165,14 @@ function balanceLines({ balance }: RingView, { width }: Look): readonly string[]
 /**
  * Counts the ranges with replicas on distinct racks and hosts. Omits racks if there is only one.
  */
-function spreadLines(
+function diversityLines(
   { nodes, replicaSets, replicationFactor }: RingView,
-  look: Look,
+  options: RenderOptions,
 ): readonly string[] {
   const { distinct, spanningRacks, spanningHosts, total } = replicaSets;
   const part = (count: number, what: string): string => {
     const text = `${count} on ${what}`;
-    return count < total && replicationFactor > 1 ? look.paint('warn', text) : text;
+    return count < total && replicationFactor > 1 ? options.paint('warn', text) : text;
   };
   return flow(
     [
@@ -173,13 +180,13 @@ function spreadLines(
       new Set(nodes.map(({ rack }) => rack)).size > 1 ? part(spanningRacks, 'distinct racks') : '',
       part(spanningHosts, 'distinct hosts'),
     ],
-    look.width,
+    options.width,
     '  ',
   );
 }
 
-function rangeLines(ranges: readonly RangeView[], look: Look): readonly string[] {
-  return renderTable(RANGE_COLUMNS, ranges, look);
+function rangeLines(ranges: readonly RangeView[], options: RenderOptions): readonly string[] {
+  return renderTable(RANGE_COLUMNS, ranges, options);
 }
 
 const RANGE_COLUMNS: readonly Column<RangeView>[] = [
@@ -187,8 +194,8 @@ const RANGE_COLUMNS: readonly Column<RangeView>[] = [
   { title: 'REPLICAS', cell: ({ replicas }) => replicas.join(' ') },
 ];
 
-function plannedRanges({ ranges }: PlannedRingView, look: Look): readonly string[] {
-  return renderTable(PLANNED_COLUMNS, ranges, look);
+function plannedRanges({ ranges }: PlannedRingView, options: RenderOptions): readonly string[] {
+  return renderTable(PLANNED_COLUMNS, ranges, options);
 }
 
 const PLANNED_COLUMNS: readonly Column<RangeRow>[] = [

@@ -10,7 +10,7 @@ import {
   ringOf,
   type RingLayout,
 } from '../../core/ring/ring-layout.js';
-import type { RingPicture } from './ring-picture.js';
+import type { RingSnapshot } from './ring-picture.js';
 
 /** Replica count per data centre. */
 export type Copies = Readonly<Record<string, number>>;
@@ -48,11 +48,11 @@ export interface NamespaceRing {
 }
 
 /** @throws KvError KV_NAMESPACE_UNKNOWN */
-export function namespaceRing(picture: RingPicture, name = 'default'): NamespaceRing {
-  const { now, pending } = picture;
+export function namespaceRing(snapshot: RingSnapshot, name = 'default'): NamespaceRing {
+  const { now, pending } = snapshot;
   const namespace = namespaceNamed(now.namespaces, name);
   return {
-    frame: { ...frameOf(picture, namespace), pending: pendingFrame(picture, namespace) },
+    frame: { ...frameOf(snapshot, namespace), pending: pendingFrame(snapshot, namespace) },
     pieces: ownerPieces(
       placedRing(now, namespace),
       pending && placedRing(pending.layout, namespaceIn(pending.layout, namespace)),
@@ -76,7 +76,7 @@ export function namespaceIn(
 }
 
 function frameOf(
-  { viewedFrom, epoch, now }: RingPicture,
+  { viewedFrom, epoch, now }: RingSnapshot,
   namespace: LayoutNamespace,
 ): Omit<RingFrame, 'pending'> {
   const ring = ringOf(now);
@@ -92,7 +92,7 @@ function frameOf(
 }
 
 function pendingFrame(
-  { pending }: RingPicture,
+  { pending }: RingSnapshot,
   namespace: LayoutNamespace,
 ): PendingFrame | undefined {
   if (pending === undefined) return undefined;

@@ -10,7 +10,7 @@ import type { StatusView } from '../../core/views/status-views.js';
 import type { Warning } from '../output/envelope.js';
 
 /** One node's responses at a single epoch. */
-export interface RingAnswers {
+export interface RingResponses {
   readonly described: DescribeView;
   readonly namespaces: NamespacesView;
   readonly status: StatusView;
@@ -25,7 +25,7 @@ interface PendingRing {
 }
 
 /** A snapshot of current and pending ownership, sufficient to answer any ring query locally. */
-export interface RingPicture {
+export interface RingSnapshot {
   readonly cluster: string;
   readonly viewedFrom: string;
   readonly atMs: number;
@@ -42,7 +42,7 @@ export interface RingPicture {
 }
 
 /** Builds a snapshot from the responses of one epoch. */
-export function ringPicture({ described, namespaces, status }: RingAnswers): RingPicture {
+export function ringSnapshot({ described, namespaces, status }: RingResponses): RingSnapshot {
   const now: RingLayout = {
     members: described.nodes.map(memberOf),
     namespaces: namespaces.namespaces.map(({ id, name, replication }) => {
@@ -53,7 +53,7 @@ export function ringPicture({ described, namespaces, status }: RingAnswers): Rin
   const { plan, staged } = status;
   const changes = plan?.changes ?? staged;
   const planned = changes.map((change) => plannedChange(change, described, now));
-  const isTold = planned.every((change) => change.kind !== 'join' || change.tokens.length > 0);
+  const isKnown = planned.every((change) => change.kind !== 'join' || change.tokens.length > 0);
   const layout = stateAfter(now, planned);
   const nodes = new Map(status.nodes.map((node) => [node.nodeId, node]));
   return {
@@ -63,10 +63,10 @@ export function ringPicture({ described, namespaces, status }: RingAnswers): Rin
     epoch: described.epoch,
     now,
     streamBytesPerSecond: status.streamBytesPerSecond,
-    pending: changes.length > 0 && isTold ? { plan, changes, layout } : undefined,
+    pending: changes.length > 0 && isKnown ? { plan, changes, layout } : undefined,
     stateOf: (nodeId) => nodes.get(nodeId)?.state ?? 'removed',
     loadOf: (nodeId) => nodes.get(nodeId)?.report?.loadBytes,
-    warnings: isTold ? [] : [untold(status.viewedFrom)],
+    warnings: isKnown ? [] : [mixedReleasesWarning(status.viewedFrom)],
   };
 }
 
@@ -119,7 +119,7 @@ function plannedChange(
   }
 }
 
-function untold(node: string): Warning {
+function mixedReleasesWarning(node: string): Warning {
   return {
     code: 'KV_MIXED_RELEASES',
     message: `${node} runs a release that does not report the tokens of joining nodes: pending changes are not shown`,

@@ -1,15 +1,15 @@
 import { nodeShares } from '../../core/ring/node-shares.js';
 import type { RingView } from '../../core/views/ring-views.js';
-import { becomingOf, type Becoming } from './becoming.js';
+import { transitionOf, type PendingTransition } from './becoming.js';
 import { rangesView, type RangeRow } from './ranges-view.js';
 import { namespaceRing, type PendingFrame } from './ring-frame.js';
-import type { RingPicture } from './ring-picture.js';
+import type { RingSnapshot } from './ring-picture.js';
 
 /** A node's ownership after the pending change. */
 interface PlannedNode {
   readonly node: string;
   /** Undefined if the node neither joins nor leaves. */
-  readonly becomes: Becoming | undefined;
+  readonly becomes: PendingTransition | undefined;
   /** Fraction of all keys, 0..1. */
   readonly primary: number;
   readonly holds: number;
@@ -24,14 +24,14 @@ export interface PlannedRingView extends PendingFrame {
 
 /** Computes the pending change for a node's ring view, if there is one. */
 export function plannedRing(
-  picture: RingPicture,
+  snapshot: RingSnapshot,
   { nodes, ranges }: Pick<RingView, 'nodes' | 'ranges'>,
 ): PlannedRingView | undefined {
-  const { frame, pieces } = namespaceRing(picture);
+  const { frame, pieces } = namespaceRing(snapshot);
   const { pending } = frame;
   if (pending === undefined) return undefined;
   const sharesOf = nodeShares(pieces);
-  const present = picture.now.members.filter(({ state }) => state !== 'removed');
+  const present = snapshot.now.members.filter(({ state }) => state !== 'removed');
   const everything = { node: undefined, namespace: undefined, moving: false };
   return {
     ...pending,
@@ -39,9 +39,9 @@ export function plannedRing(
       const member = present.find((one) => one.name === name);
       if (member === undefined) return [];
       const { primaryNext, holdsNext } = sharesOf(member.nodeId);
-      const becomes = becomingOf(pending.changes, name);
+      const becomes = transitionOf(pending.changes, name);
       return { node: name, becomes, primary: primaryNext, holds: holdsNext };
     }),
-    ranges: ranges.length === 0 ? [] : rangesView(picture, everything).ranges,
+    ranges: ranges.length === 0 ? [] : rangesView(snapshot, everything).ranges,
   };
 }

@@ -10,7 +10,7 @@ import { bytesIn, movesOf, type Moves } from './diff-view.js';
 import { newPlaces, type PlacesWanted } from './new-places.js';
 import { presentId } from './ranges-view.js';
 import { nameIn, namespaceIn, namespaceRing, type Copies, type RingFrame } from './ring-frame.js';
-import type { RingPicture } from './ring-picture.js';
+import type { RingSnapshot } from './ring-picture.js';
 
 /** The change to simulate. */
 export interface Trial {
@@ -43,9 +43,9 @@ export interface SimulateView extends Balance {
  * Simulates a ring change locally and deterministically, without changing the cluster.
  * @throws KvError KV_USAGE, KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED if no node would remain
  */
-export function simulateView(picture: RingPicture, trial: Trial): SimulateView {
-  const ring = namespaceRing(picture, trial.namespace);
-  const base = picture.pending?.layout ?? picture.now;
+export function simulateView(snapshot: RingSnapshot, trial: Trial): SimulateView {
+  const ring = namespaceRing(snapshot, trial.namespace);
+  const base = snapshot.pending?.layout ?? snapshot.now;
   const namespace = namespaceNamed(base.namespaces, ring.frame.namespace);
   const { next, add } = nextLayout(base, trial);
   const pieces = ownerPieces(
@@ -62,17 +62,17 @@ export function simulateView(picture: RingPicture, trial: Trial): SimulateView {
       pieces,
       now: base,
       next,
-      stateOf: (nodeId) => (isNew(nodeId) ? 'joining' : picture.stateOf(nodeId)),
+      stateOf: (nodeId) => (isNew(nodeId) ? 'joining' : snapshot.stateOf(nodeId)),
       becomes: (name) => {
         if (isNew(name)) return 'joining';
         return leaving.includes(name) ? 'leaving' : undefined;
       },
-      loadOf: picture.loadOf,
+      loadOf: snapshot.loadOf,
     }),
     moves: movesOf(pieces, {
       nameOf: nameIn(next),
-      bytes: bytesIn(picture, ring),
-      bytesPerSecond: picture.streamBytesPerSecond,
+      bytes: bytesIn(snapshot, ring),
+      bytesPerSecond: snapshot.streamBytesPerSecond,
     }),
     copiesNext: effectiveReplication(next, namespace),
   };
@@ -86,7 +86,7 @@ function nextLayout(
   const left = base.members.filter(({ nodeId }) => !remove.includes(nodeId));
   if (trial.add.count === 0 && ringMembers({ members: left }).length === 0)
     throw new KvError('KV_PLAN_REFUSED', 'no node would be left to store the data');
-  const vnodes = trial.vnodes ?? usualVnodes(base);
+  const vnodes = trial.vnodes ?? commonestVnodes(base);
   const places = trial.add.count === 0 ? [] : newPlaces(base, remove, trial.add);
   const seed = Prng.named(`simulate ${ringOf(base).hash}`);
   const next = layoutAfter(base, { remove, add: places, vnodes }, () => seed.nextFloat());
@@ -94,10 +94,10 @@ function nextLayout(
 }
 
 /** Returns the most common token count. */
-function usualVnodes(layout: RingLayout): number {
+function commonestVnodes(layout: RingLayout): number {
   const counts = new Map<number, number>();
   for (const { tokens } of ringMembers(layout))
     counts.set(tokens.length, (counts.get(tokens.length) ?? 0) + 1);
-  const [most] = [...counts].sort(([a, x], [b, y]) => y - x || b - a);
-  return most?.[0] ?? 128;
+  const [commonest] = [...counts].sort(([a, x], [b, y]) => y - x || b - a);
+  return commonest?.[0] ?? 128;
 }

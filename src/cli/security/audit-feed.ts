@@ -11,7 +11,7 @@ import {
 import type { StatusView } from '../../core/views/status-views.js';
 import { assert } from '../../stdx/assert.js';
 import { countOf, namesText } from '../../stdx/wording.js';
-import { askEach, type AskedNode } from '../each-node.js';
+import { queryEach, type QueriedNode } from '../each-node.js';
 import type { MissingPart, Warning } from '../output/envelope.js';
 
 /** The most records that one poll reads from a node. */
@@ -29,7 +29,7 @@ export interface AuditPoll {
   readonly status: StatusView;
   /** Oldest first. */
   readonly records: readonly AuditRecord[];
-  readonly answered: readonly string[];
+  readonly responded: readonly string[];
   readonly missing: readonly MissingPart[];
   readonly warnings: readonly Warning[];
 }
@@ -52,11 +52,11 @@ export class AuditFeed {
     this.#selection = selection;
   }
 
-  /** @throws KvError as `askEach`; KV_PLAN_REFUSED if only nodes without an audit log respond */
+  /** @throws KvError as `queryEach`; KV_PLAN_REFUSED if only nodes without an audit log respond */
   async poll(client: KvClient, status: StatusView): Promise<AuditPoll> {
     const { node: name, limit } = this.#selection;
     const older: string[] = [];
-    const found = await askEach({ among: status.nodes, name }, async (node) => {
+    const found = await queryEach({ among: status.nodes, name }, async (node) => {
       try {
         return [{ node: node.name, pages: await this.#read(client, node) }];
       } catch (error) {
@@ -65,26 +65,26 @@ export class AuditFeed {
         return [];
       }
     });
-    const answers = found.answers.flat();
+    const responses = found.responses.flat();
     const isFirst = this.#firstPollMs === undefined;
-    if (isFirst && answers.length === 0) throw noneRead(older, found.missing);
+    if (isFirst && responses.length === 0) throw noneRead(older, found.missing);
     this.#firstPollMs ??= status.atMs;
-    const records = this.#merged(answers);
+    const records = this.#merged(responses);
     const isCut = isFirst && limit === 0 && records.length >= RECORDS_MAX;
     const error = { code: 'KV_PLAN_REFUSED', message: 'its older version of kv has no audit log' };
     return {
       status,
       records: isFirst ? records.slice(-(limit || RECORDS_MAX)) : records,
-      answered: answers.map(({ node }) => node),
+      responded: responses.map(({ node }) => node),
       missing: [...found.missing, ...older.map((node) => ({ node, error }))],
       warnings: [
-        ...answers.flatMap(gapsIn),
+        ...responses.flatMap(gapsIn),
         ...(isCut ? [`only the latest ${RECORDS_MAX} records are shown: add a filter`] : []),
       ].map((message) => ({ code: 'KV_AUDIT_INCOMPLETE', message })),
     };
   }
 
-  async #read(client: KvClient, { endpoint }: AskedNode): Promise<readonly AuditPage[]> {
+  async #read(client: KvClient, { endpoint }: QueriedNode): Promise<readonly AuditPage[]> {
     const { filter, limit } = this.#selection;
     let position = this.#positions.get(endpoint.node);
     const forwards = position !== undefined;
@@ -110,8 +110,8 @@ export class AuditFeed {
   }
 
   /** Sorts by time, and keeps one of the copies that all nodes have of a metadata entry. */
-  #merged(answers: readonly NodePages[]): readonly AuditRecord[] {
-    return answers
+  #merged(responses: readonly NodePages[]): readonly AuditRecord[] {
+    return responses
       .flatMap(({ pages }) => pages.flatMap(({ records }) => records))
       .sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time))
       .filter(({ action, epoch }) => {

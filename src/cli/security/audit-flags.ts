@@ -50,14 +50,14 @@ export function auditFilter(flags: GivenFlags, sinceMs: number): AuditFilter | u
       'audit records have no kind or severity: use --action or --outcome',
     );
   const key = typed === undefined ? undefined : parseKey(typed, flags['key-encoding']);
-  const asksForData = flags.data || action?.split('.')[0] === 'data';
+  const wantsData = flags.data || action?.split('.')[0] === 'data';
   // Refused operations are kept with the changes, and have no key.
-  const data = key !== undefined || (asksForData && outcome !== 'refused');
+  const data = key !== undefined || (wantsData && outcome !== 'refused');
   return {
     data,
     sinceMs: Math.max(0, Math.floor(sinceMs)),
     user,
-    action: action ?? (asksForData && !data ? 'data' : undefined),
+    action: action ?? (wantsData && !data ? 'data' : undefined),
     outcome,
     key,
   };

@@ -50,8 +50,8 @@ export class Contexts {
   named(name: string): Context {
     const context = this.all.get(name);
     if (context !== undefined) return context;
-    const meant = nearest(name, [...this.all.keys()]);
-    const advice = meant === undefined ? '' : ` (did you mean ${meant}?)`;
+    const suggestion = nearest(name, [...this.all.keys()]);
+    const advice = suggestion === undefined ? '' : ` (did you mean ${suggestion}?)`;
     throw new KvError(
       'KV_USAGE',
       `there is no context ${JSON.stringify(shortened(name))} in ${this.file}${advice}`,

@@ -91,13 +91,13 @@ function loginOf(sources: readonly [Login, Login, Login], env: Variables): Login
   const who = sources.find(({ cert, user }) => (cert ?? user) !== undefined) ?? sources[2];
   const above = sources.slice(0, sources.indexOf(who) + 1);
   const saved = env['KV_PASSWORD'] ? undefined : who['password-file'];
-  const usual = who.user === undefined ? undefined : (loginValue(env, 'password-file') ?? saved);
+  const fallback = who.user === undefined ? undefined : (loginValue(env, 'password-file') ?? saved);
   return {
     ca: sources.find(({ ca }) => ca !== undefined)?.ca,
     cert: who.cert,
     'cert-key': above.find((one) => one['cert-key'] !== undefined)?.['cert-key'],
     user: who.user,
-    'password-file': sources[0]['password-file'] ?? usual,
+    'password-file': sources[0]['password-file'] ?? fallback,
   };
 }
 

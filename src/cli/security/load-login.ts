@@ -13,7 +13,7 @@ import {
 import type { Variables } from '../../stdx/variables.js';
 import { hasUser } from '../confirm.js';
 import type { Login } from './login-flags.js';
-import { askPassword, readPasswordFile } from './password.js';
+import { promptPassword, readPasswordFile } from './password.js';
 
 /** Reads a login's files, and prompts for a password if needed. @throws KvError, Interrupted */
 export async function loadLogin(login: Login, env: Variables): Promise<SecurityOptions> {
@@ -23,7 +23,7 @@ export async function loadLogin(login: Login, env: Variables): Promise<SecurityO
   if (file !== undefined) return { tls, user, password: readPasswordFile(file) };
   // An env file from Windows leaves a carriage return.
   let password = env['KV_PASSWORD']?.replace(/\r?\n?$/, '') ?? '';
-  if (password === '' && hasUser()) password = await askPassword(`Password for ${user}: `);
+  if (password === '' && hasUser()) password = await promptPassword(`Password for ${user}: `);
   if (password !== '') return { tls, user, password };
   throw usage(
     `no password for ${user}: pass --password-file FILE, or set KV_PASSWORD_FILE or KV_PASSWORD`,

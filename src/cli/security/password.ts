@@ -8,7 +8,7 @@ import { Interrupted } from '../errors/exit-codes.js';
  * Prompts for a password without showing it. Returns an empty string at end of input (Ctrl-D).
  * @throws Interrupted after Ctrl-C
  */
-export async function askPassword(
+export async function promptPassword(
   prompt: string,
   { input, output }: Terminal = { input: process.stdin, output: process.stderr },
 ): Promise<string> {

@@ -1,4 +1,4 @@
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { Issued } from './authority.js';
@@ -24,8 +24,11 @@ const COLUMNS: readonly Column<CertificateView>[] = [
   { title: 'SHA-256', cell: ({ fingerprint }) => fingerprint, wide: true },
 ];
 
-export function certificateTable(views: readonly CertificateView[], look: Look): readonly string[] {
-  return renderTable(COLUMNS, views, look);
+export function certificateTable(
+  views: readonly CertificateView[],
+  options: RenderOptions,
+): readonly string[] {
+  return renderTable(COLUMNS, views, options);
 }
 
 /** Describes a new certificate and lists its files. */

@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
 import { adviceLines, document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { Contexts } from './contexts.js';
@@ -34,12 +34,12 @@ const COLUMNS: readonly Column<ContextView>[] = [
   { title: 'ENDPOINTS', cell: ({ endpoints }) => endpoints.join(',') },
 ];
 
-export function renderContexts(views: readonly ContextView[], look: Look): string {
-  if (views.length > 0) return document(renderTable(COLUMNS, views, look));
-  return document(['no contexts', ...adviceLines(['kv help context add'], look)]);
+export function renderContexts(views: readonly ContextView[], options: RenderOptions): string {
+  if (views.length > 0) return document(renderTable(COLUMNS, views, options));
+  return document(['no contexts', ...adviceLines(['kv help context add'], options)]);
 }
 
-export function renderContext(view: ContextView, look: Look): string {
+export function renderContext(view: ContextView, options: RenderOptions): string {
   const rows = Object.entries({
     endpoints: view.endpoints.join(','),
     ca: view.ca ?? 'none: connections are not encrypted',
@@ -49,7 +49,7 @@ export function renderContext(view: ContextView, look: Look): string {
     'password-file': view.passwordFile,
   });
   return document([
-    look.paint('bold', view.name) + (view.current ? ' (current)' : ''),
+    options.paint('bold', view.name) + (view.current ? ' (current)' : ''),
     ...rows.flatMap(([key, text]) =>
       text === undefined ? [] : `  ${key.padEnd(15)}${cleanText(text)}`,
     ),

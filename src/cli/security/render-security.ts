@@ -13,7 +13,7 @@ import { shellQuote } from '../../stdx/shell-words.js';
 import { countOf } from '../../stdx/wording.js';
 import { nodeRole } from '../node/render-node-state.js';
 import { adviceLines, document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { fewOf, isTooLong, renderLongTable, SUMMARY_ROWS } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
@@ -26,19 +26,19 @@ const MEANINGS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Renders the stage, each node's certificate, the authorities and the anonymous clients. */
-export function renderSecurity(view: StatusView, look: Look): string {
+export function renderSecurity(view: StatusView, options: RenderOptions): string {
   const { stage, authorities, anonymousClients } = securitySummary(view.nodes);
-  const title = `${cleanText(view.cluster)}  stage ${stageText(stage, look)}`;
+  const title = `${cleanText(view.cluster)}  stage ${stageText(stage, options)}`;
   const sections = [
-    flow([title, MEANINGS.get(stage) ?? ''], look.width, ': '),
+    flow([title, MEANINGS.get(stage) ?? ''], options.width, ': '),
     renderLongTable(
       { columns: NODE_COLUMNS, rank: exposure, first: 'the least secure' },
       view.nodes,
-      look,
+      options,
     ),
-    authorities.length === 0 ? [] : renderTable(AUTHORITY_COLUMNS, authorities, look),
-    anonymousLines(anonymousClients, look),
-    stage === 'required' ? [] : nextSteps(view, look),
+    authorities.length === 0 ? [] : renderTable(AUTHORITY_COLUMNS, authorities, options),
+    anonymousLines(anonymousClients, options),
+    stage === 'required' ? [] : nextSteps(view, options),
   ];
   return sections
     .filter((lines) => lines.length > 0)
@@ -47,7 +47,7 @@ export function renderSecurity(view: StatusView, look: Look): string {
 }
 
 /** The security lines of `kv status`. A cluster without certificates has none. */
-export function securityLines({ nodes }: StatusView, look: Look): readonly string[] {
+export function securityLines({ nodes }: StatusView, options: RenderOptions): readonly string[] {
   const summary = securitySummary(nodes);
   const { stage, authorities, anonymousConnections: count } = summary;
   if (authorities.length === 0) return [];
@@ -58,11 +58,14 @@ export function securityLines({ nodes }: StatusView, look: Look): readonly strin
       `authority ${use.name}: ${countOf(use.nodes.length, 'node')}, ${countOf(use.connections, 'connection')}`,
   );
   const parts = [anonymous, ...(uses.length > 1 ? uses : [])].map(cleanText);
-  return flow([`security: ${stageText(stage, look)}`, ...parts], look.width);
+  return flow([`security: ${stageText(stage, options)}`, ...parts], options.width);
 }
 
-export function anonymousLines(clients: readonly AnonymousClient[], look: Look): readonly string[] {
-  return clients.length === 0 ? [] : renderTable(CLIENT_COLUMNS, clients, look);
+export function anonymousLines(
+  clients: readonly AnonymousClient[],
+  options: RenderOptions,
+): readonly string[] {
+  return clients.length === 0 ? [] : renderTable(CLIENT_COLUMNS, clients, options);
 }
 
 export function renderStageChange(
@@ -71,7 +74,7 @@ export function renderStageChange(
     stage,
     dryRun,
   }: { readonly from: string; readonly stage: string; readonly dryRun: boolean },
-  look: Look,
+  options: RenderOptions,
 ): string {
   if (from === stage) return `The stage is already ${stage}.\n`;
   if (dryRun) return `The cluster is ready for stage ${stage}. Nothing was changed.\n`;
@@ -80,23 +83,23 @@ export function renderStageChange(
     lines.push("/metrics needs a user's certificate, unless --metrics-access is open.");
   const next = stage === 'optional' ? ['kv security status'] : [];
   return document([
-    ...lines.flatMap((line) => wrapText(line, look.width)),
-    ...adviceLines(next, look),
+    ...lines.flatMap((line) => wrapText(line, options.width)),
+    ...adviceLines(next, options),
   ]);
 }
 
 export function renderRevoked(
   { node, member }: { readonly node: string; readonly member: boolean },
-  look: Look,
+  options: RenderOptions,
 ): string {
   const next = member ? 'Issue and install a new one.' : 'No member has that name.';
   return document([
-    ...flow([`Revoked the certificates of ${node}.`, next], look.width, ' '),
-    ...adviceLines(member ? [`kv cert node ${node}`] : [], look),
+    ...flow([`Revoked the certificates of ${node}.`, next], options.width, ' '),
+    ...adviceLines(member ? [`kv cert node ${node}`] : [], options),
   ]);
 }
 
-function stageText(stage: string, { paint }: Look): string {
+function stageText(stage: string, { paint }: RenderOptions): string {
   return paint(stage === 'required' ? 'ok' : 'warn', cleanText(stage));
 }
 
@@ -106,15 +109,15 @@ function exposure({ report }: NodeView): number {
   return security.plainPeers.length + security.anonymousConnections > 0 ? 2 : 0;
 }
 
-function nextSteps({ cluster, nodes }: StatusView, look: Look): readonly string[] {
-  const answered = nodes.filter(({ report }) => report !== undefined);
-  if (answered.some(({ report }) => report?.security === undefined))
-    return ['Some nodes are too old for TLS.', ...adviceLines(['kv cluster upgrade'], look)];
-  const lacking = answered.filter(({ report }) => report?.security?.certificate === undefined);
+function nextSteps({ cluster, nodes }: StatusView, options: RenderOptions): readonly string[] {
+  const responded = nodes.filter(({ report }) => report !== undefined);
+  if (responded.some(({ report }) => report?.security === undefined))
+    return ['Some nodes are too old for TLS.', ...adviceLines(['kv cluster upgrade'], options)];
+  const lacking = responded.filter(({ report }) => report?.security?.certificate === undefined);
   const commands = [
-    ...(lacking.length === answered.length ? [`kv cert init --name ${cluster}`] : []),
+    ...(lacking.length === responded.length ? [`kv cert init --name ${cluster}`] : []),
     ...lacking
-      .slice(0, isTooLong(lacking.length, look) ? SUMMARY_ROWS : undefined)
+      .slice(0, isTooLong(lacking.length, options) ? SUMMARY_ROWS : undefined)
       .map(({ name, address }) => `kv cert node ${name} ${shellQuote(hostOf(address))}`),
     'kv security stage required',
   ];
@@ -124,9 +127,9 @@ function nextSteps({ cluster, nodes }: StatusView, look: Look): readonly string[
   return [
     ...fewOf(
       places.map((line) => [line]),
-      look,
+      options,
     ),
-    ...adviceLines(commands, look),
+    ...adviceLines(commands, options),
   ];
 }
 

@@ -1,6 +1,6 @@
 import type { CallerView, GrantView, UserView } from '../../core/security/user-views.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 
@@ -12,16 +12,16 @@ const COLUMNS: readonly Column<UserView>[] = [
 ];
 
 /** Renders one row per user. */
-export function renderUsers(users: readonly UserView[], look: Look): string {
-  return document(renderTable(COLUMNS, users, look));
+export function renderUsers(users: readonly UserView[], options: RenderOptions): string {
+  return document(renderTable(COLUMNS, users, options));
 }
 
 /** Renders a user's properties, one per line. */
-export function renderUser(user: UserView, look: Look): string {
+export function renderUser(user: UserView, options: RenderOptions): string {
   const { name, certsSinceMs } = user;
   const since = certsSinceMs && `${new Date(certsSinceMs).toISOString().slice(0, 19)}Z`;
   return document([
-    look.paint('bold', cleanText(name)),
+    options.paint('bold', cleanText(name)),
     `  state         ${stateText(user)}`,
     `  roles         ${rolesText(user)}`,
     `  password      ${passwordText(user)}`,
@@ -30,11 +30,11 @@ export function renderUser(user: UserView, look: Look): string {
 }
 
 /** Renders who a node takes the caller for. */
-export function renderCaller(view: CallerView, look: Look): string {
+export function renderCaller(view: CallerView, options: RenderOptions): string {
   const { user, auth, address, cluster, stage } = view;
   const anonymous = 'may do everything except manage users and security';
   return document([
-    look.paint('bold', cleanText(user?.name ?? '(anonymous)')),
+    options.paint('bold', cleanText(user?.name ?? '(anonymous)')),
     `  roles     ${user === undefined ? anonymous : rolesText(user)}`,
     `  login     ${cleanText(auth)}`,
     `  address   ${cleanText(address)}`,

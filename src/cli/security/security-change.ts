@@ -5,23 +5,23 @@ import { assert } from '../../stdx/assert.js';
 import { namesText } from '../../stdx/wording.js';
 import type { Warning } from '../output/envelope.js';
 
-const LOOK_MS = 200;
-const SPREAD_MS = 3_000;
+const POLL_MS = 200;
+const PROPAGATION_MS = 3_000;
 
 /** Sends a security change to one node. An unanswered change is not repeated on another. */
-export async function askSecurity<T>(
+export async function sendSecurityChange<T>(
   client: KvClient,
-  ask: (calls: SecurityCalls, timeoutMs: number) => Promise<T>,
+  call: (calls: SecurityCalls, timeoutMs: number) => Promise<T>,
 ): Promise<T> {
   return await client.askAny(({ security }, timeoutMs) => {
     assert(security !== undefined, 'commands connect over gRPC');
-    return ask(security, timeoutMs);
+    return call(security, timeoutMs);
   });
 }
 
 /** Waits briefly for the reachable nodes to apply an epoch, and warns of all that have not. */
 export async function unconfirmed(client: KvClient, epoch: number): Promise<Warning[]> {
-  const endMs = performance.now() + SPREAD_MS;
+  const endMs = performance.now() + PROPAGATION_MS;
   for (;;) {
     const { nodes } = await client.status();
     const behind = nodes.filter(({ report }) => (report?.epoch ?? 0) < epoch);
@@ -31,6 +31,6 @@ export async function unconfirmed(client: KvClient, epoch: number): Promise<Warn
       const message = `the change is not confirmed by ${names}, where the old stage applies until then`;
       return [{ code: 'KV_NODES_BEHIND', message }];
     }
-    await setTimeout(LOOK_MS);
+    await setTimeout(POLL_MS);
   }
 }

@@ -40,9 +40,9 @@ export abstract class UserCommand extends ClientCommand {
    * Asks the first node that responds. Does not fail over, because an unanswered change may have
    * been applied.
    */
-  protected async askUsers<T>(
+  protected async callUsers<T>(
     flags: ConnectionFlags,
-    question: (users: UserCalls, timeoutMs: number) => Promise<T>,
+    query: (users: UserCalls, timeoutMs: number) => Promise<T>,
   ): Promise<T> {
     return await this.withClient(flags, async (client) => {
       const { name, users } = await client.askAny(async (node, ms) => ({
@@ -52,7 +52,7 @@ export abstract class UserCommand extends ClientCommand {
       }));
       assert(users !== undefined, 'a gRPC connection has the user calls');
       try {
-        return await question(users, flags.timeout ?? CALL_MS);
+        return await query(users, flags.timeout ?? CALL_MS);
       } catch (error) {
         throw explainMissingMethod(error, name, 'security');
       }
@@ -61,13 +61,13 @@ export abstract class UserCommand extends ClientCommand {
 
   /** Makes a change and prints the result. */
   protected async changeUser(flags: ConnectionFlags, change: UserChange): Promise<void> {
-    const changed = await this.askUsers(flags, (users, ms) => users.change(change, ms));
+    const changed = await this.callUsers(flags, (users, ms) => users.change(change, ms));
     await this.printChanged(change, changed);
   }
 
   /** Checks that the user exists, then asks for the name to be typed. */
   protected async confirmUser(flags: ConfirmFlags, name: string, what: string): Promise<void> {
-    userNamed(await this.askUsers(flags, (users, ms) => users.list(ms)), name);
+    userNamed(await this.callUsers(flags, (users, ms) => users.list(ms)), name);
     const interactive = hasUser() && !flags['no-input'] && !this.wantsJson;
     await confirmByName({ name, what, given: flags.confirm, interactive });
   }
@@ -85,10 +85,10 @@ export abstract class UserCommand extends ClientCommand {
       viewedFrom,
       result: { action, name, epoch, user, behind, ...more?.result },
       warnings: [...behindWarnings(behind), ...stageWarnings(changed)],
-      text: (look) =>
+      text: (options) =>
         this.quiet
           ? ''
-          : [head, user && renderUser(user, look), more?.text].filter(Boolean).join('\n'),
+          : [head, user && renderUser(user, options), more?.text].filter(Boolean).join('\n'),
     });
   }
 }

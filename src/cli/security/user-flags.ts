@@ -4,7 +4,7 @@ import { checkPassword } from '../../core/security/password-rules.js';
 import { ROLES } from '../../core/security/security-state.js';
 import { hasUser } from '../confirm.js';
 import { pathFlag } from '../flags.js';
-import { askPassword, readPasswordFile } from './password.js';
+import { promptPassword, readPasswordFile } from './password.js';
 
 export const USER_ARGS = {
   name: Args.string({ description: 'user name', ignoreStdin: true, required: true }),
@@ -57,9 +57,11 @@ export async function newPassword(
   if (file === undefined && (flags['no-input'] || !hasUser()))
     throw new KvError('KV_USAGE', 'cannot ask for a password here: pass --new-password-file FILE');
   const password =
-    file === undefined ? await askPassword(`New password for ${name}: `) : readPasswordFile(file);
+    file === undefined
+      ? await promptPassword(`New password for ${name}: `)
+      : readPasswordFile(file);
   checkPassword(password);
-  if (file === undefined && (await askPassword('Repeat it: ')) !== password)
+  if (file === undefined && (await promptPassword('Repeat it: ')) !== password)
     throw new KvError('KV_USAGE', 'the two passwords differ; nothing was done');
   return password;
 }

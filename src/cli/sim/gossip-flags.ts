@@ -10,7 +10,7 @@ const WHOLE_NODES = [2, 1_000] as const;
 /** Clusters up to this size run the full membership code by default. */
 const WHOLE_BY_DEFAULT = 100;
 const LOSS_PERCENT = [0, 90] as const;
-const LOSSES_MOST = 8;
+const MAX_LOSSES = 8;
 const MINUTES = [0.05, 7 * 24 * 60] as const;
 const MINUTE_MS = 60_000;
 
@@ -66,8 +66,8 @@ export function gossipPlan(flags: Given): GossipPlan {
 
 function lossesOf(text: string): readonly number[] {
   const words = text.split(',').map((word) => word.trim().replace(/%$/, ''));
-  if (words.length > LOSSES_MOST)
-    throw new KvError('KV_USAGE', `--loss takes at most ${LOSSES_MOST} values`);
+  if (words.length > MAX_LOSSES)
+    throw new KvError('KV_USAGE', `--loss takes at most ${MAX_LOSSES} values`);
   return words.map((word) => within('--loss', word, LOSS_PERCENT) / 100);
 }
 

@@ -9,7 +9,7 @@ export interface GossipGoal {
 }
 
 /** The goals apply up to this loss rate. Higher rates are reported but not checked. */
-const JUDGED_PERCENT = 5;
+const MAX_CHECKED_LOSS_PERCENT = 5;
 /** Maximum rounds for an update to reach all nodes, by cluster size. */
 const ROUNDS = [
   { nodes: 300, rounds: 6 },
@@ -18,7 +18,7 @@ const ROUNDS = [
 ] as const;
 const MINUTE_MS = 60_000;
 /** Required virtual time without a false death, by cluster size. */
-const PEACE = [
+const REQUIRED_DURATIONS = [
   { nodes: 100, lengthMs: 24 * 60 * MINUTE_MS },
   { nodes: 1_000, lengthMs: 60 * MINUTE_MS },
   { nodes: 10_000, lengthMs: 5 * MINUTE_MS },
@@ -29,9 +29,9 @@ const PEACE = [
  */
 export function gossipGoals(report: GossipReport): readonly GossipGoal[] {
   const { nodes, rows } = report;
-  const judged = rows.filter((row) => row.lossPercent <= JUDGED_PERCENT);
-  if (judged.length === 0) return [];
-  const all = (holds: (row: GossipRow) => boolean): boolean => judged.every(holds);
+  const checked = rows.filter((row) => row.lossPercent <= MAX_CHECKED_LOSS_PERCENT);
+  if (checked.length === 0) return [];
+  const all = (holds: (row: GossipRow) => boolean): boolean => checked.every(holds);
   const limit = ROUNDS.find((one) => nodes <= one.nodes);
   const rounds =
     limit === undefined
@@ -45,7 +45,7 @@ export function gossipGoals(report: GossipReport): readonly GossipGoal[] {
   return [
     ...rounds,
     {
-      goal: `no false death in ${peaceText(report)}`,
+      goal: `no false death in ${durationText(report)}`,
       met: all((row) => row.deaths === 0),
     },
     {
@@ -56,8 +56,8 @@ export function gossipGoals(report: GossipReport): readonly GossipGoal[] {
 }
 
 /** Formats the run's duration, noting when it is shorter than the goal requires. */
-function peaceText({ nodes, lengthMs }: GossipReport): string {
+function durationText({ nodes, lengthMs }: GossipReport): string {
   const counted = formatDuration(lengthMs);
-  const stated = PEACE.find((one) => nodes <= one.nodes)?.lengthMs ?? lengthMs;
+  const stated = REQUIRED_DURATIONS.find((one) => nodes <= one.nodes)?.lengthMs ?? lengthMs;
   return lengthMs < stated ? `${counted} (the goal is ${formatDuration(stated)})` : counted;
 }

@@ -5,14 +5,14 @@ import {
   figuresBetween,
   type LivenessFigures,
   type LivenessRun,
-  type LivenessScene,
+  type LivenessScenario,
 } from '../../sim/gossip/liveness-run.js';
 import { ModelRun } from '../../sim/gossip/model/model-run.js';
 import { roundsToReachAll } from '../../sim/gossip/spread.js';
 import { WholeRun } from '../../sim/gossip/whole/whole-run.js';
 import { Scheduler } from '../../sim/scheduler.js';
 import { medianOf } from '../../stdx/median.js';
-import type { Tell } from './tell.js';
+import type { ReportProgress } from './tell.js';
 
 export type GossipEngine = 'whole' | 'model';
 
@@ -46,19 +46,22 @@ export interface GossipReport extends GossipPlan {
 }
 
 /** Number of seeds used to measure propagation. */
-const SPREADS = 5;
+const PROPAGATION_SEEDS = 5;
 /** Warm-up time before counting, to let gossip reach a steady state. */
 const SETTLE_MS: Readonly<Record<GossipEngine, number>> = { whole: 10_000, model: 20_000 };
 const STEPS = 200;
 
 /** Measures gossip's propagation time, cost and false positives at each loss rate. */
-export async function measureGossip(plan: GossipPlan, tell: Tell): Promise<GossipReport> {
-  await tell(() => `timing an exchange with ${plan.nodes} nodes`);
+export async function measureGossip(
+  plan: GossipPlan,
+  reportProgress: ReportProgress,
+): Promise<GossipReport> {
+  await reportProgress(() => `timing an exchange with ${plan.nodes} nodes`);
   const cpuMsPerExchange = exchangeCpuMs(plan.nodes);
   const rows: GossipRow[] = [];
   for (const loss of plan.losses) {
-    const rounds = await spreads(plan, loss, tell);
-    const figures = await liveness(plan, loss, tell);
+    const rounds = await measurePropagation(plan, loss, reportProgress);
+    const figures = await liveness(plan, loss, reportProgress);
     rows.push(rowOf(plan, { loss, rounds, figures, cpuMsPerExchange }));
   }
   return { ...plan, cpuMsPerExchange, rows };
@@ -104,31 +107,37 @@ function exchangeCpuMs(nodes: number): number {
   return medianOf(costsMs.slice(count >> 1));
 }
 
-async function spreads(
+async function measurePropagation(
   { nodes, seed }: GossipPlan,
   loss: number,
-  tell: Tell,
+  reportProgress: ReportProgress,
 ): Promise<readonly number[]> {
   const rounds: number[] = [];
-  for (let i = 0; i < SPREADS; i++) {
-    await tell(() => `${percent(loss)} loss: propagating update ${i + 1} of ${SPREADS}`);
+  for (let i = 0; i < PROPAGATION_SEEDS; i++) {
+    await reportProgress(
+      () => `${percent(loss)} loss: propagating update ${i + 1} of ${PROPAGATION_SEEDS}`,
+    );
     rounds.push(roundsToReachAll({ nodes, loss, seed: seed + i }));
   }
   return rounds.sort((a, b) => a - b);
 }
 
-async function liveness(plan: GossipPlan, loss: number, tell: Tell): Promise<LivenessFigures> {
+async function liveness(
+  plan: GossipPlan,
+  loss: number,
+  reportProgress: ReportProgress,
+): Promise<LivenessFigures> {
   const { nodes, seed, engine, lengthMs } = plan;
-  await tell(() => `${percent(loss)} loss: starting ${nodes} nodes`);
+  await reportProgress(() => `${percent(loss)} loss: starting ${nodes} nodes`);
   const run = await runOf(engine, { nodes, loss, seed });
   await pass(run, SETTLE_MS[engine], () =>
-    tell(() => `${percent(loss)} loss: waiting for gossip to settle`),
+    reportProgress(() => `${percent(loss)} loss: waiting for gossip to settle`),
   );
   const before = run.figures();
   let passedMs = 0;
   await pass(run, lengthMs, (stepMs) => {
     passedMs += stepMs;
-    return tell(() => {
+    return reportProgress(() => {
       const { suspicions, deaths } = figuresBetween(before, run.figures());
       const part = ((100 * passedMs) / lengthMs).toFixed(0);
       return `${percent(loss)} loss: ${part} %, ${suspicions} suspicions, ${deaths} deaths, all false`;
@@ -137,8 +146,10 @@ async function liveness(plan: GossipPlan, loss: number, tell: Tell): Promise<Liv
   return figuresBetween(before, run.figures());
 }
 
-async function runOf(engine: GossipEngine, scene: LivenessScene): Promise<LivenessRun> {
-  return engine === 'whole' ? WholeRun.of(scene, new Scheduler(eachTurn)) : new ModelRun(scene);
+async function runOf(engine: GossipEngine, scenario: LivenessScenario): Promise<LivenessRun> {
+  return engine === 'whole'
+    ? WholeRun.of(scenario, new Scheduler(eachTurn))
+    : new ModelRun(scenario);
 }
 
 /** Advances time in steps so that progress can be reported. */

@@ -1,6 +1,10 @@
 import type { RingLayout, TokenChoice } from '../../sim/ring/ring-layout.js';
-import { medianStudy, studyRing, type RingStudy } from '../../sim/ring/ring-study.js';
-import type { Tell } from './tell.js';
+import {
+  medianMeasurement,
+  measureRingGrowth,
+  type RingMeasurement,
+} from '../../sim/ring/ring-study.js';
+import type { ReportProgress } from './tell.js';
 
 export interface RingPlan extends Omit<RingLayout, 'tokens'> {
   readonly nodes: number;
@@ -12,26 +16,35 @@ export interface RingPlan extends Omit<RingLayout, 'tokens'> {
  * across seeds.
  */
 export interface RingReport extends RingPlan {
-  readonly allocated: RingStudy;
-  readonly random: RingStudy;
+  readonly allocated: RingMeasurement;
+  readonly random: RingMeasurement;
 }
 
 /** Grows and measures both rings for every seed. */
-export async function measureRing(plan: RingPlan, tell: Tell): Promise<RingReport> {
-  const allocated = await studyAll(plan, 'allocated', tell);
-  return { ...plan, allocated, random: await studyAll(plan, 'random', tell) };
+export async function measureRing(
+  plan: RingPlan,
+  reportProgress: ReportProgress,
+): Promise<RingReport> {
+  const allocated = await measureAll(plan, 'allocated', reportProgress);
+  return { ...plan, allocated, random: await measureAll(plan, 'random', reportProgress) };
 }
 
-async function studyAll(plan: RingPlan, tokens: TokenChoice, tell: Tell): Promise<RingStudy> {
-  const studies: RingStudy[] = [];
+async function measureAll(
+  plan: RingPlan,
+  tokens: TokenChoice,
+  reportProgress: ReportProgress,
+): Promise<RingMeasurement> {
+  const measurements: RingMeasurement[] = [];
   for (const seed of plan.seeds) {
-    const joins = studyRing({ layout: { ...plan, tokens }, nodes: plan.nodes, seed });
+    const joins = measureRingGrowth({ layout: { ...plan, tokens }, nodes: plan.nodes, seed });
     let step = joins.next();
     for (; step.done !== true; step = joins.next()) {
       const joined = step.value;
-      await tell(() => `${tokens} tokens, seed ${seed}: ${joined} of ${plan.nodes + 1} nodes`);
+      await reportProgress(
+        () => `${tokens} tokens, seed ${seed}: ${joined} of ${plan.nodes + 1} nodes`,
+      );
     }
-    studies.push(step.value);
+    measurements.push(step.value);
   }
-  return medianStudy(studies);
+  return medianMeasurement(measurements);
 }

@@ -26,7 +26,7 @@ export class Progress {
   }
 
   /** Prints the text if an update is due. */
-  async say(text: () => string): Promise<void> {
+  async print(text: () => string): Promise<void> {
     const terminal = this.#sink.isTTY === true;
     if (this.#nowMs() - this.#shownMs < (terminal ? EVERY_MS : LINE_MS)) return;
     this.#shownMs = this.#nowMs();

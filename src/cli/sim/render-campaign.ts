@@ -1,9 +1,9 @@
-import type { StoryLine } from '../../sim/run/story.js';
+import type { ViolationEntry } from '../../sim/run/story.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, formatRate } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { cleanText } from '../output/show-key.js';
 import type { Campaign, FoundSeed } from './run-seeds.js';
 
@@ -19,22 +19,22 @@ export interface Replay {
 }
 
 /** Renders a campaign's counters, then each violation with its timeline and replay command. */
-export function renderCampaign(campaign: Campaign, replay: Replay, look: Look): string {
+export function renderCampaign(campaign: Campaign, replay: Replay, options: RenderOptions): string {
   const { totals, lines, found } = campaign;
   const single = lines.length === 1 ? lines[0] : undefined;
   const verdict =
     totals.found === 0
-      ? look.paint(
+      ? options.paint(
           'ok',
           totals.seeds === 1 ? 'no rule broken' : `no rule broken in ${totals.seeds} seeds`,
         )
-      : look.paint('bad', brokenText(campaign));
+      : options.paint('bad', brokenText(campaign));
   return document([
     single === undefined ? verdict : `seed ${single.seed}  ${verdict}  trace ${single.traceHash}`,
     replay.of,
     ...(replay.about === '' ? [] : [cleanText(replay.about)]),
-    ...countLines(campaign, look),
-    ...found.flatMap((one) => foundLines(one, replay, look)),
+    ...countLines(campaign, options),
+    ...found.flatMap((one) => foundLines(one, replay, options)),
     ...(totals.found > found.length
       ? ['', `${totals.found - found.length} more: ${seedsWithout(campaign)}`]
       : []),
@@ -71,7 +71,7 @@ function renderPace({ totals, realMs }: Campaign): string {
   return `${formatDuration(totals.virtualMs)} of virtual time in ${formatDuration(realMs)}: ${pace}`;
 }
 
-function countLines(campaign: Campaign, look: Look): readonly string[] {
+function countLines(campaign: Campaign, options: RenderOptions): readonly string[] {
   const { totals } = campaign;
   const { operations, linearized, forgotten } = totals;
   const faults = Object.entries(totals.faults).sort(([a], [b]) => (a < b ? -1 : 1));
@@ -88,7 +88,7 @@ function countLines(campaign: Campaign, look: Look): readonly string[] {
         `refused ${formatCount(operations.failed)}`,
         `unknown ${formatCount(operations.unknown)}`,
       ],
-      look.width,
+      options.width,
     ),
     ...flow(
       [
@@ -97,18 +97,20 @@ function countLines(campaign: Campaign, look: Look): readonly string[] {
         `buggify branches ${formatCount(branches)}`,
         `linearized ${formatCount(linearized.operations)} on ${formatCount(linearized.keys)} keys`,
         `tombstones purged ${formatCount(forgotten.purged)}`,
-        linearized.undecided === 0 ? '' : look.paint('warn', `undecided ${linearized.undecided}`),
+        linearized.undecided === 0
+          ? ''
+          : options.paint('warn', `undecided ${linearized.undecided}`),
       ],
-      look.width,
+      options.width,
     ),
-    ...(status === 0 ? [] : flow(sizes, look.width)),
-    ...(changes.length === 0 ? [] : flow(['ring changes', ...changes], look.width)),
+    ...(status === 0 ? [] : flow(sizes, options.width)),
+    ...(changes.length === 0 ? [] : flow(['ring changes', ...changes], options.width)),
     ...flow(
       [
         'faults',
         ...(faults.length === 0 ? ['none'] : faults.map(([kind, count]) => `${kind} ${count}`)),
       ],
-      look.width,
+      options.width,
     ),
   ];
 }
@@ -116,9 +118,9 @@ function countLines(campaign: Campaign, look: Look): readonly string[] {
 function foundLines(
   found: FoundSeed,
   { command, commandFor }: Replay,
-  look: Look,
+  options: RenderOptions,
 ): readonly string[] {
-  const { paint } = look;
+  const { paint } = options;
   return [
     '',
     paint('bad', `seed ${found.seed}`),
@@ -126,10 +128,10 @@ function foundLines(
       `  ${paint('bad', rule)} at ${clock(atMs).trim()}: ${cleanText(message)}`,
     ]),
     '',
-    found.story.length === 0
+    found.timeline.length === 0
       ? 'no timeline: no events were recorded around that time'
       : `timeline${found.violations.length > 1 ? ' of the first violation' : ''}${keyOf(found)}`,
-    ...found.story.map(storyLine),
+    ...found.timeline.map(timelineLine),
     ...(found.minimized === undefined
       ? []
       : ['', 'smallest scenario found', ...indented(found.minimized)]),
@@ -146,7 +148,7 @@ function keyOf({ violations }: FoundSeed): string {
   return key === undefined ? '' : ` for key ${cleanText(key)}`;
 }
 
-function storyLine({ atMs, who, what }: StoryLine): string {
+function timelineLine({ atMs, who, what }: ViolationEntry): string {
   return `  ${clock(atMs)}  ${cleanText(who).padEnd(8)} ${cleanText(what)}`;
 }
 
@@ -163,9 +165,9 @@ function indented(text: string): readonly string[] {
 }
 
 function seedsWithout({ lines, found }: Campaign): string {
-  const told = new Set(found.map(({ seed }) => seed));
+  const shown = new Set(found.map(({ seed }) => seed));
   return lines
-    .filter(({ seed, violations }) => violations > 0 && !told.has(seed))
+    .filter(({ seed, violations }) => violations > 0 && !shown.has(seed))
     .slice(0, 20)
     .map(({ seed }) => seed)
     .join(' ');

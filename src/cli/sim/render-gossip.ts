@@ -4,7 +4,7 @@ import { formatCount } from '../../stdx/figures.js';
 import { medianOf } from '../../stdx/median.js';
 import { formatSize } from '../../stdx/size.js';
 import { document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderTable, type Column } from '../output/table.js';
 import { gossipGoals } from './gossip-goals.js';
 import type { GossipReport, GossipRow } from './measure-gossip.js';
@@ -41,10 +41,10 @@ const ENGINE = {
 } as const;
 
 /** Renders gossip's propagation time, cost and false positives per loss rate, then the goals. */
-export function renderGossipReport(report: GossipReport, look: Look): string {
+export function renderGossipReport(report: GossipReport, options: RenderOptions): string {
   const { nodes, seed, engine, lengthMs, cpuMsPerExchange, rows } = report;
   const [first] = rows;
-  const { width, paint } = look;
+  const { width, paint } = options;
   const goals = gossipGoals(report).map(
     ({ goal, met }) => `  ${met ? paint('ok', 'yes') : paint('bad', 'NO ')}  ${goal}`,
   );
@@ -62,7 +62,7 @@ export function renderGossipReport(report: GossipReport, look: Look): string {
       [`suspicions and deaths (all false) in ${formatDuration(lengthMs)}, using ${ENGINE[engine]}`],
       width,
     ),
-    ...renderTable(COLUMNS, rows, look),
+    ...renderTable(COLUMNS, rows, options),
     ...flow(
       [
         `ROUNDS (median/worst of ${first?.rounds.length ?? 0}), BYTES and CPU:`,

@@ -1,14 +1,14 @@
 import type { MoveFigures } from '../../sim/ring/ring-figures.js';
-import type { RingStudy } from '../../sim/ring/ring-study.js';
+import type { RingMeasurement } from '../../sim/ring/ring-study.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { RingReport } from './measure-ring.js';
 
 interface Figure {
   readonly name: string;
-  readonly of: (study: RingStudy) => string;
+  readonly of: (measurement: RingMeasurement) => string;
 }
 
 const FIGURES: readonly Figure[] = [
@@ -21,7 +21,7 @@ const FIGURES: readonly Figure[] = [
 ];
 
 /** Renders allocated and random tokens side by side. */
-export function renderRingReport(report: RingReport, look: Look): string {
+export function renderRingReport(report: RingReport, options: RenderOptions): string {
   const { nodes, vnodes, replicationFactor, racks, seeds } = report;
   const [first, last] = [seeds[0] ?? 0, seeds.at(-1) ?? 0];
   const columns: readonly Column<Figure>[] = [
@@ -37,20 +37,20 @@ export function renderRingReport(report: RingReport, look: Look): string {
         racks === 1 ? '1 rack' : `${racks} racks (replicas: worst rack)`,
         seeds.length === 1 ? `seed ${first}` : `medians of seeds ${first}..${last}`,
       ],
-      look.width,
+      options.width,
     ),
-    ...renderTable(columns, FIGURES, look),
+    ...renderTable(columns, FIGURES, options),
   ]);
 }
 
 function moveFigures(
   change: string,
-  of: (study: RingStudy) => MoveFigures | undefined,
+  of: (measurement: RingMeasurement) => MoveFigures | undefined,
 ): readonly Figure[] {
   const figure = (name: string, text: (move: MoveFigures) => string): Figure => ({
     name,
-    of: (study) => {
-      const move = of(study);
+    of: (measurement) => {
+      const move = of(measurement);
       return move === undefined ? UNKNOWN : text(move);
     },
   });

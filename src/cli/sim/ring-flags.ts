@@ -5,7 +5,7 @@ import { seedRange } from './sim-flags.js';
 import { wholeWithin } from './within.js';
 
 const NODES = [1, 2_000] as const;
-const SEEDS_MOST = 100;
+const MAX_SEEDS = 100;
 
 export const RING_FLAGS = {
   nodes: Flags.string({ char: 'n', summary: 'number of nodes, 1 to 2000', default: '300' }),
@@ -29,7 +29,7 @@ interface Given {
 export function ringPlan(flags: Given): RingPlan {
   const nodes = wholeWithin('--nodes', flags.nodes, NODES);
   const range = seedRange(flags.seed, flags.seeds) ?? { from: 1, to: 1 };
-  const count = wholeWithin('--seeds', range.to - range.from + 1, [1, SEEDS_MOST]);
+  const count = wholeWithin('--seeds', range.to - range.from + 1, [1, MAX_SEEDS]);
   return {
     nodes,
     vnodes: wholeWithin('--vnodes', flags.vnodes, [LIMITS.vnodesMin, LIMITS.vnodesMax]),

@@ -3,7 +3,7 @@ import type { Scenario } from '../../sim/faults/scenario.js';
 import { minimize } from '../../sim/faults/shrink-schedule.js';
 import type { SimReport } from '../../sim/run/report.js';
 import type { SimOptions } from '../../sim/run/sim-options.js';
-import { storyOf, type StoryLine } from '../../sim/run/story.js';
+import { violationTimeline, type ViolationEntry } from '../../sim/run/story.js';
 import { NO_TOTALS, withRun, type Totals } from '../../sim/run/totals.js';
 import type { Violation } from '../../sim/workload/history.js';
 import type { SeedRange } from './sim-flags.js';
@@ -21,7 +21,7 @@ export interface FoundSeed {
   readonly seed: number;
   readonly violations: readonly Violation[];
   /** The timeline around the first violation. */
-  readonly story: readonly StoryLine[];
+  readonly timeline: readonly ViolationEntry[];
   /** The smallest failing scenario, in scenario-file syntax. Undefined if it was not minimised. */
   readonly minimized: string | undefined;
 }
@@ -54,7 +54,7 @@ export interface CampaignWatch {
 }
 
 /** Maximum timelines per campaign. More would be repetitive. */
-const STORIES = 3;
+const MAX_TIMELINES = 3;
 /** Maximum runs spent minimising one seed. */
 const MINIMIZE_RUNS = 80;
 
@@ -78,7 +78,7 @@ export async function runSeeds(
     const realMs = campaign.realMs + watch.nowMs() - startMs;
     const { seed, traceHash, violations } = report;
     if (violations[0] !== undefined) await watch.broke(seed, violations[0]);
-    const follows = violations.length > 0 && campaign.found.length < STORIES;
+    const follows = violations.length > 0 && campaign.found.length < MAX_TIMELINES;
     // Minimise only the first failure, because it costs as much as a hundred seeds.
     const follow = { ...plan, minimize: plan.minimize && campaign.found.length === 0 };
     const found = follows ? [await followUp(follow, report, { watch, runner })] : [];
@@ -127,7 +127,7 @@ async function followUp(
   const key = first?.key;
   const followed =
     key === undefined ? report : await tools.runner.run({ ...plan.options, seed, follow: key });
-  const story = first === undefined ? [] : storyOf(followed, first);
+  const timeline = first === undefined ? [] : violationTimeline(followed, first);
   const minimized = plan.minimize
     ? formatScenario(
         await smallest(report, {
@@ -137,7 +137,7 @@ async function followUp(
         }),
       )
     : undefined;
-  return { seed, violations, story, minimized };
+  return { seed, violations, timeline, minimized };
 }
 
 interface FollowUp {

@@ -97,8 +97,8 @@ function whyNot(word: string, cause: unknown): string {
   const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
   if (code === 'EISDIR') return `${shown} is a directory`;
   if (code !== 'ENOENT') return `${shown} cannot be read: ${String(cause)}`;
-  const meant = nearest(word.toLowerCase(), INTENSITIES);
-  return meant === undefined ? `file ${shown} not found` : `did you mean ${meant}?`;
+  const suggestion = nearest(word.toLowerCase(), INTENSITIES);
+  return suggestion === undefined ? `file ${shown} not found` : `did you mean ${suggestion}?`;
 }
 
 export interface SizeFlags {
@@ -127,12 +127,12 @@ export function sizeOf(flags: SizeFlags, from: ScenarioFile | undefined): Size {
     clients: value('clients', wholeWithin, [1, SCENARIO_LIMITS.clients]),
     minutes: value('minutes', within, [0.1, SCENARIO_LIMITS.minutes]),
   };
-  if (from !== undefined) refuseUnfit(from, size);
+  if (from !== undefined) checkScenarioFits(from, size);
   return size;
 }
 
 /** Rejects a run that is too small or too short for the scenario's faults. */
-function refuseUnfit({ file, scenario }: ScenarioFile, size: Size): void {
+function checkScenarioFits({ file, scenario }: ScenarioFile, size: Size): void {
   for (const scheduled of scenario.faults) {
     const line = formatFault(scheduled.fault);
     const missing = machinesOf(scheduled.fault).find((name) => !isThere(name, size));

@@ -9,17 +9,17 @@ export type WorkerWord =
   | { readonly kind: 'passed'; readonly passedMs: number; readonly ofMs: number }
   | { readonly kind: 'ran'; readonly report: SimReport };
 
-function say(word: WorkerWord): void {
+function post(word: WorkerWord): void {
   parentPort?.postMessage(word);
 }
 
-const tell = async (passedMs: number, ofMs: number): Promise<void> => {
-  say({ kind: 'passed', passedMs, ofMs });
+const onProgress = async (passedMs: number, ofMs: number): Promise<void> => {
+  post({ kind: 'passed', passedMs, ofMs });
 };
 
 async function run(options: SimOptions): Promise<void> {
-  const report = await withSimHost((host) => inThisThread(host).run(options, tell));
-  say({ kind: 'ran', report });
+  const report = await withSimHost((host) => inThisThread(host).run(options, onProgress));
+  post({ kind: 'ran', report });
 }
 
 // The parent sends the next run only after the previous report. A failure is deliberately

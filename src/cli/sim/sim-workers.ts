@@ -2,13 +2,13 @@ import { Worker } from 'node:worker_threads';
 import type { SimReport } from '../../sim/run/report.js';
 import type { SimOptions } from '../../sim/run/sim-options.js';
 import { Interrupted } from '../errors/exit-codes.js';
-import type { SimRunner, TellPassed } from './sim-runner.js';
+import type { SimRunner, OnElapsed } from './sim-runner.js';
 import type { WorkerWord } from './sim-worker.js';
 
 /** A queued or active run. */
 interface Job {
   readonly options: SimOptions;
-  readonly tell: TellPassed | undefined;
+  readonly onProgress: OnElapsed | undefined;
   readonly resolve: (report: SimReport) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -50,10 +50,10 @@ class SimWorkers implements SimRunner {
     this.#idle = [...this.#all];
   }
 
-  run(options: SimOptions, tell?: TellPassed): Promise<SimReport> {
+  run(options: SimOptions, onProgress?: OnElapsed): Promise<SimReport> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) throw this.#failure;
-      this.#waiting.push({ options, tell, resolve, reject });
+      this.#waiting.push({ options, onProgress, resolve, reject });
       this.#next();
     });
   }
@@ -72,7 +72,7 @@ class SimWorkers implements SimRunner {
   #start(): Worker {
     const worker = new Worker(new URL('./sim-worker.js', import.meta.url));
     worker.on('message', (word: WorkerWord) => {
-      this.#hear(worker, word);
+      this.#onMessage(worker, word);
     });
     // A worker error, such as running out of memory, would also have been fatal in the main thread.
     worker.on('error', (error) => {
@@ -81,11 +81,11 @@ class SimWorkers implements SimRunner {
     return worker;
   }
 
-  #hear(worker: Worker, word: WorkerWord): void {
+  #onMessage(worker: Worker, word: WorkerWord): void {
     const job = this.#running.get(worker);
     if (job === undefined) return;
     if (word.kind === 'passed') {
-      job.tell?.(word.passedMs, word.ofMs).catch(job.reject);
+      job.onProgress?.(word.passedMs, word.ofMs).catch(job.reject);
       return;
     }
     this.#running.delete(worker);

@@ -1,2 +1,2 @@
 /** Reports progress. Called often, so the text is built only when it is shown. */
-export type Tell = (text: () => string) => Promise<void>;
+export type ReportProgress = (text: () => string) => Promise<void>;

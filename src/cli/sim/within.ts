@@ -4,12 +4,12 @@ import { KvError } from '../../core/errors.js';
 export function within(
   flag: string,
   given: number | string,
-  [least, most]: readonly [number, number],
+  [min, max]: readonly [number, number],
 ): number {
   const value = typeof given === 'string' && given.trim() === '' ? Number.NaN : Number(given);
-  if (value >= least && value <= most) return value;
+  if (value >= min && value <= max) return value;
   const shown = typeof given === 'string' ? JSON.stringify(given) : given;
-  throw new KvError('KV_USAGE', `${flag} takes a number from ${least} to ${most}, not ${shown}`);
+  throw new KvError('KV_USAGE', `${flag} takes a number from ${min} to ${max}, not ${shown}`);
 }
 
 /** Like `within`, for integers. @throws KvError KV_USAGE quoting the value */

@@ -4,7 +4,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { fewOf, isTooLong, renderLongTable } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
@@ -38,7 +38,7 @@ function shareOf({ totalBytes, doneBytes, parts, doneParts }: StorageJobView): n
 }
 
 /** Renders jobs of one kind, one row per node. */
-export function renderJobs(jobs: readonly StorageJobView[], look: Look): string {
+export function renderJobs(jobs: readonly StorageJobView[], options: RenderOptions): string {
   const failures = jobs.flatMap(({ node, reason }) => (reason === '' ? [] : `${node}: ${reason}`));
   return document([
     ...renderLongTable(
@@ -48,11 +48,11 @@ export function renderJobs(jobs: readonly StorageJobView[], look: Look): string 
         first: 'failed and running jobs',
       },
       jobs,
-      look,
+      options,
     ),
     ...fewOf(
-      failures.map((line) => failureLines(line, look)),
-      look,
+      failures.map((line) => failureLines(line, options)),
+      options,
     ),
   ]);
 }
@@ -68,16 +68,19 @@ export interface OutcomeWording {
 /** Renders each node's outcome. In a long list, the good ones become a single line at the end. */
 export function renderOutcomes(
   jobs: readonly StorageJobView[],
-  look: Look,
+  options: RenderOptions,
   { lines, isGood, summary }: OutcomeWording,
 ): string {
-  const shown = isTooLong(jobs.length, look)
-    ? [...fewOf(jobs.filter((job) => !isGood(job)).map(lines), look), summary(jobs.filter(isGood))]
+  const shown = isTooLong(jobs.length, options)
+    ? [
+        ...fewOf(jobs.filter((job) => !isGood(job)).map(lines), options),
+        summary(jobs.filter(isGood)),
+      ]
     : jobs.flatMap(lines);
   return shown.map((line) => `${line}\n`).join('');
 }
 
-function failureLines(text: string, { width, paint }: Look): readonly string[] {
+function failureLines(text: string, { width, paint }: RenderOptions): readonly string[] {
   const [first, ...rest] = wrapText(cleanText(text), width - 2);
   return ['', `${paint('bad', 'x')} ${first ?? ''}`, ...rest.map((line) => `  ${line}`)];
 }

@@ -12,7 +12,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { document, flow } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { fewOf, renderLongTable } from '../output/many-rows.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
@@ -28,34 +28,38 @@ interface Row extends ShardView {
 /**
  * Renders one row per store, followed by any problems. For a single node, also shows the levels.
  */
-export function renderStorage(views: readonly StorageView[], look: Look, nowMs: number): string {
+export function renderStorage(
+  views: readonly StorageView[],
+  options: RenderOptions,
+  nowMs: number,
+): string {
   const rows = views.flatMap((view) => view.shards.map((shard) => ({ ...shard, view, nowMs })));
-  const levels = views.length === 1 || look.wide ? rows : [];
+  const levels = views.length === 1 || options.wide ? rows : [];
   return document([
     ...renderLongTable(
       { columns: COLUMNS, rank: fullness, first: 'the fullest disks' },
       rows,
-      look,
+      options,
     ),
-    ...levels.flatMap((row) => ['', ...levelLines(row, look)]),
+    ...levels.flatMap((row) => ['', ...levelLines(row, options)]),
     ...withGap(
       fewOf(
-        views.map((view) => pinnedLines(view, look)),
-        look,
+        views.map((view) => pinnedLines(view, options)),
+        options,
       ),
     ),
     ...withGap(
       fewOf(
-        rows.map((row) => troubleLines(row, look)),
-        look,
+        rows.map((row) => problemLines(row, options)),
+        options,
       ),
     ),
     ...withGap(
       fewOf(
         views.flatMap(({ jobs }) =>
-          jobs.filter(isRunning).map((job) => wrapText(progressOf(job), look.width)),
+          jobs.filter(isRunning).map((job) => wrapText(progressOf(job), options.width)),
         ),
-        look,
+        options,
       ),
     ),
   ]);
@@ -67,7 +71,7 @@ function fullness({ view }: Row): number {
 
 const NOTABLE_BYTES = 1024 * 1024;
 
-function pinnedLines({ node, pinned }: StorageView, { width }: Look): readonly string[] {
+function pinnedLines({ node, pinned }: StorageView, { width }: RenderOptions): readonly string[] {
   // Every node has a few audit records, which are not worth a line.
   if (pinnedBytes(pinned) < NOTABLE_BYTES) return [];
   const text = `${node} also holds ${formatSize(pinnedBytes(pinned))}: ${pinnedTexts(pinned).join(', ')}`;
@@ -147,7 +151,7 @@ interface LevelRow {
 
 function levelLines(
   { levels, memoryBytes, writtenBytes, log, ...row }: Row,
-  look: Look,
+  options: RenderOptions,
 ): readonly string[] {
   const memory = { level: 'memory', files: 0, bytes: memoryBytes, readBytes: 0 };
   const rows: readonly LevelRow[] = [
@@ -157,7 +161,7 @@ function levelLines(
   ];
   const { scrub, sequence, nowMs } = row;
   return [
-    ...renderTable(LEVEL_COLUMNS, rows, look),
+    ...renderTable(LEVEL_COLUMNS, rows, options),
     '',
     ...flow(
       [
@@ -166,7 +170,7 @@ function levelLines(
         `scrub: ${scrubOf(scrub, nowMs)}`,
         `scrubbed since startup: ${formatCount(scrub.records)} records, ${formatCount(scrub.rotten)} corrupt`,
       ],
-      look.width,
+      options.width,
     ),
   ];
 }
@@ -197,9 +201,9 @@ const LEVEL_COLUMNS: readonly Column<LevelRow>[] = [
   { title: 'WRITTEN', align: 'right', cell: ({ writtenBytes }) => formatSize(writtenBytes) },
 ];
 
-function troubleLines(
+function problemLines(
   { view, scrub, rotten, gridComplete, log }: Row,
-  { width, paint }: Look,
+  { width, paint }: RenderOptions,
 ): readonly string[] {
   const { node, writesRefused, recovery } = view;
   const lines: (readonly ['bad' | 'warn', string])[] = [];
@@ -211,7 +215,7 @@ function troubleLines(
   if (scrub.unreadable > 0) lines.push(['bad', `${node} ${unreadableText(scrub.unreadable, log)}`]);
   if (rotten.rotten > 0)
     lines.push([rotten.unhealed > 0 ? 'bad' : 'warn', `${node} ${corruptionText(rotten)}`]);
-  if (log !== undefined) lines.push(...logTrouble(node, log));
+  if (log !== undefined) lines.push(...logProblems(node, log));
   if (!gridComplete)
     lines.push([
       'warn',
@@ -226,7 +230,7 @@ function troubleLines(
   });
 }
 
-function logTrouble(node: string, log: LogFigures): readonly (readonly ['warn', string])[] {
+function logProblems(node: string, log: LogFigures): readonly (readonly ['warn', string])[] {
   const texts = [
     log.stuckSegments > 0 ? stuckText(log) : '',
     log.rebuilt === undefined ? '' : rebuiltText(cleanText(log.rebuilt)),

@@ -7,7 +7,7 @@ import { hex32 } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { document } from '../output/lines.js';
-import type { Look } from '../output/look.js';
+import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
 import { renderTable, type Column } from '../output/table.js';
 
@@ -21,20 +21,20 @@ const RANGES = 5;
  * Renders tombstone counts per node and namespace. For a single node, also shows the ranges with
  * the lowest purge watermarks.
  */
-export function renderTombstones(views: readonly TombstonesView[], look: Look): string {
+export function renderTombstones(views: readonly TombstonesView[], options: RenderOptions): string {
   const all = views.map(({ node, atMs, graceMs, namespaces }) =>
     namespaces.map((one) => ({ ...one, node, atMs, graceMs })),
   );
-  const rows = all.flatMap((ofNode) => (look.wide ? ofNode : withDeletes(ofNode)));
-  const ranges = views.length === 1 || look.wide ? rows : [];
+  const rows = all.flatMap((ofNode) => (options.wide ? ofNode : withDeletes(ofNode)));
+  const ranges = views.length === 1 || options.wide ? rows : [];
   return document([
     ...renderLongTable(
       { columns: COLUMNS, rank: ({ tombstones }) => tombstones, first: 'the most tombstones' },
       rows,
-      look,
+      options,
     ),
-    ...leftOut(all.flat().length - rows.length, look),
-    ...ranges.flatMap((row) => ['', ...rangeLines(row, look)]),
+    ...leftOut(all.flat().length - rows.length, options),
+    ...ranges.flatMap((row) => ['', ...rangeLines(row, options)]),
   ]);
 }
 
@@ -46,7 +46,7 @@ function withDeletes(rows: readonly Row[]): readonly Row[] {
   return kept.length === 0 ? rows.slice(0, 1) : kept;
 }
 
-function leftOut(count: number, { paint }: Look): readonly string[] {
+function leftOut(count: number, { paint }: RenderOptions): readonly string[] {
   if (count === 0) return [];
   const rows = count === 1 ? '1 row' : `${count} rows`;
   return [paint('dim', `${rows} without tombstones hidden: use -o wide`)];
@@ -67,7 +67,7 @@ const COLUMNS: readonly Column<Row>[] = [
       oldestMs === undefined ? UNKNOWN : formatDuration(Math.max(0, atMs - oldestMs)),
     drop: 2,
   },
-  { title: 'WATERMARK AGE', align: 'right', cell: floorAge, drop: 1 },
+  { title: 'WATERMARK AGE', align: 'right', cell: watermarkAge, drop: 1 },
   {
     title: 'UNSET',
     align: 'right',
@@ -82,7 +82,13 @@ const COLUMNS: readonly Column<Row>[] = [
  * Formats a purge watermark's age. All owners have every write up to the watermark, so older
  * tombstones are purged.
  */
-function floorAge({ floorMs, atMs }: { readonly floorMs: number; readonly atMs: number }): string {
+function watermarkAge({
+  floorMs,
+  atMs,
+}: {
+  readonly floorMs: number;
+  readonly atMs: number;
+}): string {
   return floorMs === 0 ? 'none' : formatDuration(Math.max(0, atMs - floorMs));
 }
 
@@ -102,12 +108,12 @@ function reasonOf({ heldBy, away, graceMs }: RangeRow): string {
   }
 }
 
-function rangeLines({ ranges, atMs, graceMs }: Row, look: Look): readonly string[] {
-  const shown = look.wide ? ranges : ranges.slice(0, RANGES);
+function rangeLines({ ranges, atMs, graceMs }: Row, options: RenderOptions): readonly string[] {
+  const shown = options.wide ? ranges : ranges.slice(0, RANGES);
   return renderTable(
     RANGE_COLUMNS,
     shown.map((range) => ({ ...range, atMs, graceMs })),
-    look,
+    options,
   );
 }
 
@@ -115,7 +121,7 @@ const RANGE_COLUMNS: readonly Column<RangeRow>[] = [
   { title: 'LOWEST WATERMARKS', cell: ({ start, end }) => `0x${hex32(start)}..0x${hex32(end)}` },
   { title: 'RANGES', align: 'right', cell: ({ ranges }) => String(ranges), drop: 2 },
   { title: 'OWNERS', cell: ({ owners }) => owners.join(' ') },
-  { title: 'AGE', align: 'right', cell: floorAge },
+  { title: 'AGE', align: 'right', cell: watermarkAge },
   {
     title: 'REPAIRED',
     align: 'right',

@@ -6,7 +6,7 @@ import type { StorageJobRequest, StorageJobView } from '../../core/views/storage
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { namesText } from '../../stdx/wording.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
-import { askEach, askNodes, type AskedNode, type NodeAnswers } from '../each-node.js';
+import { queryEach, queryNodes, type QueriedNode, type NodeResponses } from '../each-node.js';
 import { Interrupted } from '../errors/exit-codes.js';
 import { missingWarnings, type Facts } from '../output/envelope.js';
 import { Progress } from '../sim/progress.js';
@@ -48,7 +48,7 @@ export abstract class StorageCommand extends ClientCommand {
     flags: JobFlags,
     request: Pick<StorageJobRequest, 'kind' | 'range'>,
     onInterrupt: (nodes: string, count: number) => string,
-  ): Promise<NodeAnswers<StorageJobView>> {
+  ): Promise<NodeResponses<StorageJobView>> {
     const progress = new Progress(
       process.stderr,
       () => performance.now(),
@@ -67,15 +67,15 @@ export abstract class StorageCommand extends ClientCommand {
           // One line follows the job that started first.
           if (job.node !== [...working][0]) return;
           const count = isCounted ? `${ended}/${total} nodes  ` : '';
-          await progress.say(() => `${count}${progressOf(job)}`);
+          await progress.print(() => `${count}${progressOf(job)}`);
         };
-        const asked = { among: status.nodes, name: flags.node, atOnce };
-        const found = await askEach(asked, async ({ name, endpoint }) => {
+        const selection = { among: status.nodes, name: flags.node, atOnce };
+        const found = await queryEach(selection, async ({ name, endpoint }) => {
           if (signal.aborted) throw new Interrupted();
           working.add(name);
-          const ask = (action: StorageJobRequest['action']): Promise<StorageJobView> =>
+          const call = (action: StorageJobRequest['action']): Promise<StorageJobView> =>
             client.askNode(endpoint, (node, ms) => node.storageJob({ ...request, action }, ms));
-          return await followJob({ range: request.range, ask }, signal, seen).finally(() => {
+          return await followJob({ range: request.range, call }, signal, seen).finally(() => {
             if (!signal.aborted) working.delete(name);
             ended += 1;
           });
@@ -94,18 +94,18 @@ export abstract class StorageCommand extends ClientCommand {
   }
 
   /** Sends a quick request to every node, or only to the named node. */
-  protected async askEach<T>(
+  protected async queryEach<T>(
     flags: JobFlags,
-    ask: (node: AskedNode, client: Parameters<typeof askNodes>[0]) => Promise<T>,
-  ): Promise<NodeAnswers<T>> {
+    call: (node: QueriedNode, client: Parameters<typeof queryNodes>[0]) => Promise<T>,
+  ): Promise<NodeResponses<T>> {
     return await this.withClient(flags, (client) =>
-      askNodes(client, flags.node, (node) => ask(node, client)),
+      queryNodes(client, flags.node, (node) => call(node, client)),
     );
   }
 
   /** Builds the result fields shared by storage commands. */
   protected factsOf(
-    { status, missing }: Omit<NodeAnswers<unknown>, 'answers'>,
+    { status, missing }: Omit<NodeResponses<unknown>, 'responses'>,
     result: object,
   ): Facts {
     return {
@@ -118,11 +118,11 @@ export abstract class StorageCommand extends ClientCommand {
   }
 }
 
-const ASK_MS = 300;
+const POLL_MS = 300;
 
 /** A job's token range and the function that sends its requests. */
 interface FollowedJob extends Pick<StorageJobRequest, 'range'> {
-  readonly ask: (action: StorageJobRequest['action']) => Promise<StorageJobView>;
+  readonly call: (action: StorageJobRequest['action']) => Promise<StorageJobView>;
 }
 
 /**
@@ -131,17 +131,17 @@ interface FollowedJob extends Pick<StorageJobRequest, 'range'> {
  * abort
  */
 export async function followJob(
-  { range, ask }: FollowedJob,
+  { range, call }: FollowedJob,
   signal: AbortSignal,
   seen: (job: StorageJobView) => Promise<void>,
 ): Promise<StorageJobView> {
   for (let action: StorageJobRequest['action'] = 'start'; ; action = 'status') {
     if (signal.aborted) throw new Interrupted();
-    const job = await ask(action);
+    const job = await call(action);
     refuseOther(job, range);
     if (job.state !== 'running') return job;
     await seen(job);
-    await sleep(ASK_MS);
+    await sleep(POLL_MS);
   }
 }
 

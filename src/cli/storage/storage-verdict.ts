@@ -3,7 +3,7 @@ import type { StorageJobView } from '../../core/views/storage-views.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { countOf } from '../../stdx/wording.js';
-import type { NodeAnswers } from '../each-node.js';
+import type { NodeResponses } from '../each-node.js';
 import { EXIT } from '../errors/exit-codes.js';
 
 /** Returns the exit code if the job failed on any node. */
@@ -13,12 +13,12 @@ export function failedExit(jobs: readonly StorageJobView[]): number | undefined 
 
 /** Like `failedExit`, but also fails if verification found damage or was incomplete. */
 export function verdictExit({
-  answers: jobs,
+  responses: jobs,
   missing,
-}: Pick<NodeAnswers<StorageJobView>, 'answers' | 'missing'>): number | undefined {
-  const isUnsound = jobs.some(isDamaged);
+}: Pick<NodeResponses<StorageJobView>, 'responses' | 'missing'>): number | undefined {
+  const hasDamage = jobs.some(isDamaged);
   const isWhole = missing.length === 0 && jobs.every(isComplete);
-  return failedExit(jobs) ?? (isUnsound ? EXIT.unsound : isWhole ? undefined : EXIT.unverified);
+  return failedExit(jobs) ?? (hasDamage ? EXIT.damaged : isWhole ? undefined : EXIT.unverified);
 }
 
 /** Whether verification was complete and found no damage. */

@@ -65,7 +65,7 @@ export class ClientChannel extends Connection implements AdminCaller {
         isWaiting: () => this.#waiting > 0 || hasOperations(),
         uploadBytes: () => this.#uploadBytes,
         probe: () => void super.unary(PROBE, undefined, LIMITS.requestMs).catch(expected),
-        answersElsewhere: () => this.#answersElsewhere(),
+        respondsElsewhere: () => this.#respondsElsewhere(),
       },
       watches,
     );
@@ -88,7 +88,7 @@ export class ClientChannel extends Connection implements AdminCaller {
     const leftMs = this.#countdown(timeoutMs);
     if ((this.socket()?.bytesRead ?? 0) > 0) {
       const reply = await this.unary(PROBE, undefined, timeoutMs).catch(expected);
-      if (isUnanswered(reply) || leftMs() <= 0) throw this.#unsent(reply);
+      if (isNoResponse(reply) || leftMs() <= 0) throw this.#unsent(reply);
       if (this.#closing.signal.aborted) throw clientClosed();
     }
     // An order that may have been executed fails with KV_ANSWER_LOST, and is not resent.
@@ -169,13 +169,13 @@ export class ClientChannel extends Connection implements AdminCaller {
     }
   }
 
-  async #answersElsewhere(): Promise<boolean> {
+  async #respondsElsewhere(): Promise<boolean> {
     const { clock, security } = this.#parts;
     const bounds = { dialMs: TRIAL_MS, security: () => ({ tls: security.tls }) };
     const trial = (this.#trial = new Connection(this.target, clock, bounds));
     const reply = await trial.unary(PROBE, undefined, TRIAL_MS).catch(expected);
     trial.discard();
-    return !isUnanswered(reply);
+    return !isNoResponse(reply);
   }
 
   #isRecoverable(error: unknown): boolean {
@@ -195,6 +195,6 @@ export class ClientChannel extends Connection implements AdminCaller {
   }
 }
 
-function isUnanswered(reply: Buffer | KvError): boolean {
+function isNoResponse(reply: Buffer | KvError): boolean {
   return reply instanceof KvError && ['KV_UNREACHABLE', 'KV_READ_TIMEOUT'].includes(reply.code);
 }

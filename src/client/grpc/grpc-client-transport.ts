@@ -120,7 +120,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   }
 
   heardMs(): number {
-    return this.#session.heardMs;
+    return this.#session.lastFrameMs;
   }
 
   connect(): void {

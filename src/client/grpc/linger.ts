@@ -16,7 +16,7 @@ const MINIMUM_SHARE = 1 / 4096;
  * its minimum. Distance and slow disks do not raise it, and an idle node causes no waiting.
  */
 export class Linger {
-  #leastMs = Infinity;
+  #minMs = Infinity;
   #queueingMs = 0;
   #overlappedMs = -Infinity;
 
@@ -25,10 +25,10 @@ export class Linger {
     this.#overlappedMs = nowMs;
   }
 
-  answered(transitMs: number): void {
-    this.#leastMs = Math.min(this.#leastMs, transitMs);
-    const queueingMs = transitMs - this.#leastMs;
-    this.#leastMs += queueingMs * MINIMUM_SHARE;
+  recordReply(transitMs: number): void {
+    this.#minMs = Math.min(this.#minMs, transitMs);
+    const queueingMs = transitMs - this.#minMs;
+    this.#minMs += queueingMs * MINIMUM_SHARE;
     this.#queueingMs += (Math.min(queueingMs, SAMPLE_MS_MAX) - this.#queueingMs) * AVERAGE_SHARE;
   }
 

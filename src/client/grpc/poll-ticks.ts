@@ -11,7 +11,7 @@ import { required } from '../../rpc/wire/required.js';
 import { formatAddress } from '../../stdx/address.js';
 
 /** Minimum interval between ticks, the same as for a streamed watch. */
-const LEAST_INTERVAL_MS = 100;
+const MIN_INTERVAL_MS = 100;
 
 /** Which past events the first tick includes. By default there are none. */
 export interface TickPosition {
@@ -29,22 +29,19 @@ export async function* pollTicks(
   const { clock, intervalMs } = options;
   let { afterEvent, afterMs = -Infinity } = options;
   while (!signal.aborted) {
-    const askedMs = clock.monotonicMs();
-    const asked = caller.unary(
+    const sentMs = clock.monotonicMs();
+    const pending = caller.unary(
       AdminService.tick,
       { afterEvent, brief: true },
       LIMITS.clientTotalMs,
     );
-    const answer = await unlessAborted(asked, signal);
-    if (answer === undefined) return;
-    const tick = parsed(answer, caller);
+    const response = await unlessAborted(pending, signal);
+    if (response === undefined) return;
+    const tick = parsed(response, caller);
     yield { ...tick, events: tick.events.filter(({ atMs }) => atMs > afterMs) };
-    [afterEvent, afterMs] = [answer.lastEvent, -Infinity];
-    const everyMs = tickIntervalMs(
-      Math.max(LEAST_INTERVAL_MS, intervalMs),
-      tick.status.nodes.length,
-    );
-    const restMs = everyMs - (clock.monotonicMs() - askedMs);
+    [afterEvent, afterMs] = [response.lastEvent, -Infinity];
+    const everyMs = tickIntervalMs(Math.max(MIN_INTERVAL_MS, intervalMs), tick.status.nodes.length);
+    const restMs = everyMs - (clock.monotonicMs() - sentMs);
     await pause(clock, restMs, signal);
   }
 }
@@ -59,20 +56,20 @@ function parsed({ tick }: TickResponse, { target }: AdminCaller): WatchTick {
 }
 
 /** Resolves to undefined as soon as the signal aborts, discarding the reply. */
-async function unlessAborted<T>(answer: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+async function unlessAborted<T>(response: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   let abort: () => void = () => undefined;
   const aborted = new Promise<undefined>((resolve) => {
     abort = () => resolve(undefined);
   });
   signal.addEventListener('abort', abort);
   try {
-    return await Promise.race([answer, aborted]);
+    return await Promise.race([response, aborted]);
   } catch (error) {
     if (signal.aborted) return undefined;
     throw error;
   } finally {
     signal.removeEventListener('abort', abort);
     // Avoid an unhandled rejection if the call fails after the abort.
-    answer.catch(() => undefined);
+    response.catch(() => undefined);
   }
 }

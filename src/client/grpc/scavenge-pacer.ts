@@ -18,7 +18,7 @@ const WINDOW_MAX_BYTES = 48 * 1024 * 1024;
 export class ScavengePacer {
   /** Keeps the compiler from removing the allocation. */
   protected garbage: unknown;
-  #owedBytes = 0;
+  #pendingBytes = 0;
   #windowEndMs = 0;
   #windowBytes = 0;
   #wasBusy = false;
@@ -32,8 +32,8 @@ export class ScavengePacer {
     }
     this.#windowBytes += bufferBytes;
     if (this.#wasBusy || this.#windowBytes > WINDOW_MAX_BYTES) return;
-    this.#owedBytes += HEAP_PER_BUFFER_BYTE * bufferBytes;
-    for (; this.#owedBytes >= STEP_BYTES; this.#owedBytes -= STEP_BYTES)
+    this.#pendingBytes += HEAP_PER_BUFFER_BYTE * bufferBytes;
+    for (; this.#pendingBytes >= STEP_BYTES; this.#pendingBytes -= STEP_BYTES)
       this.garbage = new Array<unknown>(STEP_BYTES / SLOT_BYTES);
     this.garbage = undefined;
   }

@@ -44,7 +44,7 @@ class Operation implements Awaited {
   sentMs = 0;
   readonly request: ClientRequest;
   readonly bytes: number;
-  readonly #stream: { readonly heardMs: number };
+  readonly #stream: { readonly lastFrameMs: number };
   readonly #beganMs: number;
   readonly #endMs: number;
   readonly done: (result: ClientResult | KvError) => void;
@@ -54,7 +54,7 @@ class Operation implements Awaited {
   constructor(
     request: ClientRequest,
     time: {
-      readonly stream: { readonly heardMs: number };
+      readonly stream: { readonly lastFrameMs: number };
       readonly beganMs: number;
       readonly remainingMs: number;
     },
@@ -73,7 +73,7 @@ class Operation implements Awaited {
    * it accepts, and acknowledges progress while it receives a large value.
    */
   get deadlineMs(): number {
-    const lastMs = Math.max(this.#beganMs, this.#stream.heardMs);
+    const lastMs = Math.max(this.#beganMs, this.#stream.lastFrameMs);
     return Math.min(this.#endMs, lastMs + LIMITS.requestMs);
   }
 
@@ -97,14 +97,14 @@ class Operation implements Awaited {
   expire(): void {
     const sent = this.phase === 'sent';
     this.phase = 'over';
-    if (sent) this.done(unanswered(this.request, 'timed out waiting for a response'));
+    if (sent) this.done(noReplyError(this.request, 'timed out waiting for a response'));
     else this.done(new KvError('KV_UNREACHABLE', 'the operation timed out before it was sent'));
   }
 
   broken(error: KvError): void {
     const sent = this.phase === 'sent';
     this.phase = 'over';
-    this.done(sent ? unanswered(this.request, error.message) : error);
+    this.done(sent ? noReplyError(this.request, error.message) : error);
   }
 }
 
@@ -119,11 +119,11 @@ export class SessionStream {
   readonly #pending: PendingTable<Operation>;
   readonly #sender: FrameSender<Operation>;
   /** When the last frame arrived from the node. */
-  #heardMs = Number.NEGATIVE_INFINITY;
+  #lastFrameMs = Number.NEGATIVE_INFINITY;
   /** When a reply last proved that the link is fast. */
   #fastMs = Number.NEGATIVE_INFINITY;
   /** False for first-release nodes, which silently drop operations that have queued too long. */
-  #answersAll = false;
+  #repliesToAll = false;
   /** False for older nodes, which ignore a context and close the session on a transaction. */
   #knowsModes = false;
   readonly #linger = new Linger();
@@ -171,8 +171,8 @@ export class SessionStream {
   }
 
   /** The last sign of activity, if the node guarantees a reply to every accepted operation. */
-  get heardMs(): number {
-    return this.#answersAll ? this.#heardMs : Number.NEGATIVE_INFINITY;
+  get lastFrameMs(): number {
+    return this.#repliesToAll ? this.#lastFrameMs : Number.NEGATIVE_INFINITY;
   }
 
   /** See ClientConnection.operate. */
@@ -250,9 +250,9 @@ export class SessionStream {
       },
       // A kv node sends response headers immediately, unlike other servers that merely accept the
       // connection.
-      answered: (headers) => {
+      onHeaders: (headers) => {
         const [clusterId] = headers.get(CLUSTER_HEADER);
-        this.#answersAll = clusterId !== undefined;
+        this.#repliesToAll = clusterId !== undefined;
         this.#knowsModes = headers.get(MODES_HEADER).length > 0;
         const refusal = this.#admits?.(String(clusterId ?? ''));
         if (refusal !== undefined) {
@@ -274,8 +274,8 @@ export class SessionStream {
   }
 
   #frame(bytes: Uint8Array): void {
-    this.#heardMs = this.#clock.monotonicMs();
-    pacer.allocated(bytes.length, this.#heardMs);
+    this.#lastFrameMs = this.#clock.monotonicMs();
+    pacer.allocated(bytes.length, this.#lastFrameMs);
     const frame = decodeServerFrame(bytes);
     this.#settle(frame.results);
     const whole = frame.chunk === undefined ? undefined : this.#chunks.add(frame.chunk);
@@ -285,9 +285,9 @@ export class SessionStream {
   #settle(results: readonly OpResult[]): void {
     for (const { id, result } of results) {
       const operation = this.#pending.take(id);
-      if (operation?.showsFastLine(this.#heardMs) === true) this.#fastMs = this.#heardMs;
+      if (operation?.showsFastLine(this.#lastFrameMs) === true) this.#fastMs = this.#lastFrameMs;
       if (operation !== undefined && !(result instanceof KvError))
-        this.#linger.answered(this.#heardMs - operation.sentMs - result.tookMs);
+        this.#linger.recordReply(this.#lastFrameMs - operation.sentMs - result.tookMs);
       operation?.done(result);
     }
   }
@@ -296,7 +296,7 @@ export class SessionStream {
 /**
  * The error for an operation that was sent but got no reply. For a write, the outcome is unknown.
  */
-function unanswered(request: ClientRequest, why: string): KvError {
+function noReplyError(request: ClientRequest, why: string): KvError {
   if (request.kind === 'get' || request.kind === 'exists')
     return new KvError('KV_READ_TIMEOUT', why);
   return new KvError('KV_WRITE_TIMEOUT', `${why}; the write may still apply`, {

@@ -16,13 +16,13 @@ export interface Watched {
   /** Sends a request that a node answers at once. */
   probe(): void;
   /** Whether the node answers on a new socket. */
-  answersElsewhere(): Promise<boolean>;
+  respondsElsewhere(): Promise<boolean>;
 }
 
 /** The silence before a probe, and the time that the probe gets. */
 const QUIET_MS = 400;
 /** A node that has just resumed may answer the new socket shortly before the old one. */
-const LEAD_MS = 200;
+const HEAD_START_MS = 200;
 /** The slowest supported link, in bytes per ms. A probe queues behind what was sent before it. */
 const SLOWEST = LIMITS.sessionMessageBytes / LIMITS.requestMs;
 
@@ -76,8 +76,8 @@ export class StaleWatch {
     const aheadBytes = Math.min(sentBytes, LIMITS.sessionMessageBytes) + watched.uploadBytes();
     watched.probe();
     await pause(clock, Math.max(QUIET_MS, aheadBytes / SLOWEST), signal);
-    if (!isSilent() || !(await watched.answersElsewhere())) return;
-    await pause(clock, LEAD_MS, signal);
+    if (!isSilent() || !(await watched.respondsElsewhere())) return;
+    await pause(clock, HEAD_START_MS, signal);
     if (!isSilent()) return;
     socket.destroy();
     for (const other of this.#group) if (!other.#isRunning) void other.#run({ isSuspect: true });

@@ -1,10 +1,10 @@
 import type { KvError } from '../../core/errors.js';
 import { unreachable } from '../../stdx/unreachable.js';
 
-/** A backoff policy: the first `atOnce` retries are immediate, then delays grow up to `mostMs`. */
-export interface Patience {
+/** A backoff policy: the first `atOnce` retries are immediate, then delays grow up to `maxMs`. */
+export interface BackoffPolicy {
   readonly atOnce: number;
-  readonly mostMs: number;
+  readonly maxMs: number;
 }
 
 /**
@@ -17,12 +17,12 @@ export interface Patience {
 export type RetryDecision =
   | { readonly kind: 'give-up' }
   | { readonly kind: 'elsewhere' }
-  | { readonly kind: 'wait'; readonly patience: Patience };
+  | { readonly kind: 'wait'; readonly backoff: BackoffPolicy };
 
 const GIVE_UP: RetryDecision = { kind: 'give-up' };
 const ELSEWHERE: RetryDecision = { kind: 'elsewhere' };
-const UNTIL_REACHED: RetryDecision = { kind: 'wait', patience: { atOnce: 2, mostMs: 400 } };
-const UNTIL_LESS_BUSY: RetryDecision = { kind: 'wait', patience: { atOnce: 0, mostMs: 1_600 } };
+const UNTIL_REACHED: RetryDecision = { kind: 'wait', backoff: { atOnce: 2, maxMs: 400 } };
+const UNTIL_LESS_BUSY: RetryDecision = { kind: 'wait', backoff: { atOnce: 0, maxMs: 1_600 } };
 
 /** Attempt limit for `unavailable` errors. Further coordinators would see the same cluster. */
 const UNAVAILABLE_ATTEMPTS = 2;

@@ -26,11 +26,11 @@ export default class BackupCancel extends ClientCommand {
       result: { job },
       partial: missing,
       warnings: missingWarnings(missing),
-      text: (look) => {
+      text: (options) => {
         if (job === undefined) return 'no backup is running\n';
         return job.state === 'cancelled'
           ? document([`cancelled backup ${job.id}`, ...keptLines(job)])
-          : document(jobLines(job, look));
+          : document(jobLines(job, options));
       },
     });
   }

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
-import { askViewer, followBackup, throwIfFailed } from '../../cli/backup/backup-calls.js';
-import { nodeDirArg, ORDER_FLAGS, orderOf } from '../../cli/backup/backup-flags.js';
+import { viewerBackupCaller, followBackup, throwIfFailed } from '../../cli/backup/backup-calls.js';
+import { nodeDirArg, SPEC_FLAGS, specOf } from '../../cli/backup/backup-flags.js';
 import { absenceWarnings, jobLines, progressText } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { Interrupted } from '../../cli/errors/exit-codes.js';
@@ -30,33 +30,34 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
   };
 
   static override readonly flags = {
-    ...ORDER_FLAGS,
+    ...SPEC_FLAGS,
     detach: Flags.boolean({ summary: 'start the backup and do not wait' }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(BackupCreate);
-    const order = orderOf(args.dir, flags);
+    const spec = specOf(args.dir, flags);
     const progress = new Progress(
       process.stderr,
       () => performance.now(),
       (text) => (this.wantsJson || this.quiet ? Promise.resolve() : this.output.note(text)),
     );
     const seen = (running: BackupJobView): Promise<void> =>
-      progress.say(() => progressText(running));
+      progress.print(() => progressText(running));
     let outcome = 'nothing was done';
     const { cluster, job } = await this.withClient(flags, async (client, signal) => {
       const status = await client.status();
-      const ask = await askViewer(client, status);
+      const call = await viewerBackupCaller(client, status);
       signal.throwIfAborted();
-      outcome = ['the backup continues', ...adviceLines(['kv backup status'], this.noteLook)].join(
-        '\n',
-      );
-      const { job: started } = await ask({ action: 'create', order });
+      outcome = [
+        'the backup continues',
+        ...adviceLines(['kv backup status'], this.noteOptions),
+      ].join('\n');
+      const { job: started } = await call({ action: 'create', order: spec });
       assert(started !== undefined, 'a node returns the backup that it starts');
       const ended = flags.detach
         ? started
-        : await followBackup(client, { ask, job: started }, { signal, seen });
+        : await followBackup(client, { call, job: started }, { signal, seen });
       return { cluster: status.cluster, job: ended };
     })
       .catch((error: unknown) => {
@@ -69,16 +70,16 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
       viewedFrom: job.driver,
       result: job,
       warnings: absenceWarnings(job.absent),
-      text: (look) =>
+      text: (options) =>
         document(
           flags.detach
-            ? [`backup ${job.id} started`, ...adviceLines(['kv backup status'], look)]
-            : jobLines(job, look),
+            ? [`backup ${job.id} started`, ...adviceLines(['kv backup status'], options)]
+            : jobLines(job, options),
         ),
     });
-    if (order.namespaces.length > 0)
+    if (spec.namespaces.length > 0)
       await this.note('Segments mix namespaces, so the files also hold the data of all others.');
-    const isOnDataDisk = order.to === undefined && job.parts.some((part) => part.linkedBytes > 0);
+    const isOnDataDisk = spec.to === undefined && job.parts.some((part) => part.linkedBytes > 0);
     if (isOnDataDisk && !this.wantsJson)
       await this.note('Links share a disk with the data: add --to DIR to keep a copy on another.');
   }

@@ -32,11 +32,14 @@ export default class BackupList extends BaseCommand {
       warnings: [...problems.values()].flatMap((one) =>
         one === undefined ? [] : { code: one.code, message: one.message },
       ),
-      text: (look) =>
+      text: (options) =>
         document(
           rows.length > 0
-            ? backupTable(rows, look)
-            : [`no backups in ${cleanText(dir)}`, ...adviceLines(['kv help backup create'], look)],
+            ? backupTable(rows, options)
+            : [
+                `no backups in ${cleanText(dir)}`,
+                ...adviceLines(['kv help backup create'], options),
+              ],
         ),
     });
   }

@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
 import { Flags, type Interfaces } from '@oclif/core';
-import { askViewer } from '../../cli/backup/backup-calls.js';
-import { nodeDirArg, ORDER_FLAGS, orderOf, timeOfDayFlag } from '../../cli/backup/backup-flags.js';
+import { viewerBackupCaller } from '../../cli/backup/backup-calls.js';
+import { nodeDirArg, SPEC_FLAGS, specOf, timeOfDayFlag } from '../../cli/backup/backup-flags.js';
 import { scheduleLines } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { durationFlag } from '../../cli/flags.js';
@@ -18,9 +18,9 @@ const FLAGS = {
   }),
   keep: Flags.integer({
     helpValue: 'COUNT',
-    summary: `scheduled backups to keep [default: ${BACKUP_LIMITS.keep.usual}]`,
+    summary: `scheduled backups to keep [default: ${BACKUP_LIMITS.keep.default}]`,
   }),
-  ...ORDER_FLAGS,
+  ...SPEC_FLAGS,
   off: Flags.boolean({ summary: 'stop scheduled backups, and keep the existing ones' }),
 };
 
@@ -49,8 +49,8 @@ Without arguments, prints the schedule.`;
     const call = callOf(args.dir, flags);
     const { cluster, viewedFrom, scheduled } = await this.withClient(flags, async (client) => {
       const status = await client.status();
-      const ask = await askViewer(client, status);
-      return { ...status, ...(await ask(call)) };
+      const send = await viewerBackupCaller(client, status);
+      return { ...status, ...(await send(call)) };
     });
     const advice = call.action === 'schedule' ? ['kv backup status'] : [];
     if (call.action === 'status' && scheduled === undefined) advice.push('kv help backup schedule');
@@ -58,8 +58,11 @@ Without arguments, prints the schedule.`;
       cluster,
       viewedFrom,
       result: { scheduled },
-      text: (look) =>
-        document([...scheduleLines(scheduled, Date.now(), look), ...adviceLines(advice, look)]),
+      text: (options) =>
+        document([
+          ...scheduleLines(scheduled, Date.now(), options),
+          ...adviceLines(advice, options),
+        ]),
     });
   }
 }
@@ -81,10 +84,10 @@ function callOf(
     );
   }
   const schedule = {
-    order: orderOf(dir, flags),
+    order: specOf(dir, flags),
     everyMs,
     offsetMs: (at ?? 0) % everyMs,
-    keep: keep ?? BACKUP_LIMITS.keep.usual,
+    keep: keep ?? BACKUP_LIMITS.keep.default,
   };
   checkSchedule(schedule);
   return { action: 'schedule', schedule };

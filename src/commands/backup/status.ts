@@ -31,10 +31,10 @@ export default class BackupStatus extends ClientCommand {
         ...missingWarnings(missing),
         ...absenceWarnings(job?.state === 'done' ? job.absent : []),
       ],
-      text: (look) =>
+      text: (options) =>
         document([
-          ...(job === undefined ? ['no backup is running'] : [...jobLines(job, look), '']),
-          ...scheduleLines(status.backup, status.atMs, look),
+          ...(job === undefined ? ['no backup is running'] : [...jobLines(job, options), '']),
+          ...scheduleLines(status.backup, status.atMs, options),
         ]),
     });
   }

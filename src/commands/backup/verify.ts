@@ -57,7 +57,7 @@ One command uses one core. To verify a large backup sooner, run one for each nod
     const verified = await verifyBackups(chosen, {
       allowsPartial: flags.partial,
       progress: (done, total) =>
-        progress.say(() => `verified ${formatSize(done)} of ${formatSize(total)}`),
+        progress.print(() => `verified ${formatSize(done)} of ${formatSize(total)}`),
     }).finally(() => progress.end());
     const deleted = chosen.filter((one) => !verified.some((kept) => kept.id === one.id));
     if (verified.length === 0)
@@ -82,10 +82,10 @@ One command uses one core. To verify a large backup sooner, run one for each nod
         message: `skipped the unfinished backup ${one.id}`,
       })),
       exit: verified.flatMap(({ problems }) => problems)[0]?.row.exit,
-      text: (look) =>
+      text: (options) =>
         document([
           ...expired.map((one) => `backup ${one} has expired: skipped what is left of it`),
-          ...verified.flatMap((one) => verifiedLines(one, look)),
+          ...verified.flatMap((one) => verifiedLines(one, options)),
         ]),
     });
     if (

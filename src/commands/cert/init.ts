@@ -64,14 +64,14 @@ Also saves a context with the cluster's name that logs in as admin, and selects 
     await this.print({
       cluster: name,
       result: { dir, authority: authority.view, admin, context },
-      text: (look) =>
+      text: (options) =>
         document([
           `created the authority of cluster ${name}, valid until ${authority.view.expires.slice(0, 10)}`,
           `  key          ${cleanText(join(dir, 'ca.key'))}`,
           '               back it up, and keep it off the nodes',
           ...issuedLines(admin),
           isNew ? saved : `the context ${name} already exists, and was not changed`,
-          ...adviceLines(['kv help cert node'], look),
+          ...adviceLines(['kv help cert node'], options),
         ]),
     });
   }

@@ -27,7 +27,7 @@ const FINISHED = [
   'next: install ca.crt on every node and client, and back up the new ca.key',
 ];
 
-const QUESTIONS = {
+const CONFIRMATIONS = {
   switch: 'Does every node and client have the ca.crt with both authorities',
   finish: 'Does every node and client use its new certificate',
 };
@@ -78,13 +78,13 @@ finish: removes the old authority from ca.crt. Install ca.crt again.`;
     await this.print({
       cluster: authority.cluster,
       result: { dir, next, signer: authority.view.name, certificates },
-      text: (look) =>
+      text: (options) =>
         document([
-          ...certificateTable(certificates, look),
+          ...certificateTable(certificates, options),
           '',
           `files: ${cleanText(dir)}`,
           ...state,
-          ...adviceLines(next === 'start' ? [] : ['kv security status'], look),
+          ...adviceLines(next === 'start' ? [] : ['kv security status'], options),
         ]),
     });
   }
@@ -94,6 +94,7 @@ async function takeStep(authority: Authority, step: string, given: boolean): Pro
   const next = nextStep(authority);
   if (step !== next)
     throw new KvError('KV_USAGE', `the next step is ${next}, not ${step}; nothing was changed`);
-  if (next !== 'start') await confirmYes({ what: QUESTIONS[next], given, interactive: hasUser() });
+  if (next !== 'start')
+    await confirmYes({ what: CONFIRMATIONS[next], given, interactive: hasUser() });
   await advanceRotation(authority);
 }

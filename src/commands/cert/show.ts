@@ -39,10 +39,10 @@ export default class CertShow extends BaseCommand {
         : readCertificates(path).map((one) => certificateView(one, path));
     await this.print({
       result: { certificates },
-      text: (look) =>
+      text: (options) =>
         document(
           certificates.length > 0
-            ? certificateTable(certificates, look)
+            ? certificateTable(certificates, options)
             : [`no .crt files in ${cleanText(path)}`],
         ),
     });

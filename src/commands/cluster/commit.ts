@@ -20,7 +20,7 @@ export default class ClusterCommit extends TopologyCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterCommit);
     await this.withClient(flags, async (client, signal) => {
-      const wish = {
+      const request = {
         change: { action: 'commit' },
         checks: flags.checks,
         stage: false,
@@ -33,7 +33,7 @@ export default class ClusterCommit extends TopologyCommand {
             interactive: this.interactive(flags),
           }),
       } as const;
-      await this.carryOut(await this.describe(client), wish, signal);
+      await this.carryOut(await this.describe(client), request, signal);
     });
   }
 }

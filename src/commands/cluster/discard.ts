@@ -28,7 +28,7 @@ export default class ClusterDiscard extends TopologyCommand {
     const { flags } = await this.parse(ClusterDiscard);
     const { node } = flags;
     await this.withClient(flags, async (client) => {
-      const asked = await this.describe(client);
+      const described = await this.describe(client);
       const dropped = droppedOf(await client.askAny((one, ms) => one.topology(ms)), node);
       await confirmYes({
         what: `Discard staged changes (${changesText(dropped)})`,
@@ -36,7 +36,7 @@ export default class ClusterDiscard extends TopologyCommand {
         interactive: this.interactive(flags),
       });
       const expected = dropped.map(({ text }) => text);
-      const view = await this.change(asked, { action: 'discard', node }, { expected });
+      const view = await this.change(described, { action: 'discard', node }, { expected });
       await this.print({
         cluster: view.cluster,
         viewedFrom: view.viewedFrom,

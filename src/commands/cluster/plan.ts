@@ -32,7 +32,7 @@ HOLDS is the share of keys that a node stores now, and AFTER is its share after 
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
       result: { ready: isReady(view, flags.checks), ...topologyResult(view) },
-      text: (look) => renderPlan(view, frame, look),
+      text: (options) => renderPlan(view, frame, options),
     });
   }
 }

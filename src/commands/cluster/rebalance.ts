@@ -2,15 +2,15 @@ import { Flags } from '@oclif/core';
 import { confirmYes } from '../../cli/confirm.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
-import { askRing } from '../../cli/ring/ask-ring.js';
+import { fetchRing } from '../../cli/ring/ask-ring.js';
 import { rebalanceOf } from '../../cli/ring/rebalance-view.js';
-import { ringPicture } from '../../cli/ring/ring-picture.js';
+import { ringSnapshot } from '../../cli/ring/ring-picture.js';
 import { KvError } from '../../core/errors.js';
 import { formatShare } from '../../stdx/figures.js';
 
 /** Default tolerance, in percent above the rack mean. */
-const USUAL = 5;
-const MOST = 100;
+const DEFAULT_PERCENT = 5;
+const MAX_PERCENT = 100;
 
 /** Evens out ownership by moving vnodes. */
 export default class ClusterRebalance extends TopologyCommand {
@@ -29,8 +29,8 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
   static override readonly flags = {
     within: Flags.string({
       helpValue: 'PERCENT',
-      summary: `how far a node may exceed its rack's mean, 1 to ${MOST}`,
-      default: String(USUAL),
+      summary: `how far a node may exceed its rack's mean, 1 to ${MAX_PERCENT}`,
+      default: String(DEFAULT_PERCENT),
     }),
     ...planFlags(),
     ...stageFlag(),
@@ -41,24 +41,24 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
     const { flags } = await this.parse(ClusterRebalance);
     const within = percentOf(flags.within);
     await this.withClient(flags, async (client, signal) => {
-      const picture = ringPicture(await askRing(client));
-      if (picture.pending !== undefined)
+      const snapshot = ringSnapshot(await fetchRing(client));
+      if (snapshot.pending !== undefined)
         throw new KvError(
           'KV_PLAN_REFUSED',
           'a ring change is staged or running: rebalance after it finishes',
           { hints: ['kv cluster plan', 'kv job list'] },
         );
-      const { moves, imbalance } = rebalanceOf(picture, 1 + within / 100);
+      const { moves, imbalance } = rebalanceOf(snapshot, 1 + within / 100);
       if (moves.length === 0) {
         await this.print({
-          cluster: picture.cluster,
-          viewedFrom: picture.viewedFrom,
+          cluster: snapshot.cluster,
+          viewedFrom: snapshot.viewedFrom,
           result: { dryRun: flags['dry-run'], moves, imbalance },
           text: () => unmovedText(imbalance, within),
         });
         return;
       }
-      const wish = {
+      const request = {
         change: { action: 'rebalance', moves } as const,
         checks: flags.checks,
         stage: flags.stage,
@@ -71,7 +71,7 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
             interactive: this.interactive(flags),
           }),
       };
-      await this.carryOut(await this.describe(client), wish, signal);
+      await this.carryOut(await this.describe(client), request, signal);
     });
   }
 }
@@ -79,10 +79,14 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
 /** @throws KvError KV_USAGE */
 function percentOf(text: string): number {
   const percent = Number(text);
-  if (text.trim() !== '' && percent >= 1 && percent <= MOST) return percent;
-  throw new KvError('KV_USAGE', `--within takes a percentage from 1 to ${MOST}, not ${text}`, {
-    hints: [`--within ${USUAL}`],
-  });
+  if (text.trim() !== '' && percent >= 1 && percent <= MAX_PERCENT) return percent;
+  throw new KvError(
+    'KV_USAGE',
+    `--within takes a percentage from 1 to ${MAX_PERCENT}, not ${text}`,
+    {
+      hints: [`--within ${DEFAULT_PERCENT}`],
+    },
+  );
 }
 
 function unmovedText(imbalance: number, within: number): string {

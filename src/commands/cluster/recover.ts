@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { confirmByName } from '../../cli/confirm.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
-import type { Look } from '../../cli/output/look.js';
+import type { RenderOptions } from '../../cli/output/look.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { NO_INPUT_FLAG } from '../../cli/rebalance/topology-flags.js';
@@ -43,20 +43,20 @@ Recovery is refused (exit 6) if a voter majority may still be alive. It is also 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterRecover);
     await this.withClient(flags, async (client) => {
-      const asked = await this.describe(client);
+      const described = await this.describe(client);
       const change = { action: 'recover', isMinorityMeant: flags.minority } as const;
-      await this.change(asked, change, { dryRun: true });
+      await this.change(described, change, { dryRun: true });
       const before = await client.status();
       const lost = lostVoters(before);
       const dryRun = flags['dry-run'];
       if (!dryRun) {
         await confirmByName({
-          name: asked.described.cluster,
+          name: described.described.cluster,
           what: `This abandons the voters ${lost.join(' ')}: metadata changes known only to them will be permanently lost.`,
           given: flags.confirm,
           interactive: this.interactive(flags),
         });
-        await this.change(asked, change);
+        await this.change(described, change);
       }
       const after = dryRun ? before : await client.status();
       const voters = after.nodes.filter(({ voter }) => voter).map(({ name }) => name);
@@ -64,7 +64,8 @@ Recovery is refused (exit 6) if a voter majority may still be alive. It is also 
         cluster: after.cluster,
         viewedFrom: after.viewedFrom,
         result: { dryRun, lost, voters, epoch: after.ring.epoch },
-        text: (look) => (this.quiet ? '' : textOf({ dryRun, lost, voters, after, look })),
+        text: (options) =>
+          this.quiet ? '' : textOf({ dryRun, lost, voters, after, renderOptions: options }),
       });
     });
   }
@@ -85,13 +86,13 @@ function textOf({
   lost,
   voters,
   after,
-  look,
+  renderOptions,
 }: {
   readonly dryRun: boolean;
   readonly lost: readonly string[];
   readonly voters: readonly string[];
   readonly after: StatusView;
-  readonly look: Look;
+  readonly renderOptions: RenderOptions;
 }): string {
   const gone = cleanText(lost.join(' '));
   if (dryRun) return `Ready: the voters ${gone} would be abandoned. Nothing was changed.\n`;
@@ -101,7 +102,7 @@ function textOf({
     return document([
       done,
       `Next, replace or remove each of ${gone}.`,
-      ...adviceLines([`kv node remove ${down} --dry-run`, 'kv help node replace'], look),
+      ...adviceLines([`kv node remove ${down} --dry-run`, 'kv help node replace'], renderOptions),
     ]);
   return document([
     done,
@@ -109,6 +110,9 @@ function textOf({
     '  1. start new nodes with --join if you want to keep the replica count',
     `  2. remove each of ${cleanText(namesText(downNodes(after)))} with --forget --stage`,
     '  3. commit the plan',
-    ...adviceLines([`kv node remove ${down} --forget --dry-run`, 'kv help cluster commit'], look),
+    ...adviceLines(
+      [`kv node remove ${down} --forget --dry-run`, 'kv help cluster commit'],
+      renderOptions,
+    ),
   ]);
 }

@@ -27,7 +27,7 @@ export default class ClusterShow extends ClientCommand {
       viewedFrom,
       atMs,
       result: { clusterId, epoch, hash, opened, replicationFactor, members, voters, staged, plan },
-      text: (look) => renderCluster(view, replicationFactor, look),
+      text: (options) => renderCluster(view, replicationFactor, options),
     });
   }
 }

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { askFormats } from '../../cli/cluster/ask-formats.js';
+import { fetchFormats } from '../../cli/cluster/ask-formats.js';
 import { renderUpgrade } from '../../cli/cluster/render-upgrade.js';
 import { upgradeView } from '../../cli/cluster/upgrade-view.js';
 import { EXIT } from '../../cli/errors/exit-codes.js';
@@ -27,8 +27,8 @@ Versions are compared by their formats and numbers. METADATA is the newest metad
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterUpgrade);
-    const { status, answers, missing } = await this.withClient(flags, askFormats);
-    const view = upgradeView(status.nodes, answers);
+    const { status, responses, missing } = await this.withClient(flags, fetchFormats);
+    const view = upgradeView(status.nodes, responses);
     await this.print({
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,
@@ -36,7 +36,7 @@ Versions are compared by their formats and numbers. METADATA is the newest metad
       warnings: missingWarnings(missing),
       partial: missing,
       exit: flags.check && !view.complete ? EXIT.belowHealth : undefined,
-      text: (look) => renderUpgrade(view, status, look),
+      text: (options) => renderUpgrade(view, status, options),
     });
   }
 }

@@ -38,7 +38,7 @@ Nodes compact one at a time, or 16 at a time above 32 members. Ctrl-C detaches; 
     const { flags } = await this.parse(Compact);
     const request = { kind: 'compact', range: flags.range } as const;
     const found = flags.detach
-      ? await this.askEach(flags, ({ endpoint }, client) =>
+      ? await this.queryEach(flags, ({ endpoint }, client) =>
           client.askNode(endpoint, (node, ms) =>
             node.storageJob({ ...request, action: 'start' }, ms),
           ),
@@ -46,13 +46,13 @@ Nodes compact one at a time, or 16 at a time above 32 members. Ctrl-C detaches; 
       : await this.work(flags, request, (nodes, count) =>
           [
             `Detached; ${nodes} ${count === 1 ? 'continues' : 'continue'}.`,
-            ...adviceLines(['kv compact status'], this.noteLook),
+            ...adviceLines(['kv compact status'], this.noteOptions),
           ].join('\n'),
         );
     await this.print({
-      ...this.factsOf(found, { detached: flags.detach, jobs: found.answers }),
-      exit: failedExit(found.answers) ?? missingExit(found.missing),
-      text: (look) => renderJobs(found.answers, look),
+      ...this.factsOf(found, { detached: flags.detach, jobs: found.responses }),
+      exit: failedExit(found.responses) ?? missingExit(found.missing),
+      text: (options) => renderJobs(found.responses, options),
     });
   }
 }

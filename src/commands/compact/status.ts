@@ -15,16 +15,16 @@ export default class CompactStatus extends StorageCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(CompactStatus);
     const request = { kind: 'compact', action: 'status', range: undefined } as const;
-    const found = await this.askEach(flags, ({ endpoint }, client) =>
+    const found = await this.queryEach(flags, ({ endpoint }, client) =>
       client.askNode(endpoint, (node, ms) => node.storageJob(request, ms)),
     );
-    const isNone = found.answers.every(({ state }) => state === 'none');
+    const isNone = found.responses.every(({ state }) => state === 'none');
     await this.print({
-      ...this.factsOf(found, { jobs: found.answers }),
-      text: (look) =>
+      ...this.factsOf(found, { jobs: found.responses }),
+      text: (options) =>
         isNone
           ? 'no compaction has been requested since these nodes started\n'
-          : renderJobs(found.answers, look),
+          : renderJobs(found.responses, options),
     });
   }
 }

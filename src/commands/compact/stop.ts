@@ -16,16 +16,16 @@ export default class CompactStop extends StorageCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(CompactStop);
-    const found = await this.askEach(flags, async ({ endpoint }, client) => {
-      const ask = (action: 'status' | 'stop'): Promise<StorageJobView> =>
+    const found = await this.queryEach(flags, async ({ endpoint }, client) => {
+      const call = (action: 'status' | 'stop'): Promise<StorageJobView> =>
         client.askNode(endpoint, (node, ms) =>
           node.storageJob({ kind: 'compact', action, range: undefined }, ms),
         );
-      const before = await ask('status');
+      const before = await call('status');
       if (before.state !== 'running') return { job: before, isStopping: false };
-      return { job: await ask('stop'), isStopping: true };
+      return { job: await call('stop'), isStopping: true };
     });
-    const stopping = found.answers.flatMap(({ job, isStopping }) => (isStopping ? [job] : []));
+    const stopping = found.responses.flatMap(({ job, isStopping }) => (isStopping ? [job] : []));
     await this.print({
       ...this.factsOf(found, { stopped: stopping }),
       exit: missingExit(found.missing),

@@ -67,8 +67,8 @@ export default class ContextAdd extends BaseCommand {
     const next = view.current ? [] : [`kv context use ${name}`];
     await this.print({
       result: view,
-      text: (look) =>
-        `saved the context ${renderContext(view, look)}${document(adviceLines(next, look))}`,
+      text: (options) =>
+        `saved the context ${renderContext(view, options)}${document(adviceLines(next, options))}`,
     });
   }
 }

@@ -19,7 +19,7 @@ export default class ContextList extends BaseCommand {
     const contexts = [...saved.all.keys()].sort().map((name) => contextView(saved, name));
     await this.print({
       result: { file: saved.file, contexts },
-      text: (look) => renderContexts(contexts, look),
+      text: (options) => renderContexts(contexts, options),
     });
   }
 }

@@ -32,6 +32,6 @@ export default class ContextShow extends BaseCommand {
         hints: ['kv context list'],
       });
     const view = contextView(contexts, name);
-    await this.print({ result: view, text: (look) => renderContext(view, look) });
+    await this.print({ result: view, text: (options) => renderContext(view, options) });
   }
 }

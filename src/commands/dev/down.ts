@@ -4,7 +4,7 @@ import { isAlive } from '../../cli/dev/dev-state.js';
 import { KvError } from '../../core/errors.js';
 
 const DOWN_MS = 20_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 /** Stops the local cluster, whether it runs in the foreground or background. */
 export default class DevDown extends DevCommand {
@@ -16,12 +16,12 @@ export default class DevDown extends DevCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(DevDown);
-    const { pid } = await this.ask(flags.dir, { op: 'down' });
+    const { pid } = await this.callSupervisor(flags.dir, { op: 'down' });
     const deadlineMs = performance.now() + DOWN_MS;
     while (isAlive(pid)) {
       if (performance.now() > deadlineMs)
         throw new KvError('KV_NOT_READY', `process ${pid} did not stop within ${DOWN_MS / 1000} s`);
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
     await this.printState(this.recorded(flags.dir));
   }

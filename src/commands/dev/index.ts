@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core';
 import { hasTerminal, openDashboard } from '../../cli/cluster/open-dashboard.js';
 import { renderStatus } from '../../cli/cluster/render-status.js';
 import { clusterProbe } from '../../cli/dev/cluster-probe.js';
-import { askControl } from '../../cli/dev/control-socket.js';
+import { callSupervisor } from '../../cli/dev/control-socket.js';
 import { requireSecure } from '../../cli/dev/dev-certificates.js';
 import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-command.js';
 import { devDir, devLogin, devPaths, isSecure } from '../../cli/dev/dev-dir.js';
@@ -108,7 +108,7 @@ If the local cluster is already running, this command opens its dashboard and le
     let state: DevState | undefined = running;
     if (count !== running.nodes.length) {
       await this.note('adding nodes and streaming their data');
-      state = await askControl(devPaths(dir).socket, { op: 'grow', nodes: count }, signal);
+      state = await callSupervisor(devPaths(dir).socket, { op: 'grow', nodes: count }, signal);
     }
     if (state === undefined || signal.aborted) return;
     if (await this.#wantsDashboard(wanted.dashboard)) {
@@ -124,7 +124,7 @@ If the local cluster is already running, this command opens its dashboard and le
   /** Points to the help for stopping the cluster, so that pasting the advice is harmless. */
   async #adviseStop(dir: string): Promise<void> {
     const commands = [devHint(dir, 'npx kv dev status'), 'npx kv help dev down'];
-    await this.note(adviceLines(commands, this.noteLook).join('\n'));
+    await this.note(adviceLines(commands, this.noteOptions).join('\n'));
   }
 
   async #wantsDashboard(dashboard: boolean): Promise<boolean> {
@@ -133,7 +133,7 @@ If the local cluster is already running, this command opens its dashboard and le
 
   async #printStatus({ dir, nodes }: DevState): Promise<StatusView> {
     const status = await clusterProbe(dir).status(nodes.map(({ listen }) => listen));
-    await this.print({ ...statusFacts(status), text: (look) => renderStatus(status, look) });
+    await this.print({ ...statusFacts(status), text: (options) => renderStatus(status, options) });
     return status;
   }
 
@@ -151,7 +151,7 @@ If the local cluster is already running, this command opens its dashboard and le
     const secure = isSecure(state.dir) ? ['npx kv security status', 'npx kv user list'] : [];
     const next = [...first, 'npx kv status', ...secure, 'npx kv dashboard'];
     const commands = next.map((command) => nodesHint(state, command));
-    await this.note(adviceLines(commands, this.noteLook).join('\n'));
+    await this.note(adviceLines(commands, this.noteOptions).join('\n'));
     await this.note('serving until Ctrl-C');
     await new Promise<void>((resolve) => {
       if (signal.aborted) resolve();

@@ -19,6 +19,6 @@ export default class DevKill extends DevCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevKill);
-    await this.printState(await this.ask(flags.dir, { op: 'kill', node: args.node }));
+    await this.printState(await this.callSupervisor(flags.dir, { op: 'kill', node: args.node }));
   }
 }

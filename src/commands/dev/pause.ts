@@ -19,6 +19,6 @@ export default class DevPause extends DevCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevPause);
-    await this.printState(await this.ask(flags.dir, { op: 'pause', node: args.node }));
+    await this.printState(await this.callSupervisor(flags.dir, { op: 'pause', node: args.node }));
   }
 }

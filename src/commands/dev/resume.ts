@@ -19,6 +19,6 @@ export default class DevResume extends DevCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevResume);
-    await this.printState(await this.ask(flags.dir, { op: 'resume', node: args.node }));
+    await this.printState(await this.callSupervisor(flags.dir, { op: 'resume', node: args.node }));
   }
 }

@@ -19,6 +19,6 @@ export default class DevStart extends DevCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevStart);
-    await this.printState(await this.ask(flags.dir, { op: 'start', node: args.node }));
+    await this.printState(await this.callSupervisor(flags.dir, { op: 'start', node: args.node }));
   }
 }

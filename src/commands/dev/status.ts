@@ -1,4 +1,4 @@
-import { askControl } from '../../cli/dev/control-socket.js';
+import { callSupervisor } from '../../cli/dev/control-socket.js';
 import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
 import { devDir, devPaths } from '../../cli/dev/dev-dir.js';
 
@@ -16,7 +16,7 @@ export default class DevStatus extends DevCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(DevStatus);
     const { socket } = devPaths(devDir(flags.dir, process.env));
-    const state = await askControl(socket, { op: 'status' });
+    const state = await callSupervisor(socket, { op: 'status' });
     await this.printState(state ?? this.recorded(flags.dir));
   }
 }

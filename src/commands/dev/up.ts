@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
-import { askControl } from '../../cli/dev/control-socket.js';
+import { callSupervisor } from '../../cli/dev/control-socket.js';
 import { requireSecure } from '../../cli/dev/dev-certificates.js';
 import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-command.js';
 import { devDir, devPaths } from '../../cli/dev/dev-dir.js';
@@ -43,11 +43,11 @@ export default class DevUp extends DevCommand {
    */
   async #grow(dir: string, nodes: number, secure: boolean): Promise<DevState | undefined> {
     const { socket } = devPaths(dir);
-    const running = await askControl(socket, { op: 'status' });
+    const running = await callSupervisor(socket, { op: 'status' });
     if (running !== undefined && secure) requireSecure(dir);
     if (running === undefined || nodes <= running.nodes.length) return undefined;
     await this.note('adding nodes to the running cluster and streaming their data');
-    return await askControl(socket, { op: 'grow', nodes });
+    return await callSupervisor(socket, { op: 'grow', nodes });
   }
 }
 

@@ -14,6 +14,6 @@ export default class Gossip extends ClientCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(Gossip);
     const view = await this.withClient(flags, (client) => client.gossip());
-    await this.print({ ...gossipFacts(view), text: (look) => renderGossip(view, look) });
+    await this.print({ ...gossipFacts(view), text: (options) => renderGossip(view, options) });
   }
 }

@@ -18,7 +18,7 @@ export default class GossipMatrix extends ClientCommand {
     const view = await this.withClient(flags, (client) => client.gossip());
     await this.print({
       ...gossipMatrixFacts(view),
-      text: (look) => renderGossipMatrix(view, look),
+      text: (options) => renderGossipMatrix(view, options),
     });
   }
 }

@@ -20,6 +20,6 @@ export default class HintsList extends ClientCommand {
     const query = { about: args.node, complete: this.wantsJson };
     const status = await this.withClient(flags, (client) => client.status(query));
     const view = args.node === undefined ? status : onlyHintsFor(status, args.node);
-    await this.print({ ...hintsFacts(view), text: (look) => renderHints(view, look) });
+    await this.print({ ...hintsFacts(view), text: (options) => renderHints(view, options) });
   }
 }

@@ -47,8 +47,8 @@ A plan that forgets nodes can be cancelled only in step prepare, because later w
       // The plan may have finished during the prompt.
       const plan = await this.#toCancel(client, args.job);
       if (plan === undefined) return;
-      const asked = await this.describe(client);
-      const view = await this.change(asked, { action: 'cancel', plan: plan.id });
+      const described = await this.describe(client);
+      const view = await this.change(described, { action: 'cancel', plan: plan.id });
       const { cluster, viewedFrom, epoch } = view;
       const ended = { job: args.job, changes: plan.changes, cluster, viewedFrom, epoch };
       await this.printEnd({ ...ended, end: 'cancelled' }, 0);

@@ -34,7 +34,7 @@ export default class JobList extends ClientCommand {
       result: { jobs, ended: view.ended },
       warnings: missingWarnings(missing),
       partial: missing,
-      text: (look) => `${renderJobRows(jobs, missing, look)}${endedLines(view)}`,
+      text: (options) => `${renderJobRows(jobs, missing, options)}${endedLines(view)}`,
     });
   }
 }

@@ -25,7 +25,7 @@ export default class JobShow extends JobCommand {
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
       result: topologyResult(view),
-      text: (look) => renderPlan(view, { checks: 'strict', next: [] }, look),
+      text: (options) => renderPlan(view, { checks: 'strict', next: [] }, options),
     });
   }
 }

@@ -92,21 +92,21 @@ Changing replication or the home moves data. Like \`kv cluster commit\`, the com
 
   async #replicate(namespace: string, flags: ReplicationFlags): Promise<void> {
     await this.withClient(flags, async (client, signal) => {
-      const asked = await this.describe(client);
+      const described = await this.describe(client);
       const { home } = flags;
-      const { replication, isUnchanged } = await this.#target(asked, namespace, flags);
+      const { replication, isUnchanged } = await this.#target(described, namespace, flags);
       if (isUnchanged) {
         const andHome = home === undefined ? '' : ` and home ${home}`;
         await this.print({
-          cluster: asked.described.cluster,
-          viewedFrom: asked.described.name,
+          cluster: described.described.cluster,
+          viewedFrom: described.described.name,
           result: { changed: false, namespace, replication, home },
           text: () =>
             `${namespace} already has replication ${countsText(replication)}${andHome}: nothing was changed\n`,
         });
         return;
       }
-      const wish = {
+      const request = {
         change: { action: 'replicate', namespace, replication, home },
         checks: flags.checks,
         stage: flags.stage,
@@ -119,7 +119,7 @@ Changing replication or the home moves data. Like \`kv cluster commit\`, the com
             interactive: this.interactive(flags),
           }),
       } as const;
-      await this.carryOut(asked, wish, signal);
+      await this.carryOut(described, request, signal);
     });
   }
 

@@ -23,7 +23,7 @@ KEYS and SIZE estimate one copy of the live keys and values; - means that no nod
       cluster,
       viewedFrom,
       result: { epoch, namespaces },
-      text: (look) => renderNamespaces(view, look),
+      text: (options) => renderNamespaces(view, options),
     });
   }
 }

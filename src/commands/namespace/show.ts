@@ -30,7 +30,7 @@ export default class NamespaceShow extends ClientCommand {
       cluster,
       viewedFrom,
       result: { epoch, namespace },
-      text: (look) => renderNamespace(namespace, look),
+      text: (options) => renderNamespace(namespace, options),
     });
   }
 }

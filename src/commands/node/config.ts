@@ -32,8 +32,8 @@ export default class NodeConfig extends BaseCommand {
     const { settings, derived } = await describeSettings(settingsOf(flags, process.env));
     await this.print({
       result: { settings, derived },
-      text: (look) =>
-        `${[...renderTable(columns('SETTING'), settings, look), '', ...renderTable(columns('DERIVED'), derived, look)].join('\n')}\n`,
+      text: (options) =>
+        `${[...renderTable(columns('SETTING'), settings, options), '', ...renderTable(columns('DERIVED'), derived, options)].join('\n')}\n`,
     });
   }
 }

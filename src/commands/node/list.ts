@@ -23,6 +23,6 @@ export default class NodeList extends ClientCommand {
       await this.withClient(flags, (client) => client.status(query)),
       flags,
     );
-    await this.print({ ...nodeListFacts(view), text: (look) => renderNodeList(view, look) });
+    await this.print({ ...nodeListFacts(view), text: (options) => renderNodeList(view, options) });
   }
 }

@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { HOST_FLAG, hostText, namesOnHost, nodeArg, targetOf } from '../../cli/node/node-target.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
-import type { Look } from '../../cli/output/look.js';
+import type { RenderOptions } from '../../cli/output/look.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { KvError } from '../../core/errors.js';
@@ -53,10 +53,10 @@ The command is refused (exit 6) if any range would lose quorum without the node,
     const target = targetOf(node, flags.host);
     const on = state === 'on';
     const { view, nodes } = await this.withClient(flags, async (client) => {
-      const asked = await this.describe(client);
-      const names = 'host' in target ? namesOnHost(asked.described, target.host) : [];
+      const described = await this.describe(client);
+      const names = 'host' in target ? namesOnHost(described.described, target.host) : [];
       const change = { action: on ? 'maintain' : 'serve', ...target } as const;
-      return { nodes: names, view: await this.change(asked, change, { checks: flags.checks }) };
+      return { nodes: names, view: await this.change(described, change, { checks: flags.checks }) };
     });
     const [subject, words] =
       'host' in target
@@ -66,7 +66,7 @@ The command is refused (exit 6) if any range would lose quorum without the node,
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
       result: { ...target, ...('host' in target && { nodes }), maintenance: on, epoch: view.epoch },
-      text: (look) => (this.quiet ? '' : textOf({ subject, words }, on, look)),
+      text: (options) => (this.quiet ? '' : textOf({ subject, words }, on, options)),
     });
   }
 }
@@ -75,13 +75,13 @@ The command is refused (exit 6) if any range would lose quorum without the node,
 function textOf(
   { subject, words }: { readonly subject: string; readonly words: string },
   on: boolean,
-  look: Look,
+  options: RenderOptions,
 ): string {
   return on
     ? document([
         `${subject} is in maintenance: it accepts no clients, and downtime raises no alarm.`,
         'Turn maintenance off when the node is up and healthy again.',
-        ...adviceLines([`kv node maintenance ${words} off`], look),
+        ...adviceLines([`kv node maintenance ${words} off`], options),
       ])
     : `${subject} is out of maintenance: it accepts clients, and downtime raises an alarm.\n`;
 }

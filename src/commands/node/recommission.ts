@@ -21,9 +21,9 @@ export default class NodeRecommission extends TopologyCommand {
     const { flags, args } = await this.parse(NodeRecommission);
     const { node } = args;
     await this.withClient(flags, async (client) => {
-      const asked = await this.describe(client);
+      const described = await this.describe(client);
       checkStaged(await client.askAny((one, ms) => one.topology(ms)), node);
-      const view = await this.change(asked, { action: 'discard', node });
+      const view = await this.change(described, { action: 'discard', node });
       await this.print({
         cluster: view.cluster,
         viewedFrom: view.viewedFrom,

@@ -19,6 +19,9 @@ export default class NodeShow extends ClientCommand {
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeShow);
     const view = await this.withClient(flags, (client) => client.node(args.node));
-    await this.print({ ...nodeDetailFacts(view), text: (look) => renderNodeDetail(view, look) });
+    await this.print({
+      ...nodeDetailFacts(view),
+      text: (options) => renderNodeDetail(view, options),
+    });
   }
 }

@@ -56,7 +56,7 @@ SIGTERM or SIGINT drains and stops the node; a second signal stops it immediatel
       release: this.config.version,
       waiting: {
         commit: flags.commit,
-        say: (text) => {
+        print: (text) => {
           process.stderr.write(terminalText(`${text}\n`, process.stderr));
         },
       },

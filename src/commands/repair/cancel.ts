@@ -25,8 +25,8 @@ export default class RepairCancel extends RepairCommand {
       const { jobs } = await client.repair(endpoint, { action: 'cancel', job: job.id });
       const after = jobs[0] ?? job;
       const message = endedText(job, after);
-      const told = message === '' ? undefined : { code: 'KV_REPAIR_ENDED', message };
-      await this.printJob(after, all.status, told);
+      const shown = message === '' ? undefined : { code: 'KV_REPAIR_ENDED', message };
+      await this.printJob(after, all.status, shown);
     });
   }
 }

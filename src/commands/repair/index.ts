@@ -11,7 +11,7 @@ import { endpointOf, RepairCommand } from '../../cli/repair/repair-command.js';
 import { tokenRangeFlag } from '../../cli/storage/token-range.js';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
-import type { RepairAnswer, RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
+import type { RepairResult, RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
 import { scopeText } from '../../core/repair/scope-text.js';
 import type { StatusView } from '../../core/views/status-views.js';
 
@@ -63,7 +63,7 @@ export default class Repair extends RepairCommand {
       ...factsOf(status),
       result: { dryRun: true, plan },
       warnings: warningsOf(plan),
-      text: (look) => renderRepairPlan(plan, scopeText(scope), look),
+      text: (options) => renderRepairPlan(plan, scopeText(scope), options),
     });
   }
 
@@ -85,16 +85,16 @@ export default class Repair extends RepairCommand {
     const [job] = jobs;
     if (job === undefined) throw new KvError('KV_NOT_A_KV_NODE', 'the node did not start a repair');
     if (!this.wantsJson)
-      await this.note(renderRepairPlan(plan, job.scope, this.noteLook).trimEnd());
+      await this.note(renderRepairPlan(plan, job.scope, this.noteOptions).trimEnd());
     if (detach) {
       await this.print({
         ...factsOf(status),
         result: { dryRun: false, plan, job },
         warnings: this.wantsJson ? warningsOf(plan) : [],
-        text: (look) =>
+        text: (options) =>
           document([
             `Repair ${job.id} started on ${job.node}.`,
-            ...adviceLines([`kv repair watch ${job.id}`], look),
+            ...adviceLines([`kv repair watch ${job.id}`], options),
           ]),
       });
       return;
@@ -111,11 +111,11 @@ export default class Repair extends RepairCommand {
     client: KvClient,
     status: StatusView,
     call: { readonly action: 'plan' | 'start'; readonly scope: RepairScope },
-  ): Promise<RepairAnswer & { readonly plan: ShownRepairPlan }> {
-    const answer = await client.repair(endpointOf(viewing(status)), call);
-    const { plan } = answer;
+  ): Promise<RepairResult & { readonly plan: ShownRepairPlan }> {
+    const response = await client.repair(endpointOf(viewing(status)), call);
+    const { plan } = response;
     if (plan === undefined) throw new KvError('KV_NOT_A_KV_NODE', 'the node returned no plan');
-    return { ...answer, plan: { ...plan, idle: idleOwners(plan, status) } };
+    return { ...response, plan: { ...plan, idle: idleOwners(plan, status) } };
   }
 }
 

@@ -18,7 +18,7 @@ export default class RepairList extends RepairCommand {
       result: { repairs: found.map(({ job }) => job) },
       warnings: missingWarnings(missing),
       partial: missing,
-      text: (look) => renderRepairJobs(all, look),
+      text: (options) => renderRepairJobs(all, options),
     });
   }
 }

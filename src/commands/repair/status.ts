@@ -36,7 +36,7 @@ export default class RepairStatus extends RepairCommand {
       partial: all.missing,
       warnings: missingWarnings(all.missing),
       result: { repairs: [] },
-      text: (look) => renderRepairJobs(all, look),
+      text: (options) => renderRepairJobs(all, options),
     });
   }
 }

@@ -24,12 +24,12 @@ the staged or running plan.`);
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RingBalance);
-    const picture = await this.picture(flags);
-    const view = balanceView(picture, flags.namespace);
+    const snapshot = await this.snapshot(flags);
+    const view = balanceView(snapshot, flags.namespace);
     const { frame, ...balance } = view;
-    await this.printRing(picture, {
+    await this.printRing(snapshot, {
       result: { ...frameResult(frame), ...balance },
-      text: (look) => renderBalance(view, look),
+      text: (options) => renderBalance(view, options),
     });
   }
 }

@@ -25,12 +25,12 @@ BYTES estimates the data to copy from current node loads across all namespaces. 
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RingDiff);
-    const picture = await this.picture(flags);
-    const view = diffView(picture, flags.namespace);
+    const snapshot = await this.snapshot(flags);
+    const view = diffView(snapshot, flags.namespace);
     const { frame, moves, otherNamespaces } = view;
-    await this.printRing(picture, {
+    await this.printRing(snapshot, {
       result: { ...frameResult(frame), moves: moves ?? null, otherNamespaces },
-      text: (look) => renderDiff(view, look),
+      text: (options) => renderDiff(view, options),
     });
   }
 }

@@ -5,7 +5,7 @@ import { parseKey } from '../../cli/keys/keys.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
 import { ownersFacts } from '../../cli/output/results.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { askOwners } from '../../cli/ring/ask-owners.js';
+import { fetchOwners } from '../../cli/ring/ask-owners.js';
 import { renderOwners } from '../../cli/ring/render-owners.js';
 
 /** Shows a key's replicas and the record on each. */
@@ -33,13 +33,13 @@ export default class RingOwners extends ClientCommand {
     const key = parseKey(args.key, flags['key-encoding']);
     const { offline, namespace } = flags;
     const { view, refusal } = await this.withClient(flags, (client) =>
-      askOwners((ringOnly) => client.owners(key, { offline: ringOnly, namespace }), offline),
+      fetchOwners((ringOnly) => client.owners(key, { offline: ringOnly, namespace }), offline),
     );
     if (refusal !== undefined)
       await this.note(`the copies are not shown: ${cleanText(refusal.message)}`);
     await this.print({
       ...ownersFacts(view, flags['key-encoding']),
-      text: (look) => renderOwners(view, { offline: offline || refusal !== undefined }, look),
+      text: (options) => renderOwners(view, { offline: offline || refusal !== undefined }, options),
     });
   }
 }

@@ -34,12 +34,12 @@ Ranges are split at the tokens of joining nodes.`);
   async run(): Promise<void> {
     const { flags, args } = await this.parse(RingRanges);
     const { moving, namespace } = flags;
-    const picture = await this.picture(flags);
-    const view = rangesView(picture, { node: args.node, namespace, moving });
+    const snapshot = await this.snapshot(flags);
+    const view = rangesView(snapshot, { node: args.node, namespace, moving });
     const { frame, ...rest } = view;
-    await this.printRing(picture, {
+    await this.printRing(snapshot, {
       result: { ...frameResult(frame), ...rest },
-      text: (look) => renderRanges(view, { moving }, look),
+      text: (options) => renderRanges(view, { moving }, options),
     });
   }
 }

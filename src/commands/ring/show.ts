@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { ringFacts } from '../../cli/output/results.js';
-import { askRingView } from '../../cli/ring/ask-ring.js';
+import { fetchRingView } from '../../cli/ring/ask-ring.js';
 import { renderRing } from '../../cli/ring/render-ring.js';
-import { ringPicture } from '../../cli/ring/ring-picture.js';
+import { ringSnapshot } from '../../cli/ring/ring-picture.js';
 import { plannedRing } from '../../cli/ring/show-view.js';
 
 /** Shows token ownership. */
@@ -24,14 +24,14 @@ export default class RingShow extends ClientCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RingShow);
-    const answers = await this.withClient(flags, (client) => askRingView(client, flags));
-    const { ring } = answers;
-    const picture = ringPicture(answers);
-    const planned = plannedRing(picture, ring);
+    const responses = await this.withClient(flags, (client) => fetchRingView(client, flags));
+    const { ring } = responses;
+    const snapshot = ringSnapshot(responses);
+    const planned = plannedRing(snapshot, ring);
     await this.print({
       ...ringFacts(ring, planned),
-      warnings: picture.warnings,
-      text: (look) => renderRing(ring, look, planned),
+      warnings: snapshot.warnings,
+      text: (options) => renderRing(ring, options, planned),
     });
   }
 }

@@ -9,7 +9,7 @@ import { wholeWithin } from '../../cli/sim/within.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 
-const ADD_MOST = 100;
+const MAX_ADDED = 100;
 
 /** Previews a ring change. */
 export default class RingSimulate extends RingCommand {
@@ -30,7 +30,7 @@ gets its own. If a plan is staged or running, the simulation starts from the rin
 
   static override readonly flags = {
     ...NAMESPACE_FLAG,
-    add: Flags.string({ helpValue: 'N', summary: `number of nodes to add, 1 to ${ADD_MOST}` }),
+    add: Flags.string({ helpValue: 'N', summary: `number of nodes to add, 1 to ${MAX_ADDED}` }),
     remove: Flags.string({
       helpValue: 'NODE',
       summary: 'node to remove; repeatable',
@@ -59,12 +59,12 @@ gets its own. If a plan is staged or running, the simulation starts from the rin
   async run(): Promise<void> {
     const { flags } = await this.parse(RingSimulate);
     const trial = trialOf(flags);
-    const picture = await this.picture(flags);
-    const view = simulateView(picture, trial);
+    const snapshot = await this.snapshot(flags);
+    const view = simulateView(snapshot, trial);
     const { frame, ...rest } = view;
-    await this.printRing(picture, {
+    await this.printRing(snapshot, {
       result: { ...frameResult(frame), ...rest },
-      text: (look) => renderSimulation(view, look),
+      text: (options) => renderSimulation(view, options),
     });
   }
 }
@@ -84,7 +84,7 @@ function trialOf({ add, remove = [], vnodes, rack = [], dc, namespace }: Given):
     throw new KvError('KV_USAGE', 'nothing to simulate: use --add, --remove, or both', {
       hints: ['kv ring simulate --add 1'],
     });
-  const count = add === undefined ? 0 : wholeWithin('--add', add, [1, ADD_MOST]);
+  const count = add === undefined ? 0 : wholeWithin('--add', add, [1, MAX_ADDED]);
   const bounds = [LIMITS.vnodesMin, LIMITS.vnodesMax] as const;
   return {
     add: { count, dc, racks: rack },

@@ -44,7 +44,8 @@ A change applies to the whole cluster, and needs an admin over TLS.`;
         cluster: described.cluster,
         viewedFrom: described.name,
         result: setting,
-        text: (look) => document([...auditSettingLines(setting), ...adviceLines([next], look)]),
+        text: (options) =>
+          document([...auditSettingLines(setting), ...adviceLines([next], options)]),
       });
     });
   }

@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { confirmByName, hasUser } from '../../cli/confirm.js';
 import { renderRevoked } from '../../cli/security/render-security.js';
-import { askSecurity } from '../../cli/security/security-change.js';
+import { sendSecurityChange } from '../../cli/security/security-change.js';
 import { KvError } from '../../core/errors.js';
 import { isName } from '../../core/metadata/names.js';
 
@@ -49,7 +49,7 @@ export default class SecurityRevoke extends ClientCommand {
         given: flags.confirm,
         interactive: hasUser() && !flags['no-input'] && !this.wantsJson,
       });
-      const { epoch } = await askSecurity(client, (calls, ms) =>
+      const { epoch } = await sendSecurityChange(client, (calls, ms) =>
         calls.revokeNode(node, ms, Date.now()),
       );
       const result = { node, member, epoch };
@@ -57,7 +57,7 @@ export default class SecurityRevoke extends ClientCommand {
         cluster,
         viewedFrom,
         result,
-        text: (look) => (this.quiet ? '' : renderRevoked(result, look)),
+        text: (options) => (this.quiet ? '' : renderRevoked(result, options)),
       });
     });
   }

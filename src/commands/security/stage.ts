@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { confirmYes, hasUser } from '../../cli/confirm.js';
 import { anonymousLines, renderStageChange } from '../../cli/security/render-security.js';
-import { askSecurity, unconfirmed } from '../../cli/security/security-change.js';
+import { sendSecurityChange, unconfirmed } from '../../cli/security/security-change.js';
 import { SECURITY_STAGES, type SecurityStage } from '../../core/security/security-state.js';
 import {
   anonymousHosts,
@@ -52,9 +52,9 @@ Connect over TLS as an admin. Before each step forward, every node dials every o
     const { stage } = args;
     const { 'dry-run': dryRun, 'skip-down': skipDown } = flags;
     await this.withClient(flags, async (client) => {
-      const step = (order: { stage: SecurityStage; dryRun: boolean }): Promise<StageChanged> =>
-        askSecurity(client, (calls) =>
-          calls.setStage({ skipDown, ...order }, flags.timeout ?? STEP_MS),
+      const step = (request: { stage: SecurityStage; dryRun: boolean }): Promise<StageChanged> =>
+        sendSecurityChange(client, (calls) =>
+          calls.setStage({ skipDown, ...request }, flags.timeout ?? STEP_MS),
         );
       const { cluster, viewedFrom, nodes } = await client.status();
       const before = securitySummary(nodes);
@@ -63,8 +63,8 @@ Connect over TLS as an admin. Before each step forward, every node dials every o
       let changed = await step({ stage: first, dryRun: true });
       const anonymousClients = stage === 'required' ? before.anonymousClients : [];
       if (anonymousClients.length > 0 && !this.wantsJson)
-        await this.note(anonymousLines(anonymousClients, this.noteLook).join('\n'));
-      const what = questionOf(before, stage);
+        await this.note(anonymousLines(anonymousClients, this.noteOptions).join('\n'));
+      const what = confirmationOf(before, stage);
       if (!dryRun && what !== undefined)
         await confirmYes({
           what,
@@ -79,14 +79,14 @@ Connect over TLS as an admin. Before each step forward, every node dials every o
         viewedFrom,
         result,
         warnings: dryRun ? [] : await unconfirmed(client, changed.epoch),
-        text: (look) => (this.quiet ? '' : renderStageChange(result, look)),
+        text: (options) => (this.quiet ? '' : renderStageChange(result, options)),
       });
     });
   }
 }
 
 /** Returns what to confirm, if the change cuts clients off or gives up protection. */
-function questionOf(before: SecuritySummary, stage: SecurityStage): string | undefined {
+function confirmationOf(before: SecuritySummary, stage: SecurityStage): string | undefined {
   if (before.stage === stage) return undefined;
   if (before.stage === 'required') return 'Let anyone read and change everything without a login';
   if (stage === 'off') return 'Send the traffic between nodes in plain';

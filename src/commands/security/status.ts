@@ -31,7 +31,7 @@ export default class SecurityStatus extends ClientCommand {
     await this.print({
       ...statusFacts(view),
       result: { ...securitySummary(view.nodes), nodes },
-      text: (look) => renderSecurity(view, look),
+      text: (options) => renderSecurity(view, options),
     });
   }
 }

@@ -80,7 +80,7 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
     await this.print({
       result: writtenItem(key, flags['key-encoding'], result),
       warnings: writeWarnings([result]),
-      text: (look) => (flags.quiet ? '' : renderWritten('written', items, look)),
+      text: (renderOptions) => (flags.quiet ? '' : renderWritten('written', items, renderOptions)),
     });
   }
 

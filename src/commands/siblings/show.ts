@@ -44,18 +44,18 @@ export default class SiblingsShow extends OperationCommand {
     );
     const { result } = items[0]!;
     const { found, values, context = new Uint8Array(0) } = result;
-    if (!found && !this.wantsJson) await this.note(`${showKey(key, this.noteLook)} not found`);
+    if (!found && !this.wantsJson) await this.note(`${showKey(key, this.noteOptions)} not found`);
     await this.print({
       result: getItem(key, flags['key-encoding'], result),
-      text: (look) => {
+      text: (renderOptions) => {
         if (!found) return '';
         return document([
           siblingCount(key, result),
           '',
-          ...siblingLines(result, flags.hex, look),
+          ...siblingLines(result, flags.hex, renderOptions),
           '',
           `context ${toHex(context)}`,
-          ...(values.length > 1 ? adviceLines(['kv help siblings resolve'], look) : []),
+          ...(values.length > 1 ? adviceLines(['kv help siblings resolve'], renderOptions) : []),
         ]);
       },
       exit: found ? undefined : EXIT.notFound,

@@ -43,7 +43,7 @@ The same seed gives the same results, except for CPU time. --nodes 10000 takes a
     const report = await this.#measure(gossipPlan(flags), flags.quiet);
     await this.print({
       result: resultOf(report),
-      text: (look) => renderGossipReport(report, look),
+      text: (options) => renderGossipReport(report, options),
     });
   }
 
@@ -51,7 +51,7 @@ The same seed gives the same results, except for CPU time. --nodes 10000 takes a
     const nowMs = (): number => performance.now();
     const progress = new Progress(process.stderr, nowMs, (text) => this.output.note(text));
     try {
-      return await measureGossip(plan, async (text) => (quiet ? undefined : progress.say(text)));
+      return await measureGossip(plan, async (text) => (quiet ? undefined : progress.print(text)));
     } finally {
       await progress.end();
     }

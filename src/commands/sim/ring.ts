@@ -4,7 +4,7 @@ import { measureRing, type RingPlan, type RingReport } from '../../cli/sim/measu
 import { Progress } from '../../cli/sim/progress.js';
 import { renderRingReport } from '../../cli/sim/render-ring.js';
 import { RING_FLAGS, ringPlan } from '../../cli/sim/ring-flags.js';
-import type { RingStudy } from '../../sim/ring/ring-study.js';
+import type { RingMeasurement } from '../../sim/ring/ring-study.js';
 
 /** Compares allocated and random tokens on balance, data movement and fault tolerance. */
 export default class SimRing extends BaseCommand {
@@ -31,7 +31,7 @@ that one node holds in the larger ring.`);
     const report = await this.#measure(ringPlan(flags), flags.quiet);
     await this.print({
       result: resultOf(report),
-      text: (look) => renderRingReport(report, look),
+      text: (options) => renderRingReport(report, options),
     });
   }
 
@@ -39,7 +39,7 @@ that one node holds in the larger ring.`);
     const nowMs = (): number => performance.now();
     const progress = new Progress(process.stderr, nowMs, (text) => this.output.note(text));
     try {
-      return await measureRing(plan, async (text) => (quiet ? undefined : progress.say(text)));
+      return await measureRing(plan, async (text) => (quiet ? undefined : progress.print(text)));
     } finally {
       await progress.end();
     }
@@ -58,7 +58,7 @@ function figuresOf({
   removed,
   replicaSets,
   fatalPairs,
-}: RingStudy): object {
+}: RingMeasurement): object {
   return {
     replicatedMaxOverMean: replicated,
     primaryMaxOverMean: primary,
@@ -69,6 +69,6 @@ function figuresOf({
   };
 }
 
-function moveOf({ moved, fairShares, replicated }: RingStudy['added']): object {
+function moveOf({ moved, fairShares, replicated }: RingMeasurement['added']): object {
   return { copiesMoved: moved, fairShares, replicatedMaxOverMean: replicated };
 }

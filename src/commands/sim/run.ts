@@ -15,7 +15,11 @@ import { withSimHost } from '../../cli/sim/sim-host.js';
 import { inThisThread } from '../../cli/sim/sim-runner.js';
 import { withSimWorkers } from '../../cli/sim/sim-workers.js';
 import type { ScheduledFault } from '../../sim/faults/fault.js';
-import { CALM_START_MS, faultsEndMs, type Intensity } from '../../sim/faults/random-schedule.js';
+import {
+  FAULT_FREE_START_MS,
+  faultsEndMs,
+  type Intensity,
+} from '../../sim/faults/random-schedule.js';
 import type { Violation } from '../../sim/workload/history.js';
 
 const RANDOM_SEEDS = 1_000_000;
@@ -90,7 +94,7 @@ for the rules and the scenario file syntax.`);
     const mode = flags.mode === 'lww' ? undefined : flags.mode;
     const { graceMs, racks } = scenario ?? {};
     const options = { ...size, mode, faults: schedule, graceMs, racks, ringChanges };
-    if (isCalm(schedule, size.minutes))
+    if (isFaultFree(schedule, size.minutes))
       await this.note(
         scenario === undefined
           ? `no faults will be injected: a run of ${size.minutes} minutes ends before they start`
@@ -111,7 +115,7 @@ for the rules and the scenario file syntax.`);
     const { command } = replay;
     await this.print({
       result: resultOf(campaign, { ...size, faults: file, jobs, command }),
-      text: (look) => renderCampaign(campaign, replay, look),
+      text: (renderOptions) => renderCampaign(campaign, replay, renderOptions),
       exit: campaign.totals.found > 0 ? EXIT.ruleBroken : undefined,
     });
   }
@@ -138,10 +142,10 @@ for the rules and the scenario file syntax.`);
       ran: async (campaign: Campaign): Promise<void> => {
         ran = campaign;
         if (count > 1 && this.format === 'ndjson') await this.#printLast(campaign);
-        await progress.say(() => renderProgress(campaign, count));
+        await progress.print(() => renderProgress(campaign, count));
       },
       working: (campaign: Campaign, more: number): Promise<void> =>
-        progress.say(() => renderProgress(campaign, count, more)),
+        progress.print(() => renderProgress(campaign, count, more)),
       broke: async (seed: number, { rule, message }: Violation): Promise<void> => {
         found += 1;
         if (count === 1 && !plan.minimize) return;
@@ -149,7 +153,7 @@ for the rules and the scenario file syntax.`);
         await this.note(`seed ${seed} broke ${rule}: ${message}`);
       },
       minimizing: (seed: number, tried: number): Promise<void> =>
-        progress.say(() => `seed ${seed}: shrinking, attempt ${tried}`),
+        progress.print(() => `seed ${seed}: shrinking, attempt ${tried}`),
     };
     try {
       return plan.jobs === 1
@@ -171,9 +175,9 @@ for the rules and the scenario file syntax.`);
 }
 
 /** Whether faults or a scenario were requested but no fault can occur. */
-function isCalm(faults: Intensity | readonly ScheduledFault[], minutes: number): boolean {
+function isFaultFree(faults: Intensity | readonly ScheduledFault[], minutes: number): boolean {
   if (typeof faults !== 'string') return faults.length === 0;
-  return faults !== 'none' && faultsEndMs(minutes * 60_000) <= CALM_START_MS;
+  return faults !== 'none' && faultsEndMs(minutes * 60_000) <= FAULT_FREE_START_MS;
 }
 
 /** Quotes a word for the shell. */

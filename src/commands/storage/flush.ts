@@ -27,9 +27,9 @@ export default class StorageFlush extends StorageCommand {
       (nodes, count) => `${nodes} ${count === 1 ? 'continues' : 'continue'} flushing`,
     );
     await this.print({
-      ...this.factsOf(found, { jobs: found.answers }),
-      exit: failedExit(found.answers) ?? missingExit(found.missing),
-      text: (look) => renderOutcomes(found.answers, look, WORDING),
+      ...this.factsOf(found, { jobs: found.responses }),
+      exit: failedExit(found.responses) ?? missingExit(found.missing),
+      text: (options) => renderOutcomes(found.responses, options, WORDING),
     });
   }
 }

@@ -23,12 +23,12 @@ With --node or -o wide, the output also details the log and table levels.`;
 
   async run(): Promise<void> {
     const { flags } = await this.parse(StorageShow);
-    const found = await this.askEach(flags, ({ endpoint }, client) =>
+    const found = await this.queryEach(flags, ({ endpoint }, client) =>
       client.askNode(endpoint, (node, ms) => node.storage(ms)),
     );
     await this.print({
-      ...this.factsOf(found, { nodes: found.answers }),
-      text: (look) => renderStorage(found.answers, look, Date.now()),
+      ...this.factsOf(found, { nodes: found.responses }),
+      text: (options) => renderStorage(found.responses, options, Date.now()),
     });
   }
 }

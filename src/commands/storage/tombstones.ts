@@ -19,12 +19,12 @@ WATERMARK AGE is the age of the lowest purge watermark of any range: older tombs
 
   async run(): Promise<void> {
     const { flags } = await this.parse(StorageTombstones);
-    const found = await this.askEach(flags, ({ endpoint }, client) =>
+    const found = await this.queryEach(flags, ({ endpoint }, client) =>
       client.askNode(endpoint, (node, ms) => node.tombstones(ms)),
     );
     await this.print({
-      ...this.factsOf(found, { nodes: found.answers }),
-      text: (look) => renderTombstones(found.answers, look),
+      ...this.factsOf(found, { nodes: found.responses }),
+      text: (options) => renderTombstones(found.responses, options),
     });
   }
 }

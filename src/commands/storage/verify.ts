@@ -34,10 +34,10 @@ Exits with 75 if the check is incomplete, because a node did not respond or has 
       (nodes) => `${nodes} will stop verifying within a minute`,
     );
     await this.print({
-      ...this.factsOf(found, { jobs: found.answers }),
+      ...this.factsOf(found, { jobs: found.responses }),
       exit: verdictExit(found),
-      text: (look) =>
-        renderOutcomes(found.answers, look, {
+      text: (options) =>
+        renderOutcomes(found.responses, options, {
           lines: verdictLines,
           isGood: isIntact,
           summary: (jobs) => `${countOf(jobs.length, 'node')} intact`,

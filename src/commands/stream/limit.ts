@@ -7,7 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
 
 /** The argument that restores the default rate. */
-const USUAL = 'default';
+const DEFAULT_ARGUMENT = 'default';
 
 /** Shows or sets the streaming rate limit. */
 export default class StreamLimit extends TopologyCommand {
@@ -15,17 +15,17 @@ export default class StreamLimit extends TopologyCommand {
 
   static override readonly description = `The limit is in bytes per second per receiving node, and several nodes can receive in parallel. A new limit applies immediately to the whole cluster and persists until you change it. A slow node receives less than the limit.
 
-Without RATE, prints the current limit. \`${USUAL}\` is ${formatSize(LIMITS.planBytesPerSecond)}/s.`;
+Without RATE, prints the current limit. \`${DEFAULT_ARGUMENT}\` is ${formatSize(LIMITS.planBytesPerSecond)}/s.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> 8MiB',
-    `<%= config.bin %> <%= command.id %> ${USUAL}`,
+    `<%= config.bin %> <%= command.id %> ${DEFAULT_ARGUMENT}`,
   ];
 
   static override readonly args = {
     rate: Args.string({
-      description: `bytes per second, such as 8MiB, or ${USUAL}`,
+      description: `bytes per second, such as 8MiB, or ${DEFAULT_ARGUMENT}`,
       ignoreStdin: true,
     }),
   };
@@ -37,7 +37,7 @@ Without RATE, prints the current limit. \`${USUAL}\` is ${formatSize(LIMITS.plan
       if (rate !== undefined)
         await this.change(await this.describe(client), {
           action: 'limit',
-          bytesPerSecond: rate === USUAL ? undefined : rate,
+          bytesPerSecond: rate === DEFAULT_ARGUMENT ? undefined : rate,
         });
       return await client.status();
     });
@@ -49,14 +49,14 @@ Without RATE, prints the current limit. \`${USUAL}\` is ${formatSize(LIMITS.plan
 }
 
 /** @throws KvError KV_USAGE */
-function rateIn(text: string): number | typeof USUAL {
-  if (text === USUAL) return USUAL;
+function rateIn(text: string): number | typeof DEFAULT_ARGUMENT {
+  if (text === DEFAULT_ARGUMENT) return DEFAULT_ARGUMENT;
   const bytes = parseSize(text.replace(/\/s$/, ''));
-  const [least, most] = [LIMITS.planLeastBytesPerSecond, LIMITS.planMostBytesPerSecond];
-  if (bytes !== undefined && bytes >= least && bytes <= most) return bytes;
+  const [min, max] = [LIMITS.planMinBytesPerSecond, LIMITS.planMaxBytesPerSecond];
+  if (bytes !== undefined && bytes >= min && bytes <= max) return bytes;
   throw new KvError(
     'KV_USAGE',
-    `${JSON.stringify(text)} is not a valid rate: use ${formatSize(least)} to ${formatSize(most)} per second, or ${USUAL}`,
+    `${JSON.stringify(text)} is not a valid rate: use ${formatSize(min)} to ${formatSize(max)} per second, or ${DEFAULT_ARGUMENT}`,
     { hints: ['kv stream list', 'kv help stream limit'] },
   );
 }

@@ -17,6 +17,6 @@ export default class StreamList extends ClientCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(StreamList);
     const view = await this.withClient(flags, (client) => client.status());
-    await this.print({ ...streamsFacts(view), text: (look) => renderStreams(view, look) });
+    await this.print({ ...streamsFacts(view), text: (options) => renderStreams(view, options) });
   }
 }

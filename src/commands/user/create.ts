@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import type { ConnectionFlags } from '../../cli/client-command.js';
-import { askOnTerminal, hasUser } from '../../cli/confirm.js';
+import { promptOnTerminal, hasUser } from '../../cli/confirm.js';
 import type { GivenFlags } from '../../cli/errors/advice.js';
 import { pathFlag } from '../../cli/flags.js';
 import { describedEndpoint } from '../../cli/member-asker.js';
@@ -59,7 +59,7 @@ export default class UserCreate extends UserCommand {
     const { name } = args;
     checkUserName(name);
     // Report what would fail before asking for a password or creating the user.
-    const { cluster, users } = await this.askUsers(flags, (calls, ms) => calls.list(ms));
+    const { cluster, users } = await this.callUsers(flags, (calls, ms) => calls.list(ms));
     if (users.some((user) => user.name === name)) throw userExists(name);
     const authority = flags.cert ? authorityOf(cluster, flags.authority) : undefined;
     const missing = await this.#agreeOnMissing(flags, flags.role && flags.namespace);
@@ -69,7 +69,7 @@ export default class UserCreate extends UserCommand {
     for (const namespace of missing) await this.#createNamespace(flags, namespace);
     const { role: roles, namespace: namespaces } = flags;
     const change = { action: 'create', name, roles, namespaces, password } as const;
-    const changed = await this.askUsers(flags, (calls, ms) => calls.change(change, ms));
+    const changed = await this.callUsers(flags, (calls, ms) => calls.change(change, ms));
     const certsSinceMs = changed.user?.certsSinceMs ?? 0;
     const certificate = authority && (await issue(authority, { name, certsSinceMs }, flags));
     const more = certificate && {
@@ -94,7 +94,7 @@ export default class UserCreate extends UserCommand {
       const error = unknownNamespace(names, name);
       if (!interactive) throw error;
       await this.note(cleanText(error.message));
-      const typed = await askOnTerminal(
+      const typed = await promptOnTerminal(
         `Create ${cleanText(name)} with the default settings? [y/N] `,
       );
       if (!/^y(es)?$/i.test(typed?.trim() ?? '')) throw error;

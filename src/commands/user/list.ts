@@ -14,14 +14,14 @@ export default class UserList extends UserCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(UserList);
-    const view = await this.askUsers(flags, (calls, ms) => calls.list(ms));
+    const view = await this.callUsers(flags, (calls, ms) => calls.list(ms));
     const { cluster, viewedFrom, epoch, stage, users } = view;
     await this.print({
       cluster,
       viewedFrom,
       result: { epoch, stage, users },
       warnings: stageWarnings(view),
-      text: (look) => renderUsers(users, look),
+      text: (options) => renderUsers(users, options),
     });
   }
 }

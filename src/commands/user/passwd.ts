@@ -30,7 +30,7 @@ export default class UserPasswd extends UserCommand {
     const { name } = args;
     checkUserName(name);
     // Report a failed login or an unknown user before asking for the password.
-    await this.askUsers(flags, async (users, ms) => {
+    await this.callUsers(flags, async (users, ms) => {
       const { user } = await users.whoAmI(ms);
       if (user?.name !== name) userNamed(await users.list(ms), name);
     });

@@ -45,8 +45,8 @@ export default class UserRecover extends BaseCommand {
     const done = `reset the password of user ${name}, epoch ${epoch}`;
     await this.print({
       result: { action: 'recover', name, epoch },
-      text: (look) =>
-        this.quiet ? '' : document([done, ...adviceLines([`kv whoami --user ${name}`], look)]),
+      text: (options) =>
+        this.quiet ? '' : document([done, ...adviceLines([`kv whoami --user ${name}`], options)]),
     });
   }
 }

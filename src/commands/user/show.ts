@@ -15,14 +15,14 @@ export default class UserShow extends UserCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(UserShow);
-    const view = await this.askUsers(flags, (users, ms) => users.list(ms));
+    const view = await this.callUsers(flags, (users, ms) => users.list(ms));
     const { cluster, viewedFrom, epoch } = view;
     const user = userNamed(view, args.name);
     await this.print({
       cluster,
       viewedFrom,
       result: { epoch, user },
-      text: (look) => renderUser(user, look),
+      text: (options) => renderUser(user, options),
     });
   }
 }

@@ -6,13 +6,13 @@ import { isName } from '../metadata/names.js';
 export const BACKUP_LIMITS = {
   pathLength: 800,
   /** The copy rate of one node. */
-  bytesPerSecond: { usual: 64 * 1024 ** 2, least: 64 * 1024, most: 16 * 1024 ** 3 },
-  everyMs: { least: 60_000, most: 366 * 86_400_000 },
-  keep: { usual: 7, most: 1000 },
+  bytesPerSecond: { default: 64 * 1024 ** 2, min: 64 * 1024, max: 16 * 1024 ** 3 },
+  everyMs: { min: 60_000, max: 366 * 86_400_000 },
+  keep: { default: 7, max: 1000 },
 } as const;
 
 /** What to back up, and where. Each node resolves the paths on its own host. */
-export interface BackupOrder {
+export interface BackupSpec {
   /** Receives hard links, or copies where linking is impossible. */
   readonly dir: string;
   /** Receives copies as well. */
@@ -23,17 +23,17 @@ export interface BackupOrder {
 }
 
 /** @throws KvError KV_USAGE */
-export function checkOrder({ dir, to, namespaces, bytesPerSecond }: BackupOrder): void {
+export function checkBackupSpec({ dir, to, namespaces, bytesPerSecond }: BackupSpec): void {
   checkPath(dir);
   if (to !== undefined) checkPath(to);
   if (to === dir) throw new KvError('KV_USAGE', `--to must name another directory than ${dir}`);
   if (!namespaces.every((name) => isName(name)) || new Set(namespaces).size < namespaces.length)
     throw new KvError('KV_USAGE', '--namespace takes one name; repeat it for each namespace');
-  const { least, most } = BACKUP_LIMITS.bytesPerSecond;
-  if (!Number.isInteger(bytesPerSecond) || bytesPerSecond < least || bytesPerSecond > most)
+  const { min, max } = BACKUP_LIMITS.bytesPerSecond;
+  if (!Number.isInteger(bytesPerSecond) || bytesPerSecond < min || bytesPerSecond > max)
     throw new KvError(
       'KV_USAGE',
-      `--rate must be ${formatSize(least)} to ${formatSize(most)} per second`,
+      `--rate must be ${formatSize(min)} to ${formatSize(max)} per second`,
     );
 }
 
@@ -47,7 +47,7 @@ function checkPath(path: string): void {
     throw new KvError('KV_USAGE', `${JSON.stringify(path)} is not an absolute path`);
 }
 
-export const readOrder: Read<BackupOrder> = objectOf({
+export const readBackupSpec: Read<BackupSpec> = objectOf({
   dir: text,
   to: orUndefined(text),
   namespaces: listOf(text),

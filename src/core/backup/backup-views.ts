@@ -1,15 +1,15 @@
 import { formatLasting } from '../../stdx/figures.js';
-import type { BackupOrder } from './backup-order.js';
+import type { BackupSpec } from './backup-order.js';
 import type { BackupSchedule, LastBackup } from './schedule.js';
 
 export type BackupCall =
-  | { readonly action: 'create'; readonly order: BackupOrder }
+  | { readonly action: 'create'; readonly order: BackupSpec }
   /** Without an id, these apply to the latest backup that the receiving node drove. */
   | { readonly action: 'status' | 'cancel'; readonly id?: string | undefined }
   | { readonly action: 'schedule'; readonly schedule: BackupSchedule }
   | { readonly action: 'unschedule' };
 
-export interface BackupAnswer {
+export interface BackupResult {
   readonly job?: BackupJobView | undefined;
   /** The backup in which the node has an unfinished part, and the node that last drove it. */
   readonly running?: { readonly id: string; readonly driver: string } | undefined;
@@ -37,7 +37,7 @@ export interface BackupJobView {
   readonly id: string;
   readonly driver: string;
   readonly state: (typeof BACKUP_STATES)[number];
-  readonly order: BackupOrder;
+  readonly order: BackupSpec;
   readonly upToMs: number;
   readonly tookMs: number;
   readonly parts: readonly BackupPartView[];

@@ -7,11 +7,11 @@ import {
   text,
   type Read,
 } from '../metadata/json-reader.js';
-import { readOrder } from './backup-order.js';
+import { readBackupSpec } from './backup-order.js';
 import type { BackupSchedule, LastBackup, ScheduleState } from './schedule.js';
 
 const readSchedule: Read<BackupSchedule> = objectOf({
-  order: readOrder,
+  order: readBackupSpec,
   everyMs: count,
   offsetMs: count,
   keep: count,

@@ -1,12 +1,12 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { KvError } from '../errors.js';
-import { BACKUP_LIMITS, checkOrder, type BackupOrder } from './backup-order.js';
+import { BACKUP_LIMITS, checkBackupSpec, type BackupSpec } from './backup-order.js';
 
-const RETRY_MS = { first: 60_000, most: 3_600_000 };
-const LEAST_GRACE_MS = 120_000;
+const RETRY_MS = { first: 60_000, max: 3_600_000 };
+const MIN_GRACE_MS = 120_000;
 
 export interface BackupSchedule {
-  readonly order: BackupOrder;
+  readonly order: BackupSpec;
   /** Backups are due at `offsetMs` plus the multiples of `everyMs`, in Unix time. */
   readonly everyMs: number;
   readonly offsetMs: number;
@@ -82,17 +82,17 @@ export function changeSchedule(
 
 /** @throws KvError KV_USAGE */
 export function checkSchedule({ order, everyMs, offsetMs, keep }: BackupSchedule): void {
-  checkOrder(order);
-  const { least, most } = BACKUP_LIMITS.everyMs;
-  if (!Number.isInteger(everyMs) || everyMs < least || everyMs > most)
+  checkBackupSpec(order);
+  const { min, max } = BACKUP_LIMITS.everyMs;
+  if (!Number.isInteger(everyMs) || everyMs < min || everyMs > max)
     throw new KvError(
       'KV_USAGE',
-      `--every must be ${formatDuration(least)} to ${formatDuration(most)}`,
+      `--every must be ${formatDuration(min)} to ${formatDuration(max)}`,
     );
   if (offsetMs >= everyMs)
     throw new KvError('KV_USAGE', 'the offset must be shorter than the interval');
-  if (keep < 1 || keep > BACKUP_LIMITS.keep.most)
-    throw new KvError('KV_USAGE', `--keep must be 1 to ${BACKUP_LIMITS.keep.most}`);
+  if (keep < 1 || keep > BACKUP_LIMITS.keep.max)
+    throw new KvError('KV_USAGE', `--keep must be 1 to ${BACKUP_LIMITS.keep.max}`);
 }
 
 /** Returns the first scheduled time after `nowMs`. Missed runs are not made up. */
@@ -104,12 +104,12 @@ export function dueAfter({ everyMs, offsetMs }: BackupSchedule, nowMs: number): 
 export function nextAttemptMs({ schedule, dueMs, failure }: ScheduleState): number {
   if (failure === undefined) return dueMs;
   const waitMs = RETRY_MS.first * 2 ** (failure.count - 1);
-  return failure.atMs + Math.min(waitMs, RETRY_MS.most, schedule.everyMs);
+  return failure.atMs + Math.min(waitMs, RETRY_MS.max, schedule.everyMs);
 }
 
 /** Whether the due backup is still missing after half an interval. */
 export function isOverdue({ schedule, dueMs }: ScheduleState, nowMs: number): boolean {
-  return nowMs - dueMs > Math.max(schedule.everyMs / 2, LEAST_GRACE_MS);
+  return nowMs - dueMs > Math.max(schedule.everyMs / 2, MIN_GRACE_MS);
 }
 
 /** Describes a change for the event log. */

@@ -86,7 +86,7 @@ export type OnProgress = (step: RestoreStep, done: number, total: number) => voi
 /** Pauses for other processes. `workers` is empty unless it is time to name them. It may throw. */
 export type Wait = (delayMs: number, workers: readonly number[]) => Promise<void>;
 
-export interface ReadOrder {
+export interface SnapshotReadOptions {
   /** Values that have expired by this time are left out. */
   readonly nowMs: number;
   readonly onProgress: OnProgress;
@@ -111,7 +111,7 @@ export interface RestoreSource {
    */
   readonly prepare: (target: readonly string[]) => Promise<string>;
   /** Verifies and merges the backup, together with the other workers. @throws KvError */
-  readonly read: (order: ReadOrder) => Promise<Snapshot>;
+  readonly read: (options: SnapshotReadOptions) => Promise<Snapshot>;
   /** Says that no worker needs the temporary files any more. */
   readonly complete: () => void;
 }

@@ -86,9 +86,9 @@ export class JsonReader {
     return new JsonReader(member, `${this.#path}.${key}`);
   }
 
-  text(most = MAX_TEXT): string {
-    if (typeof this.#value !== 'string' || this.#value.length > most)
-      throw this.#wrong(`a string of at most ${most} characters`);
+  text(max = MAX_TEXT): string {
+    if (typeof this.#value !== 'string' || this.#value.length > max)
+      throw this.#wrong(`a string of at most ${max} characters`);
     return this.#value;
   }
 

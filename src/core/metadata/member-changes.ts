@@ -11,7 +11,7 @@ import { memberOf } from './member-of.js';
 import { checkDescriptor, checkRoom, checkTokens } from './member-rules.js';
 
 /** Checks a new member's descriptor and name, and that the member list has room. @throws KvError */
-export function checkNewcomer(state: ClusterMetadata, member: NodeDescriptor): void {
+export function checkJoiner(state: ClusterMetadata, member: NodeDescriptor): void {
   checkDescriptor(member);
   checkAdmission(state, member);
   if (memberOf(state, member.nodeId) !== undefined)
@@ -23,7 +23,7 @@ export function checkNewcomer(state: ClusterMetadata, member: NodeDescriptor): v
  * Adds a member directly in state `normal`, which is safe because no node holds data before `open`.
  */
 export function joinAtOnce(state: ClusterMetadata, change: ChangeOf<'join'>): ClusterMetadata {
-  checkNewcomer(state, change.member);
+  checkJoiner(state, change.member);
   if (state.opened)
     throw new KvError(
       'KV_JOIN_REFUSED',

@@ -131,8 +131,8 @@ function checkDefaults(spec: NamespaceSpec): void {
       'level any is for writes only, so it cannot be a namespace default',
     );
   if (defaultTtlMs === undefined) return;
-  const isLife = Number.isSafeInteger(defaultTtlMs) && defaultTtlMs > 0;
-  if (!isLife || defaultTtlMs > LIMITS.defaultTtlMaxMs)
+  const isValidTtl = Number.isSafeInteger(defaultTtlMs) && defaultTtlMs > 0;
+  if (!isValidTtl || defaultTtlMs > LIMITS.defaultTtlMaxMs)
     throw new KvError('KV_USAGE', `a default time to live of ${defaultTtlMs} ms is out of range`);
 }
 

@@ -5,7 +5,7 @@ import { refuseRetired } from './member-changes.js';
 import { memberOf } from './member-of.js';
 
 /** The kinds of peer request. */
-export type Asked = 'data' | 'control' | 'repair' | MetaRequest['kind'];
+export type PeerRequestKind = 'data' | 'control' | 'repair' | MetaRequest['kind'];
 
 /**
  * Returns the error for a request that an admitted peer may not make, or undefined to allow it.
@@ -19,14 +19,14 @@ export type Asked = 'data' | 'control' | 'repair' | MetaRequest['kind'];
 export function refuseRequest(
   from: Hello,
   metadata: ClusterMetadata | undefined,
-  asked: Asked,
+  requestKind: PeerRequestKind,
 ): KvError | undefined {
-  if (asked === 'join' || asked === 'pull') return undefined;
+  if (requestKind === 'join' || requestKind === 'pull') return undefined;
   if (metadata === undefined)
     return new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
   const member = memberOf(metadata, from.nodeId);
   const retired = refuseRetired(metadata, member);
-  if (retired !== undefined) return asked === 'control' ? undefined : retired;
+  if (retired !== undefined) return requestKind === 'control' ? undefined : retired;
   if (member !== undefined || from.clusterId === metadata.clusterId) return undefined;
   return new KvError(
     'KV_CLUSTER_MISMATCH',

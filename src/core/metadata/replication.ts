@@ -50,7 +50,7 @@ export function copiesByCentre(
 ): readonly CentreCopies[] {
   const kept = effectiveReplication(state, namespace);
   const { replication } = namespace;
-  const usual = replication === undefined ? state.settings.defaultReplicationFactor : 0;
+  const fallback = replication === undefined ? state.settings.defaultReplicationFactor : 0;
   const dcs = Object.keys({ ...kept, ...replication });
-  return dcs.map((dc) => ({ dc, wanted: replication?.[dc] ?? usual, kept: kept[dc] ?? 0 }));
+  return dcs.map((dc) => ({ dc, wanted: replication?.[dc] ?? fallback, kept: kept[dc] ?? 0 }));
 }

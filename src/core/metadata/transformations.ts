@@ -27,7 +27,7 @@ import type {
 } from './cluster-metadata.js';
 import { awaitNodes, openCluster } from './initial-nodes.js';
 import {
-  checkNewcomer,
+  checkJoiner,
   joinAtOnce,
   maintainMember,
   removeMember,
@@ -131,7 +131,7 @@ function applyChange(
     case 'set-restore':
       return setRestore(state, change);
     case 'stage-join':
-      return stageNewcomer(state, change);
+      return stageJoiner(state, change);
     case 'stage-leave':
       return stageLeave(state, requireMember(state, change.nodeId), change);
     case 'stage-replication':
@@ -172,11 +172,11 @@ function applyChange(
   }
 }
 
-function stageNewcomer(state: ClusterMetadata, change: ChangeOf<'stage-join'>): ClusterMetadata {
+function stageJoiner(state: ClusterMetadata, change: ChangeOf<'stage-join'>): ClusterMetadata {
   // A node that is staged again may take a different position, so discard its earlier change.
   const isWaiting = memberOf(state, change.member.nodeId)?.state === 'joining';
   const without = isWaiting ? discardStaged(state, change.member.nodeId) : state;
-  checkNewcomer(without, change.member);
+  checkJoiner(without, change.member);
   return stageJoin(without, change);
 }
 

@@ -2,7 +2,7 @@ import { nearest } from '../../stdx/nearest.js';
 import { KvError } from '../errors.js';
 
 /** The largest cluster whose nodes are all listed in the error. */
-const NAMED_MOST = 16;
+const MAX_LISTED = 16;
 
 /**
  * Builds the error for an unknown node name. It lists the nodes, or suggests the closest name in a
@@ -10,12 +10,12 @@ const NAMED_MOST = 16;
  */
 export function unknownNode(name: string, names: readonly string[]): KvError {
   return new KvError('KV_USAGE', `node ${name} does not exist: ${adviceFor(name, names)}`, {
-    hints: names.length <= NAMED_MOST ? [] : ['kv node list'],
+    hints: names.length <= MAX_LISTED ? [] : ['kv node list'],
   });
 }
 
 function adviceFor(name: string, names: readonly string[]): string {
-  if (names.length <= NAMED_MOST) return `the cluster has ${names.join(', ')}`;
+  if (names.length <= MAX_LISTED) return `the cluster has ${names.join(', ')}`;
   const near = nearest(name, names);
   const likely = near === undefined ? '' : `did you mean ${near}? `;
   return `${likely}the cluster has ${names.length} nodes`;

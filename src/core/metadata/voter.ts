@@ -38,7 +38,7 @@ export function vote(state: VoterState, self: NodeId, request: VoteRequest): Vot
   const voters = state.log.state?.voters ?? [];
   if (request.recovery !== true && !voters.includes(self))
     throw new KvError('KV_EPOCH_CHANGED', `this node is not a voter for epoch ${request.epoch}`);
-  const { state: acceptor, reply } = ask(state, request);
+  const { state: acceptor, reply } = handle(state, request);
   return { state: { log: state.log, acceptor }, reply };
 }
 
@@ -50,7 +50,7 @@ export function learn(state: VoterState, entry: MetadataEntry): VoterState {
   return { log: appendEntry(state.log, entry), acceptor: FRESH_ACCEPTOR };
 }
 
-function ask(state: VoterState, request: VoteRequest): ReturnType<typeof prepare> {
+function handle(state: VoterState, request: VoteRequest): ReturnType<typeof prepare> {
   const { kind, ballot } = request;
   switch (kind) {
     case 'prepare':

@@ -44,9 +44,8 @@ export function ownerQuorums({
       return counted.map((nodeIds) => {
         const left = old === next ? nodeIds : nodeIds.filter((nodeId) => !forgotten.has(nodeId));
         // A range cannot do without all of its next owners.
-        const most =
-          owners === old ? left.length : Math.max(left.length, Math.sign(nodeIds.length));
-        return { nodeIds, owners, needed: Math.min(majority(nodeIds.length), most) };
+        const max = owners === old ? left.length : Math.max(left.length, Math.sign(nodeIds.length));
+        return { nodeIds, owners, needed: Math.min(majority(nodeIds.length), max) };
       });
     });
   };

@@ -5,10 +5,10 @@ export function blockersOf(
   checks: readonly PlanCheck[],
   strictness: PlanChecks,
 ): readonly PlanCheck[] {
-  const asked: Readonly<Record<PlanChecks, readonly PlanCheck['name'][]>> = {
+  const required: Readonly<Record<PlanChecks, readonly PlanCheck['name'][]>> = {
     strict: ['running', 'dead', 'quorum', 'up', 'copies', 'disk', 'release'],
     enabled: ['running', 'dead', 'quorum', 'disk'],
     skip: ['running', 'dead'],
   };
-  return checks.filter(({ name, passed }) => !passed && asked[strictness].includes(name));
+  return checks.filter(({ name, passed }) => !passed && required[strictness].includes(name));
 }

@@ -337,11 +337,11 @@ export function limitStreams(
 ): ClusterMetadata {
   const { streamBytesPerSecond: _, ...rest } = state;
   if (bytesPerSecond === undefined) return rest;
-  const [least, most] = [LIMITS.planLeastBytesPerSecond, LIMITS.planMostBytesPerSecond];
-  if (bytesPerSecond < least || bytesPerSecond > most)
+  const [min, max] = [LIMITS.planMinBytesPerSecond, LIMITS.planMaxBytesPerSecond];
+  if (bytesPerSecond < min || bytesPerSecond > max)
     throw new KvError(
       'KV_CONFIG_INVALID',
-      `the stream limit must be ${formatSize(least)}/s to ${formatSize(most)}/s, not ${formatSize(bytesPerSecond)}/s`,
+      `the stream limit must be ${formatSize(min)}/s to ${formatSize(max)}/s, not ${formatSize(bytesPerSecond)}/s`,
     );
   return { ...rest, streamBytesPerSecond: bytesPerSecond };
 }

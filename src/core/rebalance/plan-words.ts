@@ -104,7 +104,7 @@ export function planCommands(plan: PlanView): readonly string[] {
  * Returns the strictest check level below `strict` that lets the plan start. Returns undefined if
  * there is none, or if a quorum of owners is missing, because the plan would only stall.
  */
-export function laxerChecks(found: readonly PlanCheck[]): PlanChecks | undefined {
+export function strictestPassingChecks(found: readonly PlanCheck[]): PlanChecks | undefined {
   if (found.some(({ name, passed }) => name === 'quorum' && !passed)) return undefined;
   return (['enabled', 'skip'] as const).find((checks) => blockersOf(found, checks).length === 0);
 }
@@ -121,13 +121,13 @@ export function stagedCommands(found: readonly PlanCheck[], checks: PlanChecks):
 }
 
 /** A plan report with its node's name. */
-export interface PlanTold {
+export interface NodePlanReport {
   readonly node: string;
   readonly report: PlanReport | undefined;
 }
 
 /** Returns what blocks a plan, as reported by its driver or else by the nodes. */
-export function planWaits(plan: PlanView, nodes: readonly PlanTold[]): readonly string[] {
+export function planWaits(plan: PlanView, nodes: readonly NodePlanReport[]): readonly string[] {
   if (plan.paused)
     return [
       plan.pausedFor === ''

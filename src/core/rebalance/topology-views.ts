@@ -150,7 +150,7 @@ export type TopologyChange =
   | { readonly action: 'pause' | 'resume' | 'cancel'; readonly plan: number };
 
 /** A topology change with its options. */
-export interface TopologyOrder {
+export interface TopologyChangeRequest {
   readonly change: TopologyChange;
   readonly checks: PlanChecks;
   /** Starts the change immediately. Refused if other changes are staged. */

@@ -21,7 +21,7 @@ export interface ReplicaList {
    * later overwritten or deleted, and has purged tombstones that old. Any such record that it lacks
    * is therefore dead.
    */
-  readonly floorMs: number;
+  readonly watermarkMs: number;
 }
 
 /** The action that makes the replicas agree on one key. Replicas are identified by index. */
@@ -44,7 +44,7 @@ export type CopyTask =
     };
 
 /**
- * Computes the tasks that reconcile replicas listed at the same time. Tombstones up to `blindMs`,
+ * Computes the tasks that reconcile replicas listed at the same time. Tombstones up to `purgedUpToMs`,
  * the highest watermark, count as absent: a replica may keep them indefinitely, but they are never
  * propagated.
  *
@@ -57,7 +57,7 @@ export type CopyTask =
  */
 export function compareCopies(
   lists: readonly ReplicaList[],
-  blindMs: number,
+  purgedUpToMs: number,
   merges = false,
 ): readonly CopyTask[] {
   const tasks: CopyTask[] = [];
@@ -69,7 +69,9 @@ export function compareCopies(
       const copy = copies[cursors[replica]!];
       if (copy === undefined || compareBytes(copy.dataKey, dataKey) !== 0) return undefined;
       cursors[replica]! += 1;
-      return copy.digest.tombstone && copy.digest.version.ms <= blindMs ? undefined : copy.digest;
+      return copy.digest.tombstone && copy.digest.version.ms <= purgedUpToMs
+        ? undefined
+        : copy.digest;
     });
     const name = toHex(dataKey);
     const hidden = lists.map(({ unreadable }) => unreadable.has(name));
@@ -78,7 +80,7 @@ export function compareCopies(
     // A newer set does not replace an older one, so any set on a complete replica keeps the key.
     const isLive =
       task.kind === 'send' ||
-      held.some((copy, i) => copy !== undefined && copy.version.ms <= lists[i]!.floorMs);
+      held.some((copy, i) => copy !== undefined && copy.version.ms <= lists[i]!.watermarkMs);
     if (merges && isLive) tasks.push(...exchangesOf(dataKey, held, hidden));
     else tasks.push(task);
   }
@@ -110,7 +112,7 @@ function taskOf(
   const digest = held[holder];
   if (digest === undefined) return undefined;
   const { ms } = digest.version;
-  const isComplete = (replica: number): boolean => lists[replica]!.floorMs >= ms;
+  const isComplete = (replica: number): boolean => lists[replica]!.watermarkMs >= ms;
   const isDead =
     held.some((copy, replica) => copy === undefined && !hidden[replica]! && isComplete(replica)) &&
     !held.some(

@@ -3,7 +3,7 @@ import type { LeafHashes } from '../hash-tree/leaf-hashes.js';
 import type { LeafRun } from '../hash-tree/leaf-runs.js';
 import type { KeyBounds, Span } from '../hash-tree/spans.js';
 import type { RecordDigest } from '../messages.js';
-import type { PageQuestion, PageReply } from '../scan/scan-messages.js';
+import type { PageRequestBody, PageReply } from '../scan/scan-messages.js';
 import type { ListedCopy } from './compare-copies.js';
 import type { SlotRun, ValuedRun } from './slot-map.js';
 import type { PartRun } from './slot-parts.js';
@@ -22,7 +22,7 @@ export interface DroppedCopy {
 }
 
 /** A request from the repair driver to a replica, about slots that both own at one epoch. */
-export type RepairQuestion =
+export type RepairRequestBody =
   /** Checks that the replica can take part, and fetches its purge watermarks. */
   | { readonly kind: 'begin'; readonly runs: readonly SlotRun[] }
   /**
@@ -31,7 +31,7 @@ export type RepairQuestion =
    */
   | {
       readonly kind: 'settle';
-      readonly floors: readonly ValuedRun[];
+      readonly watermarks: readonly ValuedRun[];
       /** Cursor from the previous reply; undefined for the first request. */
       readonly after: Uint8Array | undefined;
     }
@@ -81,7 +81,7 @@ export type RepairQuestion =
       readonly pageBytes: number;
     }
   /** A page of a client's scan. It shares the repair connection, away from live requests. */
-  | PageQuestion
+  | PageRequestBody
   /** Writes missing records and drops dead ones. */
   | {
       readonly kind: 'apply';
@@ -89,14 +89,14 @@ export type RepairQuestion =
       readonly drops: readonly DroppedCopy[];
     }
   /**
-   * Reports that all owners were in sync `agoMs` ago and are complete up to `floorMs`. The replica
+   * Reports that all owners were in sync `agoMs` ago and are complete up to `watermarkMs`. The replica
    * may raise its watermark if it has not restarted since `begin`.
    */
   | {
       readonly kind: 'complete';
       readonly runs: readonly SlotRun[];
       /** 0 leaves the watermark unchanged. */
-      readonly floorMs: number;
+      readonly watermarkMs: number;
       readonly boot: number;
       readonly agoMs: number;
     }
@@ -111,11 +111,11 @@ export type RepairQuestion =
        * Any repair started after this time, taken from an earlier reply, is enough. Undefined
        * requires one that starts after this request.
        */
-      readonly since: MendTime | undefined;
+      readonly since: MonotonicTime | undefined;
     };
 
 /** A time on one process's monotonic clock. */
-export interface MendTime {
+export interface MonotonicTime {
   readonly boot: number;
   readonly nowMs: number;
 }
@@ -133,7 +133,7 @@ export interface RepairRequest {
   /** Epoch at which the driver determined the owners. */
   readonly epoch: number;
   readonly namespace: number;
-  readonly question: RepairQuestion;
+  readonly body: RepairRequestBody;
 }
 
 export type RepairReply =
@@ -141,7 +141,7 @@ export type RepairReply =
   | {
       readonly kind: 'begun';
       readonly boot: number;
-      readonly floors: readonly ValuedRun[];
+      readonly watermarks: readonly ValuedRun[];
       /**
        * The replica lost data in these slots and has not fully recovered. Older releases never set
        * this.
@@ -181,7 +181,7 @@ export type RepairReply =
       /** Data keys of unreadable records, which count as neither present nor absent. */
       readonly unreadable: readonly Uint8Array[];
       /** The slot's purge watermark, taken after the slot was read. */
-      readonly floorMs: number;
+      readonly watermarkMs: number;
       /** The last key read; undefined at the end of the slot. */
       readonly until: Uint8Array | undefined;
     }

@@ -124,7 +124,7 @@ export type RepairCall =
   | { readonly action: 'jobs'; readonly job: string | undefined }
   | { readonly action: 'cancel'; readonly job: string };
 
-export interface RepairAnswer {
+export interface RepairResult {
   /** Name of the responding node. */
   readonly node: string;
   readonly plan: RepairPlanView | undefined;

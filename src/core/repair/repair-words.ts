@@ -64,6 +64,6 @@ export function repairRestarts(
   at: string,
 ): string | undefined {
   if (restarts === 0) return undefined;
-  const often = restarts === 1 ? '' : ` (${restarts} restarts)`;
-  return `resumed after a restart of ${node}${at}${often}`;
+  const restartsText = restarts === 1 ? '' : ` (${restarts} restarts)`;
+  return `resumed after a restart of ${node}${at}${restartsText}`;
 }

@@ -25,7 +25,7 @@ const STEPS_MAX = 10_000_000;
 export class JoinShares {
   readonly #chain: TokenChain;
   readonly #walk: ReplicaWalk;
-  readonly #newcomer: number;
+  readonly #joiner: number;
   readonly #held: Float64Array;
   readonly #primary: Float64Array;
   /** Change in slots held per node. Non-zero only for nodes in `#touched`. */
@@ -41,7 +41,7 @@ export class JoinShares {
     const count = dc.members.length;
     this.#chain = chain;
     this.#walk = new ReplicaWalk(dc, chain, replicationFactor);
-    this.#newcomer = count - 1;
+    this.#joiner = count - 1;
     this.#held = new Float64Array(count);
     this.#primary = new Float64Array(count);
     this.#change = new Float64Array(count);
@@ -123,8 +123,8 @@ export class JoinShares {
     this.#chain.putBack(entry);
     // The new node already holds the range through another token. Placement is monotone, so nothing
     // changes.
-    if (this.#walk.chose(this.#newcomer)) return true;
-    this.#add(this.#newcomer, length);
+    if (this.#walk.chose(this.#joiner)) return true;
+    this.#add(this.#joiner, length);
     for (let i = 0; i < this.#walk.count; i++) {
       const node = this.#walk.nodes[i]!;
       if (this.#seenIn[node] !== this.#examined) this.#add(node, -length);
@@ -155,9 +155,9 @@ export class JoinShares {
   /** The entry takes primary ownership of its range from the next node. */
   #primaryChange(entry: number): number {
     const loser = this.#chain.owners[this.#chain.next[entry]!]!;
-    if (loser === this.#newcomer) return 0;
+    if (loser === this.#joiner) return 0;
     const length = this.#chain.lengthOf(entry);
-    const gained = growthOfSquare(this.#primary[this.#newcomer]!, length);
+    const gained = growthOfSquare(this.#primary[this.#joiner]!, length);
     return PRIMARY_WEIGHT * (gained + growthOfSquare(this.#primary[loser]!, -length));
   }
 
@@ -168,7 +168,7 @@ export class JoinShares {
     }
     const loser = this.#chain.owners[this.#chain.next[entry]!]!;
     const length = sign * this.#chain.lengthOf(entry);
-    this.#primary[this.#newcomer]! += length;
+    this.#primary[this.#joiner]! += length;
     this.#primary[loser]! -= length;
     this.#forgetChange();
   }

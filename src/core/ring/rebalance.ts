@@ -17,11 +17,11 @@ export interface RebalanceOptions {
 }
 
 /** Maximum tokens moved, to keep a rebalance a small adjustment. */
-const MOVES_MOST = 256;
+const MAX_MOVES = 256;
 /** Tokens of the most loaded node that are tried for each move. */
 const TRIALS = 24;
 /** Total tokens examined, bounded so that the search takes seconds on the largest rings. */
-const WORK_MOST = 8_000_000;
+const MAX_WORK = 8_000_000;
 
 /**
  * Chooses a few tokens to reassign from the most to the least loaded nodes within each rack. Tokens
@@ -37,7 +37,7 @@ export function rebalanceMoves(
   let current = ring;
   let owners = ownershipOf(current, replication);
   let work = 0;
-  while (moves.size < MOVES_MOST && work < WORK_MOST) {
+  while (moves.size < MAX_MOVES && work < MAX_WORK) {
     const rack = unevenest(owners, target, stuck);
     if (rack === undefined) break;
     const tried = triedMoves(rack).map((move) => {
@@ -87,8 +87,8 @@ export function afterMoves<M extends Pick<RingMember, 'nodeId' | 'tokens'>>(
 
 interface UnevenRack {
   readonly key: string;
-  readonly most: NodeOwnership;
-  readonly least: NodeOwnership;
+  readonly largest: NodeOwnership;
+  readonly smallest: NodeOwnership;
 }
 
 /**
@@ -111,7 +111,7 @@ function unevenest(
     const imbalance = imbalanceOf(nodes.map(({ replicated }) => replicated));
     if (stuck.has(key) || imbalance <= Math.max(target, worst?.imbalance ?? 1)) continue;
     const sorted = [...nodes].sort((a, b) => a.replicated - b.replicated);
-    worst = { key, most: sorted[sorted.length - 1]!, least: sorted[0]!, imbalance };
+    worst = { key, largest: sorted[sorted.length - 1]!, smallest: sorted[0]!, imbalance };
   }
   return worst;
 }
@@ -119,15 +119,15 @@ function unevenest(
 /**
  * Returns an evenly spaced sample of the most loaded node's tokens. The node keeps at least one.
  */
-function triedMoves({ most, least }: UnevenRack): readonly TokenMove[] {
-  const { tokens } = most.member;
+function triedMoves({ largest, smallest }: UnevenRack): readonly TokenMove[] {
+  const { tokens } = largest.member;
   if (tokens.length < 2) return [];
   const step = Math.max(1, tokens.length / TRIALS);
   const tried = Array.from(
     { length: Math.min(TRIALS, tokens.length) },
     (_, i) => tokens[Math.floor(i * step)]!,
   );
-  return tried.map((token) => ({ token, to: least.member.nodeId }));
+  return tried.map((token) => ({ token, to: smallest.member.nodeId }));
 }
 
 /** Returns the sum of squared shares, which is smallest when the shares are equal. */

@@ -20,10 +20,10 @@ export interface Growth {
 export function* growingRing(growth: Growth): Generator<Ring, void, undefined> {
   const { tokensEach: count, replication, random, allocate = allocateTokens } = growth;
   let ring = Ring.of([]);
-  for (const [i, newcomer] of growth.places.entries()) {
-    const tokens = allocate({ ring, newcomer, count, replication, random });
+  for (const [i, joiner] of growth.places.entries()) {
+    const tokens = allocate({ ring, joiner, count, replication, random });
     const nodeId = i.toString().padStart(5, '0');
-    ring = Ring.of([...ring.members, { nodeId, tokens, ...newcomer }]);
+    ring = Ring.of([...ring.members, { nodeId, tokens, ...joiner }]);
     yield ring;
   }
 }

@@ -12,7 +12,7 @@ export interface Allocation {
   readonly ring: Ring;
   /** Additional tokens to avoid. */
   readonly taken?: readonly Token[];
-  readonly newcomer: Place;
+  readonly joiner: Place;
   readonly count: number;
   readonly replication: Replication;
   readonly random: () => number;
@@ -40,7 +40,7 @@ const TRIALS_PER_PASS = 2048;
  * the next node can get a fair share.
  */
 export function allocateTokens(allocation: Allocation): readonly Token[] {
-  const { ring, count, newcomer } = allocation;
+  const { ring, count, joiner } = allocation;
   assert(
     count > 0 && ring.size + count <= LIMITS.ringTokens,
     'there are free slots for the tokens',
@@ -49,7 +49,7 @@ export function allocateTokens(allocation: Allocation): readonly Token[] {
   const slots = drawSlots(count, free);
   const peers = [...ring.members.keys()].filter((i) => {
     const member = ring.members[i]!;
-    return member.dc === newcomer.dc && member.tokens.length > 0;
+    return member.dc === joiner.dc && member.tokens.length > 0;
   });
   if (peers.length > 0) improve(slots, free, sharesWith(allocation, peers));
   return [...slots].sort((a, b) => a - b).map((slot) => slot * SLOT_SIZE);
@@ -57,11 +57,11 @@ export function allocateTokens(allocation: Allocation): readonly Token[] {
 
 /** Returns the shares in the new node's data centre before it has any tokens. */
 function sharesWith(allocation: Allocation, peers: readonly number[]): JoinShares {
-  const { ring, newcomer, count, replication } = allocation;
-  const places = [...peers.map((i) => ring.members[i]!), newcomer];
+  const { ring, joiner, count, replication } = allocation;
+  const places = [...peers.map((i) => ring.members[i]!), joiner];
   const chain = new TokenChain(settledSlots(ring, peers), peers.length, count);
-  const copies = Math.max(1, Math.min(replication[newcomer.dc] ?? 0, peers.length));
-  return new JoinShares(dataCentreOf(newcomer.dc, places), chain, copies);
+  const copies = Math.max(1, Math.min(replication[joiner.dc] ?? 0, peers.length));
+  return new JoinShares(dataCentreOf(joiner.dc, places), chain, copies);
 }
 
 function settledSlots(ring: Ring, peers: readonly number[]): SettledSlots {
@@ -119,12 +119,12 @@ interface Search {
 
 function bestSlot(token: number, current: number, { free, shares, trials }: Search): number {
   let best = current;
-  let least = shares.changeWith(token, current);
+  let min = shares.changeWith(token, current);
   for (let trial = 0; trial < trials; trial++) {
     const slot = free.drawBetween(0, SLOT_COUNT);
     const change = shares.changeWith(token, slot);
-    if (change < least) {
-      least = change;
+    if (change < min) {
+      min = change;
       best = slot;
     }
   }

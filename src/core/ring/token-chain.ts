@@ -22,11 +22,11 @@ export class TokenChain implements TokenCircle {
   readonly #slots: Int32Array;
 
   /** `settled` must not be empty. `room` is the new node's maximum token count. */
-  constructor(settled: SettledSlots, newcomer: number, room: number) {
+  constructor(settled: SettledSlots, joiner: number, room: number) {
     const count = settled.slots.length;
     assert(count > 0, 'the first tokens of a data centre need no chain');
     this.settled = count;
-    this.owners = new Uint16Array(count + room).fill(newcomer);
+    this.owners = new Uint16Array(count + room).fill(joiner);
     this.owners.set(settled.nodes);
     this.#slots = new Int32Array(count + room);
     this.#slots.set(settled.slots);

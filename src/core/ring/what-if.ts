@@ -24,11 +24,11 @@ export function layoutAfter(
 ): RingLayout {
   const leaves = remove.map((nodeId) => ({ kind: 'leave', nodeId, isDead: false }) as const);
   const left = stateAfter(layout, leaves);
-  return add.reduce<RingLayout>((state, newcomer) => {
-    const replication = { [newcomer.dc]: state.settings.defaultReplicationFactor };
+  return add.reduce<RingLayout>((state, joiner) => {
+    const replication = { [joiner.dc]: state.settings.defaultReplicationFactor };
     const ring = ringOf(state);
-    const tokens = allocateTokens({ ring, newcomer, count: vnodes, replication, random });
-    const member: LayoutMember = { ...newcomer, nodeId: newcomer.name, state: 'normal', tokens };
+    const tokens = allocateTokens({ ring, joiner, count: vnodes, replication, random });
+    const member: LayoutMember = { ...joiner, nodeId: joiner.name, state: 'normal', tokens };
     return { ...state, members: [...state.members, member] };
   }, left);
 }

@@ -23,7 +23,7 @@ export interface ScanCursor {
 const FORMAT = 1;
 const CHECKSUM = 4;
 const FIXED_BYTES = 23 + CHECKSUM;
-const MOST_CHARACTERS = 2 * (FIXED_BYTES + LIMITS.keyBytes + 1);
+const MAX_CHARACTERS = 2 * (FIXED_BYTES + LIMITS.keyBytes + 1);
 
 /** Encodes `format u8 | scope u32 | filter u32 | started u48 | span u32 | token u32 | key | crc32c` as hex. */
 export function encodeCursor({
@@ -41,7 +41,7 @@ export function encodeCursor({
 
 /** Reverses `encodeCursor`. @throws KvError KV_USAGE */
 export function decodeCursor(text: string): ScanCursor {
-  const bytes = text.length > MOST_CHARACTERS ? undefined : fromHex(text);
+  const bytes = text.length > MAX_CHARACTERS ? undefined : fromHex(text);
   if (bytes === undefined || !isIntact(bytes))
     throw new KvError(
       'KV_USAGE',

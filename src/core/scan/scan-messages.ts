@@ -52,7 +52,7 @@ export interface ScanResult {
 }
 
 /** Asks a replica for the leading records that lie both in the runs and in [gte, lt). */
-export interface PageQuestion extends Pick<ScanFilter, 'prefix' | 'tag'> {
+export interface PageRequestBody extends Pick<ScanFilter, 'prefix' | 'tag'> {
   readonly kind: 'page';
   /** Ascending. */
   readonly runs: readonly SlotRun[];

@@ -14,7 +14,7 @@ export class Caller {
   readonly auth: 'none' | 'certificate' | 'password';
   readonly #proof: Proof;
   readonly #metadata: MetadataSource;
-  #judgedBy: ClusterMetadata | undefined;
+  #evaluatedAgainst: ClusterMetadata | undefined;
   #rights: Rights;
 
   constructor(proof: Proof, address: string, metadata: MetadataSource) {
@@ -23,15 +23,15 @@ export class Caller {
     this.auth = proof.kind === 'certificate' || proof.kind === 'password' ? proof.kind : 'none';
     this.#proof = proof;
     this.#metadata = metadata;
-    this.#judgedBy = metadata();
-    this.#rights = rightsOf(proof, this.#judgedBy);
+    this.#evaluatedAgainst = metadata();
+    this.#rights = rightsOf(proof, this.#evaluatedAgainst);
   }
 
   /** Returns the current rights, which are computed once per epoch. */
   rights(): Rights {
     const metadata = this.#metadata();
-    if (metadata !== this.#judgedBy) {
-      this.#judgedBy = metadata;
+    if (metadata !== this.#evaluatedAgainst) {
+      this.#evaluatedAgainst = metadata;
       this.#rights = rightsOf(this.#proof, metadata);
     }
     return this.#rights;
@@ -46,7 +46,7 @@ export class Caller {
   login(): VerifiedLogin | undefined {
     const proof = this.#proof;
     // The call was admitted at this epoch, even if the node has applied another since.
-    const epoch = this.#judgedBy?.epoch ?? 0;
+    const epoch = this.#evaluatedAgainst?.epoch ?? 0;
     if (proof.kind === 'password') return { epoch, salt: proof.salt };
     return proof.kind === 'certificate' ? { epoch, issuedMs: proof.subject.issuedMs } : undefined;
   }

@@ -57,7 +57,7 @@ export function revokeRemoved(
   );
   if (removed.length === 0) return after;
   const security = removed.reduce(
-    (sofar, { name }) => revoke(sofar, { holder: 'node', name, certsSince }),
+    (result, { name }) => revoke(result, { holder: 'node', name, certsSince }),
     securityOf(after),
   );
   return { ...after, security };

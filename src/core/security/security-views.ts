@@ -42,7 +42,7 @@ export interface SecurityReport extends TlsReport {
 }
 
 /** A request to change the stage. */
-export interface StageOrder {
+export interface StageRequest {
   readonly stage: SecurityStage;
   /** Leaves nodes that are down out of the checks. */
   readonly skipDown: boolean;
@@ -57,7 +57,7 @@ export interface StageChanged {
 }
 
 /** A request to revoke the certificates of a node name. */
-export interface RevokeOrder {
+export interface RevokeRequest {
   readonly name: string;
   /** The caller's Unix time, which may be ahead of the cluster's. */
   readonly nowMs?: number | undefined;
@@ -65,12 +65,12 @@ export interface RevokeOrder {
 
 /** The calls that change how a cluster uses TLS. */
 export interface SecurityCalls {
-  setStage(order: StageOrder, timeoutMs: number): Promise<StageChanged>;
+  setStage(request: StageRequest, timeoutMs: number): Promise<StageChanged>;
   /** Refuses all certificates issued so far for a node name. */
   revokeNode(
     name: string,
     timeoutMs: number,
-    nowMs?: RevokeOrder['nowMs'],
+    nowMs?: RevokeRequest['nowMs'],
   ): Promise<{ readonly epoch: number }>;
 }
 

@@ -16,7 +16,7 @@ import {
 import type { UserChange } from './user-views.js';
 
 /** A change whose password has been hashed. Clients cannot ask for `recover`. */
-export interface UserOrder extends Omit<UserChange, 'action' | 'password'> {
+export interface HashedUserChange extends Omit<UserChange, 'action' | 'password'> {
   readonly action: UserChange['action'] | 'recover';
   readonly password?: PasswordHash | undefined;
 }
@@ -27,20 +27,20 @@ type Proposer = NonNullable<User['recovered']>;
 /** Returns the log entry for an order. @throws KvError KV_USAGE, KV_NAMESPACE_UNKNOWN */
 export function userEntry(
   state: ClusterMetadata,
-  order: UserOrder,
+  change: HashedUserChange,
   proposer: Proposer,
 ): SecurityChange {
-  const { action, name, password } = order;
+  const { action, name, password } = change;
   if (action === 'create') {
     if (findUser(state, name) !== undefined) throw userExists(name);
-    return put('create', { name, grants: granted(state, [], order), password, disabled: false });
+    return put('create', { name, grants: granted(state, [], change), password, disabled: false });
   }
   const user = userNamed(securityOf(state), name);
   switch (action) {
     case 'grant':
-      return put(action, { ...user, grants: granted(state, liveGrants(state, user), order) });
+      return put(action, { ...user, grants: granted(state, liveGrants(state, user), change) });
     case 'revoke':
-      return put(action, { ...user, grants: revoked(state, liveGrants(state, user), order) });
+      return put(action, { ...user, grants: revoked(state, liveGrants(state, user), change) });
     case 'set-password':
       return put('password', { ...user, password });
     case 'remove-password':
@@ -55,10 +55,10 @@ export function userEntry(
         kind: action,
         holder: 'user',
         name,
-        certsSince: revokedUpTo(proposer.atMs, order.nowMs),
+        certsSince: revokedUpTo(proposer.atMs, change.nowMs),
       };
     case 'delete':
-      return { kind: 'delete-user', name, certsSince: revokedUpTo(proposer.atMs, order.nowMs) };
+      return { kind: 'delete-user', name, certsSince: revokedUpTo(proposer.atMs, change.nowMs) };
     default:
       return unreachable(action);
   }
@@ -80,11 +80,15 @@ function put(edit: ChangeOf<'put-user'>['edit'], user: User): SecurityChange {
   return { kind: 'put-user', edit, user };
 }
 
-function granted(state: ClusterMetadata, grants: readonly Grant[], order: UserOrder): Grant[] {
-  const ids = idsOf(state, order);
+function granted(
+  state: ClusterMetadata,
+  grants: readonly Grant[],
+  change: HashedUserChange,
+): Grant[] {
+  const ids = idsOf(state, change);
   return ROLES.flatMap((role): Grant | [] => {
     const held = grants.find((grant) => grant.role === role);
-    if (order.roles?.includes(role) !== true) return held ?? [];
+    if (change.roles?.includes(role) !== true) return held ?? [];
     const before = held === undefined ? [] : held.namespaces;
     if (ids.length === 0 || before === undefined) return { role };
     return { role, namespaces: [...new Set([...before, ...ids])] };
@@ -92,28 +96,32 @@ function granted(state: ClusterMetadata, grants: readonly Grant[], order: UserOr
 }
 
 /** Refuses to revoke what was never granted, because the caller would believe that access is gone. */
-function revoked(state: ClusterMetadata, grants: readonly Grant[], order: UserOrder): Grant[] {
-  const ids = idsOf(state, order);
+function revoked(
+  state: ClusterMetadata,
+  grants: readonly Grant[],
+  change: HashedUserChange,
+): Grant[] {
+  const ids = idsOf(state, change);
   return ROLES.flatMap((role): Grant | [] => {
     const held = grants.find((grant) => grant.role === role);
-    if (order.roles?.includes(role) !== true) return held ?? [];
-    if (held === undefined) throw refusal(order.name, `does not have the role ${role}`);
+    if (change.roles?.includes(role) !== true) return held ?? [];
+    if (held === undefined) throw refusal(change.name, `does not have the role ${role}`);
     if (ids.length === 0) return [];
     const { namespaces } = held;
     if (namespaces === undefined)
       throw refusal(
-        order.name,
+        change.name,
         `has the role ${role} in all namespaces: revoke it without --namespace, then grant the namespaces to keep`,
       );
-    const missing = order.namespaces?.find((_, at) => !namespaces.includes(ids[at]!));
+    const missing = change.namespaces?.find((_, at) => !namespaces.includes(ids[at]!));
     if (missing !== undefined)
-      throw refusal(order.name, `does not have the role ${role} in namespace ${missing}`);
+      throw refusal(change.name, `does not have the role ${role} in namespace ${missing}`);
     const kept = namespaces.filter((id) => !ids.includes(id));
     return kept.length === 0 ? [] : { role, namespaces: kept };
   });
 }
 
-function idsOf(state: ClusterMetadata, { namespaces = [] }: UserOrder): readonly number[] {
+function idsOf(state: ClusterMetadata, { namespaces = [] }: HashedUserChange): readonly number[] {
   return namespaces.map((name) => namespaceNamed(state.namespaces, name).id);
 }
 

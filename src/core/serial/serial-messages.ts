@@ -1,7 +1,7 @@
 import type { KvError } from '../errors.js';
 import type { ClientRequest, ClientResult } from '../operations.js';
 import type { SlotRun } from '../repair/slot-map.js';
-import type { PageQuestion, PageReply } from '../scan/scan-messages.js';
+import type { PageRequestBody, PageReply } from '../scan/scan-messages.js';
 import type { Stamp, Version } from '../version/version.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 
@@ -54,7 +54,7 @@ export interface AcceptorState {
 }
 
 /** The keys of a partition that a scan reads: those with the prefix, and a data key in [gte, lt). */
-export interface PartitionRange extends Pick<PageQuestion, 'gte' | 'lt' | 'prefix'> {
+export interface PartitionRange extends Pick<PageRequestBody, 'gte' | 'lt' | 'prefix'> {
   readonly wantsValues: boolean;
 }
 
@@ -73,7 +73,7 @@ export interface PartitionState extends AcceptorState {
 }
 
 /** A step of Paxos in one partition. */
-export type PartitionQuestion = PartitionStep & {
+export type PartitionRequest = PartitionStep & {
   /** The ballot needs every voter, so even one with lost or corrupt state takes part. */
   readonly isUnanimous?: boolean | undefined;
 };
@@ -106,7 +106,7 @@ type PartitionStep =
   | { readonly kind: 'fetch'; readonly version: Version };
 
 /** A step of handing over or purging a range. */
-export type RangeQuestion =
+export type RangeRequest =
   /** Rejects ballots below `fenceMs` from now on, and lists the partitions with open proposals. */
   | {
       readonly kind: 'list-open';
@@ -123,13 +123,13 @@ export type RangeQuestion =
   /** Stores heads and receipts that another owner listed. */
   | { readonly kind: 'adopt'; readonly entries: readonly KeyValue[] };
 
-export type SerialQuestion =
-  | PartitionQuestion
-  | RangeQuestion
+export type SerialRequestBody =
+  | PartitionRequest
+  | RangeRequest
   /** Asks an owner to coordinate a client's request. */
   | { readonly kind: 'forward'; readonly request: ClientRequest };
 
-export type SerialAnswer =
+export type SerialReplyBody =
   | PartitionState
   /** The replica takes only ballots above this one. */
   | { readonly kind: 'rejected'; readonly ballot: Version }
@@ -160,13 +160,13 @@ export interface SerialRequest {
   readonly namespace: number;
   /** The partition; empty for a question about a range. */
   readonly key: Uint8Array;
-  readonly question: SerialQuestion;
+  readonly body: SerialRequestBody;
 }
 
 export interface SerialReply {
   readonly kind: 'serial';
   readonly stamp: Stamp;
-  readonly answer: SerialAnswer;
+  readonly body: SerialReplyBody;
 }
 
 /** An upper bound on the fixed fields of one part of a message. */
@@ -179,27 +179,22 @@ export function proposalBytes(proposal: Proposal | undefined): number {
 }
 
 /** Estimates the size of a question. It is an upper bound except for a forwarded request. */
-export function questionBytes(question: SerialQuestion): number {
-  switch (question.kind) {
+export function requestBodyBytes(body: SerialRequestBody): number {
+  switch (body.kind) {
     case 'inspect':
-      return PART_BYTES + listBytes(question.keys) + rangeBytes(question.range);
+      return PART_BYTES + listBytes(body.keys) + rangeBytes(body.range);
     case 'prepare':
-      return (
-        2 * PART_BYTES +
-        listBytes(question.keys) +
-        listBytes(question.ids) +
-        rangeBytes(question.range)
-      );
+      return 2 * PART_BYTES + listBytes(body.keys) + listBytes(body.ids) + rangeBytes(body.range);
     case 'accept':
     case 'commit':
-      return PART_BYTES + proposalBytes(question.proposal);
+      return PART_BYTES + proposalBytes(body.proposal);
     case 'list-open':
-      return PART_BYTES + (question.after?.length ?? 0) + 8 * question.runs.length;
+      return PART_BYTES + (body.after?.length ?? 0) + 8 * body.runs.length;
     case 'list-heads':
     case 'list-receipts':
-      return PART_BYTES + (question.after?.length ?? 0);
+      return PART_BYTES + (body.after?.length ?? 0);
     case 'adopt':
-      return PART_BYTES + entryBytes(question.entries);
+      return PART_BYTES + entryBytes(body.entries);
     case 'fetch':
     case 'forward':
       return PART_BYTES;
@@ -207,9 +202,9 @@ export function questionBytes(question: SerialQuestion): number {
 }
 
 /** Estimates the size of an answer. It is an upper bound except for a forwarded result. */
-export function answerBytes(answer: SerialAnswer): number {
-  if (answer.kind === 'state') {
-    const { open, copies, receipts, page } = answer;
+export function replyBodyBytes(body: SerialReplyBody): number {
+  if (body.kind === 'state') {
+    const { open, copies, receipts, page } = body;
     return (
       2 * PART_BYTES +
       proposalBytes(open?.proposal) +
@@ -218,10 +213,10 @@ export function answerBytes(answer: SerialAnswer): number {
       pageBytes(page)
     );
   }
-  if (answer.kind === 'decision') return proposalBytes(answer.proposal);
-  if (answer.kind === 'open') return PART_BYTES + listBytes(answer.partitions);
-  if (answer.kind === 'entries')
-    return PART_BYTES + entryBytes(answer.entries) + (answer.until?.length ?? 0);
+  if (body.kind === 'decision') return proposalBytes(body.proposal);
+  if (body.kind === 'open') return PART_BYTES + listBytes(body.partitions);
+  if (body.kind === 'entries')
+    return PART_BYTES + entryBytes(body.entries) + (body.until?.length ?? 0);
   return PART_BYTES;
 }
 

@@ -1,7 +1,7 @@
-import type { LivenessState, ShownState, SightingView } from './node-views.js';
+import type { LivenessState, ShownState, PeerLivenessView } from './node-views.js';
 import { livenessAt, packLiveness } from './packed-liveness.js';
 
-export interface GossipNodeView extends SightingView {
+export interface GossipNodeView extends PeerLivenessView {
   readonly state: ShownState;
   readonly self: boolean;
   /** How many responding nodes see this node as up, and how many responded. */
@@ -76,6 +76,6 @@ export function observersOf(view: GossipView): readonly ObserverView[] {
 /** Returns the names of the nodes that did not respond. */
 export function silentObservers({ nodes, observers, groups }: GossipView): readonly string[] {
   if (groups === undefined) return observers.flatMap(({ node, sees }) => (sees ? [] : node));
-  const answered = new Set(groups.flatMap((group) => group.observers));
-  return nodes.map(({ name }) => name).filter((name) => !answered.has(name));
+  const responded = new Set(groups.flatMap((group) => group.observers));
+  return nodes.map(({ name }) => name).filter((name) => !responded.has(name));
 }

@@ -25,7 +25,7 @@ export function shownStateOf(membership: MembershipState, liveness: LivenessStat
 }
 
 /** One node's liveness view of a peer, from gossip. */
-export interface SightingView {
+export interface PeerLivenessView {
   readonly nodeId: string;
   readonly name: string;
   readonly liveness: LivenessState;
@@ -94,7 +94,7 @@ export interface NodeReport extends RepairReport {
   readonly clientStreams: number;
   readonly queuedBytes: number;
   readonly gossipRound: number;
-  readonly sightings: readonly SightingView[];
+  readonly sightings: readonly PeerLivenessView[];
   /**
    * Present in a brief report, which lists only the first few peers that are not up and the largest
    * hint targets. It counts the other hints.
@@ -152,7 +152,7 @@ export function livenessIn(
   return report.sightings.find((one) => one.nodeId === nodeId)?.liveness ?? 'down';
 }
 
-export interface AskError {
+export interface RequestError {
   readonly code: string;
   readonly message: string;
 }
@@ -184,7 +184,7 @@ export interface NodeView {
   readonly heartbeatAgeMs: number | undefined;
   /** Undefined if the node did not respond. */
   readonly report: NodeReport | undefined;
-  readonly error: AskError | undefined;
+  readonly error: RequestError | undefined;
   /** In maintenance mode, the node takes no clients and raises no alarm when down. */
   readonly maintenance: boolean;
 }

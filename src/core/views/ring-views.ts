@@ -1,5 +1,5 @@
 import type { ModeView } from './namespace-views.js';
-import type { AskError, ShownState } from './node-views.js';
+import type { RequestError, ShownState } from './node-views.js';
 
 export interface RangeView {
   readonly start: number;
@@ -63,7 +63,7 @@ export interface OwnerView {
   readonly expiresAtMs: number | undefined;
   /** `siblings` only: equal on owners with the same set. `expiresAtMs` is then the first expiry. */
   readonly setChecksum?: number | undefined;
-  readonly error: AskError | undefined;
+  readonly error: RequestError | undefined;
 }
 
 /**

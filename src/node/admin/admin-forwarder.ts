@@ -7,7 +7,7 @@ import { unknownNode } from '../../core/metadata/unknown-node.js';
 import type { PeerLink } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import type {
-  AnswerAdminCall,
+  HandleAdminCall,
   LivenessService,
   MetadataService,
   PeerDirectory,
@@ -27,7 +27,7 @@ export interface ForwarderParts {
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   readonly peers: PeerDirectory;
-  readonly answerAdmin: AnswerAdminCall;
+  readonly handleAdmin: HandleAdminCall;
 }
 
 /**
@@ -54,8 +54,8 @@ export class AdminForwarder {
     this.#running += 1;
     try {
       if (member.nodeId === this.#parts.ownId)
-        return { kind: 'response', response: await this.#parts.answerAdmin(call, remainingMs) };
-      return await this.#ask(member, call, remainingMs);
+        return { kind: 'response', response: await this.#parts.handleAdmin(call, remainingMs) };
+      return await this.#send(member, call, remainingMs);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       return { kind: 'failed', error };
@@ -64,7 +64,7 @@ export class AdminForwarder {
     }
   }
 
-  async #ask({ nodeId, name }: Member, call: AdminCall, remainingMs: number): Promise<Forwarded> {
+  async #send({ nodeId, name }: Member, call: AdminCall, remainingMs: number): Promise<Forwarded> {
     const link = this.#parts.peers.linkTo(nodeId);
     if (link === undefined) throw new KvError('KV_UNREACHABLE', `${name} has no known address`);
     try {

@@ -8,7 +8,7 @@ import {
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
-import type { RepairAnswer, RepairCall } from '../../core/repair/repair-views.js';
+import type { RepairResult, RepairCall } from '../../core/repair/repair-views.js';
 import { afterMoves } from '../../core/ring/rebalance.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { DescribedNode, DescribeView } from '../../core/views/describe-views.js';
@@ -78,19 +78,19 @@ export interface AdminServiceParts {
 /** Serves the admin API for the whole cluster, from this node's point of view. */
 export class AdminService {
   readonly #parts: AdminServiceParts;
-  readonly #survey: ClusterReports;
+  readonly #reports: ClusterReports;
   readonly namespaces: NamespaceAdmin;
   readonly users: UserAdmin;
 
   constructor(parts: AdminServiceParts) {
     this.#parts = parts;
     const { clock, metadata, name, liveness } = parts;
-    this.#survey = new ClusterReports(parts);
-    this.users = new UserAdmin({ clock, metadata, liveness, survey: this.#survey, name });
+    this.#reports = new ClusterReports(parts);
+    this.users = new UserAdmin({ clock, metadata, liveness, reports: this.#reports, name });
     this.namespaces = new NamespaceAdmin({
       clock,
       metadata,
-      survey: this.#survey,
+      reports: this.#reports,
       name,
     });
   }
@@ -187,18 +187,18 @@ export class AdminService {
     const { nodeId } = member;
     const [context, own] = await Promise.all([
       this.#context({ about: [nodeId] }),
-      isLargeCluster(members) ? this.#survey.ask([nodeId], { complete: true }) : undefined,
+      isLargeCluster(members) ? this.#reports.fetch([nodeId], { complete: true }) : undefined,
     ]);
     await prepareShares(context.view, this.#parts.clock);
-    const answers = own ?? context.answers;
-    const node = nodeView({ ...context, answers }, member, sharesOf(context.view));
+    const results = own ?? context.results;
+    const node = nodeView({ ...context, results }, member, sharesOf(context.view));
     return {
       viewedFrom: nameOf(context, context.ownId),
       cluster: view.metadata.clusterName,
       node,
       seenBy: members
         .filter((one) => one !== member)
-        .map((one) => sightingBy(context, one, nodeId)),
+        .map((one) => livenessSeenBy(context, one, nodeId)),
       storage: node.viewing ? await this.#parts.storage() : [],
     };
   }
@@ -236,7 +236,7 @@ export class AdminService {
    * Plans, starts, lists or cancels repairs driven by this node.
    * @throws KvError KV_USAGE, KV_OVERLOADED, KV_STORE_FAILED
    */
-  async repair(call: RepairCall): Promise<RepairAnswer> {
+  async repair(call: RepairCall): Promise<RepairResult> {
     const { name: node, repairs } = this.#parts;
     switch (call.action) {
       case 'plan':
@@ -279,7 +279,7 @@ export class AdminService {
   /** Collects the reports of `ids`, or of all members. */
   async #context(query: ReportsQuery = {}, ids?: readonly NodeId[]): Promise<ViewContext> {
     const present = this.#view().metadata.members.filter((member) => member.state !== 'removed');
-    const answers = await this.#survey.ask(ids ?? present.map((member) => member.nodeId), {
+    const results = await this.#reports.fetch(ids ?? present.map((member) => member.nodeId), {
       skipsDown: true,
       ...query,
     });
@@ -287,7 +287,7 @@ export class AdminService {
     const view = this.#view();
     const { clock, ownId, liveness, others } = this.#parts;
     const otherClusters = others.all();
-    return viewContext({ view, ownId, answers, otherClusters, atMs: clock.wallMs() }, liveness);
+    return viewContext({ view, ownId, results, otherClusters, atMs: clock.wallMs() }, liveness);
   }
 
   #view(): ClusterView {
@@ -346,20 +346,20 @@ function plannedTokens({ plan, staged = [] }: ClusterMetadata, before: Member): 
   return after === undefined || after === before ? [] : after.tokens;
 }
 
-function sightingBy(
+function livenessSeenBy(
   context: ViewContext,
   observer: Member,
   nodeId: string,
 ): NodeDetailView['seenBy'][number] {
-  const report = context.answers.get(observer.nodeId)?.report;
-  const sighting = report?.sightings.find((one) => one.nodeId === nodeId);
+  const report = context.results.get(observer.nodeId)?.report;
+  const liveness = report?.sightings.find((one) => one.nodeId === nodeId);
   return {
     node: observer.name,
-    liveness: sighting?.liveness,
-    phi: sighting?.phi,
-    heartbeatAgeMs: sighting?.heartbeatAgeMs,
-    roundTripMs: sighting?.roundTripMs,
-    reason: sighting?.reason,
+    liveness: liveness?.liveness,
+    phi: liveness?.phi,
+    heartbeatAgeMs: liveness?.heartbeatAgeMs,
+    roundTripMs: liveness?.roundTripMs,
+    reason: liveness?.reason,
   };
 }
 

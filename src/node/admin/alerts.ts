@@ -247,35 +247,35 @@ function restoreAlerts({ namespaces }: ClusterMetadata): AlertView[] {
 }
 
 /** Alerts on a paused or stalled plan. */
-function planAlerts({ view, stateOf, answers }: ViewContext): AlertView[] {
+function planAlerts({ view, stateOf, results }: ViewContext): AlertView[] {
   const { plan } = plannedViews(view.metadata, {
     stateOf,
-    reportOf: (nodeId) => answers.get(nodeId)?.report,
+    reportOf: (nodeId) => results.get(nodeId)?.report,
   });
   if (plan === undefined) return [];
   const job = jobOf(plan);
   const what = `plan ${job} (${changesText(plan.changes)})`;
-  const told = (code: string, message: string, hints: readonly string[]): AlertView[] => [
+  const planAlert = (code: string, message: string, hints: readonly string[]): AlertView[] => [
     alert('warn', code, { node: undefined, message: `${what} ${message}`, hints }),
   ];
-  const wayOut = plan.isFinal === true ? ['kv help node remove'] : [];
+  const remedy = plan.isFinal === true ? ['kv help node remove'] : [];
   if (plan.pausedFor !== '')
-    return told('KV_PLAN_PAUSED', `is paused until joining node ${plan.pausedFor} is up again`, [
-      `kv node show ${plan.pausedFor}`,
-      `kv job show ${job}`,
-      ...wayOut,
-    ]);
+    return planAlert(
+      'KV_PLAN_PAUSED',
+      `is paused until joining node ${plan.pausedFor} is up again`,
+      [`kv node show ${plan.pausedFor}`, `kv job show ${job}`, ...remedy],
+    );
   if (plan.paused)
-    return told('KV_PLAN_PAUSED', 'is paused: no data is moving', [`kv job resume ${job}`]);
+    return planAlert('KV_PLAN_PAUSED', 'is paused: no data is moving', [`kv job resume ${job}`]);
   if (plan.stalledMs < LIMITS.planStalledMs) return [];
   const why = plan.waitsFor === '' ? '' : `; waiting for ${plan.waitsFor}`;
   const message = `has made no progress for ${formatDuration(plan.stalledMs)}${why}`;
-  return told('KV_PLAN_STALLED', message, [`kv job show ${job}`, ...wayOut]);
+  return planAlert('KV_PLAN_STALLED', message, [`kv job show ${job}`, ...remedy]);
 }
 
 /** Returns the reports of the nodes that responded. */
-function reportsOf({ answers }: ViewContext): readonly NodeReport[] {
-  return [...answers.values()].flatMap(({ report }) => report ?? []);
+function reportsOf({ results }: ViewContext): readonly NodeReport[] {
+  return [...results.values()].flatMap(({ report }) => report ?? []);
 }
 
 /** Builds an alert with its fields in display order. */
@@ -400,7 +400,7 @@ function otherClusterAlerts(metadata: ClusterMetadata, others: readonly OtherNod
   const ids = [...new Set(callers.map(({ clusterId }) => clusterId))];
   return [
     ...others.flatMap(({ clusterId, address }) =>
-      address === undefined ? [] : [strangerAt(address, clusterId, metadata)],
+      address === undefined ? [] : [foreignNodeAt(address, clusterId, metadata)],
     ),
     ...ids.map((id) => {
       const names = callers.filter(({ clusterId }) => clusterId === id).map(({ name }) => name);
@@ -411,7 +411,7 @@ function otherClusterAlerts(metadata: ClusterMetadata, others: readonly OtherNod
   ];
 }
 
-function strangerAt(
+function foreignNodeAt(
   { host, port }: PeerAddress,
   clusterId: string,
   { members, clusterName, clusterId: ownId }: ClusterMetadata,

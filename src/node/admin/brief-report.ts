@@ -46,8 +46,8 @@ export function reportReply(parts: ReportReplyParts, brief: BriefRequest | undef
 export function briefReport(report: NodeReport, about: readonly NodeId[]): NodeReport {
   const { sightings } = report;
   const others = sightings.filter((one) => one.liveness !== 'up' && !about.includes(one.nodeId));
-  const asked = sightings.filter(({ nodeId }) => about.includes(nodeId));
-  const listed = [...asked, ...others.slice(0, VIEW_LIMITS.briefPeersNotUp)];
+  const queried = sightings.filter(({ nodeId }) => about.includes(nodeId));
+  const listed = [...queried, ...others.slice(0, VIEW_LIMITS.briefPeersNotUp)];
   return { ...withFewHints(report, about), sightings: listed };
 }
 

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { BriefRequest } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { AskError, LivenessState, NodeReport } from '../../core/views/node-views.js';
+import type { RequestError, LivenessState, NodeReport } from '../../core/views/node-views.js';
 import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
@@ -17,14 +17,14 @@ import {
 } from './brief-report.js';
 
 /** One node's report, or the error from requesting it. */
-export type Answer =
+export type ReportResult =
   | { readonly report: NodeReport; readonly error: undefined }
-  | { readonly report: undefined; readonly error: AskError };
+  | { readonly report: undefined; readonly error: RequestError };
 
-export type Answers = ReadonlyMap<NodeId, Answer>;
+export type ReportResults = ReadonlyMap<NodeId, ReportResult>;
 
 /** The longest that an unresponsive node can delay the reports. */
-const ASK_MS = 1_000;
+const REQUEST_TIMEOUT_MS = 1_000;
 /**
  * Watches and commands within this window share one set of reports. It is shorter than a process's
  * startup time, so a command sees the effect of the previous one.
@@ -52,11 +52,11 @@ interface Round {
   readonly startedMs: number;
   /** The epoch and liveness at the start. */
   readonly state: string;
-  readonly answers: Promise<Answers>;
+  readonly results: Promise<ReportResults>;
 }
 
 /** What the requests of one round share. */
-interface Asking {
+interface ReportRound {
   readonly members: readonly Member[];
   readonly brief: BriefRequest | undefined;
   readonly skipsDown: boolean;
@@ -83,9 +83,9 @@ export class ClusterReports {
   }
 
   /** Returns a report or an error for each id. */
-  async ask(ids: readonly NodeId[], query: ReportsQuery = {}): Promise<Answers> {
+  async fetch(ids: readonly NodeId[], query: ReportsQuery = {}): Promise<ReportResults> {
     const { clock, metadata } = this.#options;
-    const askedMs = clock.monotonicMs();
+    const sentMs = clock.monotonicMs();
     const members = metadata.current()?.metadata.members ?? [];
     const isLarge = isLargeCluster(members);
     const {
@@ -101,17 +101,17 @@ export class ClusterReports {
     for (;;) {
       const round = this.#rounds.get(key);
       const freshMs = Math.max(FRESH_MS, round?.state === state ? watchMs : 0);
-      if (round !== undefined && askedMs - round.startedMs <= freshMs) return await round.answers;
+      if (round !== undefined && sentMs - round.startedMs <= freshMs) return await round.results;
       if (this.#sending === undefined) break;
       // Callers that arrive meanwhile share the next round.
       await this.#sending;
     }
     const startedMs = clock.monotonicMs();
-    const answers = this.#askAll(ids, { members, brief, skipsDown, views: new Map() });
+    const results = this.#fetchAll(ids, { members, brief, skipsDown, views: new Map() });
     this.#rounds.delete(key);
-    this.#rounds.set(key, { startedMs, state, answers });
+    this.#rounds.set(key, { startedMs, state, results });
     for (const old of [...this.#rounds.keys()].slice(0, -ROUNDS_KEPT)) this.#rounds.delete(old);
-    return await answers;
+    return await results;
   }
 
   #state(members: readonly Member[]): string {
@@ -122,18 +122,18 @@ export class ClusterReports {
     return `${metadata.current()?.metadata.epoch ?? 0} ${byteText(packLiveness(states))}`;
   }
 
-  async #askAll(ids: readonly NodeId[], asking: Asking): Promise<Answers> {
+  async #fetchAll(ids: readonly NodeId[], round: ReportRound): Promise<ReportResults> {
     // Build the local report only once, because it takes a few milliseconds.
-    const own = answerOf(reportReply(this.#options, asking.brief), asking);
-    const answers: Promise<Answer>[] = [];
+    const own = resultOf(reportReply(this.#options, round.brief), round);
+    const results: Promise<ReportResult>[] = [];
     const send = (count: number): void => {
-      for (const id of ids.slice(answers.length, answers.length + count))
-        answers.push(id === own.report.nodeId ? Promise.resolve(own) : this.#askOne(id, asking));
+      for (const id of ids.slice(results.length, results.length + count))
+        results.push(id === own.report.nodeId ? Promise.resolve(own) : this.#fetchOne(id, round));
     };
     send(VIEW_LIMITS.completeMembers);
-    if (answers.length < ids.length) {
+    if (results.length < ids.length) {
       const sendRest = async (): Promise<void> => {
-        while (answers.length < ids.length) {
+        while (results.length < ids.length) {
           await nextTurn(this.#options.clock);
           send(VIEW_LIMITS.reportsAtOnce);
         }
@@ -141,20 +141,23 @@ export class ClusterReports {
       };
       await (this.#sending = sendRest());
     }
-    return new Map((await Promise.all(answers)).map((answer, at) => [ids[at]!, answer]));
+    return new Map((await Promise.all(results)).map((result, at) => [ids[at]!, result]));
   }
 
-  async #askOne(id: NodeId, asking: Asking): Promise<Answer> {
+  async #fetchOne(id: NodeId, round: ReportRound): Promise<ReportResult> {
     const { peers, liveness } = this.#options;
-    const { brief, skipsDown } = asking;
+    const { brief, skipsDown } = round;
     try {
       if (skipsDown && brief?.about.includes(id) === false && liveness.stateOf(id) === 'down')
         return unreachable('it is down');
       const link = peers.linkTo(id);
       if (link === undefined) return unreachable('no known address');
-      const reply = await link.meta({ kind: 'report', ...(brief && { brief }) }, ASK_MS);
+      const reply = await link.meta(
+        { kind: 'report', ...(brief && { brief }) },
+        REQUEST_TIMEOUT_MS,
+      );
       if (reply.kind !== 'report') throw new Error(`unexpected reply ${reply.kind}`);
-      return answerOf(reply, asking);
+      return resultOf(reply, round);
     } catch (error) {
       if (error instanceof KvError)
         return { report: undefined, error: { code: error.code, message: error.message } };
@@ -164,9 +167,9 @@ export class ClusterReports {
 }
 
 /** Returns the reports of the nodes that responded. */
-export function reportsIn(answers: Answers): ReadonlyMap<NodeId, NodeReport> {
+export function reportsIn(results: ReportResults): ReadonlyMap<NodeId, NodeReport> {
   const reports = new Map<NodeId, NodeReport>();
-  for (const [nodeId, { report }] of answers) if (report !== undefined) reports.set(nodeId, report);
+  for (const [nodeId, { report }] of results) if (report !== undefined) reports.set(nodeId, report);
   return reports;
 }
 
@@ -175,8 +178,11 @@ export function isLargeCluster(members: readonly Member[]): boolean {
   return members.filter(({ state }) => state !== 'removed').length > VIEW_LIMITS.completeMembers;
 }
 
-function answerOf(reply: ReportReply, asking: Asking): Answer & { readonly error: undefined } {
-  const { members, brief, views } = asking;
+function resultOf(
+  reply: ReportReply,
+  round: ReportRound,
+): ReportResult & { readonly error: undefined } {
+  const { members, brief, views } = round;
   const { report } = reply;
   if (brief === undefined) return { report, error: undefined };
   const packed = reply.liveness ?? packReportedLiveness(report, members);
@@ -204,6 +210,6 @@ function unpack(packed: Uint8Array, members: readonly Member[]): Map<NodeId, Liv
   return notUp;
 }
 
-function unreachable(message: string): Answer {
+function unreachable(message: string): ReportResult {
   return { report: undefined, error: { code: 'KV_UNREACHABLE', message } };
 }

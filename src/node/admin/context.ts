@@ -3,31 +3,31 @@ import {
   shownStateOf,
   type LivenessState,
   type ShownState,
-  type SightingView,
+  type PeerLivenessView,
 } from '../../core/views/node-views.js';
 import { sortedByName } from '../../stdx/compare-names.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import type { ClusterView, LivenessService } from '../services.js';
-import type { Answers } from './cluster-reports.js';
+import type { ReportResults } from './cluster-reports.js';
 
 /** The input shared by all views of one snapshot, which keeps them consistent. */
 export interface ViewContext {
   readonly view: ClusterView;
   readonly ownId: NodeId;
-  readonly answers: Answers;
+  readonly results: ReportResults;
   /** Nodes of other clusters that this node has been in contact with. */
   readonly otherClusters: readonly OtherNode[];
   readonly atMs: number;
   readonly round: number;
   readonly gossipIntervalMs: number;
   readonly stateOf: (nodeId: NodeId) => LivenessState;
-  readonly sightingOf: (nodeId: NodeId) => SightingView | undefined;
+  readonly livenessOf: (nodeId: NodeId) => PeerLivenessView | undefined;
   readonly addressesOf: (nodeId: NodeId) => NodeAddresses | undefined;
 }
 
 /** Adds the liveness lookups to a snapshot. */
 export function viewContext(
-  parts: Pick<ViewContext, 'view' | 'ownId' | 'answers' | 'otherClusters' | 'atMs'>,
+  parts: Pick<ViewContext, 'view' | 'ownId' | 'results' | 'otherClusters' | 'atMs'>,
   liveness: LivenessService,
 ): ViewContext {
   // The views are built over several turns of the event loop, and must agree on liveness.
@@ -39,7 +39,7 @@ export function viewContext(
     round: liveness.round(),
     gossipIntervalMs: liveness.intervalMs(),
     stateOf: (id) => (id === parts.ownId ? 'up' : (states.get(id) ?? liveness.stateOf(id))),
-    sightingOf: (id) => liveness.sightingOf(id),
+    livenessOf: (id) => liveness.livenessOf(id),
     addressesOf: (id) => liveness.addressesOf(id),
   };
 }
@@ -81,18 +81,18 @@ export function shownState(member: Member, liveness: LivenessState): ShownState 
  */
 export function isServing(context: ViewContext, nodeId: NodeId): boolean {
   if (context.stateOf(nodeId) === 'down') return false;
-  return context.answers.get(nodeId)?.report?.ready !== false;
+  return context.results.get(nodeId)?.report?.ready !== false;
 }
 
 /** Whether a node is serving and has not reported a full disk. */
 export function takesWrites(context: ViewContext, nodeId: NodeId): boolean {
-  const refused = context.answers.get(nodeId)?.report?.writesRefused ?? '';
+  const refused = context.results.get(nodeId)?.report?.writesRefused ?? '';
   return isServing(context, nodeId) && refused === '';
 }
 
 /** Counts the nodes that responded, and how many of them have this node's ring and epoch. */
 export function agreement(context: ViewContext): { agreed: number; asked: number } {
-  const reports = [...context.answers.values()].flatMap((answer) => answer.report ?? []);
+  const reports = [...context.results.values()].flatMap((result) => result.report ?? []);
   const { ring, metadata } = context.view;
   const agreed = reports.filter(
     (report) => report.ringHash === ring.hash && report.epoch === metadata.epoch,

@@ -55,8 +55,8 @@ function lowAlerts(report: NodeReport, roomBytes: number): readonly AlertView[] 
   const liveBytes = log?.neededBytes ?? loadBytes;
   const spareBytes = roomBytes + (log?.bytes ?? liveBytes) - liveBytes;
   // Other programs can fill the disk of a small store.
-  const leastBytes = Math.min(diskReserveBytes, STORE_LIMITS.diskReserveBytes);
-  if (spareBytes >= leastBytes && liveBytes <= (liveBytes + spareBytes) * LOW_SHARE) return [];
+  const minBytes = Math.min(diskReserveBytes, STORE_LIMITS.diskReserveBytes);
+  if (spareBytes >= minBytes && liveBytes <= (liveBytes + spareBytes) * LOW_SHARE) return [];
   const message = `holds ${formatSize(liveBytes)} and has room for at most ${formatSize(spareBytes)} more; writes slow down as the disk fills: add nodes, enlarge the disk or delete data`;
   const hints = [`kv storage show --node ${node}`];
   return [{ severity: 'warn', code: 'KV_DISK_LOW', node, message, hints }];

@@ -24,7 +24,7 @@ const VIEWS_AT_ONCE = VIEW_LIMITS.completeMembers + 1;
 export function* gossipView(context: ViewContext, complete: boolean): Steps<GossipView> {
   const members = presentMembers(context);
   const groups = yield* groupsOf(context, members);
-  const askedIn = groups.reduce((sum, { observers }) => sum + observers.length, 0);
+  const observerCount = groups.reduce((sum, { observers }) => sum + observers.length, 0);
   const upIn = (at: number): number =>
     groups.reduce(
       (sum, { observers, liveness }) =>
@@ -39,7 +39,7 @@ export function* gossipView(context: ViewContext, complete: boolean): Steps<Goss
     suspectPhi: GOSSIP_LIMITS.suspectPhi,
     ring: { hash: context.view.ring.hash, ...agreement(context) },
     nodes: yield* mapped(members, VIEW_LIMITS.rowsAtOnce, (member, at) =>
-      gossipNode(context, member, { upIn: upIn(at), askedIn }),
+      gossipNode(context, member, { upIn: upIn(at), askedIn: observerCount }),
     ),
     observers: [],
   };
@@ -56,21 +56,21 @@ function gossipNode(
 ): GossipNodeView {
   const self = member.nodeId === context.ownId;
   const liveness = context.stateOf(member.nodeId);
-  const report = context.answers.get(member.nodeId)?.report;
-  const sighting = context.sightingOf(member.nodeId);
+  const report = context.results.get(member.nodeId)?.report;
+  const peerLiveness = context.livenessOf(member.nodeId);
   return {
     nodeId: member.nodeId,
     name: member.name,
     liveness,
-    forMs: self ? (report?.uptimeMs ?? 0) : (sighting?.forMs ?? 0),
-    reason: sighting?.reason ?? '',
-    boot: sighting?.boot ?? report?.boot ?? 0,
-    heartbeat: sighting?.heartbeat ?? 0,
-    heartbeatAgeMs: self ? 0 : (sighting?.heartbeatAgeMs ?? 0),
-    phi: self ? undefined : sighting?.phi,
-    roundTripMs: self ? undefined : sighting?.roundTripMs,
-    clockOffsetMs: self ? report?.clockOffsetMs : sighting?.clockOffsetMs,
-    release: sighting?.release ?? report?.release ?? member.release,
+    forMs: self ? (report?.uptimeMs ?? 0) : (peerLiveness?.forMs ?? 0),
+    reason: peerLiveness?.reason ?? '',
+    boot: peerLiveness?.boot ?? report?.boot ?? 0,
+    heartbeat: peerLiveness?.heartbeat ?? 0,
+    heartbeatAgeMs: self ? 0 : (peerLiveness?.heartbeatAgeMs ?? 0),
+    phi: self ? undefined : peerLiveness?.phi,
+    roundTripMs: self ? undefined : peerLiveness?.roundTripMs,
+    clockOffsetMs: self ? report?.clockOffsetMs : peerLiveness?.clockOffsetMs,
+    release: peerLiveness?.release ?? report?.release ?? member.release,
     state: shownState(member, liveness),
     self,
     ...seen,
@@ -86,7 +86,7 @@ function* groupsOf(
   // Brief reports with equal views share their map.
   const packedByView = new Map<object, Uint8Array>();
   for (const { nodeId, name } of members) {
-    const report = context.answers.get(nodeId)?.report;
+    const report = context.results.get(nodeId)?.report;
     if (report === undefined) continue;
     let liveness = packedByView.get(report.notUp ?? report);
     if (liveness === undefined) {

@@ -3,28 +3,28 @@ import type { ClusterView } from '../services.js';
 import type { ClusterReports } from './cluster-reports.js';
 
 /** Polling interval while a change propagates. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 /** Returns the names of the members that do not report the view's epoch within `withinMs`. */
 export async function membersBehind(
-  { clock, survey }: { readonly clock: Clock; readonly survey: Pick<ClusterReports, 'ask'> },
+  { clock, reports }: { readonly clock: Clock; readonly reports: Pick<ClusterReports, 'fetch'> },
   { metadata }: ClusterView,
   withinMs: number,
 ): Promise<readonly string[]> {
   const members = metadata.members.filter(({ state }) => state !== 'removed');
   const endMs = clock.monotonicMs() + withinMs;
   for (;;) {
-    const answers = await survey.ask(
+    const results = await reports.fetch(
       members.map(({ nodeId }) => nodeId),
       { skipsDown: true },
     );
     const behind = members.filter(
-      ({ nodeId }) => (answers.get(nodeId)?.report?.epoch ?? 0) < metadata.epoch,
+      ({ nodeId }) => (results.get(nodeId)?.report?.epoch ?? 0) < metadata.epoch,
     );
-    const isSilent = behind.every(({ nodeId }) => answers.get(nodeId)?.error !== undefined);
-    if (isSilent || clock.monotonicMs() + LOOK_MS > endMs) return behind.map(({ name }) => name);
+    const isSilent = behind.every(({ nodeId }) => results.get(nodeId)?.error !== undefined);
+    if (isSilent || clock.monotonicMs() + POLL_MS > endMs) return behind.map(({ name }) => name);
     await new Promise<void>((resolve) => {
-      clock.after(LOOK_MS, resolve);
+      clock.after(POLL_MS, resolve);
     });
   }
 }

@@ -24,7 +24,7 @@ import { membersBehind } from './members-behind.js';
 export interface NamespaceAdminParts {
   readonly clock: Clock;
   readonly metadata: MetadataService;
-  readonly survey: Pick<ClusterReports, 'ask'>;
+  readonly reports: Pick<ClusterReports, 'fetch'>;
   /** The name of this node. */
   readonly name: string;
 }
@@ -76,13 +76,13 @@ export class NamespaceAdmin {
     const name = change.action === 'create' ? change.namespace.name : change.name;
     const namespace = state.namespaces.find((one) => one.name === name) ?? before;
     assert(namespace !== undefined, 'the namespace exists before or after the change');
-    const spreadMs = Math.min(LIMITS.namespaceSpreadMs, endMs - clock.monotonicMs());
+    const propagationMs = Math.min(LIMITS.namespacePropagationMs, endMs - clock.monotonicMs());
     return {
       node: this.#parts.name,
       cluster: state.clusterName,
       epoch: state.epoch,
       namespace: viewOf(state, namespace),
-      behind: await membersBehind(this.#parts, view, spreadMs),
+      behind: await membersBehind(this.#parts, view, propagationMs),
     };
   }
 

@@ -73,7 +73,7 @@ export class NodeReadiness implements Readiness {
       severity: maintained ? 'warn' : 'info',
       message: maintained ? 'in maintenance: rejects clients' : 'out of maintenance',
     });
-    this.#tell();
+    this.#notify();
   }
 
   /**
@@ -88,7 +88,7 @@ export class NodeReadiness implements Readiness {
       severity: drained ? 'warn' : 'info',
       message: drained ? 'drained: rejects clients' : 'accepts clients again',
     });
-    this.#tell();
+    this.#notify();
   }
 
   /** Returns the error that stopped the node, if any. */
@@ -134,10 +134,10 @@ export class NodeReadiness implements Readiness {
 
   #enter(state: State): void {
     this.#state = state;
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of this.#listeners) listener();
   }
 }

@@ -94,7 +94,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       clientStreams: parts.clientStreams(),
       queuedBytes: parts.queuedBytes(),
       gossipRound: liveness.round(),
-      sightings: listed?.flatMap((id) => liveness.sightingOf(id) ?? []) ?? liveness.sightings(),
+      sightings: listed?.flatMap((id) => liveness.livenessOf(id) ?? []) ?? liveness.peerLiveness(),
       hints: parts.hints.report(),
       hintsRecovered: parts.hints.recovered,
       repairMarkedSlots: parts.hints.marks.count,

@@ -61,7 +61,7 @@ function ownerView(
     rack: member.rack,
     role: replica.primary ? 'primary' : 'replica',
     state: shownState(member, context.stateOf(replica.id)),
-    forMs: context.sightingOf(replica.id)?.forMs ?? 0,
+    forMs: context.livenessOf(replica.id)?.forMs ?? 0,
     ...copyOf(inspections?.get(replica.id)),
   };
 }

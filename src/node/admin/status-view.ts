@@ -26,13 +26,13 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
   );
   const alerts = yield* alertsOf(context, nodes);
   if (nodes.length > VIEW_LIMITS.rowsAtOnce) yield;
-  const reports = nodes.flatMap(({ nodeId }) => context.answers.get(nodeId)?.report ?? []);
+  const reports = nodes.flatMap(({ nodeId }) => context.results.get(nodeId)?.report ?? []);
   const copies = fewestCopies(metadata);
   const isWaiting = missingNodes(metadata) > 0;
   return {
     clusterId: metadata.clusterId,
     cluster: metadata.clusterName,
-    health: isWaiting ? 'CRITICAL' : healthOf(ranges, !alerts.every(isRemark)),
+    health: isWaiting ? 'CRITICAL' : healthOf(ranges, !alerts.every(isInformational)),
     viewedFrom: nameOf(context, context.ownId),
     atMs: context.atMs,
     opened: metadata.opened,
@@ -51,13 +51,13 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
     backup: scheduleView(metadata, context.atMs),
     ...plannedViews(metadata, {
       stateOf: context.stateOf,
-      reportOf: (nodeId) => context.answers.get(nodeId)?.report,
+      reportOf: (nodeId) => context.results.get(nodeId)?.report,
     }),
   };
 }
 
 /** Alerts for states that an operator requested, or that are normal in a new or trial cluster. */
-const REMARKS = [
+const INFORMATIONAL_ALERTS = [
   'KV_FEWER_COPIES',
   'KV_NODE_DRAINED',
   'KV_NODE_MAINTENANCE',
@@ -68,24 +68,27 @@ const REMARKS = [
 ];
 
 /** At severity `warn`, these alerts report disk damage that left all data readable. */
-const DISK_REMARKS = ['KV_ROTTEN_COPIES', 'KV_SEGMENTS_STUCK'];
+const INFORMATIONAL_DISK_ALERTS = ['KV_ROTTEN_COPIES', 'KV_SEGMENTS_STUCK'];
 
 /**
  * Whether an alert is informational and does not degrade health. Any unavailable replicas are
  * counted separately.
  */
-function isRemark({ code, severity }: AlertView): boolean {
+function isInformational({ code, severity }: AlertView): boolean {
   if (SECURITY_ALERTS.includes(code)) return severity === 'warn';
   // A failed backup is retried, and degrades health only once it is overdue.
   if (code === 'KV_BACKUP_FAILED') return true;
   // Writes still work, and the disk may stay this way for good.
   if (code === 'KV_DISK_PINNED' || code === 'KV_DISK_LOW') return true;
-  return REMARKS.includes(code) || (DISK_REMARKS.includes(code) && severity === 'warn');
+  return (
+    INFORMATIONAL_ALERTS.includes(code) ||
+    (INFORMATIONAL_DISK_ALERTS.includes(code) && severity === 'warn')
+  );
 }
 
-function healthOf(ranges: RangesView, trouble: boolean): Health {
+function healthOf(ranges: RangesView, hasProblem: boolean): Health {
   if (ranges.noQuorum > 0 || ranges.readOnly > 0) return 'CRITICAL';
-  return ranges.degraded > 0 || trouble ? 'DEGRADED' : 'HEALTHY';
+  return ranges.degraded > 0 || hasProblem ? 'DEGRADED' : 'HEALTHY';
 }
 
 /**
@@ -126,8 +129,8 @@ function sumOf(
 /** Builds a member's row from the metadata, gossip and the member's report. */
 export function nodeView(context: ViewContext, member: Member, shares: Shares): NodeView {
   const viewing = member.nodeId === context.ownId;
-  const answer = context.answers.get(member.nodeId);
-  const sighting = context.sightingOf(member.nodeId);
+  const result = context.results.get(member.nodeId);
+  const peerLiveness = context.livenessOf(member.nodeId);
   const liveness = context.stateOf(member.nodeId);
   const addresses = context.addressesOf(member.nodeId) ?? member.addresses;
   const at = (port: number): string => formatAddress({ host: addresses.host, port });
@@ -137,8 +140,8 @@ export function nodeView(context: ViewContext, member: Member, shares: Shares): 
     state: shownState(member, liveness),
     liveness,
     membership: member.state,
-    forMs: viewing ? (answer?.report?.uptimeMs ?? 0) : (sighting?.forMs ?? 0),
-    reason: sighting?.reason ?? '',
+    forMs: viewing ? (result?.report?.uptimeMs ?? 0) : (peerLiveness?.forMs ?? 0),
+    reason: peerLiveness?.reason ?? '',
     viewing,
     address: at(addresses.clientPort),
     peerAddress: at(addresses.peerPort),
@@ -150,10 +153,10 @@ export function nodeView(context: ViewContext, member: Member, shares: Shares): 
     voter: context.view.metadata.voters.includes(member.nodeId),
     primary: shares.primary.get(member.nodeId) ?? 0,
     holds: shares.holds.get(member.nodeId) ?? 0,
-    phi: viewing ? undefined : sighting?.phi,
-    heartbeatAgeMs: viewing ? 0 : sighting?.heartbeatAgeMs,
-    report: answer?.report && rowReport(answer.report),
-    error: answer?.error,
+    phi: viewing ? undefined : peerLiveness?.phi,
+    heartbeatAgeMs: viewing ? 0 : peerLiveness?.heartbeatAgeMs,
+    report: result?.report && rowReport(result.report),
+    error: result?.error,
     maintenance: context.view.metadata.maintenance?.includes(member.nodeId) === true,
   };
 }

@@ -27,7 +27,7 @@ export interface StorageViewParts {
  * Bytes that must be written before write amplification is meaningful. LevelDB reports only whole
  * MiB.
  */
-const TELLING_BYTES = 64 * 1024 * 1024;
+const MIN_WRITTEN_BYTES = 64 * 1024 * 1024;
 
 /** Returns the state and statistics of the local store. @throws KvError KV_STORE_FAILED */
 export async function storageView(parts: StorageViewParts): Promise<StorageView> {
@@ -62,7 +62,7 @@ async function shardView({ store, hashTree, scrubber }: StorageViewParts): Promi
     sequence: store.sequence(),
     gridComplete: hashTree.isComplete(),
     scrub: scrubber.view(),
-    rotten: store.rotten.report(),
+    rotten: store.corruptRecords.report(),
   };
 }
 
@@ -75,7 +75,7 @@ export function amplification(
   { levels, log }: Pick<StorageFigures, 'levels'> & { readonly log: LogFigures | undefined },
   writtenBytes: number,
 ): number | undefined {
-  if (writtenBytes < TELLING_BYTES) return undefined;
+  if (writtenBytes < MIN_WRITTEN_BYTES) return undefined;
   const logs = log === undefined ? writtenBytes : log.writtenBytes + log.indexedBytes;
   const tables = levels.reduce((sum, level) => sum + level.writtenBytes, 0);
   return (logs + tables) / writtenBytes;

@@ -32,7 +32,7 @@ export interface TombstonesViewParts {
 /** Number of ranges to report, lowest purge watermark first. */
 const WORST = 20;
 /** Throttles the count so that other work can run. */
-const PACE = { restsPerWork: 1, bytesPerSecond: 32 * 1024 * 1024 };
+const PACE = { idleRatio: 1, bytesPerSecond: 32 * 1024 * 1024 };
 
 /**
  * Returns this node's tombstone counts, its purge watermarks, and what holds the watermarks back.
@@ -100,7 +100,7 @@ function heldRange(parts: TombstonesViewParts, group: RepairGroup): HeldRange {
   const { namespace, owners, runs } = group;
   const [first, last] = [runs[0], runs.at(-1)];
   const values = runs.flatMap((run) => store.watermarks.within(namespace, run));
-  const floorMs = Math.min(...values.map(({ value }) => value));
+  const watermarkMs = Math.min(...values.map(({ value }) => value));
   const away = owners.filter((id) => id !== ownId && liveness.stateOf(id) !== 'up');
   const repairedAtMs = parts.repairedAtMs(group);
   return {
@@ -108,8 +108,8 @@ function heldRange(parts: TombstonesViewParts, group: RepairGroup): HeldRange {
     end: ((last?.to ?? 0) * SLOT_SIZE) % 2 ** 32,
     ranges: runs.length,
     owners: owners.map(nameOf).sort(),
-    floorMs,
-    heldBy: away.length > 0 ? 'owner-away' : floorMs === 0 ? 'not-repaired' : 'grace',
+    floorMs: watermarkMs,
+    heldBy: away.length > 0 ? 'owner-away' : watermarkMs === 0 ? 'not-repaired' : 'grace',
     away: away.map(nameOf).sort(),
     repairedAtMs: repairedAtMs === 0 ? undefined : repairedAtMs,
   };

@@ -3,7 +3,7 @@ import type { ReplicaService } from '../services.js';
 import { oversizedReply } from '../siblings/oversized-set.js';
 import { REQUEST_OVERHEAD_BYTES, type ByteBudget } from './byte-budget.js';
 import { payloadBytes } from '../../core/operations.js';
-import { questionBytes } from '../../core/serial/serial-messages.js';
+import { requestBodyBytes } from '../../core/serial/serial-messages.js';
 
 /**
  * Admission control for peer requests: a request over the budget is rejected immediately, with no
@@ -34,10 +34,10 @@ export class AdmittedReplica implements ReplicaService {
 
 function sizeOf(request: DataRequest): number {
   if (request.kind === 'serial') {
-    const { question } = request;
+    const { body } = request;
     return (
       REQUEST_OVERHEAD_BYTES +
-      (question.kind === 'forward' ? payloadBytes(question.request) : questionBytes(question))
+      (body.kind === 'forward' ? payloadBytes(body.request) : requestBodyBytes(body))
     );
   }
   if (request.kind === 'assign')

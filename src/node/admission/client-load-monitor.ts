@@ -19,36 +19,36 @@ export interface ClientWatchParts extends ClientPressureParts {
 export class ClientLoadMonitor {
   readonly #parts: ClientWatchParts;
   readonly #pressure: ClientPressure;
-  #lookedMs: number;
+  #sampledMs: number;
   #served = 0;
   /**
    * Baseline delay, from the last period with no repair or other background work calling `load`.
    */
-  #usualMs = 0;
+  #baselineMs = 0;
   /**
    * Recent samples taken during background work. Their minimum is the delay that clients alone
    * cause.
    */
   #delaysMs: readonly number[] = [];
   #state: ClientLoad['state'] = 'none';
-  #isAsked = false;
+  #isQueried = false;
   #timer: Timer | undefined;
 
   constructor(parts: ClientWatchParts) {
     this.#parts = parts;
     this.#pressure = new ClientPressure(parts);
-    this.#lookedMs = parts.clock.monotonicMs();
+    this.#sampledMs = parts.clock.monotonicMs();
   }
 
   /** Starts sampling the baseline periodically. */
   start(): void {
     this.#timer = this.#parts.clock.after(LIMITS.clientQuietMs, () => {
-      if (!this.#isAsked) {
-        this.#usualMs = this.#look().delayMs;
+      if (!this.#isQueried) {
+        this.#baselineMs = this.#sample().delayMs;
         [this.#state, this.#delaysMs] = ['none', []];
       }
       this.#pressure.sample();
-      this.#isAsked = false;
+      this.#isQueried = false;
       this.start();
     });
   }
@@ -62,11 +62,12 @@ export class ClientLoadMonitor {
   }
 
   #currentState(): ClientLoad['state'] {
-    if (this.#parts.clock.monotonicMs() - this.#lookedMs < LIMITS.clientLookMs) return this.#state;
-    this.#isAsked = true;
-    const { delayMs, perSecond } = this.#look();
-    this.#delaysMs = [...this.#delaysMs, delayMs].slice(-LIMITS.clientUsualLooks);
-    const isLate = delayMs > Math.max(LIMITS.clientLateMs, 2 * this.#usual());
+    if (this.#parts.clock.monotonicMs() - this.#sampledMs < LIMITS.clientSampleMs)
+      return this.#state;
+    this.#isQueried = true;
+    const { delayMs, perSecond } = this.#sample();
+    this.#delaysMs = [...this.#delaysMs, delayMs].slice(-LIMITS.clientBaselineSamples);
+    const isLate = delayMs > Math.max(LIMITS.clientLateMs, 2 * this.#baseline());
     if (perSecond < LIMITS.clientRequests) this.#state = 'none';
     else this.#state = isLate ? 'late' : 'served';
     return this.#state;
@@ -76,18 +77,18 @@ export class ClientLoadMonitor {
    * Returns the baseline delay. It rises if client load grows during background work, so that work
    * is not blamed.
    */
-  #usual(): number {
-    const isKnown = this.#delaysMs.length === LIMITS.clientUsualLooks;
-    const leastMs = isKnown ? Math.min(...this.#delaysMs) : 0;
-    return Math.min(LIMITS.clientLateMostMs, Math.max(this.#usualMs, leastMs));
+  #baseline(): number {
+    const isKnown = this.#delaysMs.length === LIMITS.clientBaselineSamples;
+    const minMs = isKnown ? Math.min(...this.#delaysMs) : 0;
+    return Math.min(LIMITS.clientMaxLateMs, Math.max(this.#baselineMs, minMs));
   }
 
   /** Samples the event-loop delay and the request rate since the previous sample. */
-  #look(): { readonly delayMs: number; readonly perSecond: number } {
+  #sample(): { readonly delayMs: number; readonly perSecond: number } {
     const { clock, facts, served } = this.#parts;
     const [nowMs, count] = [clock.monotonicMs(), served()];
-    const perSecond = ((count - this.#served) * 1000) / (nowMs - this.#lookedMs);
-    [this.#lookedMs, this.#served] = [nowMs, count];
+    const perSecond = ((count - this.#served) * 1000) / (nowMs - this.#sampledMs);
+    [this.#sampledMs, this.#served] = [nowMs, count];
     return { delayMs: facts.recentLoopDelayMs(), perSecond };
   }
 }

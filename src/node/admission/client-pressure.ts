@@ -49,7 +49,7 @@ export class ClientPressure {
   }
 }
 
-/** Returns how many times slower work runs under `pressure`: from 1 up to `most`. */
-export function slowdown(pressure: number, most: number): number {
-  return 1 + (most - 1) * pressure;
+/** Returns how many times slower work runs under `pressure`: from 1 up to `max`. */
+export function slowdown(pressure: number, max: number): number {
+  return 1 + (max - 1) * pressure;
 }

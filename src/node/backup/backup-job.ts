@@ -1,4 +1,4 @@
-import type { BackupOrder } from '../../core/backup/backup-order.js';
+import type { BackupSpec } from '../../core/backup/backup-order.js';
 import type { BackupJobView } from '../../core/backup/backup-views.js';
 import { encodeManifest, type AbsentNode, type BackupSummary } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
@@ -18,18 +18,18 @@ import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView, EventSink, MetadataService } from '../services.js';
 import { coverageProblem } from './coverage.js';
-import type { FateEnv } from './part-fate.js';
-import { isLaterLead, isLoss, type Lead, type PartRequest } from './part-messages.js';
+import type { StandingEnv } from './part-fate.js';
+import { isLaterTerm, isLoss, type DriverTerm, type PartRequest } from './part-messages.js';
 import { Participant } from './participant.js';
 
 const NODES_AT_ONCE = 32;
 /** The longest wait grows with the nodes, so the driver sends about 100 polls a second at most. */
-const POLL_MS = { firstShare: 0.04, most: 500, perNode: 10, ceiling: 20_000 };
+const POLL_MS = { firstShare: 0.04, max: 500, perNode: 10, ceiling: 20_000 };
 /**
  * Once the others have finished, a silent node is left out after a share of the time that the backup
  * had run. If the backup needs the node, it waits for all that time again.
  */
-const PATIENCE = { share: 0.1, leastMs: 60_000, mostMs: 3_600_000, neededLeastMs: 600_000 };
+const SILENCE_LIMIT = { share: 0.1, minMs: 60_000, maxMs: 3_600_000, neededMinMs: 600_000 };
 /** Keeps a reason within the limit on strings in a manifest. */
 const CAUSE_LENGTH = 300;
 /** A node that has just restarted needs a moment to connect. */
@@ -37,7 +37,7 @@ const SECOND_TRY_MS = 2000;
 /** The nodes go on deleting after this long; the driver only stops waiting. */
 const PRUNE_MS = 600_000;
 
-export interface JobEnv extends FateEnv {
+export interface JobEnv extends StandingEnv {
   readonly name: string;
   readonly clock: Clock;
   readonly log: Logger;
@@ -49,8 +49,8 @@ export interface JobEnv extends FateEnv {
 
 export interface JobSpec {
   readonly id: string;
-  readonly order: BackupOrder;
-  readonly lead: Lead;
+  readonly spec: BackupSpec;
+  readonly driverTerm: DriverTerm;
   /** How a new backup begins, or the summary of the one that this node takes over. */
   readonly from: { readonly isScheduled: boolean; readonly view: ClusterView } | BackupSummary;
 }
@@ -89,7 +89,7 @@ export class BackupJob {
   constructor(env: JobEnv, spec: JobSpec) {
     const { from } = spec;
     const { namespaces, members } = 'view' in from ? from.view.metadata : from.metadata;
-    const named = spec.order.namespaces.map((name) => namespaceNamed(namespaces, name));
+    const named = spec.spec.namespaces.map((name) => namespaceNamed(namespaces, name));
     const nowMs = env.clock.wallMs();
     this.id = spec.id;
     this.#env = env;
@@ -128,7 +128,7 @@ export class BackupJob {
     return {
       id: this.id,
       driver: this.#env.name,
-      order: this.#spec.order,
+      order: this.#spec.spec,
       upToMs: this.#upToMs,
       parts: all.map(({ node, reply }) => {
         const { segments, bytes, linkedBytes, copiedBytes, reusedBytes } = reply;
@@ -149,7 +149,7 @@ export class BackupJob {
   suspend(): void {
     const all = [...this.#participants.values()];
     const canContinue = all.some(({ reply }) => (reply.state?.stage ?? 'prepared') !== 'prepared');
-    if (canContinue || this.#spec.lead.term > 1) this.#handOver();
+    if (canContinue || this.#spec.driverTerm.term > 1) this.#handOver();
     else this.#stopped.abort(new KvError('KV_CANCELLED', `${this.#env.name} was stopped`));
   }
 
@@ -170,7 +170,7 @@ export class BackupJob {
     );
     await this.#pruneOn(behind, { id: this.id, step: 'prune', retention, keptFromMs }, problems);
     if (problems.size > 0)
-      this.#tell(
+      this.#emitEvent(
         'warn',
         `old backups were not deleted: ${namesText([...problems.values()], { separator: '; ' })}`,
       );
@@ -205,7 +205,7 @@ export class BackupJob {
     const { from } = this.#spec;
     try {
       if ('view' in from) this.#summary = await this.#seal(from.view, from.isScheduled);
-      else this.#tell('info', `${this.#env.name} continues backup ${id}`);
+      else this.#emitEvent('info', `${this.#env.name} continues backup ${id}`);
       await this.#storeAndCommit();
       this.#end = { state: 'done', tookMs: this.#tookMs() };
       const reasons = namesText(
@@ -213,8 +213,8 @@ export class BackupJob {
         { separator: '; ' },
       );
       const took = `backup ${id} took ${formatDuration(this.#end.tookMs)}`;
-      if (reasons === '') this.#tell('info', took);
-      else this.#tell('warn', `${took}; ${reasons}`);
+      if (reasons === '') this.#emitEvent('info', took);
+      else this.#emitEvent('warn', `${took}; ${reasons}`);
     } catch (error) {
       if (!this.isHandedOver) await this.#abort();
       if (this.isHandedOver) return;
@@ -222,15 +222,15 @@ export class BackupJob {
       const { message } = asError(error);
       const state = code === 'KV_CANCELLED' ? 'cancelled' : 'failed';
       this.#end = { state, tookMs: this.#tookMs(), error: { code, message } };
-      this.#tell('warn', `backup ${id} was not made: ${message}`);
+      this.#emitEvent('warn', `backup ${id} was not made: ${message}`);
     }
   }
 
   async #seal(view: ClusterView, isScheduled: boolean): Promise<BackupSummary> {
-    const { id, order } = this.#spec;
+    const { id, spec } = this.#spec;
     const { security, backup, ...metadata } = view.metadata;
     this.#view = view;
-    await this.#requireEach({ id, step: 'prepare', driver: this.#env.ownId, order });
+    await this.#requireEach({ id, step: 'prepare', driver: this.#env.ownId, order: spec });
     await this.#settle();
     this.#stopped.signal.throwIfAborted();
     await this.#requireEach({ id, step: 'seal', placementEpoch: metadata.placementEpoch });
@@ -284,8 +284,8 @@ export class BackupJob {
           return;
         }
         const hasReplied = await this.#sendOrLose(one, request);
-        const unfit = hasReplied ? one.reply.unfit : isLast ? 'does not respond' : undefined;
-        if (unfit !== undefined) this.#leaveOut(one, unfit);
+        const reason = hasReplied ? one.reply.unfit : isLast ? 'does not respond' : undefined;
+        if (reason !== undefined) this.#leaveOut(one, reason);
       });
       silent = [...this.#participants.values()].filter((one) => one.silentSinceMs !== undefined);
     }
@@ -376,7 +376,7 @@ export class BackupJob {
     );
     if (awaited.some(({ silentSinceMs }) => silentSinceMs === undefined)) return;
     const isOverdue = ({ silentSinceMs = nowMs }: Participant, isNeeded: boolean): boolean =>
-      nowMs - silentSinceMs > patienceMs(silentSinceMs - this.#startMs, isNeeded);
+      nowMs - silentSinceMs > silenceLimitMs(silentSinceMs - this.#startMs, isNeeded);
     const overdue = awaited.filter((one) => isOverdue(one, false));
     if (overdue.length === 0) return;
     const why = 'stopped responding';
@@ -447,11 +447,11 @@ export class BackupJob {
   }
 
   async #send(one: Participant, request: PartRequest): Promise<boolean> {
-    const { lead } = this.#spec;
+    const { driverTerm } = this.#spec;
     if (this.#isHandedOver) this.#stopped.signal.throwIfAborted();
-    const hasReplied = await one.send({ lead, ...request });
+    const hasReplied = await one.send({ lead: driverTerm, ...request });
     const followed = one.reply.state?.lead;
-    if (followed !== undefined && isLaterLead(followed, lead)) this.#handOver();
+    if (followed !== undefined && isLaterTerm(followed, driverTerm)) this.#handOver();
     return hasReplied;
   }
 
@@ -467,21 +467,21 @@ export class BackupJob {
   }
 
   #pollMs(): number {
-    const { most, perNode, ceiling } = POLL_MS;
-    return Math.min(ceiling, Math.max(most, this.#participants.size * perNode));
+    const { max, perNode, ceiling } = POLL_MS;
+    return Math.min(ceiling, Math.max(max, this.#participants.size * perNode));
   }
 
   #tookMs(): number {
     return this.#env.clock.monotonicMs() - this.#startMs;
   }
 
-  #tell(severity: 'info' | 'warn', message: string): void {
+  #emitEvent(severity: 'info' | 'warn', message: string): void {
     this.#env.events.emit({ kind: 'store', severity, message });
   }
 }
 
-function patienceMs(ranMs: number, isNeeded: boolean): number {
-  const { share, leastMs, mostMs, neededLeastMs } = PATIENCE;
-  if (isNeeded) return Math.max(neededLeastMs, ranMs);
-  return Math.min(mostMs, Math.max(leastMs, ranMs * share));
+function silenceLimitMs(ranMs: number, isNeeded: boolean): number {
+  const { share, minMs, maxMs, neededMinMs } = SILENCE_LIMIT;
+  if (isNeeded) return Math.max(neededMinMs, ranMs);
+  return Math.min(maxMs, Math.max(minMs, ranMs * share));
 }

@@ -1,4 +1,4 @@
-import type { BackupOrder } from '../../core/backup/backup-order.js';
+import type { BackupSpec } from '../../core/backup/backup-order.js';
 import {
   decodeManifest,
   withoutNodes,
@@ -19,7 +19,13 @@ import { asError } from '../../stdx/as-error.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import type { MetadataService } from '../services.js';
 import { CopyPace } from './copy-pace.js';
-import { isLoss, NOTHING_YET, type Lead, type PartReply, type PartState } from './part-messages.js';
+import {
+  isLoss,
+  NOTHING_YET,
+  type DriverTerm,
+  type PartReply,
+  type PartState,
+} from './part-messages.js';
 import type { PartRecord, PartRecordFile } from './part-record.js';
 import { copySegments, linkSegments, type Destination } from './store-segments.js';
 
@@ -27,7 +33,7 @@ import { copySegments, linkSegments, type Destination } from './store-segments.j
  * After an error, a part tries again for a share of the time that the backup has run, so a long copy
  * outlasts a mount's outage and a new one fails at once. A mount may also come up after its node.
  */
-const RETRY = { share: 0.1, mostMs: 300_000, afterRestartMs: 120_000, everyMs: 5000 };
+const RETRY = { share: 0.1, maxMs: 300_000, afterRestartMs: 120_000, everyMs: 5000 };
 
 export interface PartEnv {
   readonly ownId: NodeId;
@@ -44,9 +50,9 @@ export interface PartEnv {
 
 interface PartSpec {
   readonly id: string;
-  readonly order: BackupOrder;
+  readonly spec: BackupSpec;
   /** Undefined if the driver runs release 0.2.0, which could not use a part after a restart. */
-  readonly lead: Lead | undefined;
+  readonly driverTerm: DriverTerm | undefined;
 }
 
 /**
@@ -57,11 +63,11 @@ interface PartSpec {
  */
 export class BackupPart {
   readonly id: string;
-  readonly order: BackupOrder;
+  readonly spec: BackupSpec;
   readonly #env: PartEnv;
   readonly #destinations: readonly Destination[];
   readonly #stopped = new AbortController();
-  #lead: Lead | undefined;
+  #driverTerm: DriverTerm | undefined;
   #progress = { ...NOTHING_YET };
   /** The progress before the first copy, which tells this backup's copies from older ones. */
   #beforeCopies: PartReply | undefined;
@@ -80,13 +86,13 @@ export class BackupPart {
   #previous: Promise<void> | undefined;
   #retriesAtLeastMs = 0;
 
-  constructor(env: PartEnv, { id, order, lead }: PartSpec) {
+  constructor(env: PartEnv, { id, spec, driverTerm }: PartSpec) {
     const { ownId: nodeId, name, clock, clients } = env;
-    const { dir, to, bytesPerSecond } = order;
+    const { dir, to, bytesPerSecond } = spec;
     this.id = id;
-    this.order = order;
+    this.spec = spec;
     this.#env = env;
-    this.#lead = lead;
+    this.#driverTerm = driverTerm;
     const pace = new CopyPace({ clock, bytesPerSecond, clients, signal: this.#stopped.signal });
     this.#destinations = (to === undefined ? [dir] : [dir, to]).map((path, at) => ({
       place: { dir: path, nodeId, name },
@@ -103,8 +109,8 @@ export class BackupPart {
     return this.#stage;
   }
 
-  get lead(): Lead | undefined {
-    return this.#lead;
+  get driverTerm(): DriverTerm | undefined {
+    return this.#driverTerm;
   }
 
   get summary(): BackupSummary | undefined {
@@ -112,12 +118,12 @@ export class BackupPart {
   }
 
   /** @throws the error of an earlier step */
-  reply(isLed: boolean): PartReply {
+  reply(isDriven: boolean): PartReply {
     if (this.#failure !== undefined) throw this.#failure;
-    const state = this.#lead && {
+    const state = this.#driverTerm && {
       stage: this.#stage,
-      lead: this.#lead,
-      isLed,
+      lead: this.#driverTerm,
+      isLed: isDriven,
       isWorking: this.#queued > 0,
       ticks: this.#ticks,
       epoch: this.#sealed?.metadata?.epoch ?? 0,
@@ -132,8 +138,8 @@ export class BackupPart {
   }
 
   /** Follows another driver. */
-  async follow(lead: Lead): Promise<void> {
-    this.#lead = lead;
+  async follow(driverTerm: DriverTerm): Promise<void> {
+    this.#driverTerm = driverTerm;
     if (this.#stage !== 'prepared') await this.#save();
   }
 
@@ -169,7 +175,7 @@ export class BackupPart {
       await this.#previous;
       for (const { place, transfer } of this.#destinations)
         await this.#env.files.store(place, manifest, transfer);
-      if (this.#lead !== undefined) await this.#hold?.persist();
+      if (this.#driverTerm !== undefined) await this.#hold?.persist();
       this.#manifest = manifest;
       await this.#save();
       this.#stage = 'storing';
@@ -222,7 +228,7 @@ export class BackupPart {
       const found: number[] = [];
       for (const [at, { place }] of this.#destinations.entries()) {
         const scope = {
-          namespaces: this.order.namespaces,
+          namespaces: this.spec.namespaces,
           departed,
           keptFromMs: keptFromMs[at] ?? 0,
         };
@@ -255,7 +261,8 @@ export class BackupPart {
     this.#failure = new KvError('KV_UNAVAILABLE', why);
     this.#stopped.abort(this.#failure);
     // These come first: a step that hangs on a dead mount must not fill the data disk.
-    const cleared = hasFiles && this.#lead !== undefined ? records.write(undefined) : undefined;
+    const cleared =
+      hasFiles && this.#driverTerm !== undefined ? records.write(undefined) : undefined;
     const begun = Promise.all([this.#warnIfFailed(cleared), this.#release()]);
     this.#steps = this.#steps.then(async () => {
       await begun;
@@ -296,7 +303,7 @@ export class BackupPart {
       if (copiedBytes >= 0)
         this.#progress = { ...this.#progress, linkedBytes, reusedBytes, copiedBytes };
       if (missing.size > 0) await this.#save();
-      await copySegments(missing, storing, this.order.bytesPerSecond);
+      await copySegments(missing, storing, this.spec.bytesPerSecond);
     });
     this.#progress.isStored = true;
     await this.#save();
@@ -315,7 +322,7 @@ export class BackupPart {
         const { copiedBytes, sealedAtMs } = this.#progress;
         const nowMs = clock.monotonicMs();
         const isNew = outage === undefined || copiedBytes > outage.copiedBytes;
-        const shareMs = Math.min((clock.wallMs() - sealedAtMs) * RETRY.share, RETRY.mostMs);
+        const shareMs = Math.min((clock.wallMs() - sealedAtMs) * RETRY.share, RETRY.maxMs);
         if (outage === undefined || isNew)
           outage = { copiedBytes, endMs: nowMs + Math.max(shareMs, this.#retriesAtLeastMs) };
         if (nowMs + RETRY.everyMs > outage.endMs) throw error;
@@ -327,15 +334,22 @@ export class BackupPart {
   }
 
   async #save(): Promise<void> {
-    const { id, order } = this;
-    const lead = this.#lead;
+    const { id, spec } = this;
+    const driverTerm = this.#driverTerm;
     this.#stopped.signal.throwIfAborted();
-    if (lead === undefined) return;
+    if (driverTerm === undefined) return;
     const progress = this.#progress.isStored
       ? this.#progress
       : (this.#beforeCopies ?? this.#progress);
     const isCounted = this.#beforeCopies !== undefined;
-    await this.#env.records.write({ id, order, lead, progress, isCounted, absent: this.#absent });
+    await this.#env.records.write({
+      id,
+      order: spec,
+      lead: driverTerm,
+      progress,
+      isCounted,
+      absent: this.#absent,
+    });
   }
 
   #release(): Promise<void> {
@@ -356,7 +370,7 @@ export class BackupPart {
     const now = this.#env.metadata.current()?.metadata;
     if (now === undefined || now.epoch <= metadata.epoch) return;
     const added = now.namespaces.find(({ id }) => id > metadata.epoch);
-    if (this.order.namespaces.length === 0 && added !== undefined)
+    if (this.spec.namespaces.length === 0 && added !== undefined)
       throw new KvError(
         'KV_EPOCH_CHANGED',
         `namespace ${added.name} was created as the backup began; try again`,

@@ -1,4 +1,4 @@
-import type { BackupOrder } from '../../core/backup/backup-order.js';
+import type { BackupSpec } from '../../core/backup/backup-order.js';
 import {
   dueAfter,
   nextAttemptMs,
@@ -16,13 +16,13 @@ import { asError } from '../../stdx/as-error.js';
 import type { LivenessService, MetadataService } from '../services.js';
 import type { BackupJob } from './backup-job.js';
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** Each live voter waits this much longer than the one before it, so claims rarely compete. */
 const TURN_MS = 3000;
 const DECIDE_MS = 10_000;
 const AFTER_ERROR_MS = 30_000;
 /** After a step of the wall clock, gossip needs time to tell whether the clock is right. */
-const CLOCK_STEP = { leastMs: 5000, waitMs: 30_000 };
+const CLOCK_STEP = { minMs: 5000, waitMs: 30_000 };
 /** Keeps the text within the limit on strings in metadata. */
 const PROBLEM_LENGTH = 1000;
 
@@ -39,7 +39,7 @@ export interface SchedulerEnv {
   readonly stopping: AbortSignal;
   /** Whether this node drives or takes part in a backup. */
   readonly isBusy: () => boolean;
-  readonly begin: (id: string, order: BackupOrder) => BackupJob;
+  readonly begin: (id: string, spec: BackupSpec) => BackupJob;
   /** Returns this node's job for a backup, which it may have taken over. */
   readonly jobOf: (id: string) => BackupJob | undefined;
   /** Whether a backup goes on without the node that began it. */
@@ -83,9 +83,9 @@ export class BackupScheduler {
       try {
         const stepMs = clock.wallMs() - clock.monotonicMs() - originMs;
         originMs += stepMs;
-        if (Math.abs(stepMs) < CLOCK_STEP.leastMs) await this.#look();
+        if (Math.abs(stepMs) < CLOCK_STEP.minMs) await this.#check();
         else await pause(clock, CLOCK_STEP.waitMs, stopping);
-        await pause(clock, LOOK_MS, stopping);
+        await pause(clock, POLL_MS, stopping);
       } catch (error) {
         if (!stopping.aborted)
           log.warn('could not record a scheduled backup; will retry', { error });
@@ -95,7 +95,7 @@ export class BackupScheduler {
     this.#watching = undefined;
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { ownId, refusal, isBusy, jobOf, isContinued } = this.#env;
     const metadata = this.#env.metadata.current()?.metadata;
     if (metadata?.backup === undefined || refusal() !== undefined) return;

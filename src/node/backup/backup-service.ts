@@ -1,5 +1,5 @@
-import { checkOrder, type BackupOrder } from '../../core/backup/backup-order.js';
-import type { BackupAnswer, BackupCall } from '../../core/backup/backup-views.js';
+import { checkBackupSpec, type BackupSpec } from '../../core/backup/backup-order.js';
+import type { BackupResult, BackupCall } from '../../core/backup/backup-views.js';
 import { checkSchedule, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
@@ -14,13 +14,13 @@ import type { ClusterView, PeerDirectory } from '../services.js';
 import { BackupJob, type JobEnv, type JobSpec } from './backup-job.js';
 import type { BackupPart } from './backup-part.js';
 import { BackupScheduler, type SchedulerEnv } from './backup-scheduler.js';
-import { askAbout, type NamedNode } from './part-fate.js';
+import { pollParts, type NamedNode } from './part-fate.js';
 import {
   decodePartReply,
   decodePartRequest,
   encodePartMessage,
   PART_METHOD,
-  type Lead,
+  type DriverTerm,
   type PartReply,
   type PartRequest,
 } from './part-messages.js';
@@ -35,8 +35,8 @@ const POLL_MS = 5000;
 const STOP_MS = 5000;
 const JOBS_KEPT = 8;
 
-export type BackupEnv = Omit<PartServerEnv, 'ask' | 'records' | 'isDriving' | 'takeOver'> &
-  Omit<JobEnv, 'ask'> &
+export type BackupEnv = Omit<PartServerEnv, 'call' | 'records' | 'isDriving' | 'takeOver'> &
+  Omit<JobEnv, 'call'> &
   Omit<SchedulerEnv, 'begin' | 'isBusy' | 'jobOf' | 'isContinued'> & {
     readonly dataDisk: Pick<Disk, 'readFile' | 'replaceFile'>;
     readonly peers: PeerDirectory;
@@ -53,17 +53,17 @@ export class BackupService {
   #started: Promise<void> | undefined;
 
   constructor(env: BackupEnv) {
-    this.#env = { ...env, ask: (node, request) => this.#ask(node, request) };
+    this.#env = { ...env, call: (node, request) => this.#send(node, request) };
     this.#parts = new PartServer({
       ...this.#env,
       records: new PartRecordFile(env.dataDisk),
       isDriving: () => this.#jobOf(undefined)?.isRunning === true,
-      takeOver: (part, lead) => this.#takeOver(part, lead),
+      takeOver: (part, driverTerm) => this.#takeOver(part, driverTerm),
     });
     this.#scheduler = new BackupScheduler({
       ...env,
       isBusy: () => this.#jobOf(undefined)?.isRunning === true || this.#parts.running !== undefined,
-      begin: (id, order) => this.#begin(id, order, true),
+      begin: (id, spec) => this.#begin(id, spec, true),
       jobOf: (id) => this.#jobOf(id),
       isContinued: (id) => this.#isContinued(id),
     });
@@ -89,13 +89,13 @@ export class BackupService {
   }
 
   /** @throws KvError */
-  async call(call: BackupCall, remainingMs: number, by?: Requester): Promise<BackupAnswer> {
+  async call(call: BackupCall, remainingMs: number, by?: Requester): Promise<BackupResult> {
     const { files, clock } = this.#env;
     let job: BackupJob | undefined;
     await this.#started;
     switch (call.action) {
       case 'create':
-        checkOrder(call.order);
+        checkBackupSpec(call.order);
         await refuseUnreadable(this.#env, this.#view().metadata, 'backup');
         job = this.#begin(files.newId(clock.wallMs()), call.order, false);
         break;
@@ -120,8 +120,8 @@ export class BackupService {
   }
 
   /** Answers a peer's encoded step. @throws KvError */
-  async answerPart(request: Uint8Array): Promise<Uint8Array> {
-    return encodePartMessage(await this.#answer(decodePartRequest(request)));
+  async handlePart(request: Uint8Array): Promise<Uint8Array> {
+    return encodePartMessage(await this.#handle(decodePartRequest(request)));
   }
 
   async #schedule(
@@ -149,18 +149,18 @@ export class BackupService {
     return jobs.findLast((job) => id === undefined || job.id === id);
   }
 
-  #begin(id: string, order: BackupOrder, isScheduled: boolean): BackupJob {
+  #begin(id: string, spec: BackupSpec, isScheduled: boolean): BackupJob {
     const refusal = this.#env.refusal();
     if (refusal !== undefined) throw refusal;
     const last = this.#jobOf(undefined);
     if (last?.isRunning === true) throw stillRunning(last.id);
-    const lead = { driver: this.#env.ownId, term: 1 };
-    return this.#drive({ id, order, lead, from: { isScheduled, view: this.#view() } });
+    const driverTerm = { driver: this.#env.ownId, term: 1 };
+    return this.#drive({ id, spec, driverTerm, from: { isScheduled, view: this.#view() } });
   }
 
-  #takeOver({ id, order, summary }: BackupPart, lead: Lead): void {
+  #takeOver({ id, spec, summary }: BackupPart, driverTerm: DriverTerm): void {
     assert(summary !== undefined, 'only a part with a summary takes over');
-    this.#drive({ id, order, lead, from: summary });
+    this.#drive({ id, spec, driverTerm, from: summary });
   }
 
   #drive(spec: JobSpec): BackupJob {
@@ -173,14 +173,14 @@ export class BackupService {
   async #isContinued(id: string): Promise<boolean> {
     if (this.#parts.running?.id === id) return true;
     const members = this.#view().metadata.members.filter(({ state }) => state !== 'removed');
-    return (await askAbout(id, members, this.#env)).some(({ reply }) => {
+    return (await pollParts(id, members, this.#env)).some(({ reply }) => {
       const state = reply?.state;
       return state !== undefined && (state.isLed || ['loading', 'storing'].includes(state.stage));
     });
   }
 
-  async #ask({ nodeId, name }: NamedNode, request: PartRequest): Promise<PartReply> {
-    if (nodeId === this.#env.ownId) return await this.#answer(request);
+  async #send({ nodeId, name }: NamedNode, request: PartRequest): Promise<PartReply> {
+    if (nodeId === this.#env.ownId) return await this.#handle(request);
     const call = { method: PART_METHOD, request: encodePartMessage(request), order: false };
     const reply = await this.#env.forwarder.forward(
       nodeId,
@@ -193,8 +193,8 @@ export class BackupService {
   }
 
   /** Gives up before the driver does, so that a hung mount is not mistaken for a dead node. */
-  #answer(request: PartRequest): Promise<PartReply> {
-    return this.#within(STEP_MS * 0.9, this.#parts.answer(request));
+  #handle(request: PartRequest): Promise<PartReply> {
+    return this.#within(STEP_MS * 0.9, this.#parts.handle(request));
   }
 
   #within<T>(ms: number, work: Promise<T>): Promise<T> {

@@ -5,13 +5,13 @@ import type { BackupPart } from './backup-part.js';
 import { isLoss, type PartReply, type PartRequest } from './part-messages.js';
 
 /** A node asks only this many others, so a lost driver causes few messages in any cluster. */
-const PEERS_ASKED = 5;
+const MAX_PEERS_POLLED = 5;
 
-export interface FateEnv {
+export interface StandingEnv {
   readonly ownId: NodeId;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   /** Sends a step to a member, which may be this node. */
-  readonly ask: (node: NamedNode, request: PartRequest) => Promise<PartReply>;
+  readonly call: (node: NamedNode, request: PartRequest) => Promise<PartReply>;
 }
 
 export interface NamedNode {
@@ -20,7 +20,7 @@ export interface NamedNode {
 }
 
 /** What has become of a backup, according to the other nodes. */
-interface Fate {
+interface BackupStanding {
   /**
    * `led`: another node drives it, or is next in line. `orphaned`: this node should take over.
    * `over`: it has ended, or goes on without this node. `unknown`: no node replied.
@@ -30,48 +30,51 @@ interface Fate {
   readonly term: number;
 }
 
-interface Answer {
+interface PeerPart {
   readonly nodeId: NodeId;
   /** Undefined if the node does not have the backup. */
   readonly reply: PartReply | undefined;
 }
 
 /** Asks the first live nodes for their part of a backup. Nodes that fail to tell are left out. */
-export async function askAbout(
+export async function pollParts(
   id: string,
   nodes: readonly NamedNode[],
-  { liveness, ownId, ask }: FateEnv,
-): Promise<readonly Answer[]> {
+  { liveness, ownId, call }: StandingEnv,
+): Promise<readonly PeerPart[]> {
   const live = nodes.filter(
     ({ nodeId }) => nodeId === ownId || liveness.stateOf(nodeId) !== 'down',
   );
-  const answers = live.slice(0, PEERS_ASKED).map(async (node) => {
+  const replies = live.slice(0, MAX_PEERS_POLLED).map(async (node) => {
     try {
-      return { nodeId: node.nodeId, reply: await ask(node, { id, step: 'poll' }) };
+      return { nodeId: node.nodeId, reply: await call(node, { id, step: 'poll' }) };
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       return isLoss(error) ? { nodeId: node.nodeId, reply: undefined } : [];
     }
   });
-  return (await Promise.all(answers)).flat();
+  return (await Promise.all(replies)).flat();
 }
 
 /** The driver itself takes over after its restart, and otherwise the first node in the summary that can. */
-export async function fateOf({ id, lead, summary }: BackupPart, env: FateEnv): Promise<Fate> {
+export async function standingOf(
+  { id, driverTerm, summary }: BackupPart,
+  env: StandingEnv,
+): Promise<BackupStanding> {
   const { ownId } = env;
   const parts = summary?.parts ?? [];
   const others = parts.filter(({ nodeId }) => nodeId !== ownId);
-  const answers = await askAbout(id, others, env);
-  const states = answers.flatMap(({ reply }) => reply?.state ?? []);
-  const term = Math.max(lead?.term ?? 0, ...states.map((state) => state.lead.term));
-  if (answers.length === 0) return { kind: parts.length === 1 ? 'orphaned' : 'unknown', term };
+  const replies = await pollParts(id, others, env);
+  const states = replies.flatMap(({ reply }) => reply?.state ?? []);
+  const term = Math.max(driverTerm?.term ?? 0, ...states.map((state) => state.lead.term));
+  if (replies.length === 0) return { kind: parts.length === 1 ? 'orphaned' : 'unknown', term };
   const isLeftOut = states.some(({ absent }) => absent.some(({ nodeId }) => nodeId === ownId));
-  if (isLeftOut || answers.every(({ reply }) => reply === undefined)) return { kind: 'over', term };
+  if (isLeftOut || replies.every(({ reply }) => reply === undefined)) return { kind: 'over', term };
   if (states.some((state) => state.isLed && state.lead.driver !== ownId))
     return { kind: 'led', term };
-  if (lead?.driver === ownId) return { kind: 'orphaned', term };
+  if (driverTerm?.driver === ownId) return { kind: 'orphaned', term };
   const rankOf = (node: NodeId): number => parts.findIndex(({ nodeId }) => nodeId === node);
-  const isNext = answers.every(
+  const isNext = replies.every(
     ({ nodeId, reply }) => reply?.state?.stage !== 'storing' || rankOf(nodeId) > rankOf(ownId),
   );
   return { kind: isNext ? 'orphaned' : 'led', term };

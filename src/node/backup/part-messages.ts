@@ -1,4 +1,8 @@
-import { checkOrder, readOrder, type BackupOrder } from '../../core/backup/backup-order.js';
+import {
+  checkBackupSpec,
+  readBackupSpec,
+  type BackupSpec,
+} from '../../core/backup/backup-order.js';
 import type { PartProgress } from '../../core/backup/backup-views.js';
 import { isBackupId, readAbsentNodes, type AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
@@ -26,13 +30,13 @@ import { utf8Encode } from '../../stdx/bytes.js';
 export const PART_METHOD = 'BackupPart';
 
 /** The node that drives a backup. Each takeover raises the term, and a part follows the highest. */
-export interface Lead {
+export interface DriverTerm {
   readonly driver: NodeId;
   readonly term: number;
 }
 
 /** Whether `a` has replaced `b`. */
-export function isLaterLead(a: Lead, b: Lead): boolean {
+export function isLaterTerm(a: DriverTerm, b: DriverTerm): boolean {
   return a.term === b.term ? a.driver < b.driver : a.term > b.term;
 }
 
@@ -40,8 +44,8 @@ export function isLaterLead(a: Lead, b: Lead): boolean {
  * One step of a node's part in a backup. Release 0.2.0 sends no `lead`, and ignores it. A `poll`
  * without it only asks for the state.
  */
-export type PartRequest = { readonly id: string; readonly lead?: Lead | undefined } & (
-  | { readonly step: 'prepare'; readonly driver: NodeId; readonly order: BackupOrder }
+export type PartRequest = { readonly id: string; readonly lead?: DriverTerm | undefined } & (
+  | { readonly step: 'prepare'; readonly driver: NodeId; readonly order: BackupSpec }
   | { readonly step: 'seal'; readonly placementEpoch: number }
   /** `outline` is an encoded manifest without segments. It has no members if the node has that epoch. */
   | { readonly step: 'store'; readonly outline: string }
@@ -75,7 +79,7 @@ const STAGES = ['prepared', 'loading', 'storing', 'committed'] as const;
 export interface PartState {
   /** A part is `prepared` until it has the outline, and `loading` its manifest after a restart. */
   readonly stage: (typeof STAGES)[number];
-  readonly lead: Lead;
+  readonly lead: DriverTerm;
   /** Whether the driver is up and has recently sent a step. */
   readonly isLed: boolean;
   /** Whether a step is still running. */
@@ -109,16 +113,16 @@ export function decodePartRequest(bytes: Uint8Array): PartRequest {
   const reader = JsonReader.parse(bytes, 'backup step');
   const id = reader.field('id').text();
   if (!isBackupId(id)) throw new KvError('KV_USAGE', `${JSON.stringify(id)} is not a backup id`);
-  return { lead: reader.field('lead').optional(readLead), ...readStep(reader, id) };
+  return { lead: reader.field('lead').optional(readDriverTerm), ...readStep(reader, id) };
 }
 
 function readStep(reader: JsonReader, id: string): PartRequest {
   const step = reader.field('step').oneOf(STEPS);
   switch (step) {
     case 'prepare': {
-      const order = readOrder(reader.field('order'));
-      checkOrder(order);
-      return { id, step, order, driver: reader.field('driver').text() };
+      const spec = readBackupSpec(reader.field('order'));
+      checkBackupSpec(spec);
+      return { id, step, order: spec, driver: reader.field('driver').text() };
     }
     case 'seal':
       return { id, step, placementEpoch: reader.field('placementEpoch').count() };
@@ -160,7 +164,7 @@ export function readPartReply(reader: JsonReader): PartReply {
 function readState(reader: JsonReader): PartState {
   return reader.pick({
     stage: oneOf(STAGES),
-    lead: readLead,
+    lead: readDriverTerm,
     isLed: flag,
     isWorking: flag,
     ticks: count,
@@ -170,7 +174,7 @@ function readState(reader: JsonReader): PartState {
 }
 
 /** @throws KvError KV_FORMAT_UNKNOWN */
-export function readLead(reader: JsonReader): Lead {
+export function readDriverTerm(reader: JsonReader): DriverTerm {
   return reader.pick({ driver: text, term: count });
 }
 

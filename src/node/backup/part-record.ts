@@ -1,11 +1,15 @@
-import { checkOrder, readOrder, type BackupOrder } from '../../core/backup/backup-order.js';
+import {
+  checkBackupSpec,
+  readBackupSpec,
+  type BackupSpec,
+} from '../../core/backup/backup-order.js';
 import { isBackupId, readAbsentNodes, type AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import { flag, JsonReader, orUndefined, text } from '../../core/metadata/json-reader.js';
 import type { Disk } from '../../env/storage.js';
 import { utf8Encode } from '../../stdx/bytes.js';
-import { readLead, readPartReply, type Lead, type PartReply } from './part-messages.js';
+import { readDriverTerm, readPartReply, type DriverTerm, type PartReply } from './part-messages.js';
 
 /** In the data directory. It is empty if the latest backup was given up. */
 const FILE = 'backup-part';
@@ -13,8 +17,8 @@ const FILE = 'backup-part';
 /** What a node needs, besides its manifest, to continue its part after a restart. */
 export interface PartRecord {
   readonly id: string;
-  readonly order: BackupOrder;
-  readonly lead: Lead;
+  readonly order: BackupSpec;
+  readonly lead: DriverTerm;
   /** As it was before the first copy, or at the end. */
   readonly progress: PartReply;
   /** Whether `progress` counts what was linked and reused. */
@@ -39,15 +43,15 @@ export class PartRecordFile {
     const reader = JsonReader.parse(bytes, `the file ${FILE}`);
     const record = reader.pick({
       id: text,
-      order: readOrder,
-      lead: readLead,
+      order: readBackupSpec,
+      lead: readDriverTerm,
       progress: readPartReply,
       isCounted: flag,
       absent: orUndefined(readAbsentNodes),
     });
     if (!isBackupId(record.id))
       throw new KvError('KV_FORMAT_UNKNOWN', `the file ${FILE} has no backup id`);
-    checkOrder(record.order);
+    checkBackupSpec(record.order);
     return record;
   }
 

@@ -3,11 +3,11 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { pause } from '../../env/pause.js';
 import type { SegmentHold } from '../../env/storage.js';
 import { BackupPart, type PartEnv } from './backup-part.js';
-import { fateOf, type FateEnv } from './part-fate.js';
+import { standingOf, type StandingEnv } from './part-fate.js';
 import {
-  isLaterLead,
+  isLaterTerm,
   NOTHING_YET,
-  type Lead,
+  type DriverTerm,
   type PartReply,
   type PartRequest,
 } from './part-messages.js';
@@ -16,11 +16,11 @@ import {
 const LEASE_MS = 60_000;
 /** A part that cannot read its manifest, and so knows no other node to ask, waits this long. */
 const LOADING_MS = 600_000;
-const LOOK_MS = 2000;
+const POLL_MS = 2000;
 /** A step that takes longer is reported as still running. */
 const REPLY_MS = 3000;
 
-export interface PartServerEnv extends PartEnv, FateEnv {
+export interface PartServerEnv extends PartEnv, StandingEnv {
   readonly stopping: AbortSignal;
   /** Why this node's log is not a full copy of its ranges, worded to follow its name. */
   readonly unfit: () => string | undefined;
@@ -28,7 +28,7 @@ export interface PartServerEnv extends PartEnv, FateEnv {
   /** Whether this node drives a backup. */
   readonly isDriving: () => boolean;
   /** Begins to drive the backup of a part that has its summary. */
-  readonly takeOver: (part: BackupPart, lead: Lead) => void;
+  readonly takeOver: (part: BackupPart, driverTerm: DriverTerm) => void;
 }
 
 /** Answers the steps that a backup's driver sends. A node takes part in one backup at a time. */
@@ -37,8 +37,8 @@ export class PartServer {
   #part: BackupPart | undefined;
   #driver: NodeId = '';
   /** When the driver last sent a step, or the node started. */
-  #heardMs = 0;
-  #hasHeard = false;
+  #lastStepMs = 0;
+  #hasReceivedStep = false;
   /** The term of the driver that committed the part since the node started. */
   #commitTerm: number | undefined;
   #isStarted = false;
@@ -62,9 +62,10 @@ export class PartServer {
     if (record === undefined || stopping.aborted) {
       if (!stopping.aborted) await persistedHold()?.release().catch(warn);
     } else {
-      const part = (this.#part = new BackupPart(this.#env, record));
-      this.#driver = record.lead.driver;
-      this.#heardMs = clock.monotonicMs();
+      const { id, order: spec, lead: driverTerm } = record;
+      const part = (this.#part = new BackupPart(this.#env, { id, spec, driverTerm }));
+      this.#driver = driverTerm.driver;
+      this.#lastStepMs = clock.monotonicMs();
       part.resume(record, persistedHold());
       if (!part.isOver) log.info('continuing a backup', { id: part.id });
       void this.#watch(part);
@@ -73,7 +74,7 @@ export class PartServer {
   }
 
   /** @throws KvError */
-  async answer(request: PartRequest): Promise<PartReply> {
+  async handle(request: PartRequest): Promise<PartReply> {
     if (!this.#isStarted || this.#env.stopping.aborted)
       throw new KvError('KV_NOT_READY', 'the node is starting or stopping');
     if (request.step === 'prepare') return await this.#prepare(request);
@@ -82,26 +83,27 @@ export class PartServer {
       if (request.step === 'abort') return NOTHING_YET;
       throw new KvError('KV_UNAVAILABLE', 'the node restarted during the backup');
     }
-    if (!(await this.#follows(part, request.lead))) return part.reply(this.#isLed());
+    if (!(await this.#follows(part, request.lead))) return part.reply(this.#isDriven());
     if (request.step === 'abort') {
       // An earlier driver may have reported the backup as complete.
-      if (part.stage !== 'committed' || this.#commitTerm === part.lead?.term)
+      if (part.stage !== 'committed' || this.#commitTerm === part.driverTerm?.term)
         await this.#wait(part, part.abort('the backup was aborted'));
       return NOTHING_YET;
     }
     if (request.step === 'seal') await part.seal(request.placementEpoch);
     if (request.step === 'store') part.store(request.outline);
-    if (request.step === 'commit' && part.stage !== 'committed') this.#commitTerm = part.lead?.term;
+    if (request.step === 'commit' && part.stage !== 'committed')
+      this.#commitTerm = part.driverTerm?.term;
     if (request.step === 'commit') await this.#wait(part, part.commit(request.absent));
     if (request.step === 'prune')
       await this.#wait(part, part.prune(request.retention, request.keptFromMs));
-    return part.reply(this.#isLed());
+    return part.reply(this.#isDriven());
   }
 
   async stop(): Promise<void> {
     const part = this.#part;
     if (part === undefined) return;
-    const canResume = part.lead !== undefined && part.stage !== 'prepared';
+    const canResume = part.driverTerm !== undefined && part.stage !== 'prepared';
     await (canResume || part.isOver ? part.suspend() : part.abort('the node is stopping'));
   }
 
@@ -119,10 +121,10 @@ export class PartServer {
       if (this.#part !== previous) throw stillRunning(this.#part?.id ?? id);
       void previous.abort('another backup began');
     }
-    const part = new BackupPart(this.#env, { id, order, lead });
+    const part = new BackupPart(this.#env, { id, spec: order, driverTerm: lead });
     this.#part = part;
     this.#commitTerm = undefined;
-    this.#hear(driver);
+    this.#recordStep(driver);
     void this.#watch(part);
     await part.prepare(previous);
     return part.reply(true);
@@ -130,32 +132,32 @@ export class PartServer {
 
   async #isGivenUp(part: BackupPart, nextDriver: NodeId): Promise<boolean> {
     // A node drives one backup at a time, so a new one means that it has given up the last.
-    if (part.lead === undefined || part.stage === 'prepared')
+    if (part.driverTerm === undefined || part.stage === 'prepared')
       return this.#driver === nextDriver || this.#isDriverDown();
-    return (await fateOf(part, this.#env)).kind === 'over';
+    return (await standingOf(part, this.#env)).kind === 'over';
   }
 
   /** Returns whether the sender of a step is the part's driver, which it may have just become. */
-  async #follows(part: BackupPart, lead: Lead | undefined): Promise<boolean> {
-    const known = part.lead;
+  async #follows(part: BackupPart, driverTerm: DriverTerm | undefined): Promise<boolean> {
+    const known = part.driverTerm;
     if (known === undefined) {
-      this.#hear(this.#driver);
+      this.#recordStep(this.#driver);
       return true;
     }
-    if (lead === undefined || isLaterLead(known, lead)) return false;
-    this.#hear(lead.driver);
-    if (isLaterLead(lead, known)) await part.follow(lead);
+    if (driverTerm === undefined || isLaterTerm(known, driverTerm)) return false;
+    this.#recordStep(driverTerm.driver);
+    if (isLaterTerm(driverTerm, known)) await part.follow(driverTerm);
     return true;
   }
 
-  #hear(driver: NodeId): void {
+  #recordStep(driver: NodeId): void {
     this.#driver = driver;
-    this.#heardMs = this.#env.clock.monotonicMs();
-    this.#hasHeard = true;
+    this.#lastStepMs = this.#env.clock.monotonicMs();
+    this.#hasReceivedStep = true;
   }
 
   #silenceMs(): number {
-    return this.#env.clock.monotonicMs() - this.#heardMs;
+    return this.#env.clock.monotonicMs() - this.#lastStepMs;
   }
 
   #isDriverDown(): boolean {
@@ -163,14 +165,15 @@ export class PartServer {
     return this.#driver !== ownId && liveness.stateOf(this.#driver) === 'down';
   }
 
-  #isLed(): boolean {
-    return this.#hasHeard && this.#silenceMs() < LEASE_MS && !this.#isDriverDown();
+  #isDriven(): boolean {
+    return this.#hasReceivedStep && this.#silenceMs() < LEASE_MS && !this.#isDriverDown();
   }
 
   /** A driver of release 0.2.0 takes any reply as the end of the step. */
   async #wait(part: BackupPart, step: Promise<void>): Promise<void> {
     const ended = new AbortController();
-    const limit = part.lead === undefined ? [] : [pause(this.#env.clock, REPLY_MS, ended.signal)];
+    const limit =
+      part.driverTerm === undefined ? [] : [pause(this.#env.clock, REPLY_MS, ended.signal)];
     await Promise.race([step, ...limit]);
     ended.abort();
   }
@@ -179,9 +182,9 @@ export class PartServer {
   async #watch(part: BackupPart): Promise<void> {
     const { clock, stopping, log } = this.#env;
     for (;;) {
-      await pause(clock, LOOK_MS, stopping);
+      await pause(clock, POLL_MS, stopping);
       if (part.isOver || stopping.aborted) return;
-      if (this.#isLed()) continue;
+      if (this.#isDriven()) continue;
       await this.#findDriver(part).catch((error: unknown) => {
         log.warn('could not take over a backup; will retry', { id: part.id, error });
       });
@@ -190,18 +193,21 @@ export class PartServer {
 
   async #findDriver(part: BackupPart): Promise<void> {
     const { ownId, isDriving, takeOver, stopping } = this.#env;
-    if (part.lead === undefined || part.summary === undefined) {
-      const isLoading = part.lead !== undefined && part.stage === 'loading';
+    if (part.driverTerm === undefined || part.summary === undefined) {
+      const isLoading = part.driverTerm !== undefined && part.stage === 'loading';
       if (this.#silenceMs() > (isLoading ? LOADING_MS : LEASE_MS))
         void part.abort('the node that drives the backup fell silent');
       return;
     }
-    const fate = await fateOf(part, this.#env);
-    if (part.isOver || stopping.aborted || this.#isLed() || isDriving()) return;
-    if (fate.kind === 'over') void part.abort('the backup has ended without this node');
+    const standing = await standingOf(part, this.#env);
+    if (part.isOver || stopping.aborted || this.#isDriven() || isDriving()) return;
+    if (standing.kind === 'over') void part.abort('the backup has ended without this node');
     // A node that has just started may not have reached the others yet.
-    else if (fate.kind === 'orphaned' || (fate.kind === 'unknown' && this.#silenceMs() > LEASE_MS))
-      takeOver(part, { driver: ownId, term: fate.term + 1 });
+    else if (
+      standing.kind === 'orphaned' ||
+      (standing.kind === 'unknown' && this.#silenceMs() > LEASE_MS)
+    )
+      takeOver(part, { driver: ownId, term: standing.term + 1 });
   }
 }
 

@@ -2,13 +2,13 @@ import type { AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { Clock } from '../../env/clock.js';
 import { formatDuration } from '../../stdx/duration.js';
-import type { FateEnv, NamedNode } from './part-fate.js';
+import type { StandingEnv, NamedNode } from './part-fate.js';
 import { isSilence, NOTHING_YET, type PartReply, type PartRequest } from './part-messages.js';
 
 /** A node that responds but neither reads nor writes for this long has a hung disk or mount. */
 const STALL_MS = 600_000;
 
-type ParticipantEnv = FateEnv & { readonly clock: Clock };
+type ParticipantEnv = StandingEnv & { readonly clock: Clock };
 
 /** A node with a part in a backup, as the driver sees it. */
 export class Participant {
@@ -52,9 +52,11 @@ export class Participant {
 
   /** Sends a step, and returns whether the node replied. @throws KvError, which names the node */
   async send(request: PartRequest): Promise<boolean> {
-    const { clock, ask } = this.#env;
+    const { clock, call } = this.#env;
     const before = this.reply;
-    const reply = this.isDown ? undefined : await ask(this.node, request).catch(this.#unlessSilent);
+    const reply = this.isDown
+      ? undefined
+      : await call(this.node, request).catch(this.#unlessSilent);
     const nowMs = clock.monotonicMs();
     if (reply === undefined) {
       this.silentSinceMs ??= nowMs;

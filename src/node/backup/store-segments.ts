@@ -5,7 +5,7 @@ import type { SegmentHold } from '../../env/storage.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 
 /** A higher rate copies more segments at once, so that the latency of a mount does not limit it. */
-const LANES = { bytesPerSecond: 64 * 1024 ** 2, most: 4 };
+const LANES = { bytesPerSecond: 64 * 1024 ** 2, max: 4 };
 const RELEASES_PER_TURN = 2048;
 
 /** One of the directories that a part is stored in. */
@@ -65,7 +65,7 @@ export async function copySegments(
       while (missing.has(oldest))
         yield [...(hold?.collected() ?? [])].find((number) => missing.has(number)) ?? oldest;
   }
-  const lanes = Math.min(LANES.most, Math.ceil(bytesPerSecond / LANES.bytesPerSecond));
+  const lanes = Math.min(LANES.max, Math.ceil(bytesPerSecond / LANES.bytesPerSecond));
   await eachAtOnce(inOrder(), lanes, async (number) => {
     const next = missing.get(number);
     missing.delete(number);

@@ -112,7 +112,7 @@ const SLOT_MS = WINDOW_MS / SLOTS;
  * Minimum span for a rate, so that one operation just after startup is not reported as dozens per
  * second.
  */
-const LEAST_SPAN_MS = 1_000;
+const MIN_SPAN_MS = 1_000;
 
 /** Rate and latency of one kind of operation over the last 5 seconds, in fixed memory. */
 export class OperationStats {
@@ -142,7 +142,7 @@ export class OperationStats {
     for (const histogram of this.#histograms) all.merge(histogram);
     // Only the elapsed part of the current slot counts towards the window.
     const windowStartMs = (this.#slot - SLOTS + 1) * SLOT_MS;
-    const spanMs = Math.max(LEAST_SPAN_MS, nowMs - Math.max(windowStartMs, this.#startMs));
+    const spanMs = Math.max(MIN_SPAN_MS, nowMs - Math.max(windowStartMs, this.#startMs));
     const isIdle = all.count === 0;
     return {
       perSecond: (all.count * 1000) / spanMs,

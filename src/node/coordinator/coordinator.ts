@@ -13,7 +13,7 @@ import type { Metrics } from '../../env/metrics.js';
 import { assert } from '../../stdx/assert.js';
 import type { ByteBudget } from '../admission/byte-budget.js';
 import type {
-  HintKeeper,
+  HintSink,
   HlcService,
   LivenessService,
   MetadataService,
@@ -61,7 +61,7 @@ export interface CoordinatorParts {
   readonly replica: ReplicaService;
   readonly readiness: Readiness;
   /** Stores hints for writes that replicas missed. */
-  readonly hints: HintKeeper;
+  readonly hints: HintSink;
   /** Limits the bytes of client requests in flight on this node. */
   readonly budget: ByteBudget;
   /** Coordinates serial namespaces. It is created later, from this coordinator's `context`. */
@@ -325,7 +325,7 @@ export class Coordinator {
     const { namespace, key, level } = request;
     const wantsRecord = request.kind === 'get';
     new ReadOperation(this.#context, {
-      question: { namespace, key, level, wantsRecord, exclude: [] },
+      parameters: { namespace, key, level, wantsRecord, exclude: [] },
       deadlineMs,
       trace,
       done: (result) => {

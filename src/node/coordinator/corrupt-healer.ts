@@ -64,7 +64,7 @@ export class CorruptHealer {
 
   #heal(copy: CorruptCopy): void {
     const { namespace, key, nodeId } = copy;
-    const question = { namespace, key, level: 'quorum', wantsRecord: true, exclude: [nodeId] };
+    const parameters = { namespace, key, level: 'quorum', wantsRecord: true, exclude: [nodeId] };
     const deadlineMs = this.#context.clock.monotonicMs() + LIMITS.requestMs;
     const found = this.#context.metadata
       .current()
@@ -76,7 +76,7 @@ export class CorruptHealer {
       return;
     }
     new ReadOperation(this.#healing, {
-      question,
+      parameters,
       deadlineMs,
       trace: undefined,
       done: (result) => {

@@ -1,6 +1,6 @@
 import { KvError, type ReplicaReport } from '../../core/errors.js';
 import { countOf } from '../../stdx/wording.js';
-import { isAlive, reportSighting, type ReplicaSighting } from './replica-outcome.js';
+import { isAlive, reportLiveness, type ReplicaLiveness } from './replica-outcome.js';
 import type { OwnerSet } from './replica-plan.js';
 import type { QuorumGroup, Requirement } from './requirement.js';
 
@@ -28,14 +28,14 @@ export function findUnavailable(
 export function unavailable(
   operation: OperationKind,
   group: QuorumGroup,
-  sightings: readonly ReplicaSighting[],
+  liveness: readonly ReplicaLiveness[],
 ): KvError {
-  const members = group.members.map((member) => sightings[member]!);
-  const states = members.map(describeSighting).join(', ');
+  const members = group.members.map((member) => liveness[member]!);
+  const states = members.map(describeLiveness).join(', ');
   return new KvError(
     'KV_UNAVAILABLE',
-    `unavailable: ${operation} needs ${describeNeed(group)}, ${areAlive(aliveIn(group, sightings))} (${states})`,
-    { outcome: 'not_applied', replicas: members.map(reportSighting), hints: ['kv status'] },
+    `unavailable: ${operation} needs ${describeNeed(group)}, ${areAlive(aliveIn(group, liveness))} (${states})`,
+    { outcome: 'not_applied', replicas: members.map(reportLiveness), hints: ['kv status'] },
   );
 }
 
@@ -61,16 +61,16 @@ export function describeReports(reports: readonly ReplicaReport[]): string {
     .join(', ');
 }
 
-function aliveIn({ members }: QuorumGroup, sightings: readonly ReplicaSighting[]): number {
-  return members.filter((member) => isAlive(sightings[member]!)).length;
+function aliveIn({ members }: QuorumGroup, liveness: readonly ReplicaLiveness[]): number {
+  return members.filter((member) => isAlive(liveness[member]!)).length;
 }
 
 function areAlive(count: number): string {
   return count === 1 ? '1 is alive' : `${count} are alive`;
 }
 
-function describeSighting(sighting: ReplicaSighting): string {
-  if (isAlive(sighting)) return `${sighting.name} alive`;
-  const { node, state, detail } = reportSighting(sighting);
+function describeLiveness(liveness: ReplicaLiveness): string {
+  if (isAlive(liveness)) return `${liveness.name} alive`;
+  const { node, state, detail } = reportLiveness(liveness);
   return detail === undefined ? `${node} ${state}` : `${node} ${state} ${detail}`;
 }

@@ -9,16 +9,16 @@ import type { ReplicaRouter } from './replica-router.js';
 import type { TraceRecorder } from './trace-recorder.js';
 
 /** When each replica of a plan was asked, in monotonic time. */
-interface Asked {
+interface SendTimes {
   readonly plan: ReplicaPlan;
-  readonly askedAtMs: readonly (number | undefined)[];
+  readonly sentAtMs: readonly (number | undefined)[];
 }
 
 /** The step of an operation that waits for replies. Replicas are identified by plan position. */
 export interface Waiter {
   readonly requestKind: RequestKind;
   /** Set by buggify: every replica is late at once. */
-  readonly isImpatient?: boolean;
+  readonly hedgesAtOnce?: boolean;
   /** Whether the replica owes a reply, and the step still relies on it. */
   isAwaited(replica: number): boolean;
   /** Whether the step would send more requests if it stopped relying on a replica. */
@@ -49,13 +49,13 @@ export class Hedging {
   }
 
   /** Returns the monotonic time at which the first awaited replica becomes late, or Infinity. */
-  lateAtMs({ plan, askedAtMs }: Asked, waiter: Waiter): number {
+  lateAtMs({ plan, sentAtMs }: SendTimes, waiter: Waiter): number {
     let atMs = Infinity;
     if (plan.replicas.length === 1) return atMs;
-    for (let replica = 0; replica < askedAtMs.length; replica++) {
-      const askedMs = askedAtMs[replica];
-      if (askedMs !== undefined && waiter.isAwaited(replica))
-        atMs = Math.min(atMs, askedMs + this.#delayMs(plan, replica, waiter));
+    for (let replica = 0; replica < sentAtMs.length; replica++) {
+      const sentMs = sentAtMs[replica];
+      if (sentMs !== undefined && waiter.isAwaited(replica))
+        atMs = Math.min(atMs, sentMs + this.#delayMs(plan, replica, waiter));
     }
     return atMs;
   }
@@ -64,24 +64,28 @@ export class Hedging {
    * Marks the replicas that are late, and decides whether to stop relying on them. That costs a
    * token, unless one of them is silent while its peers are quick, which is no overload.
    */
-  judge({ plan, askedAtMs }: Asked, waiter: Waiter, traces: readonly TraceRecorder[]): Lateness {
+  evaluate(
+    { plan, sentAtMs }: SendTimes,
+    waiter: Waiter,
+    traces: readonly TraceRecorder[],
+  ): Lateness {
     const { monitor } = this.#router;
     const nowMs = this.#clock.monotonicMs();
     const late: number[] = [];
     let nextMs = Infinity;
     let againMs = Infinity;
     for (const [replica, { nodeId }] of plan.replicas.entries()) {
-      const askedMs = askedAtMs[replica];
-      if (askedMs === undefined || !waiter.isAwaited(replica)) continue;
-      const lateAtMs = askedMs + this.#delayMs(plan, replica, waiter);
+      const sentMs = sentAtMs[replica];
+      if (sentMs === undefined || !waiter.isAwaited(replica)) continue;
+      const lateAtMs = sentMs + this.#delayMs(plan, replica, waiter);
       if (lateAtMs > nowMs) {
         nextMs = Math.min(nextMs, lateAtMs);
         continue;
       }
       late.push(replica);
       monitor.markLate(nodeId, waiter.requestKind);
-      const doubledMs = askedMs + Math.max(LIMITS.silentReplicaMs, 2 * (nowMs - askedMs));
-      const isQuick = lateAtMs <= askedMs + LIMITS.silentReplicaMs;
+      const doubledMs = sentMs + Math.max(LIMITS.silentReplicaMs, 2 * (nowMs - sentMs));
+      const isQuick = lateAtMs <= sentMs + LIMITS.silentReplicaMs;
       againMs = Math.min(againMs, doubledMs, isQuick ? monitor.silentAtMs(nodeId) : Infinity);
     }
     const needsToken = late.length > 0 && againMs > nowMs && waiter.hasSpare();
@@ -89,7 +93,7 @@ export class Hedging {
     const isDenied = needsToken && !isHedge;
     for (const trace of traces)
       for (const replica of late) {
-        const waited = `no reply in ${formatDuration(nowMs - askedAtMs[replica]!)}`;
+        const waited = `no reply in ${formatDuration(nowMs - sentAtMs[replica]!)}`;
         const action = isHedge ? '; hedging' : isDenied ? '; the hedge budget is spent' : '';
         trace.note(this.#router.nameOf(plan.replicas[replica]!.nodeId), 'LATE', waited + action);
       }
@@ -99,9 +103,9 @@ export class Hedging {
 
   /** Pays for one hedge, or returns false if the budget is spent. */
   take(): boolean {
-    const isPaid = this.#budget.take(this.#clock.monotonicMs());
-    (isPaid ? this.#counters.sent : this.#counters.denied).inc();
-    return isPaid;
+    const hasBudget = this.#budget.take(this.#clock.monotonicMs());
+    (hasBudget ? this.#counters.sent : this.#counters.denied).inc();
+    return hasBudget;
   }
 
   /** Credits the budget for a successful operation. */
@@ -114,8 +118,8 @@ export class Hedging {
     this.#counters.won.inc();
   }
 
-  #delayMs(plan: ReplicaPlan, replica: number, { requestKind, isImpatient }: Waiter): number {
-    if (isImpatient === true) return 0;
+  #delayMs(plan: ReplicaPlan, replica: number, { requestKind, hedgesAtOnce }: Waiter): number {
+    if (hedgesAtOnce === true) return 0;
     return this.#router.monitor.delayMs(plan.replicas[replica]!.nodeId, requestKind);
   }
 }

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, WriteRequest } from '../../core/messages.js';
 import { LinkedList } from '../../stdx/linked-list.js';
-import type { HintKeeper } from '../services.js';
+import type { HintSink } from '../services.js';
 import { OperationTimer, type OperationTimers, type Timed } from './operation-timers.js';
 import type { ReplicaPlan } from './replica-plan.js';
 import { settlementOf, type ReplicaWriteState, type WriteQuorum } from './write-quorum.js';
@@ -25,12 +25,12 @@ export interface SentWrite {
  * bytes held for this wait are bounded.
  */
 export class HintedHandoff {
-  readonly #hints: HintKeeper;
+  readonly #hints: HintSink;
   readonly #timers: OperationTimers;
   readonly #awaited = new LinkedList<Awaited>();
   #awaitedBytes = 0;
 
-  constructor(hints: HintKeeper, timers: OperationTimers) {
+  constructor(hints: HintSink, timers: OperationTimers) {
     this.#hints = hints;
     this.#timers = timers;
   }

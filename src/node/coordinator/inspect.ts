@@ -41,7 +41,7 @@ function inspectCopy(
   return new Promise((resolve) => {
     // Do not hang if a replica or its connection overruns the deadline.
     const timer = context.clock.after(remainingMs, () => {
-      resolve(noAnswer(remainingMs));
+      resolve(noReply(remainingMs));
     });
     const request = {
       kind: 'read',
@@ -70,7 +70,7 @@ function inspectionOf(reply: DataReply, remainingMs: number): Inspection {
       return { kind: 'failed', code: 'KV_EPOCH_CHANGED', message };
     }
     case 'failed':
-      if (reply.code === 'timeout') return noAnswer(remainingMs);
+      if (reply.code === 'timeout') return noReply(remainingMs);
       return { kind: 'failed', code: reply.code, message: reply.message };
     case 'written':
     case 'superseded':
@@ -80,7 +80,7 @@ function inspectionOf(reply: DataReply, remainingMs: number): Inspection {
   }
 }
 
-function noAnswer(remainingMs: number): Inspection {
+function noReply(remainingMs: number): Inspection {
   const message = `no answer in ${Math.round(remainingMs)} ms`;
   return { kind: 'failed', code: 'KV_READ_TIMEOUT', message };
 }

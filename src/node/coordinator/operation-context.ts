@@ -47,25 +47,25 @@ export interface Replied {
 export interface AttemptProgress {
   readonly plan: ReplicaPlan;
   readonly alive: readonly boolean[];
-  readonly askedAtMs: readonly (number | undefined)[];
+  readonly sentAtMs: readonly (number | undefined)[];
   readonly replies: readonly (Replied | undefined)[];
 }
 
 /** Returns each replica's outcome in an attempt, for error messages. */
 export function outcomesOf(
   context: OperationContext,
-  { plan, alive, askedAtMs, replies }: AttemptProgress,
+  { plan, alive, sentAtMs, replies }: AttemptProgress,
 ): readonly ReplicaOutcome[] {
   const nowMs = context.clock.monotonicMs();
   return plan.replicas.map(({ nodeId }, replica): ReplicaOutcome => {
     const name = context.router.nameOf(nodeId);
-    const askedMs = askedAtMs[replica];
+    const sentMs = sentAtMs[replica];
     const replied = replies[replica];
-    if (askedMs === undefined && alive[replica] !== true)
-      return { kind: 'skipped', sighting: context.router.sightingOf(nodeId) };
-    if (askedMs === undefined) return { kind: 'unasked', name };
-    if (replied === undefined) return { kind: 'pending', name, waitedMs: nowMs - askedMs };
-    return { kind: 'replied', name, reply: replied.reply, tookMs: replied.atMs - askedMs };
+    if (sentMs === undefined && alive[replica] !== true)
+      return { kind: 'skipped', liveness: context.router.livenessOf(nodeId) };
+    if (sentMs === undefined) return { kind: 'unasked', name };
+    if (replied === undefined) return { kind: 'pending', name, waitedMs: nowMs - sentMs };
+    return { kind: 'replied', name, reply: replied.reply, tookMs: replied.atMs - sentMs };
   });
 }
 
@@ -83,7 +83,7 @@ export function traceSkipped(
   if (trace === undefined) return;
   for (const [replica, { nodeId }] of plan.replicas.entries()) {
     if (alive[replica] === true) continue;
-    const { name, state } = router.sightingOf(nodeId);
+    const { name, state } = router.livenessOf(nodeId);
     trace.note(name, what, `not sent: ${state}`);
   }
 }

@@ -49,5 +49,5 @@ export const wasConfirmed: Matches = (outcome) =>
   outcome.kind === 'replied' && outcome.reply.kind === 'written';
 
 /** The replica returned a record or a digest. */
-export const wasAnswered: Matches = (outcome) =>
+export const hasReplied: Matches = (outcome) =>
   outcome.kind === 'replied' && (outcome.reply.kind === 'value' || outcome.reply.kind === 'digest');

@@ -4,7 +4,7 @@ import {
   countIn,
   isPending,
   shortGroup,
-  wasAnswered,
+  hasReplied,
   wasCorrupt,
   wasOverloaded,
 } from './outcome-count.js';
@@ -23,20 +23,20 @@ export interface FailedRead {
 /** Builds the error for a read with too few replies, listing each replica's outcome. */
 export function explainFailedRead(failed: FailedRead): KvError {
   const { requirement, outcomes, timedOut } = failed;
-  const group = shortGroup(requirement, outcomes, wasAnswered);
+  const group = shortGroup(requirement, outcomes, hasReplied);
   const code = codeOf(group, failed);
   const title = code === 'KV_READ_TIMEOUT' && !timedOut ? 'read failed' : TITLES[code];
   const replicas = reportOutcomes(outcomes, timedOut);
-  const answered = countIn(group, outcomes, wasAnswered);
+  const replied = countIn(group, outcomes, hasReplied);
   return new KvError(
     code,
-    `${title}: ${requirement.level} needs ${describeNeed(group)}, ${answered} answered (${describeReports(replicas)})`,
+    `${title}: ${requirement.level} needs ${describeNeed(group)}, ${replied} answered (${describeReports(replicas)})`,
     { replicas, hints: ['kv status'] },
   );
 }
 
 /** Message fragments for each kind of failed write-back. */
-const SPREAD = {
+const WRITE_BACK_TEXTS = {
   repair: 'the replicas differ, and the newest version could not be written to',
   clock: 'the value has expired by one clock, and that time could not be sent to',
 } as const;
@@ -45,13 +45,16 @@ const SPREAD = {
  * Builds the error for a read that had enough replies but failed the write-back that keeps reads
  * monotonic.
  */
-export function explainFailedWriteBack(what: keyof typeof SPREAD, failed: FailedRead): KvError {
+export function explainFailedWriteBack(
+  what: keyof typeof WRITE_BACK_TEXTS,
+  failed: FailedRead,
+): KvError {
   const { requirement, outcomes, timedOut } = failed;
   const replicas = reportOutcomes(outcomes, timedOut);
   const need = requirement.groups.map(describeNeed).join(' and ');
   return new KvError(
     'KV_READ_TIMEOUT',
-    `read ${timedOut ? 'timeout' : 'failed'}: ${SPREAD[what]} ${need} before answering (${describeReports(replicas)})`,
+    `read ${timedOut ? 'timeout' : 'failed'}: ${WRITE_BACK_TEXTS[what]} ${need} before answering (${describeReports(replicas)})`,
     { replicas, hints: ['kv status'] },
   );
 }
@@ -67,11 +70,11 @@ const TITLES: Readonly<Record<ReadFailureCode, string>> = {
 /** Picks the error code. A cause is blamed if the read would have met its level without it. */
 function codeOf(group: QuorumGroup, { outcomes, timedOut }: FailedRead): ReadFailureCode {
   // Before the deadline, assume that pending replicas would have replied.
-  const innocent = timedOut ? 0 : countIn(group, outcomes, isPending);
-  const answered = countIn(group, outcomes, wasAnswered) + innocent;
+  const assumed = timedOut ? 0 : countIn(group, outcomes, isPending);
+  const replied = countIn(group, outcomes, hasReplied) + assumed;
   const corrupt = countIn(group, outcomes, wasCorrupt);
   const overloaded = countIn(group, outcomes, wasOverloaded);
-  if (corrupt > 0 && answered + corrupt >= group.needed) return 'KV_CORRUPT';
-  if (overloaded > 0 && answered + corrupt + overloaded >= group.needed) return 'KV_OVERLOADED';
+  if (corrupt > 0 && replied + corrupt >= group.needed) return 'KV_CORRUPT';
+  if (overloaded > 0 && replied + corrupt + overloaded >= group.needed) return 'KV_OVERLOADED';
   return 'KV_READ_TIMEOUT';
 }

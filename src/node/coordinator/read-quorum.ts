@@ -4,7 +4,7 @@ import { compareDigests, sameDigest } from './record-digest.js';
 import type { QuorumGroup, Requirement } from './requirement.js';
 
 /** One request to send. */
-export interface ReadAsk {
+export interface ReadToSend {
   readonly replica: number;
   readonly mode: ReadRequest['mode'];
 }
@@ -13,7 +13,7 @@ export interface ReadAsk {
  * A replica's latest read result. `full` marks the reply to a full read, even if it found no
  * record.
  */
-export interface ReadAnswer {
+export interface ReplicaRead {
   readonly digest: RecordDigest | undefined;
   readonly full: boolean;
 }
@@ -21,7 +21,7 @@ export interface ReadAnswer {
 /** The next action of a read. Replicas are identified by plan position. */
 export type ReadStep =
   | { readonly kind: 'wait' }
-  | { readonly kind: 'ask'; readonly asks: readonly ReadAsk[] }
+  | { readonly kind: 'ask'; readonly toSend: readonly ReadToSend[] }
   /**
    * Enough replicas agree. `from` sent the record, and is undefined if none was requested or none
    * exists.
@@ -54,7 +54,7 @@ interface Replica {
   awaitsRecord: boolean;
   /** The replica was too slow and another is queried in its place. Its reply still counts. */
   late: boolean;
-  answer: ReadAnswer | undefined;
+  read: ReplicaRead | undefined;
 }
 
 /**
@@ -74,28 +74,28 @@ export class ReadQuorum {
         status: 'unasked',
         awaitsRecord: false,
         late: false,
-        answer: undefined,
+        read: undefined,
       });
   }
 
   /** Returns the replica's result; undefined if it has not replied or has since failed. */
-  answerOf(replica: number): ReadAnswer | undefined {
-    return this.#replicas[replica]!.answer;
+  readOf(replica: number): ReplicaRead | undefined {
+    return this.#replicas[replica]!.read;
   }
 
-  get answered(): number {
-    return this.#replicas.filter(({ answer }) => answer !== undefined).length;
+  get replyCount(): number {
+    return this.#replicas.filter(({ read }) => read !== undefined).length;
   }
 
   /** Records a replica's result, replacing any earlier one. */
-  answer(replica: number, answer: ReadAnswer): void {
+  recordReply(replica: number, replicaRead: ReplicaRead): void {
     const state = this.#replicas[replica]!;
     assert(state.status !== 'unasked', 'only queried replicas reply');
     if (state.status === 'lost') return;
     state.status = 'answered';
     state.late = false;
-    if (answer.full) state.awaitsRecord = false;
-    state.answer = answer;
+    if (replicaRead.full) state.awaitsRecord = false;
+    state.read = replicaRead;
   }
 
   /**
@@ -106,7 +106,7 @@ export class ReadQuorum {
     const state = this.#replicas[replica]!;
     state.status = 'lost';
     state.awaitsRecord = false;
-    state.answer = undefined;
+    state.read = undefined;
   }
 
   /** Whether the replica owes a reply and is not yet late. */
@@ -137,38 +137,38 @@ export class ReadQuorum {
 
   /** Returns the next step. Any requests in it are assumed to be sent. */
   next(): ReadStep {
-    const asks: ReadAsk[] = [];
-    for (const group of this.#plan.requirement.groups) this.#recruit(group, asks);
-    if (asks.length > 0) return { kind: 'ask', asks };
+    const toSend: ReadToSend[] = [];
+    for (const group of this.#plan.requirement.groups) this.#recruit(group, toSend);
+    if (toSend.length > 0) return { kind: 'ask', toSend };
     this.#passOver();
     let satisfied = true;
     for (const group of this.#plan.requirement.groups) {
-      const answered = this.#count(group, isAnswered);
-      if (answered >= group.needed) continue;
-      if (answered + this.#count(group, isAsked) < group.needed) return { kind: 'impossible' };
+      const replied = this.#count(group, hasReplied);
+      if (replied >= group.needed) continue;
+      if (replied + this.#count(group, isPending) < group.needed) return { kind: 'impossible' };
       satisfied = false;
     }
     return satisfied ? this.#compare() : WAIT;
   }
 
-  #recruit(group: QuorumGroup, asks: ReadAsk[]): void {
-    let short = group.needed - this.#count(group, isPrompt) - this.#count(group, isHopeful);
+  #recruit(group: QuorumGroup, toSend: ReadToSend[]): void {
+    let short = group.needed - this.#count(group, isPrompt) - this.#count(group, mayReplyInTime);
     if (short <= 0) return;
     for (const replica of this.#plan.order) {
       if (short <= 0) return;
       if (this.#replicas[replica]!.status !== 'unasked' || !group.members.includes(replica))
         continue;
-      asks.push(this.#ask(replica));
+      toSend.push(this.#toSend(replica));
       short -= 1;
     }
   }
 
-  #ask(replica: number): ReadAsk {
+  #toSend(replica: number): ReadToSend {
     const state = this.#replicas[replica]!;
     state.status = 'asked';
     const lacksRecord =
-      this.#replicas.some(owesRecord) ||
-      (this.#plan.wantsRecord && !this.#replicas.some(bringsRecord));
+      this.#replicas.some(isLateWithRecord) ||
+      (this.#plan.wantsRecord && !this.#replicas.some(providesRecord));
     state.awaitsRecord = lacksRecord;
     return { replica, mode: lacksRecord ? 'value' : 'digest' };
   }
@@ -184,9 +184,9 @@ export class ReadQuorum {
     const { groups } = this.#plan.requirement;
     if (!groups.every((group) => this.#count(group, isPrompt) >= group.needed)) return;
     for (const state of this.#replicas) {
-      if (!owesRecord(state)) continue;
+      if (!isLateWithRecord(state)) continue;
       state.status = 'asked';
-      state.answer = undefined;
+      state.read = undefined;
     }
   }
 
@@ -195,11 +195,11 @@ export class ReadQuorum {
     let holder: number | undefined;
     let differ = false;
     for (const replica of this.#plan.order) {
-      const { status, answer } = this.#replicas[replica]!;
+      const { status, read } = this.#replicas[replica]!;
       if (status !== 'answered') continue;
-      if (answer?.full === true) holder ??= replica;
+      if (read?.full === true) holder ??= replica;
       newest ??= replica;
-      const [mine, best] = [answer?.digest, this.#digestOf(newest)];
+      const [mine, best] = [read?.digest, this.#digestOf(newest)];
       if (!sameDigest(mine, best)) differ = true;
       if (compareDigests(mine, best) > 0) newest = replica;
     }
@@ -215,23 +215,23 @@ export class ReadQuorum {
    * bytes differ.
    */
   #gather(newest: number, end: 'agreed' | 'differ'): ReadStep {
-    const asks: ReadAsk[] = [];
+    const toSend: ReadToSend[] = [];
     const holders: number[] = [];
     let waiting = false;
     for (const copies of this.#newestCopies(newest)) {
-      const holder = copies.find((replica) => this.#replicas[replica]!.answer?.full === true);
+      const holder = copies.find((replica) => this.#replicas[replica]!.read?.full === true);
       if (holder !== undefined) {
         holders.push(holder);
         continue;
       }
       waiting = true;
-      if (copies.some((replica) => bringsRecord(this.#replicas[replica]!))) continue;
-      const asked = copies.find((replica) => !this.#replicas[replica]!.awaitsRecord);
-      if (asked === undefined) continue;
-      this.#replicas[asked]!.awaitsRecord = true;
-      asks.push({ replica: asked, mode: 'value' });
+      if (copies.some((replica) => providesRecord(this.#replicas[replica]!))) continue;
+      const queried = copies.find((replica) => !this.#replicas[replica]!.awaitsRecord);
+      if (queried === undefined) continue;
+      this.#replicas[queried]!.awaitsRecord = true;
+      toSend.push({ replica: queried, mode: 'value' });
     }
-    if (asks.length > 0) return { kind: 'ask', asks };
+    if (toSend.length > 0) return { kind: 'ask', toSend };
     if (waiting) return WAIT;
     return end === 'differ' ? { kind: end, newest: holders } : { kind: end, from: holders[0] };
   }
@@ -240,7 +240,7 @@ export class ReadQuorum {
   #newestCopies(newest: number): readonly number[][] {
     const best = this.#digestOf(newest);
     const lists: number[][] = [];
-    for (const replica of this.#answeredReplicas()) {
+    for (const replica of this.#repliedReplicas()) {
       const digest = this.#digestOf(replica);
       const counts =
         this.#plan.merges === true ? digest !== undefined : compareDigests(digest, best) === 0;
@@ -252,12 +252,12 @@ export class ReadQuorum {
     return lists;
   }
 
-  #answeredReplicas(): readonly number[] {
-    return this.#plan.order.filter((replica) => isAnswered(this.#replicas[replica]!));
+  #repliedReplicas(): readonly number[] {
+    return this.#plan.order.filter((replica) => hasReplied(this.#replicas[replica]!));
   }
 
   #digestOf(replica: number): RecordDigest | undefined {
-    return this.#replicas[replica]!.answer?.digest;
+    return this.#replicas[replica]!.read?.digest;
   }
 
   #count({ members }: QuorumGroup, matches: (replica: Replica) => boolean): number {
@@ -267,12 +267,12 @@ export class ReadQuorum {
   }
 }
 
-const isAnswered = ({ status }: Replica): boolean => status === 'answered';
+const hasReplied = ({ status }: Replica): boolean => status === 'answered';
 /** The replica sent its digest but is late with the full record. */
-const owesRecord = ({ status, awaitsRecord, late }: Replica): boolean =>
+const isLateWithRecord = ({ status, awaitsRecord, late }: Replica): boolean =>
   status === 'answered' && awaitsRecord && late;
-const isPrompt = (replica: Replica): boolean => isAnswered(replica) && !owesRecord(replica);
-const isAsked = ({ status }: Replica): boolean => status === 'asked';
-const isHopeful = ({ status, late }: Replica): boolean => status === 'asked' && !late;
-const bringsRecord = ({ awaitsRecord, late, answer }: Replica): boolean =>
-  answer?.full === true || (awaitsRecord && !late);
+const isPrompt = (replica: Replica): boolean => hasReplied(replica) && !isLateWithRecord(replica);
+const isPending = ({ status }: Replica): boolean => status === 'asked';
+const mayReplyInTime = ({ status, late }: Replica): boolean => status === 'asked' && !late;
+const providesRecord = ({ awaitsRecord, late, read }: Replica): boolean =>
+  read?.full === true || (awaitsRecord && !late);

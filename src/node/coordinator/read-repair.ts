@@ -29,7 +29,7 @@ export interface WriteBack extends WriteBackPlan {
 }
 
 /** Delay that buggify injects before a write-back. */
-const DELAYED_SPREAD_MS = 100;
+const WRITE_BACK_DELAY_MS = 100;
 
 /** The result of a write-back. */
 export type ReadRepairEnd =
@@ -39,7 +39,7 @@ export type ReadRepairEnd =
   | { readonly kind: 'impossible' };
 
 /** The attempt of a read whose replies need a write-back. */
-export interface AnsweredRead extends AttemptProgress {
+export interface RepliedAttempt extends AttemptProgress {
   readonly route: Route;
   readonly quorum: ReadQuorum;
   /** Candidate replicas, best first. */
@@ -47,8 +47,8 @@ export interface AnsweredRead extends AttemptProgress {
 }
 
 export interface ReadRepairTask {
-  readonly attempt: AnsweredRead;
-  readonly spread: WriteBack;
+  readonly attempt: RepliedAttempt;
+  readonly writeBack: WriteBack;
   /** Monotonic time. */
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
@@ -66,7 +66,7 @@ export class ReadRepair implements Timed, Waiter {
   readonly requestKind = 'write';
   readonly #context: OperationContext;
   readonly #task: ReadRepairTask;
-  readonly #askedAtMs: (number | undefined)[];
+  readonly #sentAtMs: (number | undefined)[];
   readonly #replies: (Replied | undefined)[];
   readonly #timer = new OperationTimer(this);
   #isHedged = false;
@@ -76,12 +76,12 @@ export class ReadRepair implements Timed, Waiter {
     this.#context = context;
     this.#task = task;
     const { replicas } = task.attempt.plan;
-    this.#askedAtMs = replicas.map(() => undefined);
+    this.#sentAtMs = replicas.map(() => undefined);
     this.#replies = replicas.map(() => undefined);
   }
 
   get what(): WriteBack['what'] {
-    return this.#task.spread.what;
+    return this.#task.writeBack.what;
   }
 
   start(): void {
@@ -90,24 +90,24 @@ export class ReadRepair implements Timed, Waiter {
       this.#begin();
       return;
     }
-    clock.after(DELAYED_SPREAD_MS, () => {
+    clock.after(WRITE_BACK_DELAY_MS, () => {
       this.#begin();
     });
   }
 
   #begin(): void {
-    for (const replica of this.#task.spread.targets) this.#send(replica);
-    this.#judge();
-    const asked = { plan: this.#task.attempt.plan, askedAtMs: this.#askedAtMs };
-    this.#wakeAt(this.#context.hedging.lateAtMs(asked, this));
+    for (const replica of this.#task.writeBack.targets) this.#send(replica);
+    this.#evaluate();
+    const sendTimes = { plan: this.#task.attempt.plan, sentAtMs: this.#sentAtMs };
+    this.#wakeAt(this.#context.hedging.lateAtMs(sendTimes, this));
   }
 
   /** Sends to the spare replicas too, if one of the first targets is late. */
   onTimer(): void {
     const { attempt, trace } = this.#task;
-    const asked = { plan: attempt.plan, askedAtMs: this.#askedAtMs };
-    const { late, isHedge, nextMs } = this.#context.hedging.judge(
-      asked,
+    const sendTimes = { plan: attempt.plan, sentAtMs: this.#sentAtMs };
+    const { late, isHedge, nextMs } = this.#context.hedging.evaluate(
+      sendTimes,
       this,
       trace ? [trace] : [],
     );
@@ -137,11 +137,11 @@ export class ReadRepair implements Timed, Waiter {
   outcomes(): readonly ReplicaOutcome[] {
     const { attempt } = this.#task;
     const { plan, alive } = attempt;
-    const wasSent = this.#askedAtMs.map((askedMs) => askedMs !== undefined);
+    const wasSent = this.#sentAtMs.map((sentMs) => sentMs !== undefined);
     return outcomesOf(this.#context, {
       plan,
       alive,
-      askedAtMs: wasSent.map((sent, i) => (sent ? this.#askedAtMs[i] : attempt.askedAtMs[i])),
+      sentAtMs: wasSent.map((sent, i) => (sent ? this.#sentAtMs[i] : attempt.sentAtMs[i])),
       replies: wasSent.map((sent, i) => (sent ? this.#replies[i] : attempt.replies[i])),
     });
   }
@@ -154,15 +154,15 @@ export class ReadRepair implements Timed, Waiter {
   #send(replica: number): void {
     if (this.#ended) return;
     const { router, clock } = this.#context;
-    const { trace, deadlineMs, attempt, spread } = this.#task;
+    const { trace, deadlineMs, attempt, writeBack } = this.#task;
     const { nodeId } = attempt.plan.replicas[replica]!;
     const nowMs = clock.monotonicMs();
-    this.#askedAtMs[replica] = nowMs;
-    const step = trace?.begin(router.nameOf(nodeId), spread.what);
-    const envelope = { request: spread.request, remainingMs: deadlineMs - nowMs };
+    this.#sentAtMs[replica] = nowMs;
+    const step = trace?.begin(router.nameOf(nodeId), writeBack.what);
+    const envelope = { request: writeBack.request, remainingMs: deadlineMs - nowMs };
     router.send(nodeId, envelope, (reply) => {
       observeReply(this.#context, reply);
-      if (step !== undefined) trace?.end(step, spread.confirms(reply) ? 'ok' : reply.kind);
+      if (step !== undefined) trace?.end(step, writeBack.confirms(reply) ? 'ok' : reply.kind);
       this.#onReply(replica, reply);
     });
   }
@@ -174,14 +174,14 @@ export class ReadRepair implements Timed, Waiter {
       this.#end({ kind: 'fenced', epoch: reply.epoch });
       return;
     }
-    const { quorum, confirms } = this.#task.spread;
+    const { quorum, confirms } = this.#task.writeBack;
     quorum.settle(replica, confirms(reply) ? 'confirmed' : 'failed');
-    this.#judge();
+    this.#evaluate();
   }
 
-  #judge(): void {
+  #evaluate(): void {
     if (this.#ended) return;
-    const verdict = this.#task.spread.quorum.verdict();
+    const verdict = this.#task.writeBack.quorum.verdict();
     if (verdict === 'waiting') return;
     if (verdict === 'acknowledged') this.#end({ kind: 'spread', taken: this.#taken() });
     else if (this.#spares().length > 0) this.#recruit();
@@ -190,17 +190,17 @@ export class ReadRepair implements Timed, Waiter {
 
   #recruit(): void {
     const spares = this.#spares();
-    for (const replica of spares) this.#task.spread.quorum.begin(replica, 'pending');
+    for (const replica of spares) this.#task.writeBack.quorum.begin(replica, 'pending');
     for (const replica of spares) this.#send(replica);
   }
 
   #spares(): readonly number[] {
-    const { attempt, spread } = this.#task;
-    return attempt.order.filter((replica) => spread.quorum.states[replica] === 'unasked');
+    const { attempt, writeBack } = this.#task;
+    return attempt.order.filter((replica) => writeBack.quorum.states[replica] === 'unasked');
   }
 
   #taken(): readonly number[] {
-    const { confirms } = this.#task.spread;
+    const { confirms } = this.#task.writeBack;
     return [...this.#replies.keys()].filter((replica) => {
       const replied = this.#replies[replica];
       return replied !== undefined && confirms(replied.reply);
@@ -208,7 +208,7 @@ export class ReadRepair implements Timed, Waiter {
   }
 
   #end(end: ReadRepairEnd): void {
-    const { targets } = this.#task.spread;
+    const { targets } = this.#task.writeBack;
     if (this.#isHedged && end.kind === 'spread' && targets.some((one) => this.isAwaited(one)))
       this.#context.hedging.won();
     this.cancel();
@@ -221,14 +221,14 @@ export class ReadRepair implements Timed, Waiter {
  * counts as confirmed.
  */
 export function repairWriteBack(
-  attempt: AnsweredRead,
+  attempt: RepliedAttempt,
   winner: StoredRecord,
   key: Uint8Array,
 ): WriteBack {
   const { plan, quorum, route } = attempt;
   const { targets, quorum: confirmations } = planReadRepair({
-    requirement: route.spread,
-    answers: plan.replicas.map((_, replica) => quorum.answerOf(replica)),
+    requirement: route.writeBack,
+    reads: plan.replicas.map((_, replica) => quorum.readOf(replica)),
     winner: digestOf(winner),
   });
   return {
@@ -265,21 +265,21 @@ export function expiryWatermarkOf(reply: DataReply | undefined): number {
  * slower clock does not find the value again. Returns undefined if enough of them are high enough.
  */
 export function expiryWriteBack(
-  attempt: AnsweredRead,
+  attempt: RepliedAttempt,
   { expiredMs, key, stamp }: Expired,
 ): WriteBack | undefined {
   const { plan, quorum, replies, route } = attempt;
   const holdings = plan.replicas.map((_, replica) => {
-    if (quorum.answerOf(replica) === undefined) return 'unknown';
+    if (quorum.readOf(replica) === undefined) return 'unknown';
     return expiryWatermarkOf(replies[replica]?.reply) >= expiredMs ? 'has' : 'lacks';
   });
-  const spread = planWriteBack(route.spread, holdings);
-  if (spread.quorum.verdict() === 'acknowledged') return undefined;
+  const writeBack = planWriteBack(route.writeBack, holdings);
+  if (writeBack.quorum.verdict() === 'acknowledged') return undefined;
   const { epoch, namespace } = plan;
   return {
     what: 'clock',
     request: { kind: 'read', epoch, namespace, key, mode: 'digest', stamp, expiredMs },
     confirms: ({ kind }) => kind === 'digest',
-    ...spread,
+    ...writeBack,
   };
 }

@@ -28,7 +28,7 @@ import {
 } from './operation-context.js';
 import { OperationTimer, type Timed } from './operation-timers.js';
 import { explainFailedRead, explainFailedWriteBack } from './read-failure.js';
-import { ReadQuorum, type ReadAnswer, type ReadAsk } from './read-quorum.js';
+import { ReadQuorum, type ReplicaRead, type ReadToSend } from './read-quorum.js';
 import {
   expiryWatermarkOf,
   expiryWriteBack,
@@ -40,7 +40,7 @@ import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
 
 /** The parameters of a read. */
-interface ReadQuestion {
+interface ReadParameters {
   readonly namespace: string;
   readonly key: Uint8Array;
   readonly level: string;
@@ -76,14 +76,14 @@ interface ReadAttempt extends AttemptProgress {
   readonly quorum: ReadQuorum;
   /** Candidate replicas, best first. */
   readonly order: readonly number[];
-  readonly askedAtMs: (number | undefined)[];
+  readonly sentAtMs: (number | undefined)[];
   readonly replies: (Replied | undefined)[];
   /** The records received, indexed by plan position. */
   readonly records: (StoredRecord | undefined)[];
 }
 
 export interface ReadTask {
-  readonly question: ReadQuestion;
+  readonly parameters: ReadParameters;
   /** Monotonic time. */
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
@@ -102,16 +102,16 @@ export interface ReadTask {
  */
 export class ReadOperation implements Timed, Waiter {
   readonly requestKind = 'read';
-  readonly isImpatient: boolean;
+  readonly hedgesAtOnce: boolean;
   readonly #context: OperationContext;
   readonly #task: ReadTask;
   readonly #timer = new OperationTimer(this);
   readonly #token: number;
   #attempt: ReadAttempt | undefined;
-  #spread: ReadRepair | undefined;
+  #readRepair: ReadRepair | undefined;
   #advancing = false;
   /** Requests sent so far. */
-  #asked = 0;
+  #sent = 0;
   #isHedged = false;
   #replans = 0;
   #finished = false;
@@ -119,8 +119,8 @@ export class ReadOperation implements Timed, Waiter {
   constructor(context: OperationContext, task: ReadTask) {
     this.#context = context;
     this.#task = task;
-    this.#token = tokenOf(task.question.key);
-    this.isImpatient = context.buggify('coordinator.early-silence');
+    this.#token = tokenOf(task.parameters.key);
+    this.hedgesAtOnce = context.buggify('coordinator.early-silence');
   }
 
   start(): void {
@@ -131,19 +131,19 @@ export class ReadOperation implements Timed, Waiter {
   onTimer(): void {
     const attempt = this.#attempt;
     // A write-back has its own timer for slow replicas.
-    if (attempt === undefined || this.#spread !== undefined || this.#remainingMs() <= 0) {
+    if (attempt === undefined || this.#readRepair !== undefined || this.#remainingMs() <= 0) {
       this.#fail();
       return;
     }
     const { hedging, metrics } = this.#context;
     const { trace } = this.#task;
-    const { late, isHedge, nextMs } = hedging.judge(attempt, this, trace ? [trace] : []);
+    const { late, isHedge, nextMs } = hedging.evaluate(attempt, this, trace ? [trace] : []);
     this.#isHedged ||= isHedge;
     this.#wakeAt(nextMs);
-    const asked = this.#asked;
+    const sent = this.#sent;
     for (const replica of late) attempt.quorum.markLate(replica);
     this.#advance(attempt);
-    if (this.#asked > asked) metrics.silentRetries.inc();
+    if (this.#sent > sent) metrics.silentRetries.inc();
   }
 
   isAwaited(replica: number): boolean {
@@ -155,8 +155,8 @@ export class ReadOperation implements Timed, Waiter {
   }
 
   #plan(): void {
-    const { question } = this.#task;
-    const { namespace, level } = question;
+    const { parameters } = this.#task;
+    const { namespace, level } = parameters;
     const query = { operation: 'read', namespace, token: this.#token, level } as const;
     const route = findRoute(this.#context, query);
     if (route instanceof KvError) {
@@ -164,7 +164,7 @@ export class ReadOperation implements Timed, Waiter {
       return;
     }
     const order = this.#orderOf(route);
-    const attempt = beginReadAttempt(route, order, { question, token: this.#token });
+    const attempt = beginReadAttempt(route, order, { parameters, token: this.#token });
     this.#attempt = attempt;
     traceSkipped(this.#context, this.#task.trace, {
       plan: route.plan,
@@ -173,12 +173,12 @@ export class ReadOperation implements Timed, Waiter {
     });
     if (this.#task.trace !== undefined) traceLate(this.#context, this.#task.trace, attempt);
     this.#advance(attempt);
-    this.#context.router.sendTrials(route, question.key);
+    this.#context.router.sendTrials(route, parameters.key);
   }
 
   #orderOf(route: Route): readonly number[] {
     const order = this.#context.router.orderOf(route, 'read');
-    const { exclude } = this.#task.question;
+    const { exclude } = this.#task.parameters;
     if (exclude.length === 0) return order;
     return order.filter((replica) => !exclude.includes(route.plan.replicas[replica]!.nodeId));
   }
@@ -190,11 +190,11 @@ export class ReadOperation implements Timed, Waiter {
   #advance(attempt: ReadAttempt): void {
     if (this.#advancing) return;
     this.#advancing = true;
-    const asked = this.#asked;
-    while (attempt === this.#attempt && this.#spread === undefined && this.#step(attempt));
+    const sent = this.#sent;
+    while (attempt === this.#attempt && this.#readRepair === undefined && this.#step(attempt));
     this.#advancing = false;
     // A read that the local cache has answered needs no timer.
-    if (this.#asked > asked && attempt === this.#attempt && this.#spread === undefined)
+    if (this.#sent > sent && attempt === this.#attempt && this.#readRepair === undefined)
       this.#wakeAt(this.#context.hedging.lateAtMs(attempt, this));
   }
 
@@ -205,15 +205,15 @@ export class ReadOperation implements Timed, Waiter {
       case 'wait':
         return false;
       case 'ask':
-        for (const ask of step.asks) {
+        for (const toSend of step.toSend) {
           if (attempt !== this.#attempt) break;
-          this.#asked += 1;
-          this.#ask(attempt, ask);
+          this.#sent += 1;
+          this.#send(attempt, toSend);
         }
         return true;
       case 'agreed':
         this.#countWin(attempt);
-        this.#judgeExpiry(attempt, agreementOf(attempt, step.from));
+        this.#evaluateExpiry(attempt, agreementOf(attempt, step.from));
         return false;
       case 'differ':
         this.#countWin(attempt);
@@ -226,7 +226,7 @@ export class ReadOperation implements Timed, Waiter {
   }
 
   /** Requests a record or digest from one replica and records the reply. */
-  #ask(attempt: ReadAttempt, { replica, mode }: ReadAsk): void {
+  #send(attempt: ReadAttempt, { replica, mode }: ReadToSend): void {
     const context = this.#context;
     const { trace } = this.#task;
     const { router, clock, hlc } = context;
@@ -245,7 +245,7 @@ export class ReadOperation implements Timed, Waiter {
       stamp: hlc.read(),
       skipsCache,
     };
-    attempt.askedAtMs[replica] = clock.monotonicMs();
+    attempt.sentAtMs[replica] = clock.monotonicMs();
     const what = mode === 'value' ? 'full read' : 'digest';
     const step = trace?.begin(router.nameOf(nodeId), what);
     router.send(nodeId, { request, remainingMs: this.#remainingMs() }, (reply) => {
@@ -254,7 +254,7 @@ export class ReadOperation implements Timed, Waiter {
       if (verified.reply.kind === 'corrupt')
         context.reportCorrupt({ namespace: route.namespace.name, key, nodeId });
       // The read may have finished, replanned, or moved on to write-back.
-      if (attempt !== this.#attempt || this.#spread !== undefined) return;
+      if (attempt !== this.#attempt || this.#readRepair !== undefined) return;
       attempt.replies[replica] = { reply: verified.reply, atMs: clock.monotonicMs() };
       if (step !== undefined) trace?.end(step, noteOfRead(verified));
       this.#onReply(attempt, replica, verified);
@@ -266,11 +266,11 @@ export class ReadOperation implements Timed, Waiter {
       this.#replan(reply.epoch);
       return;
     }
-    const answer = answerOf({ reply, record });
-    if (answer === undefined) attempt.quorum.lose(replica);
+    const replicaRead = replicaReadOf({ reply, record });
+    if (replicaRead === undefined) attempt.quorum.lose(replica);
     else {
       attempt.records[replica] = record;
-      attempt.quorum.answer(replica, answer);
+      attempt.quorum.recordReply(replica, replicaRead);
     }
     this.#advance(attempt);
   }
@@ -287,15 +287,15 @@ export class ReadOperation implements Timed, Waiter {
       ? 'sibling sets merged'
       : `${formatVersion(record.version)} wins`;
     this.#task.trace?.note(router.nameOf(router.ownId), 'MISMATCH', wins);
-    const repair = repairWriteBack(attempt, record, this.#task.question.key);
-    this.#spreadOut(attempt, repair, (taken) => {
+    const repair = repairWriteBack(attempt, record, this.#task.parameters.key);
+    this.#writeBack(attempt, repair, (taken) => {
       const repaired = taken.map((i) => router.nameOf(attempt.plan.replicas[i]!.nodeId));
-      this.#judgeExpiry(attempt, { digest: digestOf(record), record, repaired });
+      this.#evaluateExpiry(attempt, { digest: digestOf(record), record, repaired });
     });
   }
 
   /** Evaluates expiry once, by this node's clock and the watermarks of the replicas that replied. */
-  #judgeExpiry(attempt: ReadAttempt, agreed: Agreed): void {
+  #evaluateExpiry(attempt: ReadAttempt, agreed: Agreed): void {
     const { dataKey, route } = attempt;
     const { digest, record } = agreed;
     const mayExpire = digest?.expiresAtMs !== undefined && !digest.tombstone;
@@ -304,12 +304,12 @@ export class ReadOperation implements Timed, Waiter {
     if (route.namespace.mode === 'siblings') {
       const siblings = siblingViewOf(dataKey, record, shownMs);
       const result = { found: siblings.values.length > 0, siblings, route, ...agreed };
-      this.#answerAfter(attempt, result, lastExpiryMs(record, nowMs));
+      this.#respondAfter(attempt, result, lastExpiryMs(record, nowMs));
       return;
     }
     const found = digest !== undefined && effectiveView(digest, shownMs) === 'found';
     const hasExpired = mayExpire && digest.expiresAtMs <= nowMs;
-    this.#answerAfter(
+    this.#respondAfter(
       attempt,
       { found, route, ...agreed },
       hasExpired ? digest.expiresAtMs : undefined,
@@ -317,7 +317,7 @@ export class ReadOperation implements Timed, Waiter {
   }
 
   /** Responds once no later read can miss the expiry at `expiredMs`. */
-  #answerAfter(attempt: ReadAttempt, result: ReadResult, expiredMs: number | undefined): void {
+  #respondAfter(attempt: ReadAttempt, result: ReadResult, expiredMs: number | undefined): void {
     const clock =
       expiredMs === undefined
         ? undefined
@@ -326,22 +326,22 @@ export class ReadOperation implements Timed, Waiter {
             key: attempt.key,
             stamp: this.#context.hlc.read(),
           });
-    if (clock === undefined) this.#answer(attempt, result);
+    if (clock === undefined) this.#respond(attempt, result);
     else
-      this.#spreadOut(attempt, clock, () => {
-        this.#answer(attempt, result);
+      this.#writeBack(attempt, clock, () => {
+        this.#respond(attempt, result);
       });
   }
 
-  #spreadOut(
+  #writeBack(
     attempt: ReadAttempt,
-    spread: WriteBack,
+    writeBack: WriteBack,
     onWrittenBack: (taken: readonly number[]) => void,
   ): void {
     const { deadlineMs, trace } = this.#task;
-    this.#spread = new ReadRepair(this.#context, {
+    this.#readRepair = new ReadRepair(this.#context, {
       attempt,
-      spread,
+      writeBack,
       deadlineMs,
       trace,
       onEnd: (end) => {
@@ -351,13 +351,13 @@ export class ReadOperation implements Timed, Waiter {
       },
     });
     this.#wakeAt(deadlineMs);
-    this.#spread.start();
+    this.#readRepair.start();
   }
 
   /**
    * Responds, or replans if the placement changed: the replies may have come from former owners.
    */
-  #answer(attempt: ReadAttempt, result: ReadResult): void {
+  #respond(attempt: ReadAttempt, result: ReadResult): void {
     const newer = newerPlacement(this.#context, attempt.route);
     if (newer === undefined) this.#finish(result);
     else this.#replan(newer);
@@ -370,8 +370,8 @@ export class ReadOperation implements Timed, Waiter {
       return;
     }
     this.#attempt = undefined;
-    this.#spread?.cancel();
-    this.#spread = undefined;
+    this.#readRepair?.cancel();
+    this.#readRepair = undefined;
     this.#replans += 1;
     this.#context.metrics.replans.inc();
     this.#wakeAt(this.#task.deadlineMs);
@@ -393,17 +393,17 @@ export class ReadOperation implements Timed, Waiter {
       this.#finish(new KvError('KV_READ_TIMEOUT', message));
       return;
     }
-    const spread = this.#spread;
+    const readRepair = this.#readRepair;
     const { route } = attempt;
     const failed = {
-      requirement: spread === undefined ? route.requirement : route.spread,
-      outcomes: spread?.outcomes() ?? outcomesOf(this.#context, attempt),
+      requirement: readRepair === undefined ? route.requirement : route.writeBack,
+      outcomes: readRepair?.outcomes() ?? outcomesOf(this.#context, attempt),
       timedOut: this.#remainingMs() <= 0,
     };
     this.#finish(
-      spread === undefined
+      readRepair === undefined
         ? explainFailedRead(failed)
-        : explainFailedWriteBack(spread.what, failed),
+        : explainFailedWriteBack(readRepair.what, failed),
     );
   }
 
@@ -411,7 +411,7 @@ export class ReadOperation implements Timed, Waiter {
     if (this.#finished) return;
     this.#finished = true;
     this.#attempt = undefined;
-    this.#spread?.cancel();
+    this.#readRepair?.cancel();
     this.#context.timers.cancel(this.#timer);
     this.#task.done(result);
   }
@@ -444,13 +444,13 @@ function traceLate(
 function beginReadAttempt(
   route: Route,
   order: readonly number[],
-  { question, token }: { readonly question: ReadQuestion; readonly token: number },
+  { parameters, token }: { readonly parameters: ReadParameters; readonly token: number },
 ): ReadAttempt {
   const { plan, alive, requirement, namespace } = route;
-  const { key } = question;
+  const { key } = parameters;
   const merges = namespace.mode === 'siblings';
   // A digest does not tell which values of a set have expired.
-  const wantsRecord = question.wantsRecord || merges;
+  const wantsRecord = parameters.wantsRecord || merges;
   const replicas = plan.replicas.length;
   return {
     route,
@@ -460,7 +460,7 @@ function beginReadAttempt(
     key,
     dataKey: encodeDataKey({ namespace: namespace.id, token, key }),
     quorum: new ReadQuorum({ requirement, order, wantsRecord, merges }, replicas),
-    askedAtMs: filled(replicas, undefined),
+    sentAtMs: filled(replicas, undefined),
     replies: filled(replicas, undefined),
     records: filled(replicas, undefined),
   };
@@ -471,10 +471,10 @@ function beginReadAttempt(
  * any.
  */
 function agreementOf({ order, quorum, records }: ReadAttempt, from: number | undefined): Agreed {
-  const answered = order.find((replica) => quorum.answerOf(replica) !== undefined);
-  assert(answered !== undefined, 'an agreement has at least one reply');
+  const replied = order.find((replica) => quorum.readOf(replica) !== undefined);
+  assert(replied !== undefined, 'an agreement has at least one reply');
   return {
-    digest: quorum.answerOf(answered)?.digest,
+    digest: quorum.readOf(replied)?.digest,
     record: from === undefined ? undefined : records[from],
     repaired: [],
   };
@@ -518,7 +518,7 @@ export function verifyReply(dataKey: Uint8Array, reply: DataReply): VerifiedRepl
 }
 
 /** Extracts the read result from a verified reply; undefined if it has none. */
-function answerOf({ reply, record }: VerifiedReply): ReadAnswer | undefined {
+function replicaReadOf({ reply, record }: VerifiedReply): ReplicaRead | undefined {
   if (reply.kind === 'digest') return { digest: reply.digest, full: false };
   if (reply.kind !== 'value') return undefined;
   return { digest: record === undefined ? undefined : digestOf(record), full: true };
@@ -527,9 +527,9 @@ function answerOf({ reply, record }: VerifiedReply): ReadAnswer | undefined {
 /** Summarises a verified reply for the trace. */
 export function noteOfRead(verified: VerifiedReply): string {
   const { reply } = verified;
-  const answer = answerOf(verified);
-  if (answer !== undefined)
-    return answer.digest === undefined ? 'missing' : formatVersion(answer.digest.version);
+  const replicaRead = replicaReadOf(verified);
+  if (replicaRead !== undefined)
+    return replicaRead.digest === undefined ? 'missing' : formatVersion(replicaRead.digest.version);
   return reply.kind === 'failed' ? `${reply.code}: ${reply.message}` : reply.kind;
 }
 
@@ -544,7 +544,7 @@ function expiryTimeOf({ expiry }: OperationContext, { replies }: ReadAttempt): n
  */
 function isolatedTimeOf({ hlc, router }: OperationContext, { plan, quorum }: ReadAttempt): number {
   const isAlone = plan.replicas.every(
-    ({ nodeId }, i) => nodeId === router.ownId || quorum.answerOf(i) === undefined,
+    ({ nodeId }, i) => nodeId === router.ownId || quorum.readOf(i) === undefined,
   );
   return isAlone && !hlc.isCompared() ? hlc.ownMs() : 0;
 }

@@ -56,13 +56,13 @@ export class ReplicaMonitor {
 
   /** Returns the delay of reads in each data centre. */
   readDelaysMs(): ReadonlyMap<string, number> {
-    const leastMs = transferMs(this.#recordBytes);
-    return new Map([...this.#delays].map(([dc, { read }]) => [dc, Math.max(read.ms, leastMs)]));
+    const minMs = transferMs(this.#recordBytes);
+    return new Map([...this.#delays].map(([dc, { read }]) => [dc, Math.max(read.ms, minMs)]));
   }
 
   /** Returns the number of reads that a replica has not answered yet. */
-  owedReads(nodeId: NodeId): number {
-    return this.#of(nodeId)?.read.owed ?? 0;
+  pendingReads(nodeId: NodeId): number {
+    return this.#of(nodeId)?.read.pending ?? 0;
   }
 
   /** Starts timing a request. Returns the callback to use in place of `done`. */
@@ -70,19 +70,19 @@ export class ReplicaMonitor {
     const observed = this.#of(nodeId);
     if (observed === undefined) return done;
     const times = observed[kind];
-    const askedMs = this.#clock.monotonicMs();
-    times.owed += 1;
-    observed.silentSinceMs = Math.min(observed.silentSinceMs, askedMs);
+    const sentMs = this.#clock.monotonicMs();
+    times.pending += 1;
+    observed.silentSinceMs = Math.min(observed.silentSinceMs, sentMs);
     return (reply) => {
       const nowMs = this.#clock.monotonicMs();
-      times.owed -= 1;
-      if (observed.read.owed + observed.write.owed === 0) observed.silentSinceMs = Infinity;
+      times.pending -= 1;
+      if (observed.read.pending + observed.write.pending === 0) observed.silentSinceMs = Infinity;
       // A failure may come from the link, so it does not end a silence.
       else if (reply.kind !== 'failed') observed.silentSinceMs = nowMs;
       if (reply.kind === 'failed') {
         if (FAILING.has(reply.code)) times.markLate(nowMs);
       } else if (reply.kind !== 'fenced')
-        times.record(nowMs - askedMs, nowMs, kind === 'read' ? this.#weigh(reply) : 0);
+        times.record(nowMs - sentMs, nowMs, kind === 'read' ? this.#weigh(reply) : 0);
       done(reply);
     };
   }
@@ -165,14 +165,16 @@ export class ReplicaMonitor {
 }
 
 function silentAtMs({ silentSinceMs, read, write }: Observed): number {
-  return silentSinceMs + Math.max(LIMITS.silentReplicaMs, (write.owed > 0 ? write : read).delay.ms);
+  return (
+    silentSinceMs + Math.max(LIMITS.silentReplicaMs, (write.pending > 0 ? write : read).delay.ms)
+  );
 }
 
 function recordBytesOf(reply: DataReply): number {
   if (reply.kind === 'value') return reply.record?.length ?? 0;
-  if (reply.kind !== 'serial' || reply.answer.kind !== 'state') return 0;
+  if (reply.kind !== 'serial' || reply.body.kind !== 'state') return 0;
   let bytes = 0;
-  for (const copy of reply.answer.copies) if (copy instanceof Uint8Array) bytes += copy.length;
+  for (const copy of reply.body.copies) if (copy instanceof Uint8Array) bytes += copy.length;
   return bytes;
 }
 

@@ -5,7 +5,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { unreachable } from '../../stdx/unreachable.js';
 
 /** The coordinator's view of a replica's liveness before sending. */
-export interface ReplicaSighting {
+export interface ReplicaLiveness {
   readonly name: string;
   /** `unreachable` means the connection is broken or no address is known. */
   readonly state: LivenessState | 'unreachable';
@@ -15,7 +15,7 @@ export interface ReplicaSighting {
 
 /** The outcome of an operation at one replica. */
 export type ReplicaOutcome =
-  | { readonly kind: 'skipped'; readonly sighting: ReplicaSighting }
+  | { readonly kind: 'skipped'; readonly liveness: ReplicaLiveness }
   | { readonly kind: 'unasked'; readonly name: string }
   | { readonly kind: 'pending'; readonly name: string; readonly waitedMs: number }
   | {
@@ -26,12 +26,12 @@ export type ReplicaOutcome =
     };
 
 /** Whether a replica counts as alive. Down and unreachable replicas are sent no requests. */
-export function isAlive(sighting: ReplicaSighting): boolean {
-  return sighting.state === 'up' || sighting.state === 'suspect';
+export function isAlive(liveness: ReplicaLiveness): boolean {
+  return liveness.state === 'up' || liveness.state === 'suspect';
 }
 
 /** Reports the liveness of a replica that was not queried, with a duration unless it is up. */
-export function reportSighting({ name, state, forMs }: ReplicaSighting): ReplicaReport {
+export function reportLiveness({ name, state, forMs }: ReplicaLiveness): ReplicaReport {
   const isPlain = forMs === undefined || state === 'up';
   return { node: name, state, detail: isPlain ? undefined : formatDuration(forMs) };
 }
@@ -54,7 +54,7 @@ export function reportOutcomes(
 function reportOutcome(outcome: ReplicaOutcome): ReplicaReport {
   switch (outcome.kind) {
     case 'skipped':
-      return reportSighting(outcome.sighting);
+      return reportLiveness(outcome.liveness);
     case 'unasked':
       return { node: outcome.name, state: 'not asked' };
     case 'pending':
@@ -81,8 +81,8 @@ function reportReply(node: string, reply: DataReply, tookMs: number): ReplicaRep
     case 'corrupt':
       return { node, state: reply.kind, detail };
     case 'serial':
-      if (reply.answer.kind === 'rejected') return { node, state: 'contended', detail };
-      return { node, state: reply.answer.kind === 'lacks' ? 'behind' : 'ok', detail };
+      if (reply.body.kind === 'rejected') return { node, state: 'contended', detail };
+      return { node, state: reply.body.kind === 'lacks' ? 'behind' : 'ok', detail };
     case 'fenced':
       return { node, state: 'fenced', detail: `at epoch ${reply.epoch}` };
     case 'failed':

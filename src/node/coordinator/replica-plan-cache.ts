@@ -23,7 +23,7 @@ export interface PlannedRequest {
   readonly plan: ReplicaPlan;
   readonly requirement: Requirement;
   /** The requirement for a read's write-back. Equal to `requirement` unless the key is moving. */
-  readonly spread: Requirement;
+  readonly writeBack: Requirement;
   /** Replicas that count as both old and new owners; undefined if only one set counts. */
   readonly preferred: readonly number[] | undefined;
 }
@@ -145,14 +145,15 @@ export class ReplicaPlanCache {
   ): PlannedRequest | KvError {
     const counted = parseLevel(level === '' ? namespace.defaultLevel : level);
     if (counted instanceof KvError) return counted;
-    const ask = (use: RequirementUse): Requirement | KvError =>
+    const requirementFor = (use: RequirementUse): Requirement | KvError =>
       requirementOf(counted, plan, { localDc: this.#localDc, use });
-    const requirement = ask(operation);
+    const requirement = requirementFor(operation);
     if (requirement instanceof KvError) return requirement;
-    const spread = operation === 'write' || plan.move === undefined ? requirement : ask('repair');
-    if (spread instanceof KvError) return spread;
+    const writeBack =
+      operation === 'write' || plan.move === undefined ? requirement : requirementFor('repair');
+    if (writeBack instanceof KvError) return writeBack;
     const preferred = countingTwice(plan, requirement);
-    const request: PlannedRequest = { plan, requirement, spread, preferred };
+    const request: PlannedRequest = { plan, requirement, writeBack, preferred };
     (operation === 'read' ? reads : writes).set(level, request);
     return request;
   }

@@ -11,7 +11,7 @@ import type {
 } from '../services.js';
 import { oversizedReply } from '../siblings/oversized-set.js';
 import { ReplicaMonitor, type RequestKind } from './replica-monitor.js';
-import type { ReplicaSighting } from './replica-outcome.js';
+import type { ReplicaLiveness } from './replica-outcome.js';
 import type { ReplicaPlan } from './replica-plan.js';
 
 export interface ReplicaRouterParts {
@@ -46,7 +46,7 @@ const PENALTY_MS = {
 };
 
 /** Each unanswered read of a peer can add a millisecond, up to this many. */
-const SPREAD_MAX = 500;
+const MAX_PENDING_READS = 500;
 
 /**
  * Tracks which replicas are alive, ranks them, and sends them requests. Calls the local replica
@@ -84,14 +84,14 @@ export class ReplicaRouter {
     const localDc = this.monitor.dcOf(this.ownId);
     const nowMs = this.#parts.clock.monotonicMs();
     // All its reads could overload the one peer that stands in for a late local replica.
-    const isSpread = this.monitor.lateForMs(this.ownId, kind, nowMs) !== undefined;
+    const balancesLoad = this.monitor.lateForMs(this.ownId, kind, nowMs) !== undefined;
     for (let replica = 0; replica < alive.length; replica++) {
       const { nodeId, dc } = plan.replicas[replica]!;
       if (alive[replica] !== true) continue;
       const cost =
         this.#costOf(nodeId) +
-        (isSpread && nodeId !== this.ownId
-          ? Math.min(SPREAD_MAX, this.monitor.owedReads(nodeId))
+        (balancesLoad && nodeId !== this.ownId
+          ? Math.min(MAX_PENDING_READS, this.monitor.pendingReads(nodeId))
           : 0) +
         this.#latePenaltyOf(nodeId, kind, nowMs) +
         (localDc === undefined || dc === localDc ? 0 : PENALTY_MS.otherDc) +
@@ -108,15 +108,15 @@ export class ReplicaRouter {
   }
 
   /** Returns the liveness of each replica, for error messages. */
-  sightingsOf(plan: ReplicaPlan): readonly ReplicaSighting[] {
-    return plan.replicas.map(({ nodeId }) => this.sightingOf(nodeId));
+  replicaLiveness(plan: ReplicaPlan): readonly ReplicaLiveness[] {
+    return plan.replicas.map(({ nodeId }) => this.livenessOf(nodeId));
   }
 
-  sightingOf(nodeId: NodeId): ReplicaSighting {
+  livenessOf(nodeId: NodeId): ReplicaLiveness {
     const name = this.nameOf(nodeId);
     if (nodeId === this.ownId) return { name, state: 'up', forMs: undefined };
     const state = this.#parts.liveness.stateOf(nodeId);
-    const forMs = this.#parts.liveness.sightingOf(nodeId)?.forMs;
+    const forMs = this.#parts.liveness.livenessOf(nodeId)?.forMs;
     if (state !== 'down' && !this.#isConnectable(nodeId))
       return { name, state: 'unreachable', forMs: undefined };
     return { name, state, forMs };
@@ -210,7 +210,7 @@ function kindOf(request: DataRequest): RequestKind | undefined {
     case 'discard':
       return undefined;
     case 'serial': {
-      const { kind } = request.question;
+      const { kind } = request.body;
       if (kind === 'inspect' || kind === 'prepare') return 'read';
       return kind === 'accept' || kind === 'forward' ? 'write' : undefined;
     }

@@ -56,10 +56,14 @@ export class HedgeDelay {
     this.#measured = averages.length;
     const fallenMs = this.#ms / (1 + (nowMs - this.#computedAtMs) / FALL_MS);
     this.#computedAtMs = nowMs;
-    this.#ms = Math.max(this.#minMs, fallenMs, LIMITS.lateReplicaFactor * this.#usualMs(averages));
+    this.#ms = Math.max(
+      this.#minMs,
+      fallenMs,
+      LIMITS.lateReplicaFactor * this.#typicalMs(averages),
+    );
   }
 
-  #usualMs(averages: readonly number[]): number {
+  #typicalMs(averages: readonly number[]): number {
     if (this.replicas.length < MAJORITY_NODES) return averages.at(-1) ?? 0;
     // The only replica in use may be the slow one. The first hedge measures a second.
     return averages.length < 2 ? 0 : averages[(averages.length - 1) >> 1]!;
@@ -71,7 +75,7 @@ export class ReplyTimes {
   readonly delay: HedgeDelay;
   averageMs: number | undefined = undefined;
   /** Requests without a reply. */
-  owed = 0;
+  pending = 0;
   #fastestMs = Infinity;
   #hasReplied = false;
   #lateSinceMs = 0;
@@ -127,7 +131,7 @@ export class ReplyTimes {
 
   /** Returns whether a late replica is due for a trial read, which the caller must then send. */
   takeTrial(nowMs: number): boolean {
-    if (nowMs >= this.#lateUntilMs || nowMs < this.#trialAtMs || this.owed > 0) return false;
+    if (nowMs >= this.#lateUntilMs || nowMs < this.#trialAtMs || this.pending > 0) return false;
     this.#trialGapMs = Math.min(LIMITS.trialMaxMs, 2 * this.#trialGapMs);
     this.#trialAtMs = nowMs + this.#trialGapMs;
     this.markLate(nowMs);

@@ -68,8 +68,8 @@ export function requirementOf(
  * the larger number.
  */
 export function neededIn({ groups }: Requirement): number {
-  const sumOf = (isMeant: (group: QuorumGroup) => boolean): number =>
-    groups.filter(isMeant).reduce((sum, { needed }) => sum + needed, 0);
+  const sumOf = (matches: (group: QuorumGroup) => boolean): number =>
+    groups.filter(matches).reduce((sum, { needed }) => sum + needed, 0);
   return Math.max(
     sumOf((group) => group.of === 'next'),
     sumOf((group) => group.of !== 'next'),

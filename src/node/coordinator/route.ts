@@ -27,14 +27,14 @@ export function findRoute(context: OperationContext, query: RouteQuery): Route |
   if (namespace instanceof KvError) return namespace;
   const planned = planCache.request(namespace, query);
   if (planned instanceof KvError) return planned;
-  const { plan, requirement, spread, preferred } = planned;
+  const { plan, requirement, writeBack, preferred } = planned;
   const alive = context.router.aliveOf(plan);
   if (requirement.level === 'any' && query.operation === 'read') return anyRead();
   // Level `any` needs no live replica, because it can fall back to hints.
   const short = requirement.level === 'any' ? undefined : findUnavailable(requirement, alive);
   if (short !== undefined)
-    return unavailable(query.operation, short, context.router.sightingsOf(plan));
-  return { planCache, namespace, plan, requirement, spread, preferred, alive };
+    return unavailable(query.operation, short, context.router.replicaLiveness(plan));
+  return { planCache, namespace, plan, requirement, writeBack, preferred, alive };
 }
 
 /** Builds the refusal of a read at level `any`. */

@@ -1,5 +1,5 @@
 import type { RecordDigest } from '../../core/messages.js';
-import type { ReadAnswer } from './read-quorum.js';
+import type { ReplicaRead } from './read-quorum.js';
 import { sameDigest } from './record-digest.js';
 import type { Requirement } from './requirement.js';
 import { WriteQuorum } from './write-quorum.js';
@@ -42,15 +42,15 @@ export function planWriteBack(
 export interface Disagreement {
   readonly requirement: Requirement;
   /** Indexed by plan position; undefined for a replica that did not reply. */
-  readonly answers: readonly (ReadAnswer | undefined)[];
+  readonly reads: readonly (ReplicaRead | undefined)[];
   readonly winner: RecordDigest;
 }
 
 /** Plans read repair: the winner goes to every replica that returned something else. */
-export function planReadRepair({ requirement, answers, winner }: Disagreement): WriteBackPlan {
-  const holdings = answers.map((answer) => {
-    if (answer === undefined) return 'unknown';
-    return sameDigest(answer.digest, winner) ? 'has' : 'lacks';
+export function planReadRepair({ requirement, reads, winner }: Disagreement): WriteBackPlan {
+  const holdings = reads.map((replicaRead) => {
+    if (replicaRead === undefined) return 'unknown';
+    return sameDigest(replicaRead.digest, winner) ? 'has' : 'lacks';
   });
   return planWriteBack(requirement, holdings);
 }

@@ -80,11 +80,11 @@ function codeOf(
   if (supersededBy !== undefined) return 'KV_SUPERSEDED';
   const overloaded = countIn(group, outcomes, wasOverloaded);
   // Before the deadline, assume that pending replicas would have confirmed.
-  const innocent = timedOut ? 0 : countIn(group, outcomes, isPending);
+  const assumed = timedOut ? 0 : countIn(group, outcomes, isPending);
   const confirmed = countIn(group, outcomes, wasConfirmed);
   // Blame overload if the write would have met its level without it.
-  if (overloaded > 0 && confirmed + innocent + overloaded >= group.needed) return 'KV_OVERLOADED';
+  if (overloaded > 0 && confirmed + assumed + overloaded >= group.needed) return 'KV_OVERLOADED';
   const full = countIn(group, outcomes, wasRefusedByDisk);
-  if (full > 0 && confirmed + innocent + overloaded + full >= group.needed) return 'KV_DISK_FULL';
+  if (full > 0 && confirmed + assumed + overloaded + full >= group.needed) return 'KV_DISK_FULL';
   return outcome === 'unknown' ? 'KV_WRITE_TIMEOUT' : 'KV_UNAVAILABLE';
 }

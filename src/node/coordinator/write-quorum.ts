@@ -67,14 +67,14 @@ export class WriteQuorum {
     return worst;
   }
 
-  #verdictOf({ needed, members }: QuorumGroup, hope: 0 | 1): WriteVerdict {
+  #verdictOf({ needed, members }: QuorumGroup, pendingWeight: 0 | 1): WriteVerdict {
     let confirmed = 0;
     let pending = 0;
     let superseded = 0;
     for (const member of members) {
       const state = this.#states[member];
       if (state === 'confirmed') confirmed += 1;
-      else if (state === 'pending') pending += hope;
+      else if (state === 'pending') pending += pendingWeight;
       else if (state === 'superseded') superseded += 1;
     }
     if (confirmed >= needed) return 'acknowledged';

@@ -125,7 +125,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
 
   #restampIfLate(attempt: WriteAttempt): void {
     const { context, trace } = this;
-    const { late, isHedge, nextMs } = context.hedging.judge(attempt, this, trace ? [trace] : []);
+    const { late, isHedge, nextMs } = context.hedging.evaluate(attempt, this, trace ? [trace] : []);
     if (isHedge) context.hedging.won();
     if (late.length > 0) this.#superseded(attempt);
     else this.#wakeAt(nextMs);
@@ -139,7 +139,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
       this.#refuse(route);
       return;
     }
-    if (!isMeantFor(this.#task, route.namespace)) {
+    if (!appliesTo(this.#task, route.namespace)) {
       this.#refuse(
         new KvError('KV_EPOCH_CHANGED', 'the namespace was recreated during the write; retry'),
       );
@@ -194,7 +194,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     if (takesHints(attempt)) this.#wakeAt(this.#task.deadlineMs - this.remainingMs() / 2);
     sendWrite(this, attempt);
     // With no live replica, no reply will arrive.
-    if (attempt === this.#attempt && takesHints(attempt)) this.#judge(attempt);
+    if (attempt === this.#attempt && takesHints(attempt)) this.#evaluate(attempt);
   }
 
   isCurrent(attempt: WriteAttempt): boolean {
@@ -207,7 +207,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
       return;
     }
     attempt.quorum.settle(replica, settlementOf(reply));
-    this.#judge(attempt);
+    this.#evaluate(attempt);
     // Pending replicas may still meet the level, but once they are late, a restamp is quicker.
     if (attempt !== this.#attempt || !attempt.quorum.states.includes('superseded')) return;
     if (attempt.quorum.verdictOfReplies() === 'superseded')
@@ -222,7 +222,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     this.context.timers.set(this.#timer, Math.min(this.#task.deadlineMs, atMs));
   }
 
-  #judge(attempt: WriteAttempt): void {
+  #evaluate(attempt: WriteAttempt): void {
     switch (attempt.quorum.verdict()) {
       case 'waiting':
         return;
@@ -375,7 +375,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
   }
 }
 
-function isMeantFor({ assigned, restoresInto }: WriteTask, { id, mode }: Namespace): boolean {
+function appliesTo({ assigned, restoresInto }: WriteTask, { id, mode }: Namespace): boolean {
   if (restoresInto !== undefined) return id === restoresInto;
   return mode === (assigned === undefined ? 'lww' : 'siblings');
 }
@@ -430,7 +430,7 @@ function sendTo(owner: AttemptOwner, attempt: WriteAttempt, replica: number): vo
   if (!owner.isCurrent(attempt)) return;
   const { router, clock } = owner.context;
   const { nodeId } = attempt.plan.replicas[replica]!;
-  attempt.askedAtMs[replica] = clock.monotonicMs();
+  attempt.sentAtMs[replica] = clock.monotonicMs();
   const { trace } = owner;
   if (trace !== undefined) attempt.steps[replica] = trace.begin(router.nameOf(nodeId), 'write');
   const envelope = { request: attempt.request, remainingMs: owner.remainingMs() };
@@ -466,7 +466,7 @@ export type WriteClientRequest = Extract<ClientRequest, { kind: 'put' | 'delete'
 interface WriteAttempt extends AttemptProgress, SentWrite {
   readonly route: Route;
   readonly version: Version;
-  readonly askedAtMs: (number | undefined)[];
+  readonly sentAtMs: (number | undefined)[];
   readonly replies: (Replied | undefined)[];
   /** Trace step indexes by plan position; empty if tracing is off. */
   readonly steps: number[];
@@ -504,7 +504,7 @@ function beginWriteAttempt(route: Route, stamped: Stamped): WriteAttempt {
       record: stamped.assigned?.encoded ?? recordOf(namespace, stamped),
       repair: false,
     },
-    askedAtMs: filled(plan.replicas.length, undefined),
+    sentAtMs: filled(plan.replicas.length, undefined),
     replies: filled(plan.replicas.length, undefined),
     steps: [],
     hinted: false,
@@ -575,8 +575,9 @@ function hintWarning({ router }: OperationContext, { plan, quorum, route }: Writ
   const lacking = route.requirement.groups.find(
     ({ members }) => !members.some((replica) => states[replica] === 'confirmed'),
   );
-  const where = isHeld && lacking?.of !== undefined ? ` among the ${WHOSE[lacking.of]} owners` : '';
+  const where =
+    isHeld && lacking?.of !== undefined ? ` among the ${OWNER_SET_NAMES[lacking.of]} owners` : '';
   return `no replica has it yet${where}: ${router.nameOf(router.ownId)} stored it as a hint for ${names.join(', ')}`;
 }
 
-const WHOSE: Readonly<Record<OwnerSet, string>> = { old: 'old', next: 'new' };
+const OWNER_SET_NAMES: Readonly<Record<OwnerSet, string>> = { old: 'old', next: 'new' };

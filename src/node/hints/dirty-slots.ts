@@ -25,7 +25,7 @@ export class DirtySlots {
   readonly #parts: DirtySlotsParts;
   readonly #durable = new Map<number, SlotBits>();
   /** Numbers of the slots whose markers are not yet written. Bounded by slots times namespaces. */
-  readonly #owed = new Set<number>();
+  readonly #unwritten = new Set<number>();
   /** Slots under repair that have not been dirtied again since `watch`. */
   #watched = new Set<number>();
   #recovered = false;
@@ -40,7 +40,7 @@ export class DirtySlots {
 
   /** Number of dirty slots, including those not yet persisted. */
   get count(): number {
-    return this.#count + this.#owed.size;
+    return this.#count + this.#unwritten.size;
   }
 
   /** Loads the persisted markers. */
@@ -101,10 +101,10 @@ export class DirtySlots {
   }
 
   /** Marks a slot dirty and persists it asynchronously. */
-  owe(marked: MarkedSlot): void {
+  markDirty(marked: MarkedSlot): void {
     this.#watched.delete(numberOf(marked));
     if (this.has(marked)) return;
-    this.#owed.add(numberOf(marked));
+    this.#unwritten.add(numberOf(marked));
     this.#write();
   }
 
@@ -129,10 +129,10 @@ export class DirtySlots {
   }
 
   #write(): void {
-    if (this.#writing || this.#owed.size === 0) return;
+    if (this.#writing || this.#unwritten.size === 0) return;
     this.#writing = true;
     const numbers: number[] = [];
-    for (const number of this.#owed) {
+    for (const number of this.#unwritten) {
       numbers.push(number);
       if (numbers.length === REPAIR_LIMITS.marksAtOnce) break;
     }
@@ -164,7 +164,7 @@ export class DirtySlots {
     let bits = this.#durable.get(marked.namespace);
     if (bits === undefined) this.#durable.set(marked.namespace, (bits = new SlotBits()));
     if (bits.set(marked.slot)) this.#count += 1;
-    this.#owed.delete(numberOf(marked));
+    this.#unwritten.delete(numberOf(marked));
   }
 
   #forget({ namespace, slot }: MarkedSlot): void {

@@ -73,7 +73,7 @@ export class HintDelivery {
     };
     const ends = await Promise.all(
       concerned.map(async (nodeId) => {
-        const reply = await this.#ask(nodeId, request);
+        const reply = await this.#send(nodeId, request);
         if (reply.kind === 'corrupt')
           this.#parts.reportCorrupt({ namespace: namespace.name, key: hint.key, nodeId });
         if (reply.kind === 'fenced') this.#catchUp(reply.epoch);
@@ -105,7 +105,7 @@ export class HintDelivery {
    * Whether the hint's namespace was dropped. An id above the local epoch belongs to a namespace
    * this node does not know yet.
    */
-  isMoot({ id }: StoredHint): boolean {
+  isObsolete({ id }: StoredHint): boolean {
     const metadata = this.#parts.metadata.current()?.metadata;
     if (metadata === undefined || id.namespace > metadata.epoch) return false;
     return metadata.namespaces.every((one) => one.id !== id.namespace);
@@ -117,7 +117,7 @@ export class HintDelivery {
     return members.some(({ nodeId, state }) => nodeId === target && state !== 'removed');
   }
 
-  #ask(nodeId: NodeId, request: DataRequest): Promise<DataReply> {
+  #send(nodeId: NodeId, request: DataRequest): Promise<DataReply> {
     return new Promise((resolve) => {
       this.#parts.send(nodeId, { request, remainingMs: LIMITS.requestMs }, resolve);
     });

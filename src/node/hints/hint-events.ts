@@ -10,11 +10,11 @@ export interface HintEventsParts {
   readonly nameOf: (target: NodeId) => string;
 }
 
-interface Told {
+interface UnreportedHints {
   kept: number;
   refused: number;
   /** Monotonic time. */
-  toldMs: number;
+  reportedMs: number;
 }
 
 /**
@@ -23,16 +23,16 @@ interface Told {
  */
 export class HintEvents {
   readonly #parts: HintEventsParts;
-  readonly #untold = new Map<NodeId, Told>();
+  readonly #unreported = new Map<NodeId, UnreportedHints>();
 
   constructor(parts: HintEventsParts) {
     this.#parts = parts;
   }
 
   kept(target: NodeId, outcome: KeepOutcome): void {
-    const told = this.#toldOf(target);
-    if (outcome === 'kept') told.kept += 1;
-    else if (outcome !== 'failed') told.refused += 1;
+    const unreported = this.#unreportedFor(target);
+    if (outcome === 'kept') unreported.kept += 1;
+    else if (outcome !== 'failed') unreported.refused += 1;
   }
 
   /**
@@ -40,12 +40,12 @@ export class HintEvents {
    */
   tick(): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    for (const [target, told] of this.#untold)
-      if (nowMs >= told.toldMs + LIMITS.hintEventMs) this.#tell(target, told);
+    for (const [target, unreported] of this.#unreported)
+      if (nowMs >= unreported.reportedMs + LIMITS.hintEventMs) this.#report(target, unreported);
   }
 
   begun(target: NodeId, count: number): void {
-    this.#tellNow(target);
+    this.#reportNow(target);
     this.#emit('info', `started replaying ${hints(count)} to ${this.#parts.nameOf(target)}`);
   }
 
@@ -53,30 +53,30 @@ export class HintEvents {
     target: NodeId,
     { delivered, left }: { readonly delivered: number; readonly left: number },
   ): void {
-    this.#tellNow(target);
+    this.#reportNow(target);
     const name = this.#parts.nameOf(target);
     const rest = left === 0 ? 'none left' : `${left} left`;
     this.#emit('info', `replayed ${hints(delivered)} to ${name}, ${rest}`);
   }
 
   purged(target: NodeId, count: number): void {
-    this.#tellNow(target);
+    this.#reportNow(target);
     const name = this.#parts.nameOf(target);
     this.#emit('warn', `purged ${hints(count)} for ${name}; their ranges need repair`);
   }
 
   /** Reports stored hints before their replay or purge, because ticks stop once no hints remain. */
-  #tellNow(target: NodeId): void {
-    const told = this.#untold.get(target);
-    if (told !== undefined) this.#tell(target, told);
+  #reportNow(target: NodeId): void {
+    const unreported = this.#unreported.get(target);
+    if (unreported !== undefined) this.#report(target, unreported);
   }
 
-  #tell(target: NodeId, told: Told): void {
-    const { kept, refused } = told;
+  #report(target: NodeId, unreported: UnreportedHints): void {
+    const { kept, refused } = unreported;
     if (kept + refused === 0) return;
-    told.toldMs = this.#parts.clock.monotonicMs();
-    told.kept = 0;
-    told.refused = 0;
+    unreported.reportedMs = this.#parts.clock.monotonicMs();
+    unreported.kept = 0;
+    unreported.refused = 0;
     const name = this.#parts.nameOf(target);
     if (kept > 0) this.#emit('info', `stored ${hints(kept)} for ${name}`);
     if (refused > 0)
@@ -86,13 +86,13 @@ export class HintEvents {
       );
   }
 
-  #toldOf(target: NodeId): Told {
-    let told = this.#untold.get(target);
-    if (told === undefined) {
-      told = { kept: 0, refused: 0, toldMs: Number.NEGATIVE_INFINITY };
-      this.#untold.set(target, told);
+  #unreportedFor(target: NodeId): UnreportedHints {
+    let unreported = this.#unreported.get(target);
+    if (unreported === undefined) {
+      unreported = { kept: 0, refused: 0, reportedMs: Number.NEGATIVE_INFINITY };
+      this.#unreported.set(target, unreported);
     }
-    return told;
+    return unreported;
   }
 
   #emit(severity: 'info' | 'warn', message: string): void {

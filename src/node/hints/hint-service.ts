@@ -10,7 +10,7 @@ import type { Metrics } from '../../env/metrics.js';
 import { assert } from '../../stdx/assert.js';
 import type {
   EventSink,
-  HintKeeper,
+  HintSink,
   HlcService,
   LivenessService,
   MetadataService,
@@ -55,7 +55,7 @@ export interface HintServiceParts {
  * If it drops a hint, it marks the slot for repair. It runs only while hints exist, at lower
  * priority than client traffic, and stops between batches.
  */
-export class HintService implements HintKeeper {
+export class HintService implements HintSink {
   readonly marks: DirtySlots;
   readonly #parts: HintServiceParts;
   readonly #hints: HintStore;
@@ -150,7 +150,7 @@ export class HintService implements HintKeeper {
 
   /** Attempts a replay now instead of waiting for the next tick. */
   replay(target: NodeId | undefined): void {
-    for (const one of this.#named(target)) this.#replays.get(one)?.hurry();
+    for (const one of this.#named(target)) this.#replays.get(one)?.clearDelay();
     this.#tick();
   }
 
@@ -219,12 +219,12 @@ export class HintService implements HintKeeper {
     if (this.#stopped || !this.#started) return;
     if (!this.#hints.recovered) this.#recover();
     else
-      for (const [target, tally] of this.#hints.tallies.all()) this.#look(target, tally.oldestMs);
+      for (const [target, tally] of this.#hints.tallies.all()) this.#check(target, tally.oldestMs);
     this.#events.tick();
     if (!this.#hints.recovered || this.count > 0) this.#schedule();
   }
 
-  #look(target: NodeId, oldestMs: number): void {
+  #check(target: NodeId, oldestMs: number): void {
     const replay = this.#replayOf(target);
     if (!this.#mayReplay(target)) replay.forgetFailures();
     if (!replay.isDue()) return;

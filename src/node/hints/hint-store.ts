@@ -106,7 +106,7 @@ export class HintStore {
     const sizeBytes = sizeOf(key, value);
     const use = isTombstoneRecord(missed.record) ? 'delete' : 'write';
     if (this.#parts.isDiskFull?.(use, sizeBytes) === true || this.#isFull(target, sizeBytes)) {
-      this.#parts.marks.owe(markOf(id));
+      this.#parts.marks.markDirty(markOf(id));
       done('full');
       return;
     }
@@ -115,7 +115,7 @@ export class HintStore {
     const operations: BatchOperation[] = [{ type: 'put', key, value }];
     this.#parts.store.writeSystem({ operations, priority: 'live' }, ({ kind }) => {
       if (kind !== 'written') this.#tallies.remove(target, { count: 1, bytes: sizeBytes });
-      if (kind === 'overloaded') this.#parts.marks.owe(markOf(id));
+      if (kind === 'overloaded') this.#parts.marks.markDirty(markOf(id));
       done(kind === 'written' ? 'kept' : kind === 'overloaded' ? 'overloaded' : 'failed');
     });
   }

@@ -51,7 +51,7 @@ export class TargetReplay {
   /** Consecutive replays that delivered nothing. */
   #failures = 0;
   /** While the target's disk is full, no delete up to this hint is waiting. */
-  #siftedUpTo: StoredHint | undefined;
+  #scannedUpTo: StoredHint | undefined;
   #pausing: { readonly timer: Timer; readonly end: () => void } | undefined;
 
   constructor(parts: TargetReplayParts) {
@@ -88,7 +88,7 @@ export class TargetReplay {
   }
 
   /** Clears the delay before the next replay. */
-  hurry(): void {
+  clearDelay(): void {
     this.#notBeforeMs = 0;
   }
 
@@ -126,15 +126,15 @@ export class TargetReplay {
     return await this.#discard(() => true);
   }
 
-  async #discard(isDoomed: (hint: StoredHint) => boolean): Promise<number> {
+  async #discard(shouldDiscard: (hint: StoredHint) => boolean): Promise<number> {
     let gone = 0;
     await this.#alone(async () => {
       for (;;) {
         const page = await this.#page(undefined, LIMITS.streamMessageBytes);
-        const doomed = page.filter(isDoomed);
-        if (doomed.length === 0 || !(await this.#giveUp(doomed))) return;
-        gone += doomed.length;
-        if (doomed.length < page.length) return;
+        const discarded = page.filter(shouldDiscard);
+        if (discarded.length === 0 || !(await this.#giveUp(discarded))) return;
+        gone += discarded.length;
+        if (discarded.length < page.length) return;
       }
     });
     return gone;
@@ -144,11 +144,11 @@ export class TargetReplay {
    * Drops undeliverable hints and marks their slots dirty, unless the namespace is gone. Returns
    * false if any remain.
    */
-  async #giveUp(doomed: readonly StoredHint[]): Promise<boolean> {
+  async #giveUp(discarded: readonly StoredHint[]): Promise<boolean> {
     const { hints, delivery } = this.#parts;
-    const moot = doomed.filter((one) => delivery.isMoot(one));
-    const lost = doomed.filter((one) => !moot.includes(one));
-    return (await hints.remove(moot, false)) && (await hints.remove(lost, true));
+    const obsolete = discarded.filter((one) => delivery.isObsolete(one));
+    const lost = discarded.filter((one) => !obsolete.includes(one));
+    return (await hints.remove(obsolete, false)) && (await hints.remove(lost, true));
   }
 
   async #alone(work: () => Promise<void>): Promise<void> {
@@ -176,7 +176,7 @@ export class TargetReplay {
       delivered += sent.delivered;
       if (sent.end === 'gone') break;
       if (sent.end === 'full') return await this.#sendDeletes(delivered);
-      this.#siftedUpTo = undefined;
+      this.#scannedUpTo = undefined;
       refusals = sent.end === 'refused' ? refusals + 1 : 0;
       this.#pace = NEXT_PACE[sent.end](this.#pace);
       const sizeBytes = bytesOf(page);
@@ -193,15 +193,15 @@ export class TargetReplay {
   async #sendDeletes(deliveredBefore: number): Promise<number> {
     let delivered = deliveredBefore;
     while (this.#goesOn()) {
-      const page = await this.#page(this.#siftedUpTo, PACE.batchMost);
+      const page = await this.#page(this.#scannedUpTo, PACE.maxBatch);
       if (page.length === 0) break;
       const deletes = page.filter(({ hint }) => hint && isTombstoneRecord(hint.record));
       const sent = await this.#send(deletes);
       if (delivered === 0 && sent.delivered > 0) this.#parts.onBegun(sent.delivered);
       delivered += sent.delivered;
       if (sent.end !== 'taken' && sent.end !== 'later') break;
-      this.#siftedUpTo = page.at(-1);
-      const readMs = (1000 * bytesOf(page)) / PACE.most;
+      this.#scannedUpTo = page.at(-1);
+      const readMs = (1000 * bytesOf(page)) / PACE.max;
       await this.#pause(readMs + pauseMs(this.#pace, { sizeBytes: bytesOf(deletes), tookMs: 0 }));
     }
     return delivered;
@@ -209,8 +209,8 @@ export class TargetReplay {
 
   async #page(after: StoredHint | undefined, sizeBytes: number): Promise<readonly StoredHint[]> {
     const { hints, target, buggify } = this.#parts;
-    const most = buggify('hints.small-batch') ? 1 : sizeBytes;
-    return await hints.page(target, { after, sizeBytes: most });
+    const max = buggify('hints.small-batch') ? 1 : sizeBytes;
+    return await hints.page(target, { after, sizeBytes: max });
   }
 
   async #send(
@@ -265,14 +265,14 @@ export interface ReplayPace {
 /** Replay rates in bytes per second, and batch sizes in bytes. */
 export const PACE = {
   first: 256 * 1024,
-  least: 16 * 1024,
-  most: 32 * 1024 * 1024,
+  min: 16 * 1024,
+  max: 32 * 1024 * 1024,
   /** Added to the rate after each fully accepted batch. */
   step: 128 * 1024,
   /** A batch holds this fraction of one second's bytes, clamped to the sizes below. */
   batchShare: 1 / 8,
-  batchLeast: 4 * 1024,
-  batchMost: 256 * 1024,
+  minBatch: 4 * 1024,
+  maxBatch: 256 * 1024,
 } as const;
 
 /**
@@ -302,7 +302,7 @@ export function noFasterThanFirst({ bytesPerSecond }: ReplayPace): ReplayPace {
 /** Returns the size of the next batch, which bounds the bytes in flight. */
 export function batchBytes({ bytesPerSecond }: ReplayPace): number {
   const share = Math.floor(bytesPerSecond * PACE.batchShare);
-  return Math.min(PACE.batchMost, Math.max(PACE.batchLeast, share));
+  return Math.min(PACE.maxBatch, Math.max(PACE.minBatch, share));
 }
 
 /** Returns how long to wait after a batch to stay within the rate limit. */

@@ -4,7 +4,7 @@ import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { areForked, historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
-import { judgeStart, type SeenStart, type StartClaim } from './peer-memory.js';
+import { evaluateStart, type SeenStart, type StartClaim } from './peer-memory.js';
 
 export interface HelloCheck {
   readonly own: Hello;
@@ -36,8 +36,8 @@ function refuseWire({ own, remote }: HelloCheck): KvError | undefined {
 }
 
 function refuseCluster({ own, remote, metadata }: HelloCheck): KvError | undefined {
-  const strangers = own.clusterId === '' || remote.clusterId === '';
-  if (!strangers && own.clusterId !== remote.clusterId)
+  const lacksClusterId = own.clusterId === '' || remote.clusterId === '';
+  if (!lacksClusterId && own.clusterId !== remote.clusterId)
     return new KvError(
       'KV_CLUSTER_MISMATCH',
       `${remote.name} belongs to cluster ${remote.clusterId}, ${own.name} to cluster ${own.clusterId}`,
@@ -75,7 +75,7 @@ function refuseIncarnation({ own, remote, seen }: HelloCheck): KvError | undefin
   // this directory.
   if (remote.nodeId === own.nodeId)
     return remote.nonce === own.nonce ? undefined : cloneError(remote);
-  const { verdict } = judgeStart(seen, claimOf(remote));
+  const { verdict } = evaluateStart(seen, claimOf(remote));
   if (verdict === 'clone') return cloneError(remote);
   if (verdict !== 'rolled-back' || seen === undefined) return undefined;
   return rolledBackError(remote, seen);

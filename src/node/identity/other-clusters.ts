@@ -13,7 +13,7 @@ export interface OtherNode {
 /** A node not seen for this long is gone, because links redial every second. */
 const FORGET_MS = 15_000;
 /** Maximum number of nodes tracked. */
-const MOST = 64;
+const MAX_TRACKED = 64;
 
 /** Tracks nodes of other clusters seen in the last few seconds. */
 export class OtherClusters {
@@ -29,7 +29,7 @@ export class OtherClusters {
     const key = address === undefined ? nodeId : `${address.host}:${address.port}`;
     this.#forget();
     const known = this.#met.get(key);
-    if (known === undefined && this.#met.size >= MOST) return false;
+    if (known === undefined && this.#met.size >= MAX_TRACKED) return false;
     this.#met.set(key, { node: { clusterId, name, address }, atMs: this.#clock.monotonicMs() });
     return known?.node.clusterId !== clusterId;
   }

@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Hello } from '../../core/messages.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
-import { type Asked, refuseRequest } from '../../core/metadata/peer-rights.js';
+import { type PeerRequestKind, refuseRequest } from '../../core/metadata/peer-rights.js';
 import type { LogHistory } from '../../core/metadata/recoveries.js';
 import type { EventView } from '../../core/views/event-views.js';
 import { LruCache } from '../../stdx/lru-cache.js';
@@ -45,7 +45,7 @@ export class PeerAdmission {
   /** Connections to peers whose metadata log has forked. */
   readonly #forked = new WeakMap<Hello, KvError>();
   /** The last refusal reported as an event, per node. */
-  readonly #told = new LruCache<string, string>({ maxEntries: LIMITS.peersRemembered });
+  readonly #reported = new LruCache<string, string>({ maxEntries: LIMITS.peersRemembered });
 
   constructor(options: PeerAdmissionOptions) {
     this.#options = options;
@@ -61,14 +61,14 @@ export class PeerAdmission {
     const seen = this.#memory.seen(remote.nodeId);
     const refusal = validateHello({ own: own(), remote, metadata: metadata(), seen });
     // Do not record the boots of nodes in other clusters.
-    const isStranger = refusal?.code === 'KV_CLUSTER_MISMATCH';
-    if (remote.nodeId !== own().nodeId && !isStranger) this.#memory.observe(claimOf(remote));
+    const isForeign = refusal?.code === 'KV_CLUSTER_MISMATCH';
+    if (remote.nodeId !== own().nodeId && !isForeign) this.#memory.observe(claimOf(remote));
     // A refused peer reconnects every second, so report it only once.
-    const news = refusal === undefined ? '' : `${refusal.code} ${remote.boot} ${remote.nonce}`;
-    const known = this.#told.get(remote.nodeId) ?? '';
-    this.#told.set(remote.nodeId, news);
-    if (refusal !== undefined && news !== known)
-      events.emit({ kind: 'transport', ...newsOf(refusal, remote, seen) });
+    const event = refusal === undefined ? '' : `${refusal.code} ${remote.boot} ${remote.nonce}`;
+    const known = this.#reported.get(remote.nodeId) ?? '';
+    this.#reported.set(remote.nodeId, event);
+    if (refusal !== undefined && event !== known)
+      events.emit({ kind: 'transport', ...refusalEvent(refusal, remote, seen) });
     return refusal;
   }
 
@@ -76,27 +76,31 @@ export class PeerAdmission {
    * Validates a request from an admitted peer, which may have been removed or detected as a clone
    * after its hello.
    */
-  admitRequest(from: Hello, asked: Asked, history?: LogHistory): KvError | undefined {
+  admitRequest(
+    from: Hello,
+    requestKind: PeerRequestKind,
+    history?: LogHistory,
+  ): KvError | undefined {
     const metadata = this.#options.metadata();
     const forked = this.#forked.get(from) ?? (metadata && refuseHistory(from, metadata, history));
     if (forked !== undefined) {
       this.#refuseForked(from, forked);
       return forked;
     }
-    if (asked !== 'data') return this.#judge(from, asked, metadata);
+    if (requestKind !== 'data') return this.#evaluate(from, requestKind, metadata);
     const clones = this.#memory.clones();
     const known = this.#dataVerdicts.get(from);
     if (known?.metadata === metadata && known?.clones === clones) return known.refusal;
-    const refusal = this.#judge(from, asked, metadata);
+    const refusal = this.#evaluate(from, requestKind, metadata);
     this.#dataVerdicts.set(from, { metadata, clones, refusal });
     return refusal;
   }
 
   /** Processes a gossiped boot claim about a peer or about this node. */
-  hear(claim: StartClaim): void {
+  onBootClaim(claim: StartClaim): void {
     const { own, events } = this.#options;
     if (claim.nodeId === own().nodeId) {
-      this.#hearOfSelf(claim);
+      this.#onOwnClaim(claim);
       return;
     }
     const before = this.#memory.seen(claim.nodeId)?.clonedBoot ?? 0;
@@ -118,13 +122,17 @@ export class PeerAdmission {
     });
   }
 
-  #judge(from: Hello, asked: Asked, metadata: ClusterMetadata | undefined): KvError | undefined {
+  #evaluate(
+    from: Hello,
+    requestKind: PeerRequestKind,
+    metadata: ClusterMetadata | undefined,
+  ): KvError | undefined {
     const seen = this.#memory.seen(from.nodeId);
     if (seen !== undefined && from.boot <= seen.clonedBoot) return cloneError(from);
-    return refuseRequest(from, metadata, asked);
+    return refuseRequest(from, metadata, requestKind);
   }
 
-  #hearOfSelf(claim: StartClaim): void {
+  #onOwnClaim(claim: StartClaim): void {
     const own = this.#options.own();
     if (claim.boot < own.boot || claim.nonce === own.nonce) return;
     this.#options.onOwnConflict(
@@ -143,7 +151,7 @@ export class PeerAdmission {
  * Builds the event for a refusal. A running node normally learns of its removal this way and exits.
  * Restarting a removed node is a harmless mistake, so it is only a warning.
  */
-function newsOf(
+function refusalEvent(
   { code, message }: KvError,
   { name, boot, nonce }: Hello,
   seen: SeenStart | undefined,

@@ -33,7 +33,7 @@ export async function loadPeers(storage: Storage): Promise<StoredPeers> {
   return { seen, damaged };
 }
 
-export interface PeerMemoryKeeperOptions {
+export interface PeerMemoryWriterOptions {
   /** The `meta/` database. The caller closes it after `close`. */
   readonly storage: Storage;
   readonly stored: StoredPeers;
@@ -49,9 +49,9 @@ export interface PeerMemoryKeeperOptions {
  * Persists `PeerMemory` lazily, in small and infrequent batches. A new boot is durable within a
  * second, and a higher sequence within several. Other nodes still hold any updates lost in a crash.
  */
-export class PeerMemoryKeeper {
+export class PeerMemoryWriter {
   readonly memory: PeerMemory;
-  readonly #options: PeerMemoryKeeperOptions;
+  readonly #options: PeerMemoryWriterOptions;
   /** Peers waiting to be written, in order of change so that none is starved. */
   readonly #started = new Set<NodeId>();
   readonly #moved = new Set<NodeId>();
@@ -60,7 +60,7 @@ export class PeerMemoryKeeper {
   #failed = false;
   #closed = false;
 
-  constructor(options: PeerMemoryKeeperOptions) {
+  constructor(options: PeerMemoryWriterOptions) {
     this.#options = options;
     this.memory = new PeerMemory({
       stored: options.stored.seen,

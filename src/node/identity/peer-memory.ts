@@ -41,7 +41,7 @@ export type StartVerdict = 'plausible' | 'stale' | 'rolled-back' | 'clone';
  *   caught up. Both values are durable before they are reported, so a crash cannot lower them. For
  *   a voter that stores no data, the epoch is the only evidence.
  */
-export function judgeStart(
+export function evaluateStart(
   seen: SeenStart | undefined,
   claim: StartClaim,
 ): { readonly verdict: StartVerdict; readonly seen: SeenStart } {
@@ -108,7 +108,7 @@ export class PeerMemory {
   /** Records a claim and returns the verdict. */
   observe(claim: StartClaim): StartVerdict {
     const before = this.#seen.get(claim.nodeId);
-    const { verdict, seen } = judgeStart(before, claim);
+    const { verdict, seen } = evaluateStart(before, claim);
     switch (verdict) {
       case 'clone':
         this.#clones += 1;

@@ -9,7 +9,7 @@ import { SHARD_FOLDER } from '../store/store.js';
 import { descriptorsFor } from './config/node-sizes.js';
 import { descriptorShortages } from './files/descriptors.js';
 
-const LOOK_MS = 10_000;
+const POLL_MS = 10_000;
 /** How often the files are counted, and a warning is repeated. */
 const COUNT_MS = 3_600_000;
 const SUGGESTED_MIN = 8192;
@@ -32,7 +32,7 @@ export async function watchDescriptors(
     const segments = await countFiles(join(dataDir, LOG_FOLDER), '.seg');
     const tables = await countFiles(join(dataDir, SHARD_FOLDER), '.ldb');
     let loggedUrgency = 0;
-    for (let ms = 0; ms < COUNT_MS && !isOver(signal); ms += LOOK_MS) {
+    for (let ms = 0; ms < COUNT_MS && !isOver(signal); ms += POLL_MS) {
       const load = { segments, tables, members: members() };
       const wanted = descriptorsFor(load, limit);
       const isShort = descriptorShortages() > shortages;
@@ -46,7 +46,7 @@ export async function watchDescriptors(
         const message = `this node's limit of ${limit} open files ${why}: raise \`ulimit -n\` or LimitNOFILE to ${Math.max(wanted, 2 * limit, SUGGESTED_MIN)}`;
         events.emit({ kind: 'store', severity: 'warn', message });
       }
-      await pause(clock, LOOK_MS, signal);
+      await pause(clock, POLL_MS, signal);
     }
   }
 }

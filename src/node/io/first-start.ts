@@ -2,7 +2,13 @@ import { KvError } from '../../core/errors.js';
 import type { HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';
-import { askSeeds, clusterIn, type FoundCluster, type SeedAnswer, type SeedEnv } from './seeds.js';
+import {
+  querySeeds,
+  clusterIn,
+  type FoundCluster,
+  type SeedResponse,
+  type SeedEnv,
+} from './seeds.js';
 
 /** On first start, a node may have to wait for machines that are still being provisioned. */
 const WAIT_MS = 10 * 60_000;
@@ -38,12 +44,12 @@ export function foundersOf(join: readonly HostPort[]): readonly string[] {
  */
 export function firstStep(
   { own, founders }: FirstStart,
-  answers: readonly SeedAnswer[],
+  responses: readonly SeedResponse[],
 ): FirstStep {
-  const cluster = clusterIn(answers);
+  const cluster = clusterIn(responses);
   if (cluster !== undefined) return { kind: 'join', cluster };
-  const missing = answers.flatMap(({ address, ...answer }) => {
-    const error = 'error' in answer ? answer.error : undefined;
+  const missing = responses.flatMap(({ address, ...reply }) => {
+    const error = 'error' in reply ? reply.error : undefined;
     const waiting = error === undefined ? undefined : waitingFounders(error);
     if (waiting === undefined) return [reasonOf(address, error)];
     const isSame = waiting.join() === founders.join();
@@ -93,13 +99,13 @@ export async function beginOrJoin(
   const { clock, random, log } = env;
   const deadlineMs = clock.monotonicMs() + WAIT_MS;
   const backoff = new Backoff({ baseMs: 100, maxMs: 1_000, random: () => random.nextFloat() });
-  let told = '';
+  let shown = '';
   for (;;) {
-    const step = firstStep(start, await askSeeds(others, env));
+    const step = firstStep(start, await querySeeds(others, env));
     if (step.kind === 'begin') return undefined;
     if (step.kind === 'join') return step.cluster;
-    if (step.why !== told) log.info(step.why);
-    told = step.why;
+    if (step.why !== shown) log.info(step.why);
+    shown = step.why;
     const delayMs = backoff.nextMs();
     if (clock.monotonicMs() + delayMs > deadlineMs)
       throw new KvError(

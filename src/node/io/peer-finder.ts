@@ -15,7 +15,7 @@ export interface PeerFinderParts {
 }
 
 /** Delay before each round of queries. */
-const ASK_AGAIN_MS = 2_000;
+const RETRY_MS = 2_000;
 
 /**
  * Rediscovers peers when all nodes restart at new addresses. It polls the --join addresses until
@@ -49,13 +49,13 @@ export class PeerFinder {
     for (;;) {
       // Wait first: a node whose peers are reachable hears from them in this time and sends no
       // query.
-      await pause(env.clock, ASK_AGAIN_MS, signal);
+      await pause(env.clock, RETRY_MS, signal);
       if (signal.aborted || !node.peers.isAlone()) return;
-      await Promise.all(join.map((endpoint) => this.#ask(endpoint)));
+      await Promise.all(join.map((endpoint) => this.#query(endpoint)));
     }
   }
 
-  async #ask(endpoint: HostPort): Promise<void> {
+  async #query(endpoint: HostPort): Promise<void> {
     const { env, node } = this.#parts;
     try {
       const view = await describeAt(endpoint, env, LIMITS.requestMs);
@@ -67,7 +67,7 @@ export class PeerFinder {
       env.log.info(
         `${there.name} is at ${formatAddress(address)}, according to ${formatAddress(endpoint)}`,
       );
-      node.peers.tellAddress(there.nodeId, address);
+      node.peers.setAddress(there.nodeId, address);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       env.log.debug('a --join address is not responding', {

@@ -79,8 +79,8 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     }
     running = await startNode(config, context);
   }
-  const { drain, failed, tellWaiting } = running;
-  void tellWaiting(options.waiting).catch((error: unknown) => {
+  const { drain, failed, reportWaiting } = running;
+  void reportWaiting(options.waiting).catch((error: unknown) => {
     log.warn('could not determine whether this node is waiting to join', { error });
   });
   stopListening?.();

@@ -19,7 +19,7 @@ export interface FoundCluster {
 }
 
 /** The reply from one --join address: a cluster view or an error. */
-export type SeedAnswer =
+export type SeedResponse =
   | { readonly address: string; readonly view: DescribeView }
   | { readonly address: string; readonly error: KvError };
 
@@ -34,13 +34,13 @@ const FIND_MS = 30_000;
 const CHECK_MS = 1_000;
 
 /** Queries every address once, concurrently. */
-export async function askSeeds(
+export async function querySeeds(
   join: readonly HostPort[],
   env: SeedEnv,
   timeoutMs: number = LIMITS.requestMs,
-): Promise<readonly SeedAnswer[]> {
+): Promise<readonly SeedResponse[]> {
   return await Promise.all(
-    join.map(async (endpoint): Promise<SeedAnswer> => {
+    join.map(async (endpoint): Promise<SeedResponse> => {
       const address = formatAddress(endpoint);
       try {
         return { address, view: await describeAt(endpoint, env, timeoutMs) };
@@ -62,15 +62,15 @@ export async function findCluster(join: readonly HostPort[], env: SeedEnv): Prom
   const deadlineMs = clock.monotonicMs() + FIND_MS;
   const backoff = new Backoff({ baseMs: 100, maxMs: 1_000, random: () => random.nextFloat() });
   for (;;) {
-    const answers = await askSeeds(join, env);
-    const found = clusterIn(answers);
+    const responses = await querySeeds(join, env);
+    const found = clusterIn(responses);
     if (found !== undefined) return found;
-    const failures = answers.flatMap((answer) => ('error' in answer ? [answer.error] : []));
+    const failures = responses.flatMap((reply) => ('error' in reply ? [reply.error] : []));
     const delayMs = backoff.nextMs();
-    const hopeless = failures.every(
+    const isPermanent = failures.every(
       (error) => !error.row.retryable || error instanceof HandshakeError,
     );
-    if (hopeless || clock.monotonicMs() + delayMs > deadlineMs) throw noSeed(join, failures);
+    if (isPermanent || clock.monotonicMs() + delayMs > deadlineMs) throw noSeed(join, failures);
     log.info('no --join address has responded yet', { addresses: join.map(formatAddress) });
     await new Promise<void>((resolve) => {
       clock.after(delayMs, resolve);
@@ -88,18 +88,18 @@ export async function checkJoin(
   clusterId: string,
   env: SeedEnv,
 ): Promise<FoundCluster> {
-  const answers = await askSeeds(join, env, CHECK_MS);
-  const views = viewsIn(answers);
+  const responses = await querySeeds(join, env, CHECK_MS);
+  const views = viewsIn(responses);
   const own = views.find((view) => view.clusterId === clusterId);
-  const strangers = views.filter((view) => view.clusterId !== clusterId);
-  const [stranger] = strangers;
-  if (stranger !== undefined && strangers.length === join.length) return foundIn(stranger);
-  for (const answer of answers)
-    if (!('view' in answer))
-      env.log.info(`${answer.address} in --join is not responding yet: ${answer.error.message}`);
-    else if (answer.view.clusterId !== clusterId)
+  const foreignNodes = views.filter((view) => view.clusterId !== clusterId);
+  const [foreign] = foreignNodes;
+  if (foreign !== undefined && foreignNodes.length === join.length) return foundIn(foreign);
+  for (const reply of responses)
+    if (!('view' in reply))
+      env.log.info(`${reply.address} in --join is not responding yet: ${reply.error.message}`);
+    else if (reply.view.clusterId !== clusterId)
       env.log.warn(
-        `${answer.address} in --join belongs to another cluster, ${answer.view.clusterId}; this node belongs to ${clusterId}`,
+        `${reply.address} in --join belongs to another cluster, ${reply.view.clusterId}; this node belongs to ${clusterId}`,
       );
   return own === undefined ? { clusterId, seeds: [] } : foundIn(own);
 }
@@ -108,17 +108,17 @@ export async function checkJoin(
  * Returns the cluster of the seeds that replied, or undefined if none did.
  * @throws KvError KV_CLUSTER_MISMATCH if they disagree
  */
-export function clusterIn(answers: readonly SeedAnswer[]): FoundCluster | undefined {
-  const [first, ...others] = viewsIn(answers);
+export function clusterIn(responses: readonly SeedResponse[]): FoundCluster | undefined {
+  const [first, ...others] = viewsIn(responses);
   if (first === undefined) return undefined;
   if (others.every((view) => view.clusterId === first.clusterId)) return foundIn(first);
-  const clusters = answers.flatMap((answer) =>
-    'view' in answer
+  const clusters = responses.flatMap((reply) =>
+    'view' in reply
       ? [
           {
-            address: answer.address,
-            clusterId: answer.view.clusterId,
-            cluster: answer.view.cluster,
+            address: reply.address,
+            clusterId: reply.view.clusterId,
+            cluster: reply.view.cluster,
           },
         ]
       : [],
@@ -129,8 +129,8 @@ export function clusterIn(answers: readonly SeedAnswer[]): FoundCluster | undefi
   );
 }
 
-function viewsIn(answers: readonly SeedAnswer[]): readonly DescribeView[] {
-  return answers.flatMap((answer) => ('view' in answer ? [answer.view] : []));
+function viewsIn(responses: readonly SeedResponse[]): readonly DescribeView[] {
+  return responses.flatMap((reply) => ('view' in reply ? [reply.view] : []));
 }
 
 function foundIn(view: DescribeView): FoundCluster {

@@ -42,7 +42,7 @@ import { clearReadyFile, readyFacts, writeReadyFile, type ReadyFacts } from './r
 import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
 import { SystemClock } from './system-clock.js';
 import { SystemRandom } from './system-random.js';
-import { tellWaiting, type WaitingHow } from './waiting-node.js';
+import { reportWaiting, type WaitingHow } from './waiting-node.js';
 
 /** A node running in this process. */
 export interface RunningNode {
@@ -56,7 +56,7 @@ export interface RunningNode {
    * Reports a pending join, if there is one, and optionally starts the join plan.
    * @throws KvError
    */
-  readonly tellWaiting: (how: WaitingHow) => Promise<void>;
+  readonly reportWaiting: (how: WaitingHow) => Promise<void>;
 }
 
 export interface StartContext {
@@ -95,11 +95,11 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   const base = { clock: new SystemClock(), random: new SystemRandom(), log, metrics, facts };
   let node: KvNode | undefined;
   let starting = new KvError('KV_NOT_READY', 'the node is starting');
-  const tellStarting = (answer: KvError): void => void (starting = answer);
+  const setStartingError = (error: KvError): void => void (starting = error);
   const state = { node: () => node, starting: () => starting };
   const listeners = await openListeners(config, { base, metrics, ...state });
   const files = new LevelDisk(config.dataDir, config.openSegments);
-  const disk = new LogDisk({ ...base, tellStarting, disk: files });
+  const disk = new LogDisk({ ...base, setStartingError, disk: files });
   const ballast = new Ballast({ ...base, disk }, config);
   try {
     clearReadyFile(config.readyFile);
@@ -128,11 +128,11 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
         known,
         tls: listeners.tls,
         own: { host: config.advertise, port: listeners.addresses.clientPort },
-        tellStarting,
+        setStartingError,
       }),
       clientStreams: () => listeners.client.streams(),
       backupFiles: new DiskBackupFiles({ ...config, ...env }),
-      answerAdmin: listeners.client.answerAdmin,
+      handleAdmin: listeners.client.handleAdmin,
     });
   } catch (error) {
     await closeListeners(listeners);
@@ -209,7 +209,7 @@ function serve(parts: {
     facts: ready,
     failed,
     reloadTls: () => listeners.tls.reload(),
-    tellWaiting: (how) => tellWaiting(node, ready.listen, how),
+    reportWaiting: (how) => reportWaiting(node, ready.listen, how),
     drain: async () => {
       draining.abort();
       await filled;
@@ -339,7 +339,7 @@ async function intentOf(
     /** The client address of this node. */
     readonly own: HostPort;
     /** Sets the error that clients get until the node exists. */
-    readonly tellStarting: (answer: KvError) => void;
+    readonly setStartingError: (error: KvError) => void;
   },
 ): Promise<NodeIntent> {
   const { known, tls } = found;
@@ -354,7 +354,7 @@ async function intentOf(
     return { kind: 'join', ...(await checkJoin(others, known.clusterId, env)) };
   if (!init) return { kind: 'join', ...(await findCluster(join, env)) };
   const start = { own, founders: foundersOf(join) };
-  found.tellStarting(waitsToBegin(start));
+  found.setStartingError(waitsToBegin(start));
   const cluster = await beginOrJoin(start, others, env);
   return cluster === undefined ? begin : { kind: 'join', ...cluster };
 }

@@ -9,7 +9,7 @@ import type { KvNode } from '../node.js';
 export interface WaitingHow {
   /** Start the join plan immediately if only joins are staged. */
   readonly commit: boolean;
-  readonly say: (text: string) => void;
+  readonly print: (text: string) => void;
 }
 
 type WaitingNode = Pick<KvNode, 'name' | 'admin' | 'readiness'>;
@@ -22,22 +22,22 @@ const TRIES = 10;
 const RETRY_MS = 1_000;
 
 /** If the node is waiting for a join plan, reports that and prints the commands to run next. */
-export async function tellWaiting(
+export async function reportWaiting(
   node: WaitingNode,
   listen: string,
-  { commit, say }: WaitingHow,
+  { commit, print }: WaitingHow,
 ): Promise<void> {
   // A node bound to all interfaces is reachable on loopback.
   const at = `-e ${listen.replace(/^(?:0\.0\.0\.0|\[::\]):/, '127.0.0.1:')}`;
   const view = await node.admin.topology.view();
   if (!view.staged.some((change) => isJoinOf(change, node.name))) return;
   const begun = (job: string): void => {
-    say(`the plan to add ${node.name} has started\ntry: kv job watch ${job} ${at}`);
+    print(`the plan to add ${node.name} has started\ntry: kv job watch ${job} ${at}`);
   };
   const refusal = commit ? await begin(node, begun) : '';
   if (refusal === undefined) return;
   const why = refusal === '' ? '' : `; no plan was started: ${refusal}`;
-  say(
+  print(
     `${node.name} is waiting to join ${view.cluster}: it owns no data until a plan adds it${why}\ntry: kv cluster plan ${at}\n     kv cluster commit ${at}`,
   );
 }
@@ -58,9 +58,9 @@ async function begin(node: WaitingNode, begun: (job: string) => void): Promise<s
     // The plan has already finished.
     if (!staged.some((change) => isJoinOf(change, name))) return undefined;
     if (staged.some(({ kind }) => kind !== 'join')) return 'other changes are also staged';
-    const order = { change: { action: 'commit' }, checks: 'strict', commit: true } as const;
+    const request = { change: { action: 'commit' }, checks: 'strict', commit: true } as const;
     try {
-      await admin.topology.change({ ...order, dryRun: false }, LIMITS.clientTotalMs);
+      await admin.topology.change({ ...request, dryRun: false }, LIMITS.clientTotalMs);
       continue;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;

@@ -10,7 +10,7 @@ import type { Prober } from './prober.js';
 export interface ClockComparisonParts {
   readonly clock: Clock;
   readonly draw: Draw;
-  readonly prober: Pick<Prober, 'ask'>;
+  readonly prober: Pick<Prober, 'probeDirectly'>;
   readonly clocks: ClockOffsets;
   readonly others: () => ReadonlySet<NodeId>;
   /** Maximum offset at which two clocks agree. */
@@ -27,7 +27,7 @@ const ENOUGH_PEERS = 2;
  */
 export class ClockComparison {
   readonly #parts: ClockComparisonParts;
-  readonly #asking = new Set<NodeId>();
+  readonly #comparing = new Set<NodeId>();
   readonly #end = new Deferred<void>();
   readonly #endMs: number;
   #timer: Timer | undefined;
@@ -56,31 +56,31 @@ export class ClockComparison {
       this.stop();
       return;
     }
-    const unasked = this.#unheard().filter((id) => !this.#asking.has(id));
-    for (const id of sample(unasked, GOSSIP_LIMITS.fanout, draw)) void this.#ask(id);
-    this.#timer = clock.after(LIMITS.clockAskMs, () => {
+    const pending = this.#uncompared().filter((id) => !this.#comparing.has(id));
+    for (const id of sample(pending, GOSSIP_LIMITS.fanout, draw)) void this.#compareWith(id);
+    this.#timer = clock.after(LIMITS.clockRequestMs, () => {
       this.#round();
     });
   }
 
-  async #ask(nodeId: NodeId): Promise<void> {
-    this.#asking.add(nodeId);
+  async #compareWith(nodeId: NodeId): Promise<void> {
+    this.#comparing.add(nodeId);
     // Rejects only on a bug. An unresponsive peer is a normal result.
-    await this.#parts.prober.ask(nodeId, GOSSIP_LIMITS.probeMs);
-    this.#asking.delete(nodeId);
+    await this.#parts.prober.probeDirectly(nodeId, GOSSIP_LIMITS.probeMs);
+    this.#comparing.delete(nodeId);
     if (this.#isCompared()) this.stop();
   }
 
   #isCompared(): boolean {
-    const unheard = this.#unheard().length;
+    const uncompared = this.#uncompared().length;
     const others = this.#parts.others().size;
-    const heard = others - unheard;
-    if (heard >= Math.min(ENOUGH_PEERS, others)) return true;
+    const compared = others - uncompared;
+    if (compared >= Math.min(ENOUGH_PEERS, others)) return true;
     // The median of three clocks lies between any two of them, so the third is not needed.
-    return heard === 1 && others === 2 && this.#agreesWithAll();
+    return compared === 1 && others === 2 && this.#agreesWithAll();
   }
 
-  #unheard(): readonly NodeId[] {
+  #uncompared(): readonly NodeId[] {
     const { clocks, others } = this.#parts;
     return [...others()].filter((id) => !clocks.knows(id));
   }

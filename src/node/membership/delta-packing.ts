@@ -5,7 +5,7 @@ import { isVolatileFact } from './fact-names.js';
 import { deltaBytes, deltaHeadBytes, factBytes } from './gossip-size.js';
 
 /** A request to send an endpoint's state newer than version `after`. Zero means the whole state. */
-export interface DeltaWish {
+export interface DeltaRequest {
   readonly state: EndpointState;
   readonly after: number;
 }
@@ -22,18 +22,18 @@ interface Packing {
  */
 export function packDeltas(
   table: EndpointTable,
-  wishes: readonly DeltaWish[],
+  deltaRequests: readonly DeltaRequest[],
   { rotation, round, budgetBytes }: Packing,
 ): readonly EndpointDelta[] {
-  const rank = ({ state, after }: DeltaWish): number => {
+  const rank = ({ state, after }: DeltaRequest): number => {
     if (state.nodeId === table.selfId) return 0;
     if (!hasStateAfter(state, after)) return 3;
     return table.isHot(state.nodeId, round) ? 1 : 2;
   };
   const packed: EndpointDelta[] = [];
   let left = budgetBytes;
-  for (const wish of inTurn(wishes, rotation, rank)) {
-    const delta = deltaWithin(wish, left);
+  for (const request of inTurn(deltaRequests, rotation, rank)) {
+    const delta = deltaWithin(request, left);
     if (delta === undefined) continue;
     packed.push(delta);
     left -= deltaBytes(delta);
@@ -43,13 +43,13 @@ export function packDeltas(
 
 /** Orders the requests by rank, starting each rank at a rotating offset. */
 function inTurn(
-  wishes: readonly DeltaWish[],
+  deltaRequests: readonly DeltaRequest[],
   rotation: number,
-  rank: (wish: DeltaWish) => number,
-): readonly DeltaWish[] {
-  const ranks: DeltaWish[][] = [[], [], [], []];
-  for (const wish of wishes) ranks[rank(wish)]!.push(wish);
-  const ordered: DeltaWish[] = [];
+  rank: (request: DeltaRequest) => number,
+): readonly DeltaRequest[] {
+  const ranks: DeltaRequest[][] = [[], [], [], []];
+  for (const request of deltaRequests) ranks[rank(request)]!.push(request);
+  const ordered: DeltaRequest[] = [];
   for (const peers of ranks) {
     const start = peers.length === 0 ? 0 : rotation % peers.length;
     for (let i = start; i < peers.length; i++) ordered.push(peers[i]!);
@@ -69,7 +69,10 @@ function hasStateAfter(state: EndpointState, after: number): boolean {
  * nothing fits. The heartbeat is sent as zero unless all earlier facts are included. Otherwise the
  * receiver would treat an incomplete version as complete.
  */
-function deltaWithin({ state, after }: DeltaWish, budgetBytes: number): EndpointDelta | undefined {
+function deltaWithin(
+  { state, after }: DeltaRequest,
+  budgetBytes: number,
+): EndpointDelta | undefined {
   const { nodeId, boot, nonce, heartbeat } = state;
   let left = budgetBytes - deltaHeadBytes(state);
   if (left < 0) return undefined;

@@ -76,11 +76,11 @@ export function mergeEndpoints(a: EndpointState, b: EndpointState): EndpointStat
 
 function mergeFacts(
   known: readonly EndpointFact[],
-  heard: readonly EndpointFact[],
+  received: readonly EndpointFact[],
 ): readonly EndpointFact[] {
   // Most deltas carry only a heartbeat or one fact, so a linear search is cheaper than a map.
   let merged: EndpointFact[] | undefined;
-  for (const fact of heard) {
+  for (const fact of received) {
     const facts: readonly EndpointFact[] = merged ?? known;
     const at = facts.findIndex((one) => one.name === fact.name);
     if (at >= 0 && !isNewer(fact, facts[at]!)) continue;

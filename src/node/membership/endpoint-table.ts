@@ -60,8 +60,8 @@ export class EndpointTable {
 
   setSelf(state: EndpointState, round: number): void {
     assert(state.nodeId === this.selfId, 'the local state has the local node id');
-    const news = newFacts(state.facts, this.self().facts);
-    const matters = news.some((fact) => !isVolatileFact(fact.name));
+    const changedFacts = newFacts(state.facts, this.self().facts);
+    const matters = changedFacts.some((fact) => !isVolatileFact(fact.name));
     const changedRound = matters ? round : this.changedRound(this.selfId);
     this.#put(state, changedRound);
   }
@@ -115,8 +115,8 @@ export class EndpointTable {
     const after = mergeEndpoints(before ?? newEndpoint(delta), delta);
     if (after === before) return undefined;
     const change = describe(before, after);
-    const news = change.started || change.facts.some((fact) => !isVolatileFact(fact.name));
-    this.#put(after, news ? round : (entry?.changedRound ?? -Infinity));
+    const hasChanged = change.started || change.facts.some((fact) => !isVolatileFact(fact.name));
+    this.#put(after, hasChanged ? round : (entry?.changedRound ?? -Infinity));
     return change;
   }
 

@@ -5,16 +5,16 @@ import type { LivenessState } from '../../core/views/node-views.js';
 import { assert } from '../../stdx/assert.js';
 import {
   EMPTY_WINDOW,
-  leastSilenceMs,
+  minSilenceMs,
   phiOf,
   withInterval,
   type ArrivalWindow,
 } from './phi-accrual.js';
 import {
-  judge,
+  evaluate,
   livenessOf,
   reasonOf,
-  unheard,
+  initialSuspicion,
   wantsProbe,
   type Evidence,
   type Leaving,
@@ -23,13 +23,13 @@ import {
 
 /** Per-node state, updated in place because every node sends a heartbeat each round. */
 interface Watched {
-  belief: Suspicion;
+  suspicion: Suspicion;
   arrivals: ArrivalWindow;
   /**
    * Monotonic time of the last contact, or of the start of monitoring, shifted forward by local
    * stalls.
    */
-  heardMs: number;
+  lastHeardMs: number;
 }
 
 /** A change in a node's liveness, and the event that explains it. */
@@ -79,19 +79,23 @@ export class FailureDetector {
     for (const id of this.#watched.keys()) if (!nodeIds.has(id)) this.#watched.delete(id);
     for (const id of nodeIds) {
       if (this.#watched.has(id)) continue;
-      this.#watched.set(id, { belief: unheard(nowMs), arrivals: EMPTY_WINDOW, heardMs: nowMs });
+      this.#watched.set(id, {
+        suspicion: initialSuspicion(nowMs),
+        arrivals: EMPTY_WINDOW,
+        lastHeardMs: nowMs,
+      });
     }
   }
 
   /** Returns the id and liveness of each monitored node. */
   liveness(): readonly (readonly [NodeId, LivenessState])[] {
-    return [...this.#watched].map(([id, { belief }]) => [id, livenessOf(belief)] as const);
+    return [...this.#watched].map(([id, { suspicion }]) => [id, livenessOf(suspicion)] as const);
   }
 
   inState(wanted: LivenessState): readonly NodeId[] {
     const ids: NodeId[] = [];
-    this.#watched.forEach(({ belief }, id) => {
-      if (livenessOf(belief) === wanted) ids.push(id);
+    this.#watched.forEach(({ suspicion }, id) => {
+      if (livenessOf(suspicion) === wanted) ids.push(id);
     });
     return ids;
   }
@@ -99,18 +103,18 @@ export class FailureDetector {
   /** Returns a node's liveness. An unmonitored node counts as down. */
   stateOf(nodeId: NodeId): LivenessState {
     const watched = this.#watched.get(nodeId);
-    return watched === undefined ? 'down' : livenessOf(watched.belief);
+    return watched === undefined ? 'down' : livenessOf(watched.suspicion);
   }
 
   diagnose(nodeId: NodeId, nowMs: number): Diagnosis | undefined {
     const watched = this.#watched.get(nodeId);
     if (watched === undefined) return undefined;
-    const { belief, arrivals, heardMs } = watched;
-    const silentMs = Math.max(0, nowMs - heardMs);
+    const { suspicion, arrivals, lastHeardMs } = watched;
+    const silentMs = Math.max(0, nowMs - lastHeardMs);
     return {
-      liveness: livenessOf(belief),
-      forMs: Math.max(0, nowMs - belief.sinceMs),
-      reason: reasonOf(belief),
+      liveness: livenessOf(suspicion),
+      forMs: Math.max(0, nowMs - suspicion.sinceMs),
+      reason: reasonOf(suspicion),
       silentMs,
       phi: phiOf(arrivals, silentMs, this.#gossipMs),
     };
@@ -126,8 +130,8 @@ export class FailureDetector {
     this.#health = health;
     if (stallMs === 0) return 0;
     for (const watched of this.#watched.values()) {
-      watched.belief = judge(watched.belief, { kind: 'stalled' }, nowMs).next;
-      watched.heardMs = Math.min(nowMs, watched.heardMs + stallMs);
+      watched.suspicion = evaluate(watched.suspicion, { kind: 'stalled' }, nowMs).next;
+      watched.lastHeardMs = Math.min(nowMs, watched.lastHeardMs + stallMs);
     }
     return stallMs;
   }
@@ -136,25 +140,25 @@ export class FailureDetector {
   heartbeat(nodeId: NodeId, direct: boolean, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(nodeId);
     if (watched === undefined) return undefined;
-    hear(watched, nowMs, this.#gossipMs);
-    const answered = direct ? this.#weigh(nodeId, { kind: 'answered' }, nowMs) : undefined;
-    return answered ?? this.#weigh(nodeId, { kind: 'heartbeat' }, nowMs);
+    recordHeartbeat(watched, nowMs, this.#gossipMs);
+    const replied = direct ? this.#weigh(nodeId, { kind: 'answered' }, nowMs) : undefined;
+    return replied ?? this.#weigh(nodeId, { kind: 'heartbeat' }, nowMs);
   }
 
   /** Records a successful probe. */
-  answered(nodeId: NodeId, nowMs: number): Transition | undefined {
+  probeSucceeded(nodeId: NodeId, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(nodeId);
     if (watched === undefined) return undefined;
     // Only heartbeats bring a down node back, so one lucky probe cannot make it flap.
-    if (watched.belief.kind !== 'down') watched.heardMs = nowMs;
+    if (watched.suspicion.kind !== 'down') watched.lastHeardMs = nowMs;
     return this.#weigh(nodeId, { kind: 'answered' }, nowMs);
   }
 
   /** Records a failed probe round. `indirect` is the number of indirect probes. */
-  unanswered(ticket: ProbeTicket, indirect: number, nowMs: number): Transition | undefined {
+  probeFailed(ticket: ProbeTicket, indirect: number, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(ticket.nodeId);
     if (watched === undefined) return undefined;
-    const silentMs = nowMs - watched.heardMs;
+    const silentMs = nowMs - watched.lastHeardMs;
     const { startedMs } = ticket;
     return this.#weigh(
       ticket.nodeId,
@@ -173,11 +177,11 @@ export class FailureDetector {
   /** Marks nodes as suspect if they have been silent for too long. */
   tick(nowMs: number): readonly Transition[] {
     const suspectPhi = suspectPhiOf(this.#health);
-    const least = leastSilenceMs(suspectPhi, this.#gossipMs);
+    const min = minSilenceMs(suspectPhi, this.#gossipMs);
     const transitions: Transition[] = [];
     for (const [id, watched] of this.#watched) {
-      const silentMs = nowMs - watched.heardMs;
-      if (silentMs <= least || watched.belief.kind !== 'up') continue;
+      const silentMs = nowMs - watched.lastHeardMs;
+      if (silentMs <= min || watched.suspicion.kind !== 'up') continue;
       const phi = phiOf(watched.arrivals, silentMs, this.#gossipMs);
       if (phi <= suspectPhi) continue;
       const transition = this.#weigh(id, { kind: 'silence', phi, silentMs, suspectPhi }, nowMs);
@@ -190,13 +194,19 @@ export class FailureDetector {
   beginProbes(room: number, nowMs: number): readonly ProbeTicket[] {
     const due: (readonly [NodeId, Watched])[] = [];
     for (const [id, watched] of this.#watched) {
-      if (watched.belief.kind === 'up') continue;
-      if (wantsProbe(watched.belief, { nowMs, silentMs: nowMs - watched.heardMs }, this.#gossipMs))
+      if (watched.suspicion.kind === 'up') continue;
+      if (
+        wantsProbe(
+          watched.suspicion,
+          { nowMs, silentMs: nowMs - watched.lastHeardMs },
+          this.#gossipMs,
+        )
+      )
         due.push([id, watched]);
     }
-    due.sort(([, a], [, b]) => a.heardMs - b.heardMs);
-    return due.slice(0, Math.max(0, room)).map(([nodeId, { heardMs }]) => {
-      this.#weigh(nodeId, { kind: 'probing', silentMs: nowMs - heardMs }, nowMs);
+    due.sort(([, a], [, b]) => a.lastHeardMs - b.lastHeardMs);
+    return due.slice(0, Math.max(0, room)).map(([nodeId, { lastHeardMs }]) => {
+      this.#weigh(nodeId, { kind: 'probing', silentMs: nowMs - lastHeardMs }, nowMs);
       return { nodeId, startedMs: nowMs };
     });
   }
@@ -204,35 +214,35 @@ export class FailureDetector {
   #weigh(nodeId: NodeId, evidence: Evidence, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(nodeId);
     assert(watched !== undefined, 'evidence refers to a monitored node');
-    const { belief } = watched;
-    const { next, event } = judge(belief, evidence, nowMs);
-    watched.belief = next;
+    const { suspicion } = watched;
+    const { next, event } = evaluate(suspicion, evidence, nowMs);
+    watched.suspicion = next;
     if (event === undefined) return undefined;
-    return { nodeId, from: livenessOf(belief), to: livenessOf(next), event };
+    return { nodeId, from: livenessOf(suspicion), to: livenessOf(next), event };
   }
 }
 
-function hear(watched: Watched, nowMs: number, gossipMs: number): void {
+function recordHeartbeat(watched: Watched, nowMs: number, gossipMs: number): void {
   // Sample only nodes that are up: an outage is not a heartbeat interval.
-  if (watched.belief.kind === 'up') {
-    const intervalMs = Math.min(nowMs - watched.heardMs, scaledMs('downAfterMs', gossipMs));
+  if (watched.suspicion.kind === 'up') {
+    const intervalMs = Math.min(nowMs - watched.lastHeardMs, scaledMs('downAfterMs', gossipMs));
     watched.arrivals = withInterval(watched.arrivals, intervalMs);
   }
-  watched.heardMs = nowMs;
+  watched.lastHeardMs = nowMs;
 }
 
-/** A stall this long raises `doubt` to its maximum. */
-const FULL_DOUBT_MS = 2_000;
-/** Time without a stall for `doubt` to decay from its maximum to zero. */
+/** A stall this long raises `penalty` to its maximum. */
+const FULL_PENALTY_MS = 2_000;
+/** Time without a stall for `penalty` to decay from its maximum to zero. */
 const RECOVERY_MS = 10_000;
 
 /**
  * How much this node distrusts its own timing, after Lifeguard's local health (Dadgar et al.,
- * 2017). `doubt` is 0 on a healthy node. It is capped at 1 so that dead nodes are still detected in
+ * 2017). `penalty` is 0 on a healthy node. It is capped at 1 so that dead nodes are still detected in
  * time.
  */
 interface LocalHealth {
-  readonly doubt: number;
+  readonly penalty: number;
   /** Monotonic time of the last observation. */
   readonly atMs: number;
 }
@@ -247,7 +257,7 @@ interface HealthObservation {
 }
 
 export function healthyAt(atMs: number): LocalHealth {
-  return { doubt: 0, atMs };
+  return { penalty: 0, atMs };
 }
 
 /**
@@ -260,13 +270,13 @@ export function observeTimer(
 ): HealthObservation {
   const lateMs = nowMs - dueMs;
   const stallMs = lateMs >= GOSSIP_LIMITS.stallMs ? lateMs : 0;
-  const calmMs = Math.max(0, nowMs - health.atMs - stallMs);
-  const recovered = Math.max(0, health.doubt - calmMs / RECOVERY_MS);
-  const doubt = Math.min(1, recovered + stallMs / FULL_DOUBT_MS);
-  return { health: { doubt, atMs: nowMs }, stallMs };
+  const healthyMs = Math.max(0, nowMs - health.atMs - stallMs);
+  const recovered = Math.max(0, health.penalty - healthyMs / RECOVERY_MS);
+  const penalty = Math.min(1, recovered + stallMs / FULL_PENALTY_MS);
+  return { health: { penalty, atMs: nowMs }, stallMs };
 }
 
 /** Returns the phi threshold for suspicion, scaled by local health. */
 export function suspectPhiOf(health: LocalHealth): number {
-  return GOSSIP_LIMITS.suspectPhi * (1 + health.doubt);
+  return GOSSIP_LIMITS.suspectPhi * (1 + health.penalty);
 }

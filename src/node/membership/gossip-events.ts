@@ -11,7 +11,7 @@ import type { EndpointChange } from './endpoint-table.js';
 import { FACT, STOPPING } from './fact-names.js';
 import type { AppliedDeltas } from './gossip.js';
 import type { LivenessWatch } from './liveness-watch.js';
-import type { Roster } from './roster.js';
+import type { MemberList } from './roster.js';
 
 /** A node's identity as reported by gossip. */
 export interface PeerSeen extends Incarnation {
@@ -29,7 +29,7 @@ export interface PeerSeen extends Incarnation {
 
 export interface GossipEventsOptions {
   readonly self: Incarnation;
-  readonly roster: Roster;
+  readonly memberList: MemberList;
   readonly watch: LivenessWatch;
   readonly onEpochSeen: (epoch: number, nodeId: NodeId) => void;
   readonly onPeerSeen: (seen: PeerSeen) => void;
@@ -45,7 +45,7 @@ export class GossipEvents {
     this.#options = options;
   }
 
-  heard({ changes, aboutSelf, unknown }: AppliedDeltas, from: NodeId): void {
+  onDeltas({ changes, aboutSelf, unknown }: AppliedDeltas, from: NodeId): void {
     for (const change of changes) this.#changed(change, from);
     for (const delta of aboutSelf) this.#aboutSelf(delta, from);
     for (const delta of unknown) this.#noteEpoch(delta, from);
@@ -56,30 +56,30 @@ export class GossipEvents {
    * pull can fail.
    */
   remindOfEpoch(): void {
-    const { roster, onEpochSeen } = this.#options;
-    if (this.#newest === undefined || this.#newest.epoch <= roster.epoch()) return;
+    const { memberList, onEpochSeen } = this.#options;
+    if (this.#newest === undefined || this.#newest.epoch <= memberList.epoch()) return;
     onEpochSeen(this.#newest.epoch, this.#newest.nodeId);
   }
 
   #changed(change: EndpointChange, from: NodeId): void {
-    const { roster, watch } = this.#options;
+    const { memberList, watch } = this.#options;
     const { nodeId } = change.after;
     if (states(change, FACT.epoch)) this.#noteEpoch(change.after, from);
     if (isTombstone(change.after)) {
-      roster.refreshAddress(nodeId);
+      memberList.refreshAddress(nodeId);
       watch.left(nodeId, 'removed');
       return;
     }
-    if (change.started || states(change, FACT.address)) roster.refreshAddress(nodeId);
+    if (change.started || states(change, FACT.address)) memberList.refreshAddress(nodeId);
     if (change.started || states(change, FACT.sequence)) this.#seen(change.after, from);
-    this.#judgeLiveness(change, from);
+    this.#evaluateLiveness(change, from);
   }
 
-  #judgeLiveness({ before, after, started, beat }: EndpointChange, from: NodeId): void {
+  #evaluateLiveness({ before, after, started, beat }: EndpointChange, from: NodeId): void {
     const { watch } = this.#options;
     const { nodeId } = after;
     if (started && before !== undefined)
-      watch.tell(nodeId, { severity: 'info', message: `restarted (boot ${after.boot})` });
+      watch.emit(nodeId, { severity: 'info', message: `restarted (boot ${after.boot})` });
     if (factOf(after, FACT.status) === STOPPING) {
       watch.left(nodeId, 'stops');
       return;
@@ -114,10 +114,10 @@ export class GossipEvents {
 
   #noteEpoch(state: EndpointState, from: NodeId): void {
     const epoch = countOf(factOf(state, FACT.epoch) ?? '') ?? 0;
-    if (epoch <= Math.max(this.#newest?.epoch ?? 0, this.#options.roster.epoch())) return;
+    if (epoch <= Math.max(this.#newest?.epoch ?? 0, this.#options.memberList.epoch())) return;
     // Pull the epoch from the member that published it. For a removed or unknown node, pull from
     // the sender instead.
-    const holder = this.#options.roster.isOther(state.nodeId) ? state.nodeId : from;
+    const holder = this.#options.memberList.isOther(state.nodeId) ? state.nodeId : from;
     this.#newest = { epoch, nodeId: holder };
     this.#options.onEpochSeen(epoch, holder);
   }

@@ -2,7 +2,7 @@ import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import type { EndpointDelta, EndpointDigest, EndpointFact } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { assert } from '../../stdx/assert.js';
-import { packDeltas, type DeltaWish } from './delta-packing.js';
+import { packDeltas, type DeltaRequest } from './delta-packing.js';
 import type { EndpointState } from './endpoint-state.js';
 import type { EndpointChange, EndpointTable } from './endpoint-table.js';
 import { digestBytes, GOSSIP_ENVELOPE_BYTES } from './gossip-size.js';
@@ -33,7 +33,7 @@ export interface Digests {
  * The reply to digests: deltas that the peer lacks, and digests for the endpoints on which this
  * node is behind.
  */
-export interface GossipAnswer {
+export interface DigestReply {
   readonly deltas: readonly EndpointDelta[];
   readonly wanted: readonly EndpointDigest[];
 }
@@ -68,36 +68,36 @@ export function makeDigests(table: EndpointTable, turn: GossipTurn): Digests {
  * Builds a one-message reply with the deltas that the peer lacks and requests for the peer's newer
  * state.
  */
-export function answerDigests(
+export function replyToDigests(
   table: EndpointTable,
-  heard: Digests & { readonly from: NodeId },
+  received: Digests & { readonly from: NodeId },
   turn: GossipTurn,
-): GossipAnswer {
+): DigestReply {
   const wanted: EndpointDigest[] = [];
-  const wishes: DeltaWish[] = [];
+  const deltaRequests: DeltaRequest[] = [];
   let matched = 0;
-  for (const digest of heard.digests) {
+  for (const digest of received.digests) {
     const known = table.digestOf(digest.nodeId);
     if (known === undefined) {
       // Request an unknown sender's state too. It is not stored, but its epoch is useful.
-      if (table.admits(digest.nodeId) || digest.nodeId === heard.from)
+      if (table.admits(digest.nodeId) || digest.nodeId === received.from)
         wanted.push({ nodeId: digest.nodeId, boot: 0, version: 0 });
       continue;
     }
     matched += 1;
     const order = compareDigests(known, digest);
-    if (order > 0) wishes.push(wishFor(table, digest));
+    if (order > 0) deltaRequests.push(deltaRequestFor(table, digest));
     else if (order < 0) wanted.push(known);
   }
   if (matched < table.size)
-    for (const state of unmentioned(table, heard, turn)) wishes.push({ state, after: 0 });
+    for (const state of unmentioned(table, received, turn)) deltaRequests.push({ state, after: 0 });
   const budget = budgetOf(turn);
   // Partial digests arrive already rotated, with urgent entries first.
-  const inTurn = heard.complete ? rotate(wanted, turn.rotation) : wanted;
-  const asked = takeDigests(inTurn, budget / 2);
-  const askedBytes = asked.reduce((sum, digest) => sum + digestBytes(digest), 0);
-  const packing = { ...turn, budgetBytes: budget - askedBytes };
-  return { deltas: packDeltas(table, wishes, packing), wanted: asked };
+  const inTurn = received.complete ? rotate(wanted, turn.rotation) : wanted;
+  const requested = takeDigests(inTurn, budget / 2);
+  const requestedBytes = requested.reduce((sum, digest) => sum + digestBytes(digest), 0);
+  const packing = { ...turn, budgetBytes: budget - requestedBytes };
+  return { deltas: packDeltas(table, deltaRequests, packing), wanted: requested };
 }
 
 /** Returns the requested deltas that this node can supply. */
@@ -106,13 +106,13 @@ export function deltasFor(
   wanted: readonly EndpointDigest[],
   turn: GossipTurn,
 ): readonly EndpointDelta[] {
-  const wishes = wanted
+  const deltaRequests = wanted
     .filter((digest) => {
       const known = table.digestOf(digest.nodeId);
       return known !== undefined && compareDigests(known, digest) > 0;
     })
-    .map((digest) => wishFor(table, digest));
-  return packDeltas(table, wishes, { ...turn, budgetBytes: budgetOf(turn) });
+    .map((digest) => deltaRequestFor(table, digest));
+  return packDeltas(table, deltaRequests, { ...turn, budgetBytes: budgetOf(turn) });
 }
 
 /** Merges received deltas. The result does not depend on the order of deltas or messages. */
@@ -146,7 +146,7 @@ function compareDigests(a: EndpointDigest, b: EndpointDigest): number {
  * Selects the state newer than the digest, or the whole state if the digest is from an earlier
  * boot.
  */
-function wishFor(table: EndpointTable, digest: EndpointDigest): DeltaWish {
+function deltaRequestFor(table: EndpointTable, digest: EndpointDigest): DeltaRequest {
   const state = table.get(digest.nodeId);
   assert(state !== undefined, 'the requested state is in the table');
   return { state, after: state.boot === digest.boot ? digest.version : 0 };
@@ -156,12 +156,12 @@ function wishFor(table: EndpointTable, digest: EndpointDigest): DeltaWish {
  * Returns the states to push that the peer's digests omit. If the digests are partial, the peer may
  * already have them, so only recent changes are pushed.
  */
-function unmentioned(table: EndpointTable, heard: Digests, turn: GossipTurn): EndpointState[] {
-  const named = new Set(heard.digests.map((digest) => digest.nodeId));
+function unmentioned(table: EndpointTable, received: Digests, turn: GossipTurn): EndpointState[] {
+  const named = new Set(received.digests.map((digest) => digest.nodeId));
   return table
     .states()
     .filter(({ nodeId }) => !named.has(nodeId))
-    .filter(({ nodeId }) => heard.complete || table.isHot(nodeId, turn.round));
+    .filter(({ nodeId }) => received.complete || table.isHot(nodeId, turn.round));
 }
 
 function takeDigests(digests: readonly EndpointDigest[], budget: number): EndpointDigest[] {

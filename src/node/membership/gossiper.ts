@@ -11,7 +11,7 @@ import { beat } from './endpoint-state.js';
 import type { EndpointTable } from './endpoint-table.js';
 import { gossipBytes } from './gossip-size.js';
 import {
-  answerDigests,
+  replyToDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
@@ -36,7 +36,7 @@ export interface GossiperOptions {
   readonly candidates: () => Candidates;
   readonly linkTo: (nodeId: NodeId) => PeerLink | undefined;
   /** Called after the deltas from a peer have been merged into the table. */
-  readonly heard: (applied: AppliedDeltas, from: NodeId) => void;
+  readonly onDeltas: (applied: AppliedDeltas, from: NodeId) => void;
 }
 
 /**
@@ -46,7 +46,7 @@ export interface GossiperOptions {
  */
 export class Gossiper {
   readonly #options: GossiperOptions;
-  readonly #talkingTo = new Set<NodeId>();
+  readonly #exchangingWith = new Set<NodeId>();
   #round = 0;
   #stopped = false;
 
@@ -66,38 +66,38 @@ export class Gossiper {
     table.setSelf(beat(table.self()), this.#round);
     if (buggify('gossip.skipped-round')) return;
     const { live, down, seeds } = candidates();
-    const free = (id: NodeId): boolean => !this.#talkingTo.has(id);
+    const free = (id: NodeId): boolean => !this.#exchangingWith.has(id);
     const idle = { live: live.filter(free), down: down.filter(free), seeds: seeds.filter(free) };
     for (const peer of selectPeers(idle, GOSSIP_LIMITS.fanout, draw)) {
-      if (this.#talkingTo.size >= GOSSIP_LIMITS.exchanges) return;
+      if (this.#exchangingWith.size >= GOSSIP_LIMITS.exchanges) return;
       void this.#exchangeWith(peer);
     }
   }
 
   /** Handles the second step of an exchange that `from` started. */
-  answer(heard: Digests & { readonly from: NodeId }): ControlReply {
+  replyToDigests(received: Digests & { readonly from: NodeId }): ControlReply {
     const { table, metrics, clock } = this.#options;
-    const { deltas, wanted } = answerDigests(table, heard, this.#turn());
+    const { deltas, wanted } = replyToDigests(table, received, this.#turn());
     metrics.sentBytes.inc(gossipBytes(wanted, deltas));
     return { kind: 'gossip-deltas', deltas, wanted, wallMs: clock.wallMs() };
   }
 
   /** Merges deltas from an exchange or an unsolicited update. */
   accept(deltas: readonly EndpointDelta[], from: NodeId): void {
-    const { table, metrics, heard } = this.#options;
+    const { table, metrics, onDeltas } = this.#options;
     const applied = applyDeltas(table, deltas, this.#round);
     metrics.malformedDeltas.inc(applied.malformed);
-    heard(applied, from);
+    onDeltas(applied, from);
   }
 
   /**
    * Immediately pushes the full local state to a sample of these peers. The rest receive it through
    * gossip.
    */
-  async tellSelf(peers: readonly NodeId[], remainingMs: number): Promise<void> {
+  async sendOwnState(peers: readonly NodeId[], remainingMs: number): Promise<void> {
     const { table, metrics, linkTo, log, draw } = this.#options;
     const deltas = [table.self()];
-    const tell = async (peer: NodeId): Promise<void> => {
+    const sendTo = async (peer: NodeId): Promise<void> => {
       const link = linkTo(peer);
       if (link === undefined) return;
       metrics.sentBytes.inc(gossipBytes([], deltas));
@@ -108,7 +108,7 @@ export class Gossiper {
         log.debug('could not push the local state to a peer', { peer, code: error.code });
       }
     };
-    await Promise.all(sample(peers, GOSSIP_LIMITS.stoppingTold, draw).map(tell));
+    await Promise.all(sample(peers, GOSSIP_LIMITS.stoppingFanout, draw).map(sendTo));
   }
 
   /** Ignores all later replies. */
@@ -135,11 +135,11 @@ export class Gossiper {
   async #exchangeWith(peer: NodeId): Promise<void> {
     const link = this.#options.linkTo(peer);
     if (link === undefined) return;
-    this.#talkingTo.add(peer);
+    this.#exchangingWith.add(peer);
     try {
       await this.exchangeOver(link, peer);
     } finally {
-      this.#talkingTo.delete(peer);
+      this.#exchangingWith.delete(peer);
     }
   }
 

@@ -1,19 +1,19 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { SightingView } from '../../core/views/node-views.js';
+import type { PeerLivenessView } from '../../core/views/node-views.js';
 import type { Clock } from '../../env/clock.js';
 import { factOf } from './endpoint-state.js';
 import type { EndpointTable } from './endpoint-table.js';
 import { FACT } from './fact-names.js';
 import type { LivenessWatch } from './liveness-watch.js';
 import type { PeerLinks } from './peer-links.js';
-import type { Roster } from './roster.js';
+import type { MemberList } from './roster.js';
 
 export interface LivenessViewParts {
   readonly clock: Clock;
   readonly self: { readonly nodeId: NodeId; readonly name: string };
   readonly table: EndpointTable;
   readonly links: PeerLinks;
-  readonly roster: Roster;
+  readonly memberList: MemberList;
   readonly watch: LivenessWatch;
   /** Returns how far a peer's clock is ahead of the local clock, in ms. */
   readonly clockOffsetOf: (nodeId: NodeId) => number | undefined;
@@ -30,15 +30,15 @@ export class LivenessView {
   }
 
   /** Returns the view of every node, this node first. */
-  all(): readonly SightingView[] {
+  all(): readonly PeerLivenessView[] {
     const { self, watch } = this.#parts;
     const ids = [self.nodeId, ...watch.liveness().map(([id]) => id)];
     return ids.flatMap((id) => this.of(id) ?? []);
   }
 
   /** Returns the view of one node, or undefined if it is not monitored. */
-  of(nodeId: NodeId): SightingView | undefined {
-    const { self, table, links, roster, watch, clockOffsetOf } = this.#parts;
+  of(nodeId: NodeId): PeerLivenessView | undefined {
+    const { self, table, links, memberList, watch, clockOffsetOf } = this.#parts;
     if (nodeId === self.nodeId) return this.#own();
     const diagnosis = watch.diagnose(nodeId);
     if (diagnosis === undefined) return undefined;
@@ -46,7 +46,7 @@ export class LivenessView {
     const stated = state === undefined ? undefined : factOf(state, FACT.release);
     return {
       nodeId,
-      name: roster.nameOf(nodeId),
+      name: memberList.nameOf(nodeId),
       liveness: diagnosis.liveness,
       forMs: diagnosis.forMs,
       reason: diagnosis.reason,
@@ -56,11 +56,11 @@ export class LivenessView {
       phi: state === undefined ? undefined : diagnosis.phi,
       roundTripMs: links.existing(nodeId)?.roundTripMs(),
       clockOffsetMs: clockOffsetOf(nodeId),
-      release: stated ?? roster.member(nodeId)?.release ?? '',
+      release: stated ?? memberList.member(nodeId)?.release ?? '',
     };
   }
 
-  #own(): SightingView {
+  #own(): PeerLivenessView {
     const { clock, self, table } = this.#parts;
     const own = table.self();
     return {

@@ -88,7 +88,7 @@ export class LivenessWatch {
   }
 
   /** Emits an event about a node. */
-  tell(nodeId: NodeId, event: Pick<EventView, 'severity' | 'message'>): void {
+  emit(nodeId: NodeId, event: Pick<EventView, 'severity' | 'message'>): void {
     const message = `${this.#options.nameOf(nodeId)} ${event.message}`;
     this.#options.events.emit({ kind: 'gossip', severity: event.severity, message });
   }
@@ -132,8 +132,8 @@ export class LivenessWatch {
       const nowMs = this.#observedNow();
       this.#publish(
         result.alive
-          ? this.#detector.answered(ticket.nodeId, nowMs)
-          : this.#detector.unanswered(ticket, result.indirect, nowMs),
+          ? this.#detector.probeSucceeded(ticket.nodeId, nowMs)
+          : this.#detector.probeFailed(ticket, result.indirect, nowMs),
       );
     } finally {
       this.#probing -= 1;
@@ -157,7 +157,7 @@ export class LivenessWatch {
   #publish(transition: Transition | undefined): void {
     if (transition === undefined) return;
     this.#options.metrics.countTransition(transition.to);
-    this.tell(transition.nodeId, transition.event);
+    this.emit(transition.nodeId, transition.event);
   }
 
   #now(): number {

@@ -6,7 +6,7 @@ import type {
   NodeAddresses,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
-import type { LivenessState, SightingView } from '../../core/views/node-views.js';
+import type { LivenessState, PeerLivenessView } from '../../core/views/node-views.js';
 import type { Timer } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { PeerAddress, PeerLink } from '../../env/transport.js';
@@ -34,7 +34,7 @@ import { PeerLinks } from './peer-links.js';
 import { PeerSearch } from './peer-search.js';
 import type { Candidates, Draw } from './peer-selection.js';
 import { Prober } from './prober.js';
-import { Roster } from './roster.js';
+import { MemberList } from './roster.js';
 
 /** Rounds between checks for expired tombstones. */
 const TOMBSTONE_ROUNDS = 60;
@@ -65,14 +65,14 @@ export class Membership implements LivenessService, PeerDirectory {
   readonly #options: MembershipOptions;
   readonly #table: EndpointTable;
   readonly #links: PeerLinks;
-  readonly #book: AddressBook;
-  readonly #roster: Roster;
+  readonly #addressBook: AddressBook;
+  readonly #memberList: MemberList;
   readonly #clocks = new ClockOffsets();
   readonly #metrics: MembershipMetrics;
   readonly #prober: Prober;
   readonly #watch: LivenessWatch;
-  readonly #sightings: LivenessView;
-  readonly #news: GossipEvents;
+  readonly #livenessView: LivenessView;
+  readonly #gossipEvents: GossipEvents;
   readonly #gossiper: Gossiper;
   readonly #search: PeerSearch;
   #roundTimer: Timer | undefined;
@@ -88,8 +88,13 @@ export class Membership implements LivenessService, PeerDirectory {
     this.#options = options;
     this.#table = new EndpointTable(newEndpoint(self));
     this.#links = new PeerLinks(env.transport);
-    this.#book = new AddressBook(options.addresses);
-    this.#roster = new Roster({ table: this.#table, links: this.#links, book: this.#book, clock });
+    this.#addressBook = new AddressBook(options.addresses);
+    this.#memberList = new MemberList({
+      table: this.#table,
+      links: this.#links,
+      addressBook: this.#addressBook,
+      clock,
+    });
     this.#metrics = new MembershipMetrics(env.metrics);
     this.#prober = new Prober({ clock, draw, linkTo, helpers, clocks: this.#clocks });
     const watching = {
@@ -102,17 +107,17 @@ export class Membership implements LivenessService, PeerDirectory {
       nameOf,
     };
     this.#watch = new LivenessWatch(watching);
-    this.#sightings = new LivenessView({
+    this.#livenessView = new LivenessView({
       clock,
       self,
       table: this.#table,
       links: this.#links,
-      roster: this.#roster,
+      memberList: this.#memberList,
       watch: this.#watch,
       clockOffsetOf: (nodeId) => this.#clocks.offsetOf(nodeId, this.#ownClocks()),
     });
-    const told = { self, roster: this.#roster, watch: this.#watch };
-    this.#news = new GossipEvents({ ...told, onEpochSeen, onPeerSeen });
+    const shared = { self, memberList: this.#memberList, watch: this.#watch };
+    this.#gossipEvents = new GossipEvents({ ...shared, onEpochSeen, onPeerSeen });
     this.#gossiper = new Gossiper({
       clock,
       buggify,
@@ -123,17 +128,17 @@ export class Membership implements LivenessService, PeerDirectory {
       table: this.#table,
       clocks: this.#clocks,
       candidates: () => this.#candidates(),
-      heard: (applied, from) => {
-        this.#news.heard(applied, from);
+      onDeltas: (applied, from) => {
+        this.#gossipEvents.onDeltas(applied, from);
       },
     });
-    const known = { book: this.#book, table: this.#table, watch: this.#watch };
+    const known = { addressBook: this.#addressBook, table: this.#table, watch: this.#watch };
     this.#search = new PeerSearch({ ...env, ...known, draw, gossiper: this.#gossiper });
   }
 
   /** Starts gossip and failure detection. The transport must be running. */
   start(): void {
-    this.#roster.refreshAddress(this.#table.selfId);
+    this.#memberList.refreshAddress(this.#table.selfId);
     this.#watch.start();
     this.#scheduleRound(this.#options.env.random.nextFloat() * FIRST_ROUND_MS);
   }
@@ -150,13 +155,13 @@ export class Membership implements LivenessService, PeerDirectory {
 
   /** Resolves once the addresses learned so far are stored. */
   async idle(): Promise<void> {
-    await this.#book.idle();
+    await this.#addressBook.idle();
   }
 
   /** Adopts the members of a newer epoch and gossips that epoch. Ignores older epochs. */
   setMembers(metadata: ClusterMetadata): void {
-    if (this.#stopped || !this.#roster.update(metadata, this.#gossiper.round())) return;
-    const others = this.#roster.others();
+    if (this.#stopped || !this.#memberList.update(metadata, this.#gossiper.round())) return;
+    const others = this.#memberList.others();
     this.#watch.watchOnly(others);
     this.#clocks.keepOnly(others);
     this.setFact(FACT.epoch, String(metadata.epoch));
@@ -170,7 +175,7 @@ export class Membership implements LivenessService, PeerDirectory {
   /** Announces shutdown directly to live peers, so they mark this node down immediately. */
   async announceStopping(remainingMs: number): Promise<void> {
     this.setFact(FACT.status, STOPPING);
-    await this.#gossiper.tellSelf(this.#inState('up'), remainingMs);
+    await this.#gossiper.sendOwnState(this.#inState('up'), remainingMs);
   }
 
   addressesOf(nodeId: NodeId): NodeAddresses | undefined {
@@ -180,12 +185,12 @@ export class Membership implements LivenessService, PeerDirectory {
 
   /** Whether this node has peers but has not heard from any of them since it started. */
   isAlone(): boolean {
-    return !this.#stopped && this.#roster.isAlone();
+    return !this.#stopped && this.#memberList.isAlone();
   }
 
   /** Sets the address to use for a node until the node gossips one. */
-  tellAddress(nodeId: NodeId, address: PeerAddress): void {
-    if (!this.#stopped) this.#roster.tellAddress(nodeId, address);
+  setAddress(nodeId: NodeId, address: PeerAddress): void {
+    if (!this.#stopped) this.#memberList.setAddress(nodeId, address);
   }
 
   /** Handles a peer's control request. @throws KvError KV_NOT_READY after `stop`, KV_OVERLOADED */
@@ -197,7 +202,7 @@ export class Membership implements LivenessService, PeerDirectory {
     if (this.#stopped) throw new KvError('KV_NOT_READY', 'the node has stopped');
     switch (request.kind) {
       case 'gossip-digests':
-        return this.#gossiper.answer({ from: from.nodeId, ...request });
+        return this.#gossiper.replyToDigests({ from: from.nodeId, ...request });
       case 'gossip-deltas':
         this.#gossiper.accept(request.deltas, from.nodeId);
         return { kind: 'ok' };
@@ -219,7 +224,7 @@ export class Membership implements LivenessService, PeerDirectory {
   nameOf(nodeId: NodeId): string {
     return nodeId === this.#options.self.nodeId
       ? this.#options.self.name
-      : this.#roster.nameOf(nodeId);
+      : this.#memberList.nameOf(nodeId);
   }
 
   intervalMs(): number {
@@ -257,12 +262,12 @@ export class Membership implements LivenessService, PeerDirectory {
   }
 
   /** Returns the liveness view of every node, this node first. */
-  sightings(): readonly SightingView[] {
-    return this.#sightings.all();
+  peerLiveness(): readonly PeerLivenessView[] {
+    return this.#livenessView.all();
   }
 
-  sightingOf(nodeId: NodeId): SightingView | undefined {
-    return this.#sightings.of(nodeId);
+  livenessOf(nodeId: NodeId): PeerLivenessView | undefined {
+    return this.#livenessView.of(nodeId);
   }
 
   clockOffsetMs(): number | undefined {
@@ -271,7 +276,7 @@ export class Membership implements LivenessService, PeerDirectory {
 
   /** Whether the cluster has other members. */
   hasOthers(): boolean {
-    return this.#roster.hasOthers();
+    return this.#memberList.hasOthers();
   }
 
   /** Returns the median time of all known clocks, or undefined if no peer clock has been read. */
@@ -289,7 +294,7 @@ export class Membership implements LivenessService, PeerDirectory {
       draw: (bound) => this.#draw(bound),
       prober: this.#prober,
       clocks: this.#clocks,
-      others: () => this.#roster.others(),
+      others: () => this.#memberList.others(),
       boundMs,
     });
   }
@@ -312,9 +317,9 @@ export class Membership implements LivenessService, PeerDirectory {
       this.#scheduleRound(this.intervalMs() * jitter);
       this.#gossiper.runRound();
       this.#search.runRound();
-      this.#news.remindOfEpoch();
+      this.#gossipEvents.remindOfEpoch();
       if (this.round() % GOSSIP_LIMITS.downLinkRounds === 0) this.#closeDownLinks();
-      if (this.round() % TOMBSTONE_ROUNDS === 0) this.#roster.dropSpentTombstones();
+      if (this.round() % TOMBSTONE_ROUNDS === 0) this.#memberList.dropSpentTombstones();
     });
   }
 
@@ -327,7 +332,7 @@ export class Membership implements LivenessService, PeerDirectory {
     const live: NodeId[] = [];
     const down: NodeId[] = [];
     for (const [id, state] of this.#watch.liveness()) (state === 'down' ? down : live).push(id);
-    return { live, down, seeds: this.#roster.seeds() };
+    return { live, down, seeds: this.#memberList.seeds() };
   }
 
   #inState(wanted: LivenessState): readonly NodeId[] {

@@ -9,7 +9,7 @@ import { sample, type Draw } from './peer-selection.js';
 export interface PeerSearchOptions {
   readonly transport: Pick<Transport, 'link'>;
   readonly draw: Draw;
-  readonly book: AddressBook;
+  readonly addressBook: AddressBook;
   readonly table: EndpointTable;
   readonly watch: LivenessWatch;
   readonly gossiper: Gossiper;
@@ -36,16 +36,16 @@ export class PeerSearch {
   }
 
   runRound(): void {
-    const { book, table, watch, gossiper, draw } = this.#options;
+    const { addressBook, table, watch, gossiper, draw } = this.#options;
     const peers = watch.liveness();
     const missing = peers.flatMap(([id, state]) => (state !== 'up' || !table.get(id) ? id : []));
     if (missing.length === 0) return;
     if (missing.length < peers.length && gossiper.round() % IN_CONTACT_ROUNDS !== 0) return;
     const all = [table.selfId, ...peers.map(([id]) => id)];
-    const dialled = new Set(all.flatMap((id) => book.of(id).slice(0, 1)).map(keyOf));
+    const dialled = new Set(all.flatMap((id) => addressBook.of(id).slice(0, 1)).map(keyOf));
     const earlier = (ids: readonly NodeId[]): readonly PeerAddress[] =>
       ids
-        .flatMap((id) => book.of(id))
+        .flatMap((id) => addressBook.of(id))
         .filter((address) => !dialled.has(keyOf(address)) && !this.#foreign.has(keyOf(address)));
     // After a swap, a member is at an address of this node or of another missing member.
     const likely = sample(earlier([table.selfId, ...missing]), AT_ONCE - 1, draw);

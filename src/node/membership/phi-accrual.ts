@@ -47,6 +47,6 @@ export function phiOf(
 }
 
 /** Returns the shortest silence that can reach `phi`, at any heartbeat rate. */
-export function leastSilenceMs(phi: number, gossipMs: number = GOSSIP_LIMITS.intervalMs): number {
+export function minSilenceMs(phi: number, gossipMs: number = GOSSIP_LIMITS.intervalMs): number {
   return phi * gossipMs * LN_10;
 }

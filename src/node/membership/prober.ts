@@ -38,15 +38,15 @@ export class Prober {
    * within 1.1 s.
    */
   async probe(nodeId: NodeId): Promise<ProbeResult> {
-    if (await this.ask(nodeId, GOSSIP_LIMITS.probeMs)) return { alive: true };
+    if (await this.probeDirectly(nodeId, GOSSIP_LIMITS.probeMs)) return { alive: true };
     const others = this.#options.helpers().filter((id) => id !== nodeId);
     const chosen = sample(others, GOSSIP_LIMITS.indirectProbes, this.#options.draw);
-    const answers = await Promise.all(chosen.map((helper) => this.#askThrough(helper, nodeId)));
-    return answers.includes(true) ? { alive: true } : { alive: false, indirect: chosen.length };
+    const replies = await Promise.all(chosen.map((helper) => this.#probeThrough(helper, nodeId)));
+    return replies.includes(true) ? { alive: true } : { alive: false, indirect: chosen.length };
   }
 
   /** Probes a node directly and samples its clock. Returns whether it replied. */
-  async ask(nodeId: NodeId, timeoutMs: number): Promise<boolean> {
+  async probeDirectly(nodeId: NodeId, timeoutMs: number): Promise<boolean> {
     const link = this.#options.linkTo(nodeId);
     if (link === undefined) return false;
     const sentMonoMs = this.#options.clock.monotonicMs();
@@ -68,13 +68,13 @@ export class Prober {
       throw new KvError('KV_OVERLOADED', 'too many indirect probes are in progress');
     this.#forOthers += 1;
     try {
-      return await this.ask(nodeId, Math.min(timeoutMs, GOSSIP_LIMITS.probeMs));
+      return await this.probeDirectly(nodeId, Math.min(timeoutMs, GOSSIP_LIMITS.probeMs));
     } finally {
       this.#forOthers -= 1;
     }
   }
 
-  async #askThrough(helper: NodeId, nodeId: NodeId): Promise<boolean> {
+  async #probeThrough(helper: NodeId, nodeId: NodeId): Promise<boolean> {
     const link = this.#options.linkTo(helper);
     if (link === undefined) return false;
     const request = { kind: 'probe-for', nodeId, timeoutMs: GOSSIP_LIMITS.probeMs } as const;

@@ -7,10 +7,10 @@ import { isTombstone, isTombstoneSpent, tombstoneOf } from './departed.js';
 import type { EndpointTable } from './endpoint-table.js';
 import type { PeerLinks } from './peer-links.js';
 
-export interface RosterOptions {
+export interface MemberListOptions {
   readonly table: EndpointTable;
   readonly links: PeerLinks;
-  readonly book: AddressBook;
+  readonly addressBook: AddressBook;
   readonly clock: Clock;
 }
 
@@ -18,13 +18,13 @@ export interface RosterOptions {
  * Tracks the members listed in the metadata and their latest gossiped addresses. Only members are
  * admitted to the gossip table. Removed members keep a tombstone there for a while.
  */
-export class Roster {
-  readonly #options: RosterOptions;
+export class MemberList {
+  readonly #options: MemberListOptions;
   readonly #spent = new Set<NodeId>();
   #metadata: ClusterMetadata | undefined;
   #members: ReadonlyMap<NodeId, Member> = new Map();
 
-  constructor(options: RosterOptions) {
+  constructor(options: MemberListOptions) {
     this.#options = options;
   }
 
@@ -78,11 +78,11 @@ export class Roster {
     this.#metadata = metadata;
     this.#members = new Map(metadata.members.map((member) => [member.nodeId, member]));
     this.#admit();
-    this.#buryRemoved(round);
+    this.#addTombstones(round);
     const others = this.others();
     this.#options.links.keepOnly(others);
-    const { book, table } = this.#options;
-    book.keepOnly((id) => id === table.selfId || others.has(id));
+    const { addressBook, table } = this.#options;
+    addressBook.keepOnly((id) => id === table.selfId || others.has(id));
     for (const id of [table.selfId, ...others])
       if (before.get(id) !== this.#members.get(id)) this.refreshAddress(id);
     return true;
@@ -95,9 +95,9 @@ export class Roster {
   }
 
   /** Sets the address to use for a node until the node gossips one. */
-  tellAddress(nodeId: NodeId, address: PeerAddress): void {
+  setAddress(nodeId: NodeId, address: PeerAddress): void {
     if (!this.isOther(nodeId)) return;
-    this.#options.book.learn(nodeId, address);
+    this.#options.addressBook.learn(nodeId, address);
     this.refreshAddress(nodeId);
   }
 
@@ -106,7 +106,7 @@ export class Roster {
    * to a removed node.
    */
   refreshAddress(nodeId: NodeId): void {
-    const { table, links, book } = this.#options;
+    const { table, links, addressBook } = this.#options;
     const member = this.#members.get(nodeId);
     if (member === undefined || member.state === 'removed' || this.isDeparted(nodeId)) {
       links.drop(nodeId);
@@ -115,9 +115,10 @@ export class Roster {
     const isSelf = nodeId === table.selfId;
     const state = isSelf ? table.self() : table.get(nodeId);
     const stated = state && statedAddresses(state);
-    book.include(nodeId, { host: member.addresses.host, port: member.addresses.peerPort });
-    if (stated !== undefined) book.learn(nodeId, { host: stated.host, port: stated.peerPort });
-    if (!isSelf) links.setAddress(nodeId, book.of(nodeId)[0]!);
+    addressBook.include(nodeId, { host: member.addresses.host, port: member.addresses.peerPort });
+    if (stated !== undefined)
+      addressBook.learn(nodeId, { host: stated.host, port: stated.peerPort });
+    if (!isSelf) links.setAddress(nodeId, addressBook.of(nodeId)[0]!);
   }
 
   /** Drops tombstones that have been gossiped for long enough. */
@@ -137,7 +138,7 @@ export class Roster {
     this.#options.table.admitOnly(new Set(ids));
   }
 
-  #buryRemoved(round: number): void {
+  #addTombstones(round: number): void {
     const { table, clock } = this.#options;
     for (const { nodeId, state } of this.#members.values()) {
       if (state !== 'removed' || !table.admits(nodeId) || nodeId === table.selfId) continue;

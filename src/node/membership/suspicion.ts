@@ -14,8 +14,8 @@ interface ProbeRound {
 }
 
 /**
- * One node's assessment of a peer, with times in monotonic ms. `unheard` means no contact since
- * this node started or the peer joined. Peers that are `unheard` or `suspect` are probed.
+ * One node's assessment of a peer, with times in monotonic ms. `initialSuspicion` means no contact since
+ * this node started or the peer joined. Peers that are `initialSuspicion` or `suspect` are probed.
  */
 export type Suspicion =
   | { readonly kind: 'unheard'; readonly sinceMs: number; readonly probe: ProbeRound | undefined }
@@ -74,29 +74,29 @@ const LEAVING = {
 } as const satisfies Readonly<Record<Leaving, Pick<EventView, 'severity'> & { reason: string }>>;
 
 /** The next state, and an event if liveness changed. */
-export interface Judgement {
+export interface Evaluation {
   readonly next: Suspicion;
   /** The message follows the node's name: `suspected (phi 1.6, silent 3.7 s)`. */
   readonly event: Pick<EventView, 'severity' | 'message'> | undefined;
 }
 
 /** Returns the initial state of a peer. */
-export function unheard(sinceMs: number): Suspicion {
+export function initialSuspicion(sinceMs: number): Suspicion {
   return { kind: 'unheard', sinceMs, probe: undefined };
 }
 
 /**
- * Returns the liveness used for routing and display. An `unheard` node counts as suspect, because
+ * Returns the liveness used for routing and display. An `initialSuspicion` node counts as suspect, because
  * it is worth trying.
  */
-export function livenessOf(belief: Suspicion): LivenessState {
-  return belief.kind === 'unheard' ? 'suspect' : belief.kind;
+export function livenessOf(suspicion: Suspicion): LivenessState {
+  return suspicion.kind === 'unheard' ? 'suspect' : suspicion.kind;
 }
 
 /** Returns a human-readable reason for the state. */
-export function reasonOf(belief: Suspicion): string {
-  if (belief.kind === 'up') return 'sends heartbeats';
-  return belief.kind === 'unheard' ? 'not seen yet' : belief.reason;
+export function reasonOf(suspicion: Suspicion): string {
+  if (suspicion.kind === 'up') return 'sends heartbeats';
+  return suspicion.kind === 'unheard' ? 'not seen yet' : suspicion.reason;
 }
 
 /**
@@ -104,12 +104,12 @@ export function reasonOf(belief: Suspicion): string {
  * again as soon as its silence is long enough to mark it down.
  */
 export function wantsProbe(
-  belief: Suspicion,
+  suspicion: Suspicion,
   { nowMs, silentMs }: { readonly nowMs: number; readonly silentMs: number },
   gossipMs: number = GOSSIP_LIMITS.intervalMs,
 ): boolean {
-  if (belief.kind !== 'suspect' && belief.kind !== 'unheard') return false;
-  const { probe } = belief;
+  if (suspicion.kind !== 'suspect' && suspicion.kind !== 'unheard') return false;
+  const { probe } = suspicion;
   if (probe === undefined) return true;
   if (probe.running) return false;
   const downAfterMs = scaledMs('downAfterMs', gossipMs);
@@ -123,42 +123,42 @@ export function wantsProbe(
  * enough: at 5 % message loss, one round in 1,600 fails. With thousands of nodes, heartbeats arrive
  * seconds apart, so many nodes are suspect at any time.
  */
-export function judge(belief: Suspicion, evidence: Evidence, nowMs: number): Judgement {
+export function evaluate(suspicion: Suspicion, evidence: Evidence, nowMs: number): Evaluation {
   switch (evidence.kind) {
     case 'heartbeat':
-      return onHeartbeat(belief, nowMs);
+      return onHeartbeat(suspicion, nowMs);
     case 'answered':
-      return belief.kind === 'down' ? unchanged(belief) : toUp(belief, nowMs);
+      return suspicion.kind === 'down' ? unchanged(suspicion) : toUp(suspicion, nowMs);
     case 'silence':
-      return onSilence(belief, evidence, nowMs);
+      return onSilence(suspicion, evidence, nowMs);
     case 'probing':
-      return onProbing(belief, evidence.silentMs, nowMs);
+      return onProbing(suspicion, evidence.silentMs, nowMs);
     case 'unanswered':
-      return onUnanswered(belief, evidence, nowMs);
+      return onProbeFailed(suspicion, evidence, nowMs);
     case 'stalled':
-      return unchanged('probe' in belief ? { ...belief, probe: undefined } : belief);
+      return unchanged('probe' in suspicion ? { ...suspicion, probe: undefined } : suspicion);
     case 'left':
-      if (belief.kind === 'down') return unchanged({ ...belief, freshHeartbeats: 0 });
+      if (suspicion.kind === 'down') return unchanged({ ...suspicion, freshHeartbeats: 0 });
       return toDown(LEAVING[evidence.how], nowMs);
     default:
       return unreachable(evidence);
   }
 }
 
-function onHeartbeat(belief: Suspicion, nowMs: number): Judgement {
-  if (belief.kind === 'up') return unchanged(belief);
-  if (belief.kind === 'unheard') return toUp(belief, nowMs);
-  const freshHeartbeats = belief.freshHeartbeats + 1;
-  if (freshHeartbeats >= GOSSIP_LIMITS.upAfterHeartbeats) return toUp(belief, nowMs);
-  return unchanged({ ...belief, freshHeartbeats });
+function onHeartbeat(suspicion: Suspicion, nowMs: number): Evaluation {
+  if (suspicion.kind === 'up') return unchanged(suspicion);
+  if (suspicion.kind === 'unheard') return toUp(suspicion, nowMs);
+  const freshHeartbeats = suspicion.freshHeartbeats + 1;
+  if (freshHeartbeats >= GOSSIP_LIMITS.upAfterHeartbeats) return toUp(suspicion, nowMs);
+  return unchanged({ ...suspicion, freshHeartbeats });
 }
 
 function onSilence(
-  belief: Suspicion,
+  suspicion: Suspicion,
   { phi, silentMs, suspectPhi }: Extract<Evidence, { kind: 'silence' }>,
   nowMs: number,
-): Judgement {
-  if (belief.kind !== 'up' || phi <= suspectPhi) return unchanged(belief);
+): Evaluation {
+  if (suspicion.kind !== 'up' || phi <= suspectPhi) return unchanged(suspicion);
   const reason = `phi ${phi.toFixed(1)}, silent ${seconds(silentMs)}`;
   return {
     next: { kind: 'suspect', sinceMs: nowMs, reason, freshHeartbeats: 0, probe: undefined },
@@ -166,14 +166,14 @@ function onSilence(
   };
 }
 
-function onProbing(belief: Suspicion, silentMs: number, nowMs: number): Judgement {
-  if (!('probe' in belief)) return unchanged(belief);
-  const failed = belief.probe?.failed ?? 0;
-  return unchanged({ ...belief, probe: { startedMs: nowMs, silentMs, running: true, failed } });
+function onProbing(suspicion: Suspicion, silentMs: number, nowMs: number): Evaluation {
+  if (!('probe' in suspicion)) return unchanged(suspicion);
+  const failed = suspicion.probe?.failed ?? 0;
+  return unchanged({ ...suspicion, probe: { startedMs: nowMs, silentMs, running: true, failed } });
 }
 
-function onUnanswered(
-  belief: Suspicion,
+function onProbeFailed(
+  suspicion: Suspicion,
   {
     startedMs,
     indirect,
@@ -181,38 +181,39 @@ function onUnanswered(
     gossipMs = GOSSIP_LIMITS.intervalMs,
   }: Extract<Evidence, { kind: 'unanswered' }>,
   nowMs: number,
-): Judgement {
+): Evaluation {
   // Ignore probes from an earlier suspicion or from before a stall.
-  if (!('probe' in belief) || belief.probe?.startedMs !== startedMs) return unchanged(belief);
-  const failed = belief.probe.failed + 1;
+  if (!('probe' in suspicion) || suspicion.probe?.startedMs !== startedMs)
+    return unchanged(suspicion);
+  const failed = suspicion.probe.failed + 1;
   if (
-    belief.probe.silentMs < scaledMs('downAfterMs', gossipMs) ||
+    suspicion.probe.silentMs < scaledMs('downAfterMs', gossipMs) ||
     failed < GOSSIP_LIMITS.failedProbeRounds
   )
-    return unchanged({ ...belief, probe: { ...belief.probe, running: false, failed } });
-  const silence = belief.kind === 'unheard' ? 'not seen since start, ' : 'silent ';
+    return unchanged({ ...suspicion, probe: { ...suspicion.probe, running: false, failed } });
+  const silence = suspicion.kind === 'unheard' ? 'not seen since start, ' : 'silent ';
   const reason = `${silence}${seconds(silentMs)}, no reply to ${probesText(indirect)}`;
   return toDown({ severity: 'bad', reason }, nowMs);
 }
 
-function toUp(belief: Suspicion, nowMs: number): Judgement {
-  if (belief.kind === 'up') return unchanged(belief);
-  const after = formatDuration(nowMs - belief.sinceMs);
-  const message = belief.kind === 'unheard' ? 'up' : `up again after ${after}`;
+function toUp(suspicion: Suspicion, nowMs: number): Evaluation {
+  if (suspicion.kind === 'up') return unchanged(suspicion);
+  const after = formatDuration(nowMs - suspicion.sinceMs);
+  const message = suspicion.kind === 'unheard' ? 'up' : `up again after ${after}`;
   return { next: { kind: 'up', sinceMs: nowMs }, event: { severity: 'info', message } };
 }
 
 function toDown(
   { severity, reason }: Pick<EventView, 'severity'> & { readonly reason: string },
   nowMs: number,
-): Judgement {
+): Evaluation {
   return {
     next: { kind: 'down', sinceMs: nowMs, reason, freshHeartbeats: 0 },
     event: { severity, message: `down: ${reason}` },
   };
 }
 
-function unchanged(next: Suspicion): Judgement {
+function unchanged(next: Suspicion): Evaluation {
   return { next, event: undefined };
 }
 

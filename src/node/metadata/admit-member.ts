@@ -35,8 +35,8 @@ export async function admitMember(
     const state = afterStaged(metadata);
     // A staged leave can be cancelled, so the leaving node's tokens stay reserved.
     const taken = metadata.members.flatMap((one) => one.tokens);
-    const newcomer = { state, taken, settings: metadata.settings, member, vnodes };
-    const tokens = chooseTokens(newcomer, random);
+    const joiner = { state, taken, settings: metadata.settings, member, vnodes };
+    const tokens = chooseTokens(joiner, random);
     if (!metadata.opened) return { kind: 'join', member, tokens };
     return { kind: 'stage-join', member, tokens, replaces: undefined, ...duringPlanOf(metadata) };
   };

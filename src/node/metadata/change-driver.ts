@@ -21,7 +21,7 @@ import type { CommitBroadcaster } from './commit-broadcaster.js';
 import type { LogPuller } from './log-puller.js';
 import type { LogReplica } from './log-replica.js';
 import { newEntry } from './new-entry.js';
-import { noMajority, outrun } from './no-majority.js';
+import { noMajority, contentionTimeout } from './no-majority.js';
 import { refuseUnreadable } from './older-members.js';
 import { propose } from './proposer.js';
 import type { VoterCaller } from './voter-caller.js';
@@ -32,7 +32,7 @@ export interface ChangeDriverOptions {
   readonly buggify: Buggify;
   readonly random: Random;
   readonly metrics: Metrics;
-  readonly keeper: LogReplica;
+  readonly logReplica: LogReplica;
   readonly puller: LogPuller;
   readonly caller: VoterCaller;
   readonly broadcaster: CommitBroadcaster;
@@ -127,15 +127,15 @@ export class ChangeDriver {
   }
 
   async #drive(attempt: Attempt): Promise<ClusterView> {
-    const { keeper } = this.#options;
+    const { logReplica } = this.#options;
     for (;;) {
-      const view = keeper.view();
+      const view = logReplica.view();
       if (view === undefined)
         throw new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
       // A node with a failed log could neither apply nor broadcast an entry that it commits.
-      const failure = keeper.failure();
+      const failure = logReplica.failure();
       if (failure !== undefined) throw failure;
-      if (keeper.hasApplied(attempt.ids)) return view;
+      if (logReplica.hasApplied(attempt.ids)) return view;
       const entry = this.#entryFor(attempt, view);
       if (entry === undefined) return view;
       // An entry that voters may have accepted cannot be withdrawn.
@@ -167,17 +167,17 @@ export class ChangeDriver {
   }
 
   async #ballot(attempt: Attempt, view: ClusterView, entry: MetadataEntry): Promise<RoundEnd> {
-    const { self, keeper, caller, buggify } = this.#options;
-    attempt.round = Math.max(attempt.round, keeper.promisedRound()) + 1;
+    const { self, logReplica, caller, buggify } = this.#options;
+    attempt.round = Math.max(attempt.round, logReplica.promisedRound()) + 1;
     // Increase the timeout with each ballot. Otherwise voters with slow disks could make every
     // ballot fail.
-    const usualMs = LIMITS.metadataBallotMs * 2 ** Math.min(attempt.ballots, 4);
-    const patienceMs = buggify('metadata.impatient-proposer') ? 1 : usualMs;
+    const defaultMs = LIMITS.metadataBallotMs * 2 ** Math.min(attempt.ballots, 4);
+    const waitMs = buggify('metadata.impatient-proposer') ? 1 : defaultMs;
     attempt.ballots += 1;
-    const timeoutMs = Math.max(1, Math.min(patienceMs, this.#leftMs(attempt)));
+    const timeoutMs = Math.max(1, Math.min(waitMs, this.#leftMs(attempt)));
     const ballot = { round: attempt.round, nodeId: self };
     const end = await runBallot(propose(view.metadata.voters, ballot, entry), (voter, request) =>
-      caller.ask(voter, request, timeoutMs),
+      caller.call(voter, request, timeoutMs),
     );
     attempt.exposed ||= end.sentAccepts;
     return { ...end, sentAccepts: attempt.exposed };
@@ -203,13 +203,13 @@ export class ChangeDriver {
       case 'outbid':
         this.#outcomes.get('outbid')?.inc();
         attempt.round = Math.max(attempt.round, phase.ballot.round);
-        if (this.#leftMs(attempt) <= 0) throw outrun(end.sentAccepts);
+        if (this.#leftMs(attempt) <= 0) throw contentionTimeout(end.sentAccepts);
         await this.#pause(attempt);
         return;
       case 'no-majority':
         this.#outcomes.get('no-majority')?.inc();
         this.#lastFailure = end;
-        if (this.#leftMs(attempt) <= 0 || this.#isHopeless(end)) throw this.lastFailure();
+        if (this.#leftMs(attempt) <= 0 || this.#isWaitingUseless(end)) throw this.lastFailure();
         await this.#pause(attempt);
         return;
       default:
@@ -222,35 +222,35 @@ export class ChangeDriver {
    * voters has stored it, so an old voter can then stop safely.
    */
   async #publish(entry: MetadataEntry): Promise<void> {
-    const { keeper, broadcaster } = this.#options;
-    await keeper.learn([entry]);
-    const state = keeper.state();
+    const { logReplica, broadcaster } = this.#options;
+    await logReplica.learn([entry]);
+    const state = logReplica.state();
     if (state === undefined) return;
-    const told = broadcaster.tell(entry, state);
-    if (entry.change.kind === 'voters') await told;
-    else void told;
+    const broadcast = broadcaster.broadcast(entry, state);
+    if (entry.change.kind === 'voters') await broadcast;
+    else void broadcast;
   }
 
   async #catchUp(attempt: Attempt, end: RoundEnd): Promise<void> {
-    const { keeper, puller } = this.#options;
+    const { logReplica, puller } = this.#options;
     const { phase } = end.proposal;
     if (phase.kind !== 'overtaken') return;
     const leftMs = this.#leftMs(attempt);
-    if (leftMs <= 0) throw outrun(end.sentAccepts);
+    if (leftMs <= 0) throw contentionTimeout(end.sentAccepts);
     puller.observe(phase.epoch, phase.by);
-    await keeper.reached(phase.epoch, leftMs);
+    await logReplica.reached(phase.epoch, leftMs);
   }
 
   /**
    * Whether every missing voter is unresponsive and marked down, so waiting longer would not help.
    */
-  #isHopeless({ proposal }: RoundEnd): boolean {
+  #isWaitingUseless({ proposal }: RoundEnd): boolean {
     const { liveness } = this.#options;
-    const missing = [...proposal.answers].filter(
-      ([, answer]) => answer.kind === 'silent' || answer.kind === 'behind',
+    const missing = [...proposal.replies].filter(
+      ([, reply]) => reply.kind === 'silent' || reply.kind === 'behind',
     );
     return missing.every(
-      ([id, answer]) => answer.kind === 'silent' && liveness.stateOf(id) === 'down',
+      ([id, reply]) => reply.kind === 'silent' && liveness.stateOf(id) === 'down',
     );
   }
 

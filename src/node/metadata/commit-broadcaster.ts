@@ -36,7 +36,7 @@ export class CommitBroadcaster {
    * after the entry. Resolves when a majority of its voters has stored the entry, or when every
    * member has been tried.
    */
-  tell(entry: MetadataEntry, state: ClusterMetadata): Promise<void> {
+  broadcast(entry: MetadataEntry, state: ClusterMetadata): Promise<void> {
     const { self, liveness } = this.#options;
     const done = new Deferred<void>();
     let needed = majority(state.voters.length) - (state.voters.includes(self) ? 1 : 0);
@@ -54,7 +54,7 @@ export class CommitBroadcaster {
     ];
     const worker = async (): Promise<void> => {
       for (let id = queue.shift(); id !== undefined; id = queue.shift())
-        note(id, await this.#tellOne(id, entry, historyOf(state)));
+        note(id, await this.#sendTo(id, entry, historyOf(state)));
     };
     note(self, false);
     const workers = Array.from({ length: LIMITS.metadataLearnsAtOnce }, worker);
@@ -69,7 +69,7 @@ export class CommitBroadcaster {
     return done.promise;
   }
 
-  async #tellOne(nodeId: NodeId, entry: MetadataEntry, history: LogHistory): Promise<boolean> {
+  async #sendTo(nodeId: NodeId, entry: MetadataEntry, history: LogHistory): Promise<boolean> {
     const { directory, log, buggify } = this.#options;
     if (buggify('metadata.forgetful-broadcaster')) return false;
     try {

@@ -40,7 +40,7 @@ export async function joinCluster(
   for (;;) {
     const leftMs = deadlineMs - clock.monotonicMs();
     try {
-      await askToJoin(request, Math.max(1, leftMs));
+      await requestJoin(request, Math.max(1, leftMs));
       return await takeOver(service, request, Math.max(1, deadlineMs - clock.monotonicMs()));
     } catch (error) {
       if (!(error instanceof KvError) || !error.row.retryable) throw error;
@@ -54,7 +54,7 @@ export async function joinCluster(
   }
 }
 
-async function askToJoin(request: JoinRequest, remainingMs: number): Promise<void> {
+async function requestJoin(request: JoinRequest, remainingMs: number): Promise<void> {
   const { link, descriptor, vnodes, clusterId } = request;
   const timeoutMs = Math.min(remainingMs, LIMITS.requestMs);
   const reply = await link.meta({ kind: 'join', member: descriptor, vnodes }, timeoutMs);

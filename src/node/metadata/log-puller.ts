@@ -15,7 +15,7 @@ const RETRY_MS = 100;
 
 export interface LogPullerOptions {
   readonly self: NodeId;
-  readonly keeper: LogReplica;
+  readonly logReplica: LogReplica;
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly random: Random;
@@ -55,7 +55,7 @@ export class LogPuller {
 
   /** Starts pulling if this node is behind `epoch`, trying `holder` first. */
   observe(epoch: number, holder?: NodeId): void {
-    if (this.#stopped || epoch <= this.#options.keeper.epoch()) return;
+    if (this.#stopped || epoch <= this.#options.logReplica.epoch()) return;
     this.#wanted = Math.max(this.#wanted, epoch);
     this.#holder = holder ?? this.#holder;
     if (!this.#running) void this.#run();
@@ -66,15 +66,15 @@ export class LogPuller {
    * @throws KvError from the link or `LogReplica.learn`
    */
   async pullFrom(link: PeerLink, remainingMs: number): Promise<void> {
-    const { keeper, buggify } = this.#options;
+    const { logReplica, buggify } = this.#options;
     const timeoutMs = Math.min(remainingMs, this.#pullMs());
-    const history = keeper.history();
-    if (keeper.epoch() === 0) this.#firstPulls += 1;
-    const reply = await link.meta({ kind: 'pull', after: keeper.epoch(), history }, timeoutMs);
+    const history = logReplica.history();
+    if (logReplica.epoch() === 0) this.#firstPulls += 1;
+    const reply = await link.meta({ kind: 'pull', after: logReplica.epoch(), history }, timeoutMs);
     if (reply.kind !== 'log') return;
-    if (reply.snapshot !== undefined) await keeper.install(reply.snapshot);
+    if (reply.snapshot !== undefined) await logReplica.install(reply.snapshot);
     const short = buggify('metadata.short-pull');
-    await keeper.learn(short ? reply.entries.slice(0, 1) : reply.entries);
+    await logReplica.learn(short ? reply.entries.slice(0, 1) : reply.entries);
   }
 
   /**
@@ -85,9 +85,9 @@ export class LogPuller {
   async pullFromOthers(): Promise<void> {
     const { liveness } = this.#options;
     const known = this.#known();
-    const hasAnswered = (id: NodeId): boolean =>
-      liveness.sightingOf(id)?.clockOffsetMs !== undefined;
-    const order = [...known.filter(hasAnswered), ...known.filter((id) => !hasAnswered(id))];
+    const hasReplied = (id: NodeId): boolean =>
+      liveness.livenessOf(id)?.clockOffsetMs !== undefined;
+    const order = [...known.filter(hasReplied), ...known.filter((id) => !hasReplied(id))];
     await Promise.all(
       order
         .slice(0, LIMITS.metadataPullPeers)
@@ -105,27 +105,27 @@ export class LogPuller {
    * it doubles the time with each attempt.
    */
   #pullMs(): number {
-    const members = this.#options.keeper.state()?.members.length;
+    const members = this.#options.logReplica.state()?.members.length;
     if (members === undefined) return LIMITS.metadataPullMs * 2 ** Math.min(this.#firstPulls, 4);
     return Math.max(LIMITS.metadataPullMs, members * LIMITS.metadataPullMemberMs);
   }
 
   /** Rejects only on a bug. */
   async #run(): Promise<void> {
-    const { keeper } = this.#options;
+    const { logReplica } = this.#options;
     this.#running = true;
     const useless = new Set<NodeId>();
-    while (!this.#stopped && keeper.epoch() < this.#wanted) {
+    while (!this.#stopped && logReplica.epoch() < this.#wanted) {
       const source = this.#nextSource(useless);
       if (source === undefined || useless.size >= LIMITS.metadataPullPeers) break;
-      const before = keeper.epoch();
+      const before = logReplica.epoch();
       await this.#tryPull(source, this.#pullMs());
-      if (keeper.epoch() === before) useless.add(source);
+      if (logReplica.epoch() === before) useless.add(source);
     }
     this.#running = false;
     this.#wanted = 0;
     this.#holder = undefined;
-    if (!this.#stopped && keeper.awaited() > keeper.epoch()) this.#retryLater();
+    if (!this.#stopped && logReplica.awaited() > logReplica.epoch()) this.#retryLater();
   }
 
   async #tryPull(source: NodeId, timeoutMs: number): Promise<void> {
@@ -164,8 +164,8 @@ export class LogPuller {
 
   /** Returns the other members, voters first. */
   #known(): readonly NodeId[] {
-    const { keeper, self } = this.#options;
-    const { members = [], voters = [] } = keeper.state() ?? {};
+    const { logReplica, self } = this.#options;
+    const { members = [], voters = [] } = logReplica.state() ?? {};
     const present = members.filter((member) => member.state !== 'removed');
     const ids = new Set([...voters, ...present.map((member) => member.nodeId)]);
     ids.delete(self);
@@ -173,10 +173,10 @@ export class LogPuller {
   }
 
   #retryLater(): void {
-    const { clock, random, keeper } = this.#options;
+    const { clock, random, logReplica } = this.#options;
     this.#retry?.cancel();
     this.#retry = clock.after(RETRY_MS * (0.5 + random.nextFloat() / 2), () => {
-      this.observe(keeper.awaited());
+      this.observe(logReplica.awaited());
     });
   }
 }

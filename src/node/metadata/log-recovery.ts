@@ -15,7 +15,7 @@ import type { CommitBroadcaster } from './commit-broadcaster.js';
 import type { LogPuller } from './log-puller.js';
 import type { LogReplica } from './log-replica.js';
 import { newEntry } from './new-entry.js';
-import { outrun } from './no-majority.js';
+import { contentionTimeout } from './no-majority.js';
 import { explainVoters, proposeRecovery } from './proposer.js';
 import type { VoterCaller } from './voter-caller.js';
 
@@ -23,7 +23,7 @@ export interface LogRecoveryParts extends ClusterClocks {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly random: Random;
-  readonly keeper: LogReplica;
+  readonly logReplica: LogReplica;
   readonly puller: LogPuller;
   readonly caller: VoterCaller;
   readonly broadcaster: CommitBroadcaster;
@@ -31,9 +31,9 @@ export interface LogRecoveryParts extends ClusterClocks {
 }
 
 /** The nodes that must agree to a recovery, and the new voters. */
-export interface RecoveryOrder {
+export interface RecoveryRequest {
   /** All live members, including this node. */
-  readonly electorate: readonly NodeId[];
+  readonly participants: readonly NodeId[];
   readonly voters: readonly NodeId[];
   readonly by?: Requester | undefined;
 }
@@ -49,39 +49,39 @@ const BACKOFF_MS = { baseMs: 50, maxMs: 500 };
  */
 export async function recoverLog(
   parts: LogRecoveryParts,
-  order: RecoveryOrder,
+  request: RecoveryRequest,
   remainingMs: number,
 ): Promise<ClusterView> {
-  const { clock, random, keeper, broadcaster, puller } = parts;
+  const { clock, random, logReplica, broadcaster, puller } = parts;
   const deadlineMs = clock.monotonicMs() + remainingMs;
   const leftMs = (): number => deadlineMs - clock.monotonicMs();
   const backoff = new Backoff({ ...BACKOFF_MS, random: () => random.nextFloat() });
   const ids = new Set<string>();
   let round = 0;
   for (;;) {
-    const view = keeper.view();
+    const view = logReplica.view();
     if (view === undefined)
       throw new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
-    if (keeper.hasApplied(ids)) return view;
-    const change = { kind: 'recover', voters: order.voters } as const;
-    const entry = newEntry(parts, view.metadata, { by: order.by, decide: () => change });
+    if (logReplica.hasApplied(ids)) return view;
+    const change = { kind: 'recover', voters: request.voters } as const;
+    const entry = newEntry(parts, view.metadata, { by: request.by, decide: () => change });
     assert(entry !== undefined, 'a change has an entry');
     ids.add(entry.id);
-    round = Math.max(round, keeper.promisedRound()) + 1;
-    const end = await ballot(parts, { entry, round, order }, leftMs());
+    round = Math.max(round, logReplica.promisedRound()) + 1;
+    const end = await ballot(parts, { entry, round, request }, leftMs());
     const { phase } = end.proposal;
     assert(phase.kind !== 'preparing' && phase.kind !== 'accepting', 'a ballot runs to completion');
     switch (phase.kind) {
       case 'decided': {
-        await keeper.learn([phase.entry]);
-        const state = keeper.state();
-        if (state !== undefined) void broadcaster.tell(phase.entry, state);
+        await logReplica.learn([phase.entry]);
+        const state = logReplica.state();
+        if (state !== undefined) void broadcaster.broadcast(phase.entry, state);
         continue;
       }
       case 'overtaken':
-        if (leftMs() <= 0) throw outrun(end.sentAccepts);
+        if (leftMs() <= 0) throw contentionTimeout(end.sentAccepts);
         puller.observe(phase.epoch, phase.by);
-        await keeper.reached(phase.epoch, leftMs());
+        await logReplica.reached(phase.epoch, leftMs());
         continue;
       case 'outbid':
         round = Math.max(round, phase.ballot.round);
@@ -104,13 +104,13 @@ async function ballot(
   {
     entry,
     round,
-    order,
-  }: { readonly entry: MetadataEntry; readonly round: number; readonly order: RecoveryOrder },
+    request: changeRequest,
+  }: { readonly entry: MetadataEntry; readonly round: number; readonly request: RecoveryRequest },
   leftMs: number,
 ): Promise<RoundEnd> {
   const timeoutMs = Math.max(1, Math.min(LIMITS.requestMs, leftMs));
-  const proposal = proposeRecovery(order.electorate, { round, nodeId: self }, entry);
-  return await runBallot(proposal, (voter, request) => caller.ask(voter, request, timeoutMs));
+  const proposal = proposeRecovery(changeRequest.participants, { round, nodeId: self }, entry);
+  return await runBallot(proposal, (voter, request) => caller.call(voter, request, timeoutMs));
 }
 
 function notAll({ proposal, sentAccepts }: RoundEnd, directory: PeerDirectory): KvError {

@@ -25,7 +25,7 @@ export interface LogUpkeepOptions {
   readonly buggify: Buggify;
   readonly random: Random;
   readonly log: Logger;
-  readonly keeper: LogReplica;
+  readonly logReplica: LogReplica;
   readonly driver: ChangeDriver;
   readonly liveness: LivenessService;
   /** A starting node must not propose: it cannot vote yet and may have missed committed entries. */
@@ -58,7 +58,7 @@ export class LogUpkeep {
 
   constructor(options: LogUpkeepOptions) {
     this.#options = options;
-    this.#unsubscribe = options.keeper.subscribe(() => {
+    this.#unsubscribe = options.logReplica.subscribe(() => {
       this.#plan();
     });
   }
@@ -90,7 +90,7 @@ export class LogUpkeep {
   }
 
   #plan(): void {
-    const view = this.#options.keeper.view();
+    const view = this.#options.logReplica.view();
     if (this.#stopped || this.#running || view === undefined) return;
     if (this.#isRemoved(view.metadata)) return;
     if (this.#options.readiness.refusesToVote() !== undefined) return;
@@ -160,7 +160,7 @@ export class LogUpkeep {
   }
 
   #isUnfinished(): boolean {
-    const state = this.#options.keeper.state();
+    const state = this.#options.logReplica.state();
     return (
       state !== undefined &&
       nextVoters(state) !== undefined &&

@@ -26,7 +26,7 @@ import { admitMember } from './admit-member.js';
 import { ChangeDriver, type Decide } from './change-driver.js';
 import { CommitBroadcaster } from './commit-broadcaster.js';
 import { LogPuller } from './log-puller.js';
-import { recoverLog, type LogRecoveryParts, type RecoveryOrder } from './log-recovery.js';
+import { recoverLog, type LogRecoveryParts, type RecoveryRequest } from './log-recovery.js';
 import { LogReplica } from './log-replica.js';
 import { LogUpkeep } from './log-upkeep.js';
 import { VoterCaller } from './voter-caller.js';
@@ -52,12 +52,12 @@ export interface LogServiceOptions {
 /** The meta requests that this service handles. Reports and admin calls are handled elsewhere. */
 export type LogRequest = Exclude<MetaRequest, { kind: 'report' | 'admin' | 'tls-check' }>;
 
-type JoinAsked = Extract<MetaRequest, { kind: 'join' }>;
+type JoinMessage = Extract<MetaRequest, { kind: 'join' }>;
 
 /** Runs one node's part of the metadata log: voting, the local replica and proposals. */
 export class LogService implements MetadataService {
   readonly #options: LogServiceOptions;
-  readonly #keeper: LogReplica;
+  readonly #logReplica: LogReplica;
   readonly #puller: LogPuller;
   readonly #driver: ChangeDriver;
   readonly #upkeep: LogUpkeep;
@@ -71,9 +71,9 @@ export class LogService implements MetadataService {
     const onFailed = (error: KvError): void => readiness.fail(error);
     const onFatal = (error: KvError): void => this.#end(error);
     this.#options = options;
-    this.#keeper = new LogReplica({ ...options, ...env, onFailed, onFatal });
-    const keeper = this.#keeper;
-    const parts = { ...env, log, self, directory, liveness, readiness, keeper, onFatal };
+    this.#logReplica = new LogReplica({ ...options, ...env, onFailed, onFatal });
+    const logReplica = this.#logReplica;
+    const parts = { ...env, log, self, directory, liveness, readiness, logReplica, onFatal };
     this.#puller = new LogPuller(parts);
     const caller = new VoterCaller(parts);
     const broadcaster = new CommitBroadcaster(parts);
@@ -91,7 +91,7 @@ export class LogService implements MetadataService {
    * Pulls the entries committed while this node was down from reachable peers. The node must not
    * vote until this completes.
    */
-  async hearPeers(): Promise<void> {
+  async syncWithPeers(): Promise<void> {
     await this.#puller.pullFromOthers();
   }
 
@@ -103,15 +103,15 @@ export class LogService implements MetadataService {
   stop(): void {
     this.#upkeep.stop();
     this.#puller.stop();
-    this.#keeper.stop();
+    this.#logReplica.stop();
   }
 
   current(): ClusterView | undefined {
-    return this.#keeper.view();
+    return this.#logReplica.view();
   }
 
   subscribe(listener: (view: ClusterView) => void): () => void {
-    return this.#keeper.subscribe(listener);
+    return this.#logReplica.subscribe(listener);
   }
 
   /**
@@ -124,7 +124,7 @@ export class LogService implements MetadataService {
 
   async catchUp(epoch: number, remainingMs: number): Promise<ClusterView> {
     this.#puller.observe(epoch);
-    return await this.#keeper.reached(epoch, remainingMs);
+    return await this.#logReplica.reached(epoch, remainingMs);
   }
 
   async change(
@@ -136,7 +136,7 @@ export class LogService implements MetadataService {
   }
 
   async open(remainingMs: number): Promise<ClusterView> {
-    const view = this.#keeper.view();
+    const view = this.#logReplica.view();
     if (view?.metadata.opened === true) return view;
     // Concurrent first writes share one proposal, but each keeps its own timeout.
     this.#opening ??= this.#openOnce();
@@ -147,8 +147,8 @@ export class LogService implements MetadataService {
    * Replaces the voters after a majority is lost.
    * @throws KvError KV_NO_VOTER_MAJORITY unless the whole electorate agrees
    */
-  async recover(order: RecoveryOrder, remainingMs: number): Promise<ClusterView> {
-    return await recoverLog(this.#recovery, order, remainingMs);
+  async recover(request: RecoveryRequest, remainingMs: number): Promise<ClusterView> {
+    return await recoverLog(this.#recovery, request, remainingMs);
   }
 
   /**
@@ -157,7 +157,7 @@ export class LogService implements MetadataService {
    * KV_STORE_FAILED, or any error from `admitMember`
    */
   async handleMeta(from: Hello, request: LogRequest, remainingMs: number): Promise<MetaReply> {
-    const refusal = refuseRequest(from, this.#keeper.state(), request.kind);
+    const refusal = refuseRequest(from, this.#logReplica.state(), request.kind);
     if (refusal !== undefined) throw refusal;
     switch (request.kind) {
       case 'prepare':
@@ -166,7 +166,7 @@ export class LogService implements MetadataService {
       case 'learn':
         return await this.#learn(from, request.entry);
       case 'pull':
-        return { kind: 'log', ...this.#keeper.after(request.after) };
+        return { kind: 'log', ...this.#logReplica.after(request.after) };
       case 'join':
         return await this.#admit(request, remainingMs);
       default:
@@ -184,7 +184,7 @@ export class LogService implements MetadataService {
 
   /** Persists a cluster's first entry, which this node commits alone. */
   async adopt(entry: MetadataEntry): Promise<void> {
-    await this.#keeper.learn([entry]);
+    await this.#logReplica.learn([entry]);
   }
 
   /**
@@ -194,7 +194,7 @@ export class LogService implements MetadataService {
   async #vote(from: Hello, request: VoteRequest): Promise<MetaReply> {
     const refusal = this.#options.readiness.refusesToVote();
     if (refusal !== undefined) throw refusal;
-    const reply = await this.#keeper.vote(request);
+    const reply = await this.#logReplica.vote(request);
     // The proposer sends the missing entries, but if there are too many this node must pull a
     // snapshot.
     if (reply.kind === 'behind') this.#puller.observe(request.epoch - 1, from.nodeId);
@@ -205,7 +205,7 @@ export class LogService implements MetadataService {
    * Admits a node, reporting a local disk failure as KV_NOT_READY. The joining node would mistake
    * KV_STORE_FAILED for its own failure and not try another member.
    */
-  async #admit(request: JoinAsked, remainingMs: number): Promise<MetaReply> {
+  async #admit(request: JoinMessage, remainingMs: number): Promise<MetaReply> {
     const parts = { driver: this.#driver, random: this.#options.env.random };
     try {
       return await admitMember(parts, request, remainingMs);
@@ -217,8 +217,8 @@ export class LogService implements MetadataService {
   }
 
   async #learn(from: Hello, entry: MetadataEntry): Promise<MetaReply> {
-    await this.#keeper.learn([entry]);
-    const epoch = this.#keeper.epoch();
+    await this.#logReplica.learn([entry]);
+    const epoch = this.#logReplica.epoch();
     if (entry.epoch <= epoch) return { kind: 'ok' };
     this.#puller.observe(entry.epoch, from.nodeId);
     return { kind: 'behind', epoch };
@@ -228,7 +228,7 @@ export class LogService implements MetadataService {
     try {
       // This node's own setting must be in the log before it opens the cluster.
       const wait: Decide = ({ metadata }) => this.#upkeep.waitChange(metadata);
-      const view = this.#keeper.view();
+      const view = this.#logReplica.view();
       if (view && wait(view)) await this.#driver.change(wait, LIMITS.requestMs);
       return await this.#driver.change(
         ({ metadata }) => (metadata.opened ? undefined : { kind: 'open' }),

@@ -15,14 +15,14 @@ export function noMajority(
   const voters = explainVoters(proposal)
     .map((voter) => ({ ...voter, name: nameOf(voter.nodeId) }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
-  const answering = voters.filter((voter) => voter.answers).length;
+  const responding = voters.filter((voter) => voter.answers).length;
   const list = voters
     .map(({ name, answers, state }) => `${name} ${answers ? 'ok' : state}`)
     .join(', ');
   return new KvError(
     'KV_NO_VOTER_MAJORITY',
     `changing cluster metadata needs ${majority(voters.length)} of ${voters.length} voters, ` +
-      `${answering} responded (${list})`,
+      `${responding} responded (${list})`,
     {
       outcome: sentAccepts ? 'unknown' : 'not_applied',
       replicas: voters.map(({ name, state }) => ({ node: name, state })),
@@ -32,7 +32,7 @@ export function noMajority(
 }
 
 /** Builds the error for a change that had a voter majority but kept losing to other proposals. */
-export function outrun(sentAccepts: boolean): KvError {
+export function contentionTimeout(sentAccepts: boolean): KvError {
   return new KvError('KV_EPOCH_CHANGED', 'timed out behind other cluster metadata changes', {
     outcome: sentAccepts ? 'unknown' : 'not_applied',
   });

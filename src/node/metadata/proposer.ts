@@ -4,7 +4,7 @@ import { majority } from '../../core/metadata/voters.js';
 import { compareBallots, type Ballot } from '../../core/paxos/ballot.js';
 
 /** A voter's reply, or the lack of one. */
-export type VoterAnswer =
+export type VoterReply =
   | Extract<MetaReply, { kind: 'promised' | 'accepted' | 'rejected' | 'behind' | 'decided' }>
   /** No vote arrived. `reason` is shown to the operator. */
   | { readonly kind: 'silent'; readonly reason: string };
@@ -35,7 +35,7 @@ export interface Proposal {
    */
   readonly isRecovery: boolean;
   /** Replies received in the current phase. */
-  readonly answers: ReadonlyMap<NodeId, VoterAnswer>;
+  readonly replies: ReadonlyMap<NodeId, VoterReply>;
 }
 
 /** Creates a proposal in the prepare phase. `voters` comes from the state before the entry. */
@@ -46,7 +46,7 @@ export function propose(voters: readonly NodeId[], ballot: Ballot, own: Metadata
     own,
     isRecovery: false,
     phase: { kind: 'preparing' },
-    answers: new Map(),
+    replies: new Map(),
   };
 }
 
@@ -55,11 +55,11 @@ export function propose(voters: readonly NodeId[], ballot: Ballot, own: Metadata
  * lost.
  */
 export function proposeRecovery(
-  electorate: readonly NodeId[],
+  voters: readonly NodeId[],
   ballot: Ballot,
   own: MetadataEntry,
 ): Proposal {
-  return { ...propose(electorate, ballot, own), isRecovery: true };
+  return { ...propose(voters, ballot, own), isRecovery: true };
 }
 
 /**
@@ -78,14 +78,14 @@ export function requestOf(proposal: Proposal): MetaRequest | undefined {
 }
 
 /** Processes one reply. Replies for another phase or from a non-voter are ignored. */
-export function step(proposal: Proposal, from: NodeId, answer: VoterAnswer): Proposal {
+export function step(proposal: Proposal, from: NodeId, reply: VoterReply): Proposal {
   if (requestOf(proposal) === undefined || !proposal.voters.includes(from)) return proposal;
-  if (answer.kind === 'decided') return end(proposal, { kind: 'decided', entry: answer.entry });
-  if (answer.kind === 'behind' && answer.epoch >= proposal.own.epoch)
-    return end(proposal, { kind: 'overtaken', epoch: answer.epoch, by: from });
-  if (isStale(proposal, answer) || isWon(proposal, from)) return proposal;
-  const answers = new Map(proposal.answers).set(from, answer);
-  return judge({ ...proposal, answers });
+  if (reply.kind === 'decided') return end(proposal, { kind: 'decided', entry: reply.entry });
+  if (reply.kind === 'behind' && reply.epoch >= proposal.own.epoch)
+    return end(proposal, { kind: 'overtaken', epoch: reply.epoch, by: from });
+  if (isStale(proposal, reply) || isWon(proposal, from)) return proposal;
+  const replies = new Map(proposal.replies).set(from, reply);
+  return evaluate({ ...proposal, replies });
 }
 
 /**
@@ -96,11 +96,11 @@ export function explainVoters(
   proposal: Proposal,
 ): readonly { readonly nodeId: NodeId; readonly answers: boolean; readonly state: string }[] {
   return proposal.voters.map((nodeId) => {
-    const answer = proposal.answers.get(nodeId);
-    if (answer === undefined) return { nodeId, answers: false, state: 'no answer' };
-    if (answer.kind === 'silent') return { nodeId, answers: false, state: answer.reason };
-    if (answer.kind === 'behind')
-      return { nodeId, answers: false, state: `behind, at epoch ${answer.epoch}` };
+    const reply = proposal.replies.get(nodeId);
+    if (reply === undefined) return { nodeId, answers: false, state: 'no answer' };
+    if (reply.kind === 'silent') return { nodeId, answers: false, state: reply.reason };
+    if (reply.kind === 'behind')
+      return { nodeId, answers: false, state: `behind, at epoch ${reply.epoch}` };
     return { nodeId, answers: true, state: 'answers' };
   });
 }
@@ -109,53 +109,52 @@ function end(proposal: Proposal, phase: ProposalPhase): Proposal {
   return { ...proposal, phase };
 }
 
-function isStale(proposal: Proposal, answer: VoterAnswer): boolean {
-  if (answer.kind === 'promised') return proposal.phase.kind !== 'preparing';
-  if (answer.kind === 'accepted') return proposal.phase.kind !== 'accepting';
+function isStale(proposal: Proposal, reply: VoterReply): boolean {
+  if (reply.kind === 'promised') return proposal.phase.kind !== 'preparing';
+  if (reply.kind === 'accepted') return proposal.phase.kind !== 'accepting';
   return false;
 }
 
 /** Whether a voter has promised or accepted. No later reply from it can revoke that. */
 function isWon(proposal: Proposal, from: NodeId): boolean {
-  const kind = proposal.answers.get(from)?.kind;
+  const kind = proposal.replies.get(from)?.kind;
   return kind === 'promised' || kind === 'accepted';
 }
 
-function judge(proposal: Proposal): Proposal {
-  const { voters, answers, phase, isRecovery } = proposal;
+function evaluate(proposal: Proposal): Proposal {
+  const { voters, replies, phase, isRecovery } = proposal;
   const needed = isRecovery ? voters.length : majority(voters.length);
   const won = voters.filter((voter) => isWon(proposal, voter)).length;
   if (won >= needed) {
     if (phase.kind === 'accepting') return end(proposal, { kind: 'decided', entry: phase.entry });
-    const entry = highestAccepted(answers) ?? proposal.own;
-    return { ...proposal, phase: { kind: 'accepting', entry }, answers: new Map() };
+    const entry = highestAccepted(replies) ?? proposal.own;
+    return { ...proposal, phase: { kind: 'accepting', entry }, replies: new Map() };
   }
-  if (won + voters.length - answers.size >= needed) return proposal;
-  const rejected = highestRejection(answers);
+  if (won + voters.length - replies.size >= needed) return proposal;
+  const rejected = highestRejection(replies);
   if (rejected !== undefined) return end(proposal, { kind: 'outbid', ballot: rejected });
   // The ballot is already lost, but wait for the remaining voters so that the error can list them.
-  return answers.size < voters.length ? proposal : end(proposal, { kind: 'no-majority' });
+  return replies.size < voters.length ? proposal : end(proposal, { kind: 'no-majority' });
 }
 
 /**
  * Returns the entry accepted at the highest ballot among a majority. It may already be committed.
  */
-function highestAccepted(answers: ReadonlyMap<NodeId, VoterAnswer>): MetadataEntry | undefined {
+function highestAccepted(replies: ReadonlyMap<NodeId, VoterReply>): MetadataEntry | undefined {
   let highest: AcceptedEntry | undefined;
-  for (const answer of answers.values()) {
-    if (answer.kind !== 'promised' || answer.accepted === undefined) continue;
-    if (highest === undefined || compareBallots(answer.accepted.ballot, highest.ballot) > 0)
-      highest = answer.accepted;
+  for (const reply of replies.values()) {
+    if (reply.kind !== 'promised' || reply.accepted === undefined) continue;
+    if (highest === undefined || compareBallots(reply.accepted.ballot, highest.ballot) > 0)
+      highest = reply.accepted;
   }
   return highest?.entry;
 }
 
-function highestRejection(answers: ReadonlyMap<NodeId, VoterAnswer>): Ballot | undefined {
+function highestRejection(replies: ReadonlyMap<NodeId, VoterReply>): Ballot | undefined {
   let highest: Ballot | undefined;
-  for (const answer of answers.values()) {
-    if (answer.kind !== 'rejected') continue;
-    if (highest === undefined || compareBallots(answer.ballot, highest) > 0)
-      highest = answer.ballot;
+  for (const reply of replies.values()) {
+    if (reply.kind !== 'rejected') continue;
+    if (highest === undefined || compareBallots(reply.ballot, highest) > 0) highest = reply.ballot;
   }
   return highest;
 }

@@ -8,7 +8,7 @@ import type { ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
 
 /** The inputs to token allocation for a new node. */
-export interface Newcomer {
+export interface JoiningNode {
   /** Undefined for the first node of a cluster. */
   readonly state: Pick<ClusterMetadata, 'members'> | undefined;
   /** Tokens that are reserved even if no member owns them in `state`. */
@@ -22,8 +22,8 @@ export interface Newcomer {
  * Chooses a new node's tokens to balance ownership under the default replication factor.
  * @throws KvError KV_JOIN_REFUSED if the ring is full
  */
-export function chooseTokens(newcomer: Newcomer, random: Random): readonly number[] {
-  const { state, taken = [], settings, member, vnodes } = newcomer;
+export function chooseTokens(joiner: JoiningNode, random: Random): readonly number[] {
+  const { state, taken = [], settings, member, vnodes } = joiner;
   const ring = Ring.of(state === undefined ? [] : ringMembers(state));
   if (ring.size + vnodes > LIMITS.ringTokens)
     throw new KvError(
@@ -33,7 +33,7 @@ export function chooseTokens(newcomer: Newcomer, random: Random): readonly numbe
   return allocateTokens({
     ring,
     taken,
-    newcomer: member,
+    joiner: member,
     count: vnodes,
     replication: { [member.dc]: settings.defaultReplicationFactor },
     random: () => random.nextFloat(),

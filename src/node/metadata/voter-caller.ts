@@ -7,11 +7,11 @@ import type { PeerLink } from '../../env/transport.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { LivenessService, PeerDirectory, Readiness } from '../services.js';
 import type { LogReplica } from './log-replica.js';
-import type { VoterAnswer } from './proposer.js';
+import type { VoterReply } from './proposer.js';
 
 export interface VoterCallerOptions {
   readonly self: NodeId;
-  readonly keeper: LogReplica;
+  readonly logReplica: LogReplica;
   readonly directory: PeerDirectory;
   readonly liveness: LivenessService;
   readonly readiness: Pick<Readiness, 'refusesToVote'>;
@@ -27,18 +27,18 @@ export class VoterCaller {
     this.#options = options;
   }
 
-  async ask(voter: NodeId, request: VoteRequest, timeoutMs: number): Promise<VoterAnswer> {
-    const { self, keeper, directory } = this.#options;
+  async call(voter: NodeId, request: VoteRequest, timeoutMs: number): Promise<VoterReply> {
+    const { self, logReplica, directory } = this.#options;
     try {
-      if (voter === self) return asAnswer(await this.#voteHere(request));
+      if (voter === self) return toVoterReply(await this.#voteHere(request));
       const link = directory.linkTo(voter);
       if (link === undefined) return { kind: 'silent', reason: 'address unknown' };
-      const asked = { ...request, history: keeper.history() };
-      const reply = await link.meta(asked, timeoutMs);
+      const message = { ...request, history: logReplica.history() };
+      const reply = await link.meta(message, timeoutMs);
       const lacks = reply.kind === 'behind' && reply.epoch + 1 < request.epoch;
-      if (!lacks || !(await this.#bringUp(link, reply.epoch, request.epoch)))
-        return asAnswer(reply);
-      return asAnswer(await link.meta(asked, timeoutMs));
+      if (!lacks || !(await this.#catchUp(link, reply.epoch, request.epoch)))
+        return toVoterReply(reply);
+      return toVoterReply(await link.meta(message, timeoutMs));
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       return { kind: 'silent', reason: this.#reason(voter, error) };
@@ -52,19 +52,19 @@ export class VoterCaller {
   async #voteHere(request: VoteRequest): Promise<MetaReply> {
     const refusal = this.#options.readiness.refusesToVote();
     if (refusal !== undefined) throw refusal;
-    return await this.#options.keeper.vote(request);
+    return await this.#options.logReplica.vote(request);
   }
 
   /**
    * Sends a voter its missing entries, if they are few and still retained. A voter that is further
    * behind pulls them instead.
    */
-  async #bringUp(link: PeerLink, applied: number, wanted: number): Promise<boolean> {
+  async #catchUp(link: PeerLink, applied: number, wanted: number): Promise<boolean> {
     if (wanted - applied > LIMITS.metadataPullEntries) return false;
     for (let epoch = applied + 1; epoch < wanted; epoch++) {
-      const entry = this.#options.keeper.entryAt(epoch);
+      const entry = this.#options.logReplica.entryAt(epoch);
       if (entry === undefined) return false;
-      const history = this.#options.keeper.history();
+      const history = this.#options.logReplica.history();
       const reply = await link.meta({ kind: 'learn', entry, history }, LIMITS.metadataLearnMs);
       if (reply.kind !== 'ok') return false;
     }
@@ -73,14 +73,14 @@ export class VoterCaller {
 
   /** Describes a failure for the operator: `down 14 s`, `no answer`, or an error code. */
   #reason(voter: NodeId, error: KvError): string {
-    const sighting = this.#options.liveness.sightingOf(voter);
-    if (sighting?.liveness === 'down') return `down ${formatDuration(sighting.forMs)}`;
-    const unheard = error.code === 'KV_UNREACHABLE' || error.code.endsWith('_TIMEOUT');
-    return unheard ? 'no answer' : error.code;
+    const liveness = this.#options.liveness.livenessOf(voter);
+    if (liveness?.liveness === 'down') return `down ${formatDuration(liveness.forMs)}`;
+    const isSilent = error.code === 'KV_UNREACHABLE' || error.code.endsWith('_TIMEOUT');
+    return isSilent ? 'no answer' : error.code;
   }
 }
 
-function asAnswer(reply: MetaReply): VoterAnswer {
+function toVoterReply(reply: MetaReply): VoterReply {
   switch (reply.kind) {
     case 'promised':
     case 'accepted':

@@ -1,6 +1,6 @@
 import { SlotMap, type SlotRun } from '../../core/repair/slot-map.js';
 import type { Clock } from '../../env/clock.js';
-import { takeEntries, writePatiently, type BackgroundStore } from '../store/background-store.js';
+import { takeEntries, writeWithRetry, type BackgroundStore } from '../store/background-store.js';
 import { sealRuns, unsealRuns } from '../store/sealed-runs.js';
 import { clearedSlotsKey } from '../store/system-keys.js';
 
@@ -49,5 +49,5 @@ export async function clearOnce(
   if (signal.aborted) return;
   for (const run of stale) cleared.set(run, origin);
   const value = sealRuns(key, cleared.runs());
-  await writePatiently(store, () => [{ type: 'put', key, value }], clock);
+  await writeWithRetry(store, () => [{ type: 'put', key, value }], clock);
 }

@@ -43,16 +43,16 @@ export function diskChecks(
     if (free === undefined) return [];
     const roomBytes = Math.min(free * (1 - FREE_SHARE), free - reserve);
     const tooMuch = own.filter(({ bytes }) => bytes > roomBytes);
-    const [most] = tooMuch;
-    if (most === undefined) return [];
-    const usual = tooMuch.find(({ namespace }) => namespace.id === DEFAULT_NAMESPACE.id);
-    const { bytes, namespace } = usual ?? most;
+    const [largest] = tooMuch;
+    if (largest === undefined) return [];
+    const defaultNamespace = tooMuch.find(({ namespace }) => namespace.id === DEFAULT_NAMESPACE.id);
+    const { bytes, namespace } = defaultNamespace ?? largest;
     const reserved =
       bytes > free * (1 - FREE_SHARE) ? '' : ` and a --disk-reserve of ${formatSize(reserve)},`;
     const message = `${name} has ${formatSize(free)} free${reserved} but would receive up to ${formatSize(bytes)}`;
-    if (usual !== undefined) return [{ name: 'disk', passed: false, message }];
-    const doubt = `${message} if ${namespace.name} has most of the data`;
-    return [{ name: WARNS, passed: false, message: doubt }];
+    if (defaultNamespace !== undefined) return [{ name: 'disk', passed: false, message }];
+    const warning = `${message} if ${namespace.name} has most of the data`;
+    return [{ name: WARNS, passed: false, message: warning }];
   });
   if (short.length > 0) return firstChecks(short);
   const shared = sharedDiskChecks(gainers);

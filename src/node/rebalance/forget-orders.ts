@@ -7,7 +7,7 @@ import { stateAfter } from '../../core/rebalance/planned-state.js';
 import { jobOf, type TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import { memberNamed } from './order-entries.js';
 import { deadCheck } from './plan-checks.js';
-import type { PlanKnowledge } from './plan-preview.js';
+import type { PlanInputs } from './plan-preview.js';
 
 /**
  * Returns the entry with which the running plan continues without dead nodes.
@@ -16,7 +16,7 @@ import type { PlanKnowledge } from './plan-preview.js';
 export function forgetDuringPlan(
   state: ClusterMetadata,
   { plan, nodes, commit }: { plan: TopologyPlan; nodes: readonly string[]; commit: boolean },
-  knowledge: PlanKnowledge,
+  inputs: PlanInputs,
 ): ChangeOf<'forget'> {
   const job = jobOf(plan);
   const members = nodes.map((name) => memberNamed(state, name));
@@ -28,7 +28,7 @@ export function forgetDuringPlan(
       `forgetting takes effect at once while ${job} runs: omit --stage to forget ${node}`,
       job,
     );
-  const failed = members.map((one) => deadCheck(one, knowledge)).find(({ passed }) => !passed);
+  const failed = members.map((one) => deadCheck(one, inputs)).find(({ passed }) => !passed);
   if (failed !== undefined) throw refused(failed.message, job);
   const nodeIds = [
     ...new Set([...forgottenBy(state, plan.changes), ...members.map(({ nodeId }) => nodeId)]),

@@ -144,14 +144,14 @@ function replaceEntry(
   { node, by }: Extract<TopologyChange, { action: 'replace' }>,
 ): MetadataChange {
   const dead = memberNamed(state, node);
-  const newcomer = memberNamed(state, by);
-  if (newcomer.state !== 'joining')
+  const joiner = memberNamed(state, by);
+  if (joiner.state !== 'joining')
     throw new KvError(
       'KV_PLAN_REFUSED',
       `${by} already owns ranges: start a new node with --join and use it as the replacement`,
     );
   const busy = [state.plan, state.plan?.interrupted].find((plan) =>
-    plan?.changes.some((one) => one.kind === 'join' && one.nodeId === newcomer.nodeId),
+    plan?.changes.some((one) => one.kind === 'join' && one.nodeId === joiner.nodeId),
   );
   if (busy !== undefined)
     throw new KvError(
@@ -167,7 +167,7 @@ function replaceEntry(
       `a staged rebalance may move vnodes of ${node}: discard it and replace ${node} first`,
       { hints: ['kv cluster plan'] },
     );
-  const { state: _state, tokens: _tokens, joinedEpoch: _joined, ...member } = newcomer;
+  const { state: _state, tokens: _tokens, joinedEpoch: _joined, ...member } = joiner;
   return {
     kind: 'stage-join',
     member,

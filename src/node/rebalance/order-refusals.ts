@@ -11,16 +11,13 @@ import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topolo
 import type { TopologyChange } from '../../core/rebalance/topology-views.js';
 import type { ClusterView } from '../services.js';
 import { memberNamed, stagedFor } from './order-entries.js';
-import type { PlanKnowledge } from './plan-preview.js';
+import type { PlanInputs } from './plan-preview.js';
 
 /**
  * Refuses to resume a plan whose joining node is not up, because it would pause again immediately.
  * @throws KvError KV_PLAN_REFUSED
  */
-export function refuseWithout(
-  { plan, members }: ClusterMetadata,
-  { stateOf }: PlanKnowledge,
-): void {
+export function refuseWithout({ plan, members }: ClusterMetadata, { stateOf }: PlanInputs): void {
   if (plan?.pausedFor === undefined || stateOf(plan.pausedFor) === 'up') return;
   const name = members.find(({ nodeId }) => nodeId === plan.pausedFor)?.name ?? plan.pausedFor;
   throw new KvError(
@@ -38,7 +35,7 @@ export function refuseWithout(
 export function refuseOutage(
   view: ClusterView,
   names: readonly string[],
-  { stateOf }: PlanKnowledge,
+  { stateOf }: PlanInputs,
 ): void {
   const { metadata } = view;
   const out = new Set(names.map((name) => memberNamed(metadata, name).nodeId));
@@ -119,9 +116,9 @@ export function refuseUnseenDiscard(
 ): void {
   if (entry.kind !== 'discard' || expected === undefined) return;
   const { nodeId } = entry;
-  const isMeant = (one: PlannedChange): boolean =>
+  const matches = (one: PlannedChange): boolean =>
     nodeId === undefined || ('nodeId' in one && one.nodeId === nodeId);
-  refuseUnseen(state, expected, state.staged?.filter(isMeant));
+  refuseUnseen(state, expected, state.staged?.filter(matches));
 }
 
 /** Returns the human-readable description of each change. */

@@ -11,7 +11,7 @@ import { namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';
 import { hostChecks } from './host-checks.js';
-import { piecesOf, type MovedPiece, type PlanKnowledge } from './plan-preview.js';
+import { piecesOf, type MovedPiece, type PlanInputs } from './plan-preview.js';
 import { removalAdvice } from './removal-advice.js';
 
 /** The input to the checks that run before a plan starts. */
@@ -26,22 +26,22 @@ export interface CheckedPlan {
 /**
  * Runs every check on a plan and returns all results, so the operator sees all problems together.
  */
-export function checksOf(plan: CheckedPlan, knowledge: PlanKnowledge): readonly PlanCheck[] {
+export function checksOf(plan: CheckedPlan, inputs: PlanInputs): readonly PlanCheck[] {
   const pieces = piecesOf(plan.view);
   return [
     runningCheck(plan),
-    ...deadChecks(plan, knowledge),
-    ...leaverChecks(plan, knowledge),
+    ...deadChecks(plan, inputs),
+    ...leaverChecks(plan, inputs),
     ...maintenanceChecks(plan),
-    quorumCheck(plan, pieces, knowledge),
-    upCheck(plan, knowledge),
+    quorumCheck(plan, pieces, inputs),
+    upCheck(plan, inputs),
     copiesCheck(plan),
     ...resumeChecks(plan),
     ...hostChecks(plan.view, pieces),
     ...removalAdvice(plan.view, pieces),
     ...nodesChecks(plan),
-    ...diskChecks(plan.view, pieces, knowledge.reports),
-    releaseCheck(plan, knowledge),
+    ...diskChecks(plan.view, pieces, inputs.reports),
+    releaseCheck(plan, inputs),
   ];
 }
 
@@ -67,25 +67,22 @@ function runningCheck({ running, view, changes }: CheckedPlan): PlanCheck {
  * Checks that nodes declared dead are down. A live one would keep serving ranges that it no longer
  * owns.
  */
-function deadChecks(
-  { view, changes }: CheckedPlan,
-  knowledge: PlanKnowledge,
-): readonly PlanCheck[] {
+function deadChecks({ view, changes }: CheckedPlan, inputs: PlanInputs): readonly PlanCheck[] {
   const dead = changes.flatMap((change) => {
     if (change.kind === 'leave' && change.isDead) return [change.nodeId];
     return change.kind === 'join' && change.replaces !== undefined ? [change.replaces] : [];
   });
-  return dead.map((nodeId) => deadCheck({ nodeId, name: nameIn(view, nodeId) }, knowledge));
+  return dead.map((nodeId) => deadCheck({ nodeId, name: nameIn(view, nodeId) }, inputs));
 }
 
 /** Checks that no node considers this one alive. */
 export function deadCheck(
   { nodeId, name }: Pick<Member, 'nodeId' | 'name'>,
-  { stateOf, reports }: PlanKnowledge,
+  { stateOf, reports }: PlanInputs,
 ): PlanCheck {
-  const seers = seersOf(nodeId, reports);
-  // `seers` omits this node if it has just started, so check the local view too.
-  const seenBy = seers.length > 0 || stateOf(nodeId) === 'down' ? seers : ['this node'];
+  const observers = nodesThatSee(nodeId, reports);
+  // `observers` omits this node if it has just started, so check the local view too.
+  const seenBy = observers.length > 0 || stateOf(nodeId) === 'down' ? observers : ['this node'];
   const passed = seenBy.length === 0;
   const message = passed
     ? `${name} is down`
@@ -99,7 +96,7 @@ export function deadCheck(
  */
 function leaverChecks(
   { view, changes }: CheckedPlan,
-  { stateOf }: PlanKnowledge,
+  { stateOf }: PlanInputs,
 ): readonly PlanCheck[] {
   return changes.flatMap((change): PlanCheck[] => {
     if (change.kind !== 'leave' || change.isDead || stateOf(change.nodeId) !== 'down') return [];
@@ -135,10 +132,10 @@ const KNOWS_AFTER_MS = 20_000;
  * Returns the names of the reporting nodes that do not see a node as down, ignoring peers that have
  * just started.
  */
-export function seersOf(nodeId: NodeId, reports: PlanKnowledge['reports']): readonly string[] {
+export function nodesThatSee(nodeId: NodeId, reports: PlanInputs['reports']): readonly string[] {
   return [...reports.values()].flatMap((report) => {
-    const { name, nodeId: seer, uptimeMs } = report;
-    if (seer === nodeId) return [name];
+    const { name, nodeId: reporter, uptimeMs } = report;
+    if (reporter === nodeId) return [name];
     if (uptimeMs < KNOWS_AFTER_MS) return [];
     return livenessIn(report, nodeId) === 'down' ? [] : [name];
   });
@@ -148,7 +145,7 @@ export function seersOf(nodeId: NodeId, reports: PlanKnowledge['reports']): read
 function quorumCheck(
   { view, changes }: CheckedPlan,
   pieces: readonly MovedPiece[],
-  { stateOf }: PlanKnowledge,
+  { stateOf }: PlanInputs,
 ): PlanCheck {
   const dcs = new Map(view.metadata.members.map(({ nodeId, dc }) => [nodeId, dc]));
   const forgotten = forgottenBy(view.metadata, changes);
@@ -168,11 +165,11 @@ function quorumCheck(
     );
     const [first] = dead;
     const names = namesText(dead.map(({ name }) => name));
-    const way =
+    const remedy =
       first === undefined
         ? ''
         : `: start ${names}, or remove them with --forget --stage if permanently lost`;
-    const message = `${short} of ${pieces.length} moving ranges have too few live owners${way}`;
+    const message = `${short} of ${pieces.length} moving ranges have too few live owners${remedy}`;
     return { name: 'quorum', passed: false, message };
   }
   const given = forgotten.size === 0 ? 0 : lacking({ ...facts, isForgotten: () => false });
@@ -183,8 +180,8 @@ function quorumCheck(
   return { name: 'quorum', passed: true, message };
 }
 
-function upCheck({ view, changes }: CheckedPlan, { stateOf, reports }: PlanKnowledge): PlanCheck {
-  const excused = new Set(
+function upCheck({ view, changes }: CheckedPlan, { stateOf, reports }: PlanInputs): PlanCheck {
+  const exempt = new Set(
     changes.flatMap((change) => {
       if (change.kind === 'leave' && change.isDead) return [change.nodeId];
       return change.kind === 'join' && change.replaces !== undefined ? [change.replaces] : [];
@@ -193,24 +190,26 @@ function upCheck({ view, changes }: CheckedPlan, { stateOf, reports }: PlanKnowl
   // A node that waits for a later plan has no part in this one.
   const joiners = new Set(changes.flatMap((one) => (one.kind === 'join' ? [one.nodeId] : [])));
   for (const { nodeId, state } of view.metadata.members)
-    if (state === 'joining' && !joiners.has(nodeId)) excused.add(nodeId);
+    if (state === 'joining' && !joiners.has(nodeId)) exempt.add(nodeId);
   const away = view.metadata.members.filter(
-    ({ nodeId, state }) => state !== 'removed' && !excused.has(nodeId) && stateOf(nodeId) !== 'up',
+    ({ nodeId, state }) => state !== 'removed' && !exempt.has(nodeId) && stateOf(nodeId) !== 'up',
   );
   const silent = view.metadata.members.filter(
     (member) =>
       member.state !== 'removed' &&
-      !excused.has(member.nodeId) &&
+      !exempt.has(member.nodeId) &&
       !away.includes(member) &&
       !reports.has(member.nodeId),
   );
   const passed = away.length + silent.length === 0;
-  const [down, mute] = [away, silent].map((some) => namesText(some.map(({ name }) => name)));
+  const [down, silentNames] = [away, silent].map((some) => namesText(some.map(({ name }) => name)));
   const reasons = [
     ...(away.length === 0 ? [] : [`${down} ${away.length === 1 ? 'is' : 'are'} not up`]),
-    ...(silent.length === 0 ? [] : [`${mute} ${silent.length === 1 ? 'does' : 'do'} not respond`]),
+    ...(silent.length === 0
+      ? []
+      : [`${silentNames} ${silent.length === 1 ? 'does' : 'do'} not respond`]),
   ];
-  const all = excused.size === 0 ? 'all nodes are up' : 'all other nodes are up';
+  const all = exempt.size === 0 ? 'all nodes are up' : 'all other nodes are up';
   return { name: 'up', passed, message: passed ? all : reasons.join('; ') };
 }
 
@@ -232,31 +231,31 @@ function resumeChecks({ view: { metadata }, changes }: CheckedPlan): readonly Pl
 
 function copiesAfter(state: ClusterMetadata, changes: readonly PlannedChange[]): PlanCheck {
   const after = stateAfter(state, changes);
-  const asked = new Set(
+  const changed = new Set(
     changes.flatMap((change) => (change.kind === 'replication' ? [change.namespace] : [])),
   );
   const fewer = state.namespaces.flatMap((namespace) => {
     const planned = after.namespaces.find(({ id }) => id === namespace.id) ?? namespace;
     const left = effectiveReplication(after, planned);
     const centres = Object.entries(effectiveReplication(state, namespace));
-    const isAsked = asked.has(namespace.id);
+    const isChanged = changed.has(namespace.id);
     // Extra replicas in one data centre do not help readers in another.
     return centres.flatMap(([dc, now]) => {
       const next = left[dc] ?? 0;
       if (next >= now) return [];
       const copies = `${next} ${next === 1 ? 'replica' : 'replicas'}${centres.length > 1 ? ` in ${dc}` : ''}`;
-      const text = `${namespace.name} ${isAsked ? 'will' : 'would'} have ${copies}, not ${now}`;
-      return [{ isAsked, text }];
+      const text = `${namespace.name} ${isChanged ? 'will' : 'would'} have ${copies}, not ${now}`;
+      return [{ isChanged, text }];
     });
   });
-  const unasked = fewer.filter(({ isAsked }) => !isAsked);
-  const passed = unasked.length === 0;
-  const told = (passed ? fewer : unasked).map(({ text }) => text).join('; ');
-  if (!passed) return { name: 'copies', passed, message: told };
+  const unchanged = fewer.filter(({ isChanged }) => !isChanged);
+  const passed = unchanged.length === 0;
+  const texts = (passed ? fewer : unchanged).map(({ text }) => text).join('; ');
+  if (!passed) return { name: 'copies', passed, message: texts };
   return {
     name: 'copies',
     passed,
-    message: told === '' ? 'no namespace loses a replica' : `${told}, as requested`,
+    message: texts === '' ? 'no namespace loses a replica' : `${texts}, as requested`,
   };
 }
 
@@ -266,11 +265,11 @@ function copiesAfter(state: ClusterMetadata, changes: readonly PlannedChange[]):
  */
 function nodesChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
   const after = stateAfter(view.metadata, changes);
-  const asked = changes.flatMap((change) => {
+  const changed = changes.flatMap((change) => {
     return change.kind === 'replication' ? [change.namespace] : [];
   });
   return after.namespaces
-    .filter(({ id }) => asked.includes(id))
+    .filter(({ id }) => changed.includes(id))
     .flatMap((namespace) =>
       copiesByCentre(after, namespace).flatMap(({ dc, wanted, kept }): PlanCheck[] => {
         if (kept >= wanted) return [];
@@ -280,7 +279,7 @@ function nodesChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
     );
 }
 
-function releaseCheck({ view }: CheckedPlan, { reports }: PlanKnowledge): PlanCheck {
+function releaseCheck({ view }: CheckedPlan, { reports }: PlanInputs): PlanCheck {
   const releases = new Set([...reports.values()].map(({ release }) => release));
   const passed = releases.size <= 1;
   const message = passed

@@ -17,12 +17,12 @@ import type { Logger } from '../../env/log.js';
 import { namesText } from '../../stdx/wording.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import { gainedRuns } from './gained-runs.js';
-import { leadOf, type LeadWitness } from './lead.js';
+import { driverOf, type DriverLiveness } from './lead.js';
 import { revisedRuns, revisionOf } from './plan-revision.js';
 import { ProgressPoll } from './progress-poll.js';
 
 /** Collects the reports of these nodes, omitting any that do not respond. */
-type AskReports = (nodeIds: readonly NodeId[]) => Promise<ReadonlyMap<NodeId, DriverReport>>;
+type FetchReports = (nodeIds: readonly NodeId[]) => Promise<ReadonlyMap<NodeId, DriverReport>>;
 
 /** The report fields that the plan driver uses. */
 export interface DriverReport extends Pick<
@@ -37,14 +37,14 @@ export interface PlanDriverParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly metadata: MetadataService;
-  readonly liveness: LeadWitness & {
+  readonly liveness: DriverLiveness & {
     /** Whether a node can no longer apply epochs, even if it is up. */
     hasFailedLog(nodeId: NodeId): boolean;
   };
   readonly peers: Pick<PeerDirectory, 'nameOf'>;
   /** The newest epoch that a node is known to have applied. */
   readonly epochOf: (nodeId: NodeId) => number;
-  readonly ask: AskReports;
+  readonly fetch: FetchReports;
   /** Whether this node has finished the driver's share of the current step. */
   readonly hasDriven: (plan: TopologyPlan) => boolean;
   readonly stopping: AbortSignal;
@@ -90,7 +90,7 @@ export class PlanDriver {
   start(): void {
     const { clock, stopping } = this.#parts;
     if (stopping.aborted) return;
-    this.#timer = clock.after(LIMITS.planLookMs, () => {
+    this.#timer = clock.after(LIMITS.planPollMs, () => {
       this.#running = this.#turn().then(() => {
         this.start();
       });
@@ -124,8 +124,8 @@ export class PlanDriver {
     const view = metadata.current();
     const plan = view?.metadata.plan;
     this.#waitsFor = '';
-    if (view === undefined || plan === undefined || leadOf(view.metadata, liveness) !== ownId) {
-      this.#cameOn('');
+    if (view === undefined || plan === undefined || driverOf(view.metadata, liveness) !== ownId) {
+      this.#recordProgress('');
       return;
     }
     try {
@@ -139,7 +139,7 @@ export class PlanDriver {
       const pause = this.#pauseOf(view, plan);
       if (pause !== undefined) await this.#turnTo(plan, pause);
       if (plan.paused || pause !== undefined) {
-        this.#cameOn('');
+        this.#recordProgress('');
         return;
       }
       const next = await this.#next(view, plan);
@@ -156,7 +156,7 @@ export class PlanDriver {
    * is compared with its own last report. A total would hide progress when one node stops
    * responding, or restarts and resets its counters.
    */
-  #cameOn(of: string, done = NOTHING): void {
+  #recordProgress(of: string, done = NOTHING): void {
     const before = of === this.#progress.of ? this.#progress : undefined;
     const isFurther = [...done].some(([nodeId, { rangesDone, movedBytes }]) => {
       const last = before?.done.get(nodeId) ?? { rangesDone: 0, movedBytes: 0 };
@@ -208,7 +208,7 @@ export class PlanDriver {
 
   async #next(view: ClusterView, plan: TopologyPlan): Promise<NextStep | undefined> {
     if (plan.step === 'read-new') {
-      this.#cameOn(`${plan.id} ${plan.stepEpoch}`);
+      this.#recordProgress(`${plan.id} ${plan.stepEpoch}`);
       return (await this.#canFinish(view, plan)) ? stepTo(plan, 'done') : undefined;
     }
     const lacking = await this.#lacking(view, plan);
@@ -251,13 +251,13 @@ export class PlanDriver {
 
   /** Lists the unfinished work of this node and of the nodes that gain ranges. */
   async #lacking(view: ClusterView, plan: TopologyPlan): Promise<readonly string[]> {
-    const { ownId, ask, peers } = this.#parts;
-    const asked = [...new Set([ownId, ...this.#gainersOf(view)])];
-    const reports = await this.#poll.reports(plan, asked, ask);
-    this.#cameOn(`${plan.id} ${plan.stepEpoch}`, reports);
+    const { ownId, fetch, peers } = this.#parts;
+    const queried = [...new Set([ownId, ...this.#gainersOf(view)])];
+    const reports = await this.#poll.reports(plan, queried, fetch);
+    this.#recordProgress(`${plan.id} ${plan.stepEpoch}`, reports);
     /** Node names grouped by wait reason, because most nodes wait for the same peer. */
     const lacking = new Map<string, string[]>();
-    for (const nodeId of asked) {
+    for (const nodeId of queried) {
       const report = reports.get(nodeId);
       const isDone = report?.isDone === true;
       // Finishing before it became the driver is not enough: the driver also handles the ranges
@@ -312,18 +312,18 @@ export class PlanDriver {
    * may be the only copy of a write acknowledged at level `any`.
    */
   async #heldByLeavers({ metadata }: ClusterView): Promise<string | undefined> {
-    const { liveness, ask, peers } = this.#parts;
+    const { liveness, fetch, peers } = this.#parts;
     const leaving = metadata.members.filter(({ state }) => state === 'leaving');
     const voter = leaving.find(({ nodeId }) => metadata.voters.includes(nodeId));
     if (voter !== undefined) return `${voter.name} to hand over its vote`;
     // Include suspect nodes, which may respond again soon.
     const alive = leaving.filter(({ nodeId }) => liveness.stateOf(nodeId) !== 'down');
     if (alive.length === 0) return undefined;
-    const reports = await ask(alive.map(({ nodeId }) => nodeId));
-    const keeper = alive.find(({ nodeId }) => !keepsNoHints(reports.get(nodeId)));
-    if (keeper === undefined) return undefined;
-    const held = `${keeper.name} to deliver its hints`;
-    const paused = reports.get(keeper.nodeId)?.hints.find(({ state }) => state === 'paused');
+    const reports = await fetch(alive.map(({ nodeId }) => nodeId));
+    const holder = alive.find(({ nodeId }) => !keepsNoHints(reports.get(nodeId)));
+    if (holder === undefined) return undefined;
+    const held = `${holder.name} to deliver its hints`;
+    const paused = reports.get(holder.nodeId)?.hints.find(({ state }) => state === 'paused');
     return paused === undefined
       ? held
       : `${held}, which are paused: resume the hints for ${peers.nameOf(paused.target)}`;

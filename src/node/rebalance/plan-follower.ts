@@ -20,7 +20,7 @@ import { slownessOf } from '../repair/repair-pace.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import type { GainedSlots } from './cleared-slots.js';
 import { gainedRuns } from './gained-runs.js';
-import { leadOf, type LeadWitness } from './lead.js';
+import { driverOf, type DriverLiveness } from './lead.js';
 import { revisedRuns } from './plan-revision.js';
 import { PlanState } from './plan-state.js';
 
@@ -29,7 +29,7 @@ export interface PlanFollowerParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly metadata: MetadataService;
-  readonly liveness: LeadWitness;
+  readonly liveness: DriverLiveness;
   readonly peers: Pick<PeerDirectory, 'nameOf'>;
   /** The newest epoch that a node is known to have applied. */
   readonly epochOf: (nodeId: NodeId) => number;
@@ -63,7 +63,7 @@ export class PlanFollower {
   start(): void {
     const { clock, stopping } = this.#parts;
     if (stopping.aborted) return;
-    this.#timer = clock.after(LIMITS.planLookMs, () => {
+    this.#timer = clock.after(LIMITS.planPollMs, () => {
       this.#running = this.#turn().then(() => {
         this.start();
       });
@@ -104,7 +104,7 @@ export class PlanFollower {
     const state = this.#stateOf(plan);
     // A new driver redoes the ranges that no node gains, because the previous driver may not have
     // finished them.
-    if (state.isDone && (this.hasDriven(plan) || !this.#isLead(view))) return;
+    if (state.isDone && (this.hasDriven(plan) || !this.#isDriver(view))) return;
     try {
       if (plan.step !== 'read-new') await this.#makeRoom(view, state);
       if (state.signal.aborted) return;
@@ -149,14 +149,14 @@ export class PlanFollower {
   }
 
   async #move(view: ClusterView, state: PlanState): Promise<void> {
-    const isLead = this.#isLead(view);
-    const groups = this.#ownGroups(view, isLead);
+    const isDriver = this.#isDriver(view);
+    const groups = this.#ownGroups(view, isDriver);
     state.ranges = sumOf(groups);
     state.rangesDone = sumOf(groups.filter((group) => state.has(keyOf(group))));
     const left = groups.filter((group) => !state.has(keyOf(group)));
     await this.#moveAll(view, left, state);
     state.isDone = groups.every((group) => state.has(keyOf(group))) && !state.signal.aborted;
-    state.isDriven = state.isDone && isLead;
+    state.isDriven = state.isDone && isDriver;
   }
 
   /**
@@ -197,8 +197,8 @@ export class PlanFollower {
     };
     const retryLater = async (): Promise<void> => {
       const { clock } = this.#parts;
-      await pause(clock, LIMITS.planLookMs, idle);
-      if (queue.length > 0 || clock.monotonicMs() - lastStartedMs < LIMITS.planLookMs) return;
+      await pause(clock, LIMITS.planPollMs, idle);
+      if (queue.length > 0 || clock.monotonicMs() - lastStartedMs < LIMITS.planPollMs) return;
       lastStartedMs = clock.monotonicMs();
       for (const group of failed.keys()) queue.push(group);
     };
@@ -206,22 +206,22 @@ export class PlanFollower {
     await eachAtOnce(workers, workers.length, () => work().finally(() => finished.abort()));
   }
 
-  #isLead({ metadata }: ClusterView): boolean {
-    return leadOf(metadata, this.#parts.liveness) === this.#parts.ownId;
+  #isDriver({ metadata }: ClusterView): boolean {
+    return driverOf(metadata, this.#parts.liveness) === this.#parts.ownId;
   }
 
   /**
    * Returns the groups that this node moves: its share of those it gains and, if it is the driver,
    * those that no node gains.
    */
-  #ownGroups(view: ClusterView, isLead: boolean): readonly MovingGroup[] {
+  #ownGroups(view: ClusterView, isDriver: boolean): readonly MovingGroup[] {
     const { ownId } = this.#parts;
     const forgotten = forgottenMembers(view.metadata);
     return view.metadata.namespaces
       .flatMap((namespace) => movingGroups(namespace.id, movingRanges(view, namespace)))
       .filter((group) => {
         const mover = moverOf(group, forgotten);
-        return mover === undefined ? isLead : mover === ownId;
+        return mover === undefined ? isDriver : mover === ownId;
       });
   }
 
@@ -261,7 +261,7 @@ export class PlanFollower {
       // If only one owner remains, it has all acknowledged writes and there is nothing to compare.
       await repairs.run(group, {
         signal: state.signal,
-        bytesPerSecond: LIMITS.planMostBytesPerSecond,
+        bytesPerSecond: LIMITS.planMaxBytesPerSecond,
         isEnough,
         onStep: (step) => {
           // All owners have responded, so clear the previous wait reason.
@@ -324,7 +324,7 @@ interface MovingGroup {
 }
 
 /** Maximum slot runs per group. It bounds the work between the points at which a move can stop. */
-const RUNS_MOST = 64;
+const MAX_RUNS = 64;
 
 /** Groups a namespace's moving ranges, in ring order. */
 function movingGroups(namespace: number, ranges: Iterable<OwnedRange>): readonly MovingGroup[] {
@@ -333,7 +333,7 @@ function movingGroups(namespace: number, ranges: Iterable<OwnedRange>): readonly
   for (const { start, end, owners } of ranges) {
     if (owners.old === owners.next) continue;
     let group = open.get(owners);
-    if (group === undefined || group.runs.length >= RUNS_MOST) {
+    if (group === undefined || group.runs.length >= MAX_RUNS) {
       const fresh = { owners, runs: [], ranges: 0 };
       open.set(owners, fresh);
       groups.push(fresh);
@@ -363,6 +363,6 @@ function moverOf(
     .filter((nodeId) => !forgotten.has(nodeId))
     .sort();
   if (gainers.length === 0) return undefined;
-  const lot = murmur3_x86_32(utf8Encode(`${gainers.join()} ${runs[0]?.from ?? 0}`), 0);
-  return gainers[lot % gainers.length];
+  const hash = murmur3_x86_32(utf8Encode(`${gainers.join()} ${runs[0]?.from ?? 0}`), 0);
+  return gainers[hash % gainers.length];
 }

@@ -43,7 +43,7 @@ function isCopied({ old, next }: MovedPiece): boolean {
 }
 
 /** Node reports and liveness, used to preview and check a plan. */
-export interface PlanKnowledge {
+export interface PlanInputs {
   readonly reports: ReadonlyMap<NodeId, NodeReport>;
   readonly stateOf: (nodeId: NodeId) => LivenessState;
 }
@@ -51,14 +51,15 @@ export interface PlanKnowledge {
 /** Estimates how much data the view's plan moves. Does not run the checks. */
 export function previewOf(
   view: ClusterView,
-  { reports, stateOf }: PlanKnowledge,
+  { reports, stateOf }: PlanInputs,
 ): Omit<PlanPreview, 'checks'> {
   const pieces = piecesOf(view);
   const { namespaces } = view.metadata;
-  const usual = namespaces.find(({ id }) => id === DEFAULT_NAMESPACE.id) ?? DEFAULT_NAMESPACE;
-  const { holds } = view.placementOf(usual).shares();
-  const after = (view.planned ?? view).placementOf(usual).shares();
-  const gained = gainedShares(pieces.filter(({ namespace }) => namespace === usual));
+  const defaultNamespace =
+    namespaces.find(({ id }) => id === DEFAULT_NAMESPACE.id) ?? DEFAULT_NAMESPACE;
+  const { holds } = view.placementOf(defaultNamespace).shares();
+  const after = (view.planned ?? view).placementOf(defaultNamespace).shares();
+  const gained = gainedShares(pieces.filter(({ namespace }) => namespace === defaultNamespace));
   const kept = [...reports].map(([nodeId, { loadBytes }]) => ({
     holds: holds.get(nodeId) ?? 0,
     loadBytes,
@@ -85,14 +86,14 @@ export function previewOf(
       };
     });
   const movedBytes = nodes.reduce((sum, { gainsBytes }) => safeSum(sum, gainsBytes), 0);
-  const most = nodes.reduce((bytes, { gainsBytes }) => Math.max(bytes, gainsBytes), 0);
+  const max = nodes.reduce((bytes, { gainsBytes }) => Math.max(bytes, gainsBytes), 0);
   return {
     ranges: RingPieces.of(view.ring, view.planned?.ring).size * namespaces.length,
     movingRanges: pieces.length,
     copiedRanges: hasData ? pieces.filter(isCopied).length : 0,
     movedBytes,
     // Nodes receive their ranges in parallel.
-    movedMs: (most * 1000) / streamRateOf(view.metadata),
+    movedMs: (max * 1000) / streamRateOf(view.metadata),
     nodes,
   };
 }

@@ -6,7 +6,7 @@ import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topol
 import type { NodeReport } from '../../core/views/node-views.js';
 import { assert } from '../../stdx/assert.js';
 import type { LivenessService } from '../services.js';
-import { leadOf } from './lead.js';
+import { driverOf } from './lead.js';
 
 /** The liveness and node reports needed to display a plan. */
 export interface PlanWitness extends Pick<LivenessService, 'stateOf'> {
@@ -21,12 +21,12 @@ export function plannedViews(
   const { plan, staged = [] } = state;
   const viewsOf = (changes: readonly PlannedChange[]): readonly PlannedChangeView[] =>
     changes.map((change) => changeView(state, change));
-  const lead = leadOf(state, {
+  const driver = driverOf(state, {
     stateOf: (nodeId) => witness.stateOf(nodeId),
     // Use the node's own report.
     hasFailed: (nodeId) => witness.reportOf(nodeId)?.ready === false,
   });
-  const told = lead === undefined ? undefined : witness.reportOf(lead);
+  const driverReport = driver === undefined ? undefined : witness.reportOf(driver);
   const nameOf = (nodeId: NodeId | undefined): string =>
     state.members.find((member) => member.nodeId === nodeId)?.name ?? '';
   return {
@@ -38,9 +38,9 @@ export function plannedViews(
       paused: plan.paused,
       pausedFor: nameOf(plan.pausedFor),
       changes: viewsOf(plan.changes),
-      waitsFor: told?.planWaitsFor ?? '',
-      driver: nameOf(lead),
-      stalledMs: told?.planStalledMs ?? 0,
+      waitsFor: driverReport?.planWaitsFor ?? '',
+      driver: nameOf(driver),
+      stalledMs: driverReport?.planStalledMs ?? 0,
       isFinal: plan.isFinal,
       interrupted: plan.interrupted && {
         id: plan.interrupted.id,

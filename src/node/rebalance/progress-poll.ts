@@ -4,7 +4,7 @@ import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 
-type AskReports = (
+type FetchReports = (
   nodeIds: readonly NodeId[],
 ) => Promise<ReadonlyMap<NodeId, Pick<NodeReport, 'planReport'>>>;
 
@@ -25,7 +25,7 @@ export class ProgressPoll {
   async reports(
     { stepEpoch }: Pick<TopologyPlan, 'stepEpoch'>,
     nodeIds: readonly NodeId[],
-    ask: AskReports,
+    fetchReports: FetchReports,
   ): Promise<ReadonlyMap<NodeId, PlanReport>> {
     if (stepEpoch !== this.#stepEpoch) {
       this.#stepEpoch = stepEpoch;
@@ -33,12 +33,12 @@ export class ProgressPoll {
       this.#due = [];
     }
     const isDone = (nodeId: NodeId): boolean => this.#reports.get(nodeId)?.isDone === true;
-    const asked = new Set<NodeId>();
-    const askNext = async (from: NodeId[]): Promise<boolean> => {
+    const queried = new Set<NodeId>();
+    const fetchNext = async (from: NodeId[]): Promise<boolean> => {
       const some = from.splice(0, LIMITS.planReportsAtOnce);
-      const replies = await ask(some);
+      const replies = await fetchReports(some);
       for (const nodeId of some) {
-        asked.add(nodeId);
+        queried.add(nodeId);
         const report = replies.get(nodeId)?.planReport;
         if (report?.stepEpoch === stepEpoch) this.#reports.set(nodeId, report);
         else this.#reports.delete(nodeId);
@@ -46,9 +46,9 @@ export class ProgressPoll {
       return some.every(isDone);
     };
     if (this.#due.length === 0) this.#due = nodeIds.filter((nodeId) => !isDone(nodeId));
-    while (this.#due.length > 0) if (!(await askNext(this.#due))) return this.#reports;
-    const unconfirmed = nodeIds.every(isDone) ? nodeIds.filter((one) => !asked.has(one)) : [];
-    while (unconfirmed.length > 0) if (!(await askNext(unconfirmed))) break;
+    while (this.#due.length > 0) if (!(await fetchNext(this.#due))) return this.#reports;
+    const unconfirmed = nodeIds.every(isDone) ? nodeIds.filter((one) => !queried.has(one)) : [];
+    while (unconfirmed.length > 0) if (!(await fetchNext(unconfirmed))) break;
     return this.#reports;
   }
 }

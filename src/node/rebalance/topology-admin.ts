@@ -15,7 +15,7 @@ import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type {
   PlanPreview,
   TopologyChange,
-  TopologyOrder,
+  TopologyChangeRequest,
   TopologyView,
 } from '../../core/rebalance/topology-views.js';
 import type { Requester } from '../../core/security/requester.js';
@@ -23,7 +23,7 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { Clock } from '../../env/clock.js';
 import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
-import type { RecoveryOrder } from '../metadata/log-recovery.js';
+import type { RecoveryRequest } from '../metadata/log-recovery.js';
 import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
@@ -37,8 +37,8 @@ import {
   refuseWithout,
   textsOf,
 } from './order-refusals.js';
-import { checksOf, seersOf } from './plan-checks.js';
-import { previewOf, type PlanKnowledge } from './plan-preview.js';
+import { checksOf, nodesThatSee } from './plan-checks.js';
+import { previewOf, type PlanInputs } from './plan-preview.js';
 import { plannedViews } from './planned-views.js';
 
 export interface TopologyAdminParts {
@@ -48,26 +48,26 @@ export interface TopologyAdminParts {
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   readonly peers: PeerDirectory;
   /** Collects the reports of all members that respond. */
-  readonly ask: () => Promise<ReadonlyMap<NodeId, NodeReport>>;
+  readonly fetch: () => Promise<ReadonlyMap<NodeId, NodeReport>>;
   /** Replaces the voters. The whole electorate must agree. */
-  readonly recover: (order: RecoveryOrder, remainingMs: number) => Promise<unknown>;
+  readonly recover: (request: RecoveryRequest, remainingMs: number) => Promise<unknown>;
   /** The name of this node. */
   readonly name: () => string;
 }
 
 /** A request that is carried out through ordinary log entries. */
-interface LoggedOrder extends Pick<TopologyOrder, 'commit'> {
+interface LoggedRequest extends Pick<TopologyChangeRequest, 'commit'> {
   readonly change: LoggedChange;
 }
 
-interface ForgetOptions extends Pick<TopologyOrder, 'dryRun'> {
-  readonly knowledge: PlanKnowledge;
+interface ForgetOptions extends Pick<TopologyChangeRequest, 'dryRun'> {
+  readonly inputs: PlanInputs;
   readonly leftMs: () => number;
   readonly by: Requester | undefined;
 }
 
 /** Actions that change membership or data placement. */
-const PLANS: ReadonlySet<TopologyOrder['change']['action']> = new Set([
+const PLANS: ReadonlySet<TopologyChangeRequest['change']['action']> = new Set([
   ...(['leave', 'remove', 'forget', 'replace', 'replicate', 'rebalance', 'commit'] as const),
 ]);
 
@@ -84,7 +84,7 @@ export class TopologyAdmin {
 
   /** @throws KvError KV_NOT_READY if the node has not joined a cluster */
   async view(): Promise<TopologyView> {
-    return this.#viewOf(this.#current().metadata, await this.#knowledge());
+    return this.#viewOf(this.#current().metadata, await this.#inputs());
   }
 
   /**
@@ -92,53 +92,57 @@ export class TopologyAdmin {
    * @throws KvError KV_PLAN_REFUSED, KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN,
    * KV_EPOCH_CHANGED, KV_NO_VOTER_MAJORITY
    */
-  async change(order: TopologyOrder, remainingMs: number, by?: Requester): Promise<TopologyView> {
+  async change(
+    request: TopologyChangeRequest,
+    remainingMs: number,
+    by?: Requester,
+  ): Promise<TopologyView> {
     const { clock } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
     // Collecting reports uses part of the timeout. Track the remainder so that the caller gets a
     // result before its deadline.
     const leftMs = (): number => Math.max(1, endMs - clock.monotonicMs());
-    const knowledge = await this.#knowledge();
+    const inputs = await this.#inputs();
     const before = this.#current().metadata;
-    const { change: wanted, commit } = order;
+    const { change: wanted, commit } = request;
     if (wanted.action === 'recover') {
-      const after = afterLostVoters(this.#current(), knowledge, wanted.isMinorityMeant);
-      await refuseOlder(this.#parts, after.electorate, ({ wireMax }) => wireMax >= 2);
-      if (!order.dryRun) await this.#parts.recover({ by, ...after }, leftMs());
-      return this.#viewOf(this.#current().metadata, knowledge);
+      const after = afterLostVoters(this.#current(), inputs, wanted.isMinorityMeant);
+      await refuseOlder(this.#parts, after.participants, ({ wireMax }) => wireMax >= 2);
+      if (!request.dryRun) await this.#parts.recover({ by, ...after }, leftMs());
+      return this.#viewOf(this.#current().metadata, inputs);
     }
     if (wanted.action === 'forget' && before.plan !== undefined) {
       const entry = forgetDuringPlan(
         before,
         { plan: before.plan, nodes: namesIn(before, wanted), commit },
-        knowledge,
+        inputs,
       );
-      return await this.#forget(entry, { dryRun: order.dryRun, knowledge, leftMs, by });
+      return await this.#forget(entry, { dryRun: request.dryRun, inputs, leftMs, by });
     }
-    const logged: LoggedOrder = { change: wanted, commit };
-    if (order.commit) refuseBesides(before, order.change);
-    if (order.change.action === 'resume') refuseWithout(before, knowledge);
-    if (order.change.action === 'maintain' && order.checks !== 'skip')
-      refuseOutage(this.#current(), namesIn(before, order.change), knowledge);
+    const logged: LoggedRequest = { change: wanted, commit };
+    if (request.commit) refuseBesides(before, request.change);
+    if (request.change.action === 'resume') refuseWithout(before, inputs);
+    if (request.change.action === 'maintain' && request.checks !== 'skip')
+      refuseOutage(this.#current(), namesIn(before, request.change), inputs);
     if (wanted.action === 'cancel') refuseLossyCancel(before);
-    const begins = order.commit || order.change.action === 'commit';
+    const begins = request.commit || request.change.action === 'commit';
     const tried = this.#entriesOf(before, logged)
       .filter((change) => !isDone(before, change))
       .reduce(tryOut, before);
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
     // Check this here too, or a dry run would pass for a change that is later refused.
     await refuseUnreadable(this.#parts, before, formatNeeded(tried, wanted));
-    if (begins) this.#check(tried, order, knowledge);
-    if (order.dryRun) return this.#viewOf(tried, knowledge);
+    if (begins) this.#check(tried, request, inputs);
+    if (request.dryRun) return this.#viewOf(tried, inputs);
     const { metadata } = this.#parts;
-    const { expected = textsOf(tried, tried.plan?.changes) } = order;
+    const { expected = textsOf(tried, tried.plan?.changes) } = request;
     const decide = (state: ClusterMetadata, change: MetadataChange): MetadataChange | undefined => {
       if (change.kind === 'begin-plan') return checkedStart(state, change, expected);
       // The plan that was to be interrupted may have ended since the trial.
       if (change.kind === 'interrupt-plan')
         return checkedStart(state, startEntryOf(state), expected);
       if (wanted.action === 'cancel') refuseLossyCancel(state);
-      if (wanted.action === 'discard') refuseUnseenDiscard(state, change, order.expected);
+      if (wanted.action === 'discard') refuseUnseenDiscard(state, change, request.expected);
       return isDone(state, change) ? undefined : change;
     };
     const entries = this.#entriesOf(before, logged);
@@ -149,26 +153,26 @@ export class TopologyAdmin {
         if (at === 0 || !(error instanceof KvError)) throw error;
         throw halfDone(error, entries.slice(0, at), wanted);
       }
-    return this.#viewOf(this.#current().metadata, knowledge);
+    return this.#viewOf(this.#current().metadata, inputs);
   }
 
   async #forget(
     entry: ChangeOf<'forget'>,
-    { dryRun, knowledge, leftMs, by }: ForgetOptions,
+    { dryRun, inputs, leftMs, by }: ForgetOptions,
   ): Promise<TopologyView> {
     const before = this.#current().metadata;
     await refuseUnreadable(this.#parts, before, formatOf(entry));
-    if (dryRun) return this.#viewOf(tryOut(before, entry), knowledge);
+    if (dryRun) return this.#viewOf(tryOut(before, entry), inputs);
     const decide = ({ metadata }: ClusterView): MetadataChange | undefined =>
       isForgotten(metadata, entry) ? undefined : entry;
     const { metadata } = await this.#parts.metadata.change(decide, leftMs(), by);
-    return this.#viewOf(metadata, knowledge);
+    return this.#viewOf(metadata, inputs);
   }
 
-  #check(after: ClusterMetadata, order: TopologyOrder, knowledge: PlanKnowledge): void {
-    const { checks } = this.#previewOf(after, knowledge) ?? { checks: [] };
-    const blockers = blockersOf(checks, order.checks);
-    if (blockers.length === 0 || order.dryRun) return;
+  #check(after: ClusterMetadata, request: TopologyChangeRequest, inputs: PlanInputs): void {
+    const { checks } = this.#previewOf(after, inputs) ?? { checks: [] };
+    const blockers = blockersOf(checks, request.checks);
+    if (blockers.length === 0 || request.dryRun) return;
     throw new KvError(
       'KV_PLAN_REFUSED',
       `the plan was not started: ${blockers.map(({ message }) => message).join('; ')}`,
@@ -176,39 +180,39 @@ export class TopologyAdmin {
     );
   }
 
-  #entriesOf(state: ClusterMetadata, { change, commit }: LoggedOrder): readonly MetadataChange[] {
+  #entriesOf(state: ClusterMetadata, { change, commit }: LoggedRequest): readonly MetadataChange[] {
     const entries = entriesOf(state, change);
     return commit && change.action !== 'commit' ? [...entries, startEntryOf(state)] : entries;
   }
 
-  async #knowledge(): Promise<PlanKnowledge> {
-    const { liveness, ask } = this.#parts;
-    return { reports: await ask(), stateOf: (nodeId) => liveness.stateOf(nodeId) };
+  async #inputs(): Promise<PlanInputs> {
+    const { liveness, fetch } = this.#parts;
+    return { reports: await fetch(), stateOf: (nodeId) => liveness.stateOf(nodeId) };
   }
 
-  #viewOf(state: ClusterMetadata, knowledge: PlanKnowledge): TopologyView {
-    const { reports, stateOf } = knowledge;
+  #viewOf(state: ClusterMetadata, inputs: PlanInputs): TopologyView {
+    const { reports, stateOf } = inputs;
     return {
       viewedFrom: this.#parts.name(),
       cluster: state.clusterName,
       epoch: state.epoch,
       ...plannedViews(state, { stateOf, reportOf: (nodeId) => reports.get(nodeId) }),
-      preview: this.#previewOf(state, knowledge),
+      preview: this.#previewOf(state, inputs),
       ended: state.ended ?? [],
     };
   }
 
   /** Previews the running plan, or the staged changes as if they started now. */
-  #previewOf(state: ClusterMetadata, knowledge: PlanKnowledge): PlanPreview | undefined {
+  #previewOf(state: ClusterMetadata, inputs: PlanInputs): PlanPreview | undefined {
     const { plan, staged } = state;
     const changes = plan?.changes ?? staged;
     if (changes === undefined) return undefined;
     const view = this.#viewWith(state, changes);
-    const figures = previewOf(view, knowledge);
+    const figures = previewOf(view, inputs);
     const { epoch, plan: running } = this.#current().metadata;
     // A running plan was already checked when it started.
     const isNew = plan === undefined || (plan.step === 'prepare' && plan.stepEpoch > epoch);
-    const checks = isNew ? checksOf({ view, changes, running: running?.id }, knowledge) : [];
+    const checks = isNew ? checksOf({ view, changes, running: running?.id }, inputs) : [];
     return { ...figures, checks };
   }
 
@@ -314,9 +318,9 @@ function halfDone(
  */
 function afterLostVoters(
   { metadata }: ClusterView,
-  { stateOf, reports }: PlanKnowledge,
+  { stateOf, reports }: PlanInputs,
   isMinorityMeant: boolean,
-): { readonly electorate: readonly NodeId[]; readonly voters: readonly NodeId[] } {
+): { readonly participants: readonly NodeId[]; readonly voters: readonly NodeId[] } {
   const present = metadata.members.filter(({ state }) => state !== 'removed');
   const nameOf = (id: NodeId): string => present.find(({ nodeId }) => nodeId === id)?.name ?? id;
   const total = metadata.voters.length;
@@ -335,10 +339,10 @@ function afterLostVoters(
   if (silent.length > 0)
     throw refused(`${namesOf(silent)} did not respond, and all live nodes must agree`);
   for (const voter of metadata.voters.filter((id) => !alive.includes(id))) {
-    const seers = seersOf(voter, reports);
-    if (seers.length > 0)
+    const observers = nodesThatSee(voter, reports);
+    if (observers.length > 0)
       throw refused(
-        `${nameOf(voter)} is alive according to ${namesText(seers)}: its vote still counts`,
+        `${nameOf(voter)} is alive according to ${namesText(observers)}: its vote still counts`,
       );
   }
   if (live.length * 2 <= present.length && !isMinorityMeant)
@@ -347,7 +351,7 @@ function afterLostVoters(
       `only ${live.length} of ${present.length} nodes are up: the others may still be running behind a network partition`,
       { hints: ['kv status', '--minority'] },
     );
-  return { electorate: live.map(({ nodeId }) => nodeId), voters: targetVoters(live) };
+  return { participants: live.map(({ nodeId }) => nodeId), voters: targetVoters(live) };
 }
 
 function namesOf(nodes: readonly { readonly name: string }[]): string {

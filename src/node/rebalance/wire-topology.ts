@@ -12,7 +12,7 @@ import { TopologyAdmin, type TopologyAdminParts } from './topology-admin.js';
 import { topologyMetrics } from './topology-metrics.js';
 
 /** The dependencies of the rebalance services. */
-export interface TopologyFoundation {
+export interface TopologyResources {
   readonly env: NodeEnv;
   readonly ownId: NodeId;
   readonly metadata: MetadataService;
@@ -46,31 +46,37 @@ export interface TopologyServices {
 }
 
 /** Creates the plan follower and driver without starting them. */
-export function wireTopology(foundation: TopologyFoundation): TopologyServices {
-  const { env, liveness, report } = foundation;
+export function wireTopology(resources: TopologyResources): TopologyServices {
+  const { env, liveness, report } = resources;
   const { clock } = env;
   const log = env.log.child('topology');
   const epochOf = (nodeId: NodeId): number => liveness.epochOf(nodeId);
-  const survey = new ClusterReports({ ...foundation, clock });
+  const reports = new ClusterReports({ ...resources, clock });
   // Always query every member, because concurrent callers share the result.
-  const askAll = async (): Promise<ReadonlyMap<NodeId, NodeReport>> => {
-    const members = foundation.metadata.current()?.metadata.members ?? [];
+  const fetchAll = async (): Promise<ReadonlyMap<NodeId, NodeReport>> => {
+    const members = resources.metadata.current()?.metadata.members ?? [];
     const there = members.filter(({ state }) => state !== 'removed');
-    return reportsIn(await survey.ask(there.map(({ nodeId }) => nodeId)));
+    return reportsIn(await reports.fetch(there.map(({ nodeId }) => nodeId)));
   };
-  const ask: PlanDriverParts['ask'] = async (nodeIds) => reportsIn(await survey.ask(nodeIds));
+  const fetch: PlanDriverParts['fetch'] = async (nodeIds) =>
+    reportsIn(await reports.fetch(nodeIds));
   const follower = new PlanFollower({
-    ...foundation,
+    ...resources,
     clock,
     log,
     epochOf,
-    clear: (slots, signal) => clearOnce({ ...foundation, clock }, slots, signal),
+    clear: (slots, signal) => clearOnce({ ...resources, clock }, slots, signal),
   });
   const hasDriven = follower.hasDriven.bind(follower);
-  const driver = new PlanDriver({ ...foundation, clock, log, epochOf, ask, hasDriven });
-  const admin = new TopologyAdmin({ ...foundation, clock, ask: askAll, name: () => report().name });
+  const driver = new PlanDriver({ ...resources, clock, log, epochOf, fetch, hasDriven });
+  const admin = new TopologyAdmin({
+    ...resources,
+    clock,
+    fetch: fetchAll,
+    name: () => report().name,
+  });
   topologyMetrics(env.metrics, {
-    plan: () => foundation.metadata.current()?.metadata.plan,
+    plan: () => resources.metadata.current()?.metadata.plan,
     report: () => follower.report(),
     stalledMs: () => driver.stalledMs,
   });

@@ -4,7 +4,7 @@ import { slotOf } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
 import type { RangeRepairResult } from './range-result.js';
-import { askFor, type RepairPartner } from './repair-partner.js';
+import { callPartner, type RepairPartner } from './repair-partner.js';
 import type { SourcePace } from './stream-pace.js';
 
 interface Page extends Pick<
@@ -44,7 +44,7 @@ export interface BulkCopyParts {
   /** Maximum bytes to read per page. */
   readonly pageBytes: () => number;
   /** The least that a record counts for, towards the pace and the size of a page. */
-  readonly leastRecordBytes?: (() => number) | undefined;
+  readonly minRecordBytes?: (() => number) | undefined;
   /** The limits of a plan on each source. They replace `pace` and `pageBytes`. */
   readonly sources?: SourcePace | undefined;
   readonly checkpoint: () => void;
@@ -107,8 +107,8 @@ export class BulkCopy {
 
   /** Waits until the limits allow a page, then fetches the next one. */
   async #paced(page: Page, at: readonly number[], next?: Cursor): Promise<Page | undefined> {
-    const { pace, sources, leastRecordBytes } = this.#parts;
-    const bytes = Math.max(bytesOf(page), page.copies.length * (leastRecordBytes?.() ?? 0));
+    const { pace, sources, minRecordBytes } = this.#parts;
+    const bytes = Math.max(bytesOf(page), page.copies.length * (minRecordBytes?.() ?? 0));
     if (bytes > 0) await (sources?.pass(bytes, page.from, at) ?? pace(bytes));
     return await this.#pageAt(next);
   }
@@ -128,7 +128,11 @@ export class BulkCopy {
     );
     const { runs, after, isProbe } = cursor;
     const pageBytes = isProbe ? Math.min(allowed, PROBE.bytes) : allowed;
-    const page = await askFor(partners[from]!, { kind: 'scan', runs, after, pageBytes }, 'scanned');
+    const page = await callPartner(
+      partners[from]!,
+      { kind: 'scan', runs, after, pageBytes },
+      'scanned',
+    );
     if (page.copies.length > 0) this.#recordBytes = bytesOf(page) / page.copies.length;
     return { from, ...page };
   }
@@ -155,7 +159,7 @@ export class BulkCopy {
     for (const some of [dataKeys.slice(0, 1), dataKeys.slice(1)])
       for (const place of some.length === 0 ? [] : at) {
         const request = { kind: 'fetch', dataKeys: some } as const;
-        const { records } = await askFor(this.#parts.partners[place]!, request, 'fetched');
+        const { records } = await callPartner(this.#parts.partners[place]!, request, 'fetched');
         if (records.includes(undefined)) return false;
       }
     return dataKeys.length > 0;
@@ -163,7 +167,7 @@ export class BulkCopy {
 
   /** How many times its size a record counts for. */
   #weight(): number {
-    return Math.max(1, (this.#parts.leastRecordBytes?.() ?? 0) / this.#recordBytes);
+    return Math.max(1, (this.#parts.minRecordBytes?.() ?? 0) / this.#recordBytes);
   }
 
   async #write({ copies }: Page, at: readonly number[]): Promise<void> {
@@ -172,7 +176,7 @@ export class BulkCopy {
     const sentBytes = bytesOf({ copies });
     const slots = new Set(copies.map(({ dataKey }) => slotOf(tokenOfData(dataKey))));
     const write = async (place: number): Promise<void> => {
-      await askFor(partners[place]!, { kind: 'apply', copies, drops: [] }, 'applied');
+      await callPartner(partners[place]!, { kind: 'apply', copies, drops: [] }, 'applied');
       add({ sent: copies.length, sentBytes });
     };
     await Promise.all(at.map(write));

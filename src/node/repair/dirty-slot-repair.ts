@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { MendTime } from '../../core/repair/repair-messages.js';
+import type { MonotonicTime } from '../../core/repair/repair-messages.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../core/ring/token.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
@@ -8,7 +8,7 @@ import type { MarkedSlot } from '../hints/dirty-slots.js';
 import type { ClusterView, EventSink, MetadataService } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
-import { askFor, type RepairPartner } from './repair-partner.js';
+import { callPartner, type RepairPartner } from './repair-partner.js';
 
 /** This node's dirty slots. */
 export interface MarkedSlots {
@@ -31,10 +31,10 @@ export interface DirtySlotRepairParts {
 }
 
 /** An outstanding repair request to one owner. `since` is measured on that owner's clock. */
-interface Asked {
+interface PendingRepair {
   readonly owner: NodeId;
   readonly slots: readonly MarkedSlot[];
-  readonly since: MendTime;
+  readonly since: MonotonicTime;
   /** Monotonic time at which to move on to other slots. */
   readonly untilMs: number;
 }
@@ -52,10 +52,10 @@ interface Asked {
  */
 export class DirtySlotRepair {
   readonly #parts: DirtySlotRepairParts;
-  #asked: Asked | undefined;
+  #pending: PendingRepair | undefined;
   /** The slot number at which the next search starts. */
   #turn = 0;
-  #told = false;
+  #hasReported = false;
   #timer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
 
@@ -66,8 +66,8 @@ export class DirtySlotRepair {
   start(): void {
     const { clock, stopping } = this.#parts;
     if (stopping.aborted) return;
-    this.#timer = clock.after(REPAIR_LIMITS.markLookMs, () => {
-      this.#running = this.#look().then(() => {
+    this.#timer = clock.after(REPAIR_LIMITS.markPollMs, () => {
+      this.#running = this.#check().then(() => {
         this.start();
       });
     });
@@ -79,20 +79,20 @@ export class DirtySlotRepair {
     await this.#running;
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     // Only one set of slots can be watched, so do not replace that of an outstanding request.
-    if (this.#asked === undefined) await this.#forgetDropped();
+    if (this.#pending === undefined) await this.#forgetDropped();
     const { count } = this.#parts.marks();
-    if (count > 0 && !this.#told)
-      this.#tell('warn', `${slots(count)} marked for repair: hints were dropped`);
-    this.#told = count > 0;
+    if (count > 0 && !this.#hasReported)
+      this.#emitEvent('warn', `${slots(count)} marked for repair: hints were dropped`);
+    this.#hasReported = count > 0;
     try {
-      if (count === 0) this.#asked = undefined;
-      else if (this.#asked === undefined) this.#asked = await this.#ask();
-      else this.#asked = await this.#askAgain(this.#asked);
+      if (count === 0) this.#pending = undefined;
+      else if (this.#pending === undefined) this.#pending = await this.#requestRepair();
+      else this.#pending = await this.#requestAgain(this.#pending);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      this.#asked = undefined;
+      this.#pending = undefined;
       this.#parts.log.debug('could not request a repair from an owner', { error });
     }
   }
@@ -114,7 +114,7 @@ export class DirtySlotRepair {
   }
 
   /** Requests a repair of the next dirty slots whose owners are all up. */
-  async #ask(): Promise<Asked | undefined> {
+  async #requestRepair(): Promise<PendingRepair | undefined> {
     const view = this.#parts.metadata.current();
     if (view === undefined) return undefined;
     const { owner, slots: some } = this.#nextMarks(view);
@@ -123,18 +123,18 @@ export class DirtySlotRepair {
     // Watch before sending: the repair may miss slots dirtied from now on.
     this.#parts.marks().watch(some);
     const runs = some.map(runOf);
-    const question = { kind: 'mend', runs, since: undefined } as const;
-    const { boot, nowMs } = await askFor(partner, question, 'mended');
+    const request = { kind: 'mend', runs, since: undefined } as const;
+    const { boot, nowMs } = await callPartner(partner, request, 'mended');
     const untilMs = this.#parts.clock.monotonicMs() + REPAIR_LIMITS.markWaitMs;
     return { owner, slots: some, since: { boot, nowMs }, untilMs };
   }
 
-  async #askAgain(asked: Asked): Promise<Asked | undefined> {
-    const { owner, since, slots: some, untilMs } = asked;
+  async #requestAgain(pending: PendingRepair): Promise<PendingRepair | undefined> {
+    const { owner, since, slots: some, untilMs } = pending;
     const partner = this.#partner(owner, some);
     if (partner === undefined || this.#parts.clock.monotonicMs() > untilMs) return undefined;
     const runs = some.map(runOf);
-    const { boot, beganMs } = await askFor(partner, { kind: 'mend', runs, since }, 'mended');
+    const { boot, beganMs } = await callPartner(partner, { kind: 'mend', runs, since }, 'mended');
     if (boot !== since.boot) return undefined;
     const isDone = (i: number): boolean => (beganMs[i] ?? -1) > since.nowMs;
     const done = some.filter((_, i) => isDone(i));
@@ -142,8 +142,8 @@ export class DirtySlotRepair {
     const cleared = await this.#parts.marks().clear(done);
     const { count } = this.#parts.marks();
     if (cleared > 0)
-      this.#tell('info', `${slots(cleared)} repaired; ${count} still marked for repair`);
-    return left.length === 0 ? undefined : { ...asked, slots: left };
+      this.#emitEvent('info', `${slots(cleared)} repaired; ${count} still marked for repair`);
+    return left.length === 0 ? undefined : { ...pending, slots: left };
   }
 
   #partner(owner: NodeId, [first]: readonly MarkedSlot[]): RepairPartner | undefined {
@@ -188,7 +188,7 @@ export class DirtySlotRepair {
     return owners.includes(ownId) ? ownId : owners[0];
   }
 
-  #tell(severity: 'info' | 'warn', message: string): void {
+  #emitEvent(severity: 'info' | 'warn', message: string): void {
     this.#parts.events.emit({ kind: 'repair', severity, message });
   }
 }

@@ -3,7 +3,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
+import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
@@ -24,7 +24,7 @@ import { REPAIR_LIMITS } from './repair-limits.js';
 import { RepairPace } from './repair-pace.js';
 import { notingRefusals, type RepairPartner } from './repair-partner.js';
 import type { RepairReplica } from './repair-replica.js';
-import type { HandoverOrder, StateHandover } from './state-handover.js';
+import type { HandoverScope, StateHandover } from './state-handover.js';
 import { StreamPace } from './stream-pace.js';
 
 export interface GroupRepairParts {
@@ -36,13 +36,13 @@ export interface GroupRepairParts {
   readonly peers: PeerDirectory;
   readonly replica: RepairReplica;
   readonly hlc: HlcService;
-  readonly floors: PurgeWatermarks;
+  readonly watermarks: PurgeWatermarks;
   /** Creates the additional steps for a serial namespace. */
-  readonly handover?: ((order: HandoverOrder) => StateHandover) | undefined;
+  readonly handover?: ((scope: HandoverScope) => StateHandover) | undefined;
 }
 
 /** Options for repairing a group. */
-export interface GroupRepairOrder {
+export interface GroupRepairOptions {
   /** Aborts the repair between slots. */
   readonly signal: AbortSignal;
   /** The maximum rate. A plan's transfers share the stream limit instead. */
@@ -121,12 +121,12 @@ export class GroupRepairs {
    * @throws KvError if no owner is alive, a partner is unreachable or disagrees on ownership, or
    * the repair is aborted
    */
-  async run(group: RepairGroup, order: GroupRepairOrder): Promise<GroupRepairEnd> {
+  async run(group: RepairGroup, options: GroupRepairOptions): Promise<GroupRepairEnd> {
     const tries: Tries = { refusals: new Map(), done: [] };
     for (;;) {
       const known = tries.refusals.size;
       try {
-        return await this.#try(group, order, tries);
+        return await this.#try(group, options, tries);
       } catch (error) {
         // The loop terminates because each retry excludes another owner.
         if (!(error instanceof KvError) || tries.refusals.size === known) throw error;
@@ -134,9 +134,13 @@ export class GroupRepairs {
     }
   }
 
-  async #try(group: RepairGroup, order: GroupRepairOrder, tries: Tries): Promise<GroupRepairEnd> {
+  async #try(
+    group: RepairGroup,
+    options: GroupRepairOptions,
+    tries: Tries,
+  ): Promise<GroupRepairEnd> {
     const { metadata, clock } = this.#parts;
-    const { signal, onStep, onDone } = order;
+    const { signal, onStep, onDone } = options;
     const view = metadata.current();
     if (view === undefined || !view.metadata.opened) return 'alone';
     // Requests carry the current epoch, so replicas could not detect that a stale group omits an
@@ -150,31 +154,31 @@ export class GroupRepairs {
       await pause(clock, delayMs, signal);
       checkpoint();
     };
-    const owners = group.owners.filter((nodeId) => order.without?.includes(nodeId) !== true);
+    const owners = group.owners.filter((nodeId) => options.without?.includes(nodeId) !== true);
     const found = this.#partners({ ...group, owners }, tries.refusals, wait);
-    const [asked, partners] = [[...found.keys()], [...found.values()]];
-    const isEnough = order.isEnough?.(asked) !== false;
+    const [queried, partners] = [[...found.keys()], [...found.values()]];
+    const isEnough = options.isEnough?.(queried) !== false;
     // A sole owner is trivially in sync, and still needs repairs to purge old tombstones.
     const isAlone = partners.length < Math.min(2, group.owners.length);
     const [refusal] = tries.refusals.values();
     if (refusal !== undefined && (isAlone || !isEnough)) throw refusal;
     if (!isEnough)
-      throw new KvError('KV_UNAVAILABLE', `too few owners are up: ${this.#away(group, asked)}`);
+      throw new KvError('KV_UNAVAILABLE', `too few owners are up: ${this.#away(group, queried)}`);
     if (partners.length === 0) throw new KvError('KV_UNAVAILABLE', 'no owner is alive');
     if (isAlone) return 'alone';
     const isWhole = partners.length === group.owners.length;
     const { runs, isMoving = false } = group;
-    const gainers = asked.flatMap((id, place) => (group.gainers?.includes(id) ? [place] : []));
-    const floorMs = isWhole && !isMoving ? this.#floorMs(group, view.metadata) : 0;
+    const gainers = queried.flatMap((id, place) => (group.gainers?.includes(id) ? [place] : []));
+    const watermarkMs = isWhole && !isMoving ? this.#watermarkMs(group, view.metadata) : 0;
     const rateOf = (bytesPerSecond: number): number => bytesPerSecond * this.#shareOf(group);
     const bulkRate = (): number =>
-      rateOf(isMoving ? order.bytesPerSecond : this.#refillRate(group.owners.length));
+      rateOf(isMoving ? options.bytesPerSecond : this.#refillRate(group.owners.length));
     const place = tries.done.push(NOTHING_DONE) - 1;
-    const stream = group.gainers && this.#streams.of(asked, wait);
+    const stream = group.gainers && this.#streams.of(queried, wait);
     const bulkPace = stream?.bulkPace ?? ((bytes: number) => wait((bytes * 1000) / bulkRate()));
-    const steps = { partners: asked, isPurge: floorMs > 0, isEnough: order.isEnough };
+    const steps = { partners: queried, isPurge: watermarkMs > 0, isEnough: options.isEnough };
     const repair = new RangeRepair(
-      { runs, partners, isWhole, floorMs, isMoving, gainers, merges: holdsSets(view, group) },
+      { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges: holdsSets(view, group) },
       {
         nowMs: () => clock.monotonicMs(),
         random: this.#parts.random,
@@ -185,15 +189,15 @@ export class GroupRepairs {
           onDone?.(tries.done.reduce(sumOf));
         },
         pause: wait,
-        pace: (bytes) => wait((bytes * 1000) / rateOf(order.bytesPerSecond)),
+        pace: (bytes) => wait((bytes * 1000) / rateOf(options.bytesPerSecond)),
         bulkPace,
-        leastRecordBytes: () =>
+        minRecordBytes: () =>
           Math.ceil(
             REPAIR_LIMITS.throttledRecordBytes * Math.min(1, 2 * (1 - this.#shareOf(group))),
           ),
         handover: this.#handoverOf(group, { ...steps, checkpoint, pause: wait, pace: bulkPace }),
         pageBytes: () =>
-          Math.max(REPAIR_LIMITS.leastPageBytes, Math.ceil(bulkRate() / PAGES_PER_SECOND)),
+          Math.max(REPAIR_LIMITS.minPageBytes, Math.ceil(bulkRate() / PAGES_PER_SECOND)),
         ...stream,
       },
     );
@@ -209,7 +213,7 @@ export class GroupRepairs {
 
   #handoverOf(
     { namespace, runs, owners, gainers }: RepairGroup,
-    steps: Omit<HandoverOrder, 'epoch' | 'namespace' | 'runs' | 'isWhole' | 'isTransfer'>,
+    steps: Omit<HandoverScope, 'epoch' | 'namespace' | 'runs' | 'isWhole' | 'isTransfer'>,
   ): StateHandover | undefined {
     const state = this.#parts.metadata.current()?.metadata;
     if (state?.namespaces.find(({ id }) => id === namespace)?.mode !== 'serial') return undefined;
@@ -268,8 +272,11 @@ export class GroupRepairs {
    * Returns the purge watermark to set once the owners are in sync, or 0 for no change. No hint,
    * delayed write or skewed clock can add a version at or below it.
    */
-  #floorMs({ namespace, runs }: RepairGroup, { settings, namespaces }: ClusterMetadata): number {
-    const { hlc, floors } = this.#parts;
+  #watermarkMs(
+    { namespace, runs }: RepairGroup,
+    { settings, namespaces }: ClusterMetadata,
+  ): number {
+    const { hlc, watermarks } = this.#parts;
     // The gainers of an interrupted plan keep their records but miss deletes, like a down owner.
     if (this.#parts.metadata.current()?.metadata.plan?.origin !== undefined) return 0;
     // Watermarks are durable and reject older writes, so a clock that is days ahead would block
@@ -277,16 +284,16 @@ export class GroupRepairs {
     if (!hlc.isCompared()) return 0;
     // Subtract the skew limit, so that even an owner with a slow clock has rejected writes this old
     // since the repair started.
-    const floorMs = Math.min(
+    const watermarkMs = Math.min(
       hlc.ownMs() - forgottenAgeMs(settings) - settings.clockSkewMaxMs,
       watermarkLimitMs(namespaces.find(({ id }) => id === namespace)),
     );
-    const held = runs.flatMap((run) => floors.within(namespace, run));
-    const lowest = held.reduce((least, { value }) => Math.min(least, value), Infinity);
+    const held = runs.flatMap((run) => watermarks.within(namespace, run));
+    const lowest = held.reduce((min, { value }) => Math.min(min, value), Infinity);
     // Raise in steps, because each costs a synced write on every owner. A short grace period needs
     // smaller steps.
-    return floorMs - lowest >= Math.min(REPAIR_LIMITS.watermarkStepMs, settings.graceMs / 2)
-      ? floorMs
+    return watermarkMs - lowest >= Math.min(REPAIR_LIMITS.watermarkStepMs, settings.graceMs / 2)
+      ? watermarkMs
       : 0;
   }
 
@@ -295,17 +302,17 @@ export class GroupRepairs {
     const { ownId, peers, replica } = this.#parts;
     const epoch = this.#parts.metadata.current()?.metadata.epoch ?? 0;
     if (nodeId === ownId) {
-      const ask = (question: RepairQuestion): Promise<RepairReply> =>
-        replica.answer({ epoch, namespace, question }, REPAIR_LIMITS.askMs);
-      return { name: peers.nameOf(ownId), scans: 'here', ask };
+      const send = (body: RepairRequestBody): Promise<RepairReply> =>
+        replica.handle({ epoch, namespace, body }, REPAIR_LIMITS.requestMs);
+      return { name: peers.nameOf(ownId), scans: 'here', call: send };
     }
     if (!this.isAlive(nodeId)) return undefined;
     const link = peers.linkTo(nodeId);
     if (link === undefined) return undefined;
     const name = peers.nameOf(nodeId);
-    const ask = async (question: RepairQuestion): Promise<RepairReply> => {
+    const call = async (body: RepairRequestBody): Promise<RepairReply> => {
       try {
-        return await link.repair({ epoch, namespace, question }, REPAIR_LIMITS.askMs);
+        return await link.repair({ epoch, namespace, body }, REPAIR_LIMITS.requestMs);
       } catch (error) {
         if (!(error instanceof KvError) || error.code !== 'KV_UNREACHABLE') throw error;
         // The link's error gives an address, but operators know nodes by name.
@@ -313,7 +320,7 @@ export class GroupRepairs {
       }
     };
     const knowsScans = (link.remote()?.wireMax ?? 0) >= 3;
-    return { name, scans: knowsScans ? this.#distanceTo(nodeId) : undefined, ask };
+    return { name, scans: knowsScans ? this.#distanceTo(nodeId) : undefined, call };
   }
 
   #distanceTo(nodeId: NodeId): 'near' | 'far' {

@@ -23,7 +23,7 @@ export interface HintWaitParts {
 /** A period in which hints for one target were on their way whenever a repair asked. */
 interface Wait {
   readonly sinceMs: number;
-  readonly askedMs: number;
+  readonly requestedMs: number;
 }
 
 /**
@@ -56,9 +56,9 @@ export class HintWait {
     const known = this.#waits.get(target);
     this.#waits.delete(target);
     if (!isReceiving && !hintTraffic.isDraining(target)) return false;
-    const isSame = known !== undefined && nowMs - known.askedMs < REPAIR_LIMITS.hintWaitMs;
+    const isSame = known !== undefined && nowMs - known.requestedMs < REPAIR_LIMITS.hintWaitMs;
     const sinceMs = isSame ? known.sinceMs : nowMs;
-    this.#waits.set(target, { sinceMs, askedMs: nowMs });
+    this.#waits.set(target, { sinceMs, requestedMs: nowMs });
     return nowMs - sinceMs < REPAIR_LIMITS.hintWaitMs;
   }
 }

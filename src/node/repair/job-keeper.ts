@@ -5,7 +5,7 @@ import type { RepairJobRecord } from './repair-job-record.js';
 import type { RepairJobStore } from './repair-job-store.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 
-export interface JobKeeperParts {
+export interface JobSaverParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly kept: RepairJobStore;
@@ -15,16 +15,16 @@ export interface JobKeeperParts {
  * Persists the progress of a repair job within a few seconds of a change, and no more often than
  * that.
  */
-export class JobKeeper {
-  readonly #parts: JobKeeperParts;
+export class JobSaver {
+  readonly #parts: JobSaverParts;
   readonly #number: number;
   readonly #record: () => RepairJobRecord;
   #keptMs: number;
   #timer: Timer | undefined;
   #writing: Promise<void> = Promise.resolve();
-  #isOwed = false;
+  #isUnsaved = false;
 
-  constructor(parts: JobKeeperParts, number: number, record: () => RepairJobRecord) {
+  constructor(parts: JobSaverParts, number: number, record: () => RepairJobRecord) {
     this.#parts = parts;
     this.#number = number;
     this.#record = record;
@@ -32,8 +32,8 @@ export class JobKeeper {
   }
 
   /** Whether the last write failed or is still in flight. */
-  get isOwed(): boolean {
-    return this.#isOwed;
+  get isUnsaved(): boolean {
+    return this.#isUnsaved;
   }
 
   /** Schedules a write within a few seconds. */
@@ -54,9 +54,9 @@ export class JobKeeper {
   async now(forgotten: readonly number[] = []): Promise<void> {
     const { clock, kept } = this.#parts;
     this.#keptMs = clock.monotonicMs();
-    this.#isOwed = true;
+    this.#isUnsaved = true;
     await kept.put({ number: this.#number, record: this.#record() }, forgotten);
-    this.#isOwed = false;
+    this.#isUnsaved = false;
   }
 
   /** Persists the job, logging any failure. */

@@ -101,7 +101,7 @@ export class JobProgress {
   /** Updates the totals of the current attempt. */
   moving(soFar: RangeRepairResult): void {
     this.#moving = soFar;
-    this.#cameOn();
+    this.#recordProgress();
   }
 
   /** Adds a finished attempt to the job's totals, even if it failed. */
@@ -121,7 +121,7 @@ export class JobProgress {
   }
 
   /** Records the outcome of the group at `index` in the plan. */
-  wentOver({ ranges }: RepairGroup, index: number, outcome: GroupOutcome): void {
+  recordGroup({ ranges }: RepairGroup, index: number, outcome: GroupOutcome): void {
     const { counts, cursor, problem } = this.#record;
     const isFailed = outcome === 'failed';
     const isCompared = typeof outcome === 'object';
@@ -136,7 +136,7 @@ export class JobProgress {
       cursor: cursorAfter(cursor, index, isCompared || outcome === 'alone'),
       problem: isCompared ? this.#failure : problem,
     });
-    this.#cameOn();
+    this.#recordProgress();
   }
 
   /** Finishes a job that cannot continue. */
@@ -157,7 +157,7 @@ export class JobProgress {
     this.#at = '';
   }
 
-  #cameOn(): void {
+  #recordProgress(): void {
     this.#movedMs = this.#clock.monotonicMs();
     if (this.#record.idleRestarts > 0) this.#set({ idleRestarts: 0 });
   }

@@ -10,7 +10,7 @@ import type { RepairStore } from './repair-store.js';
 
 /** The slots to purge with their watermarks, in ascending order, and the key to resume from. */
 export interface PurgeRequest {
-  readonly floors: readonly ValuedRun[];
+  readonly watermarks: readonly ValuedRun[];
   readonly after: Uint8Array | undefined;
 }
 
@@ -36,9 +36,9 @@ export type PurgeRuns = (namespace: number, request: PurgeRequest) => Promise<Pu
  * limited to fit in one repair request, and fails if the node is stopping.
  */
 export function purgeOf({ store, clock, limit }: PurgeRunParts, stopping: AbortSignal): PurgeRuns {
-  const { purgeRestsPerWork: restsPerWork, purgeBytesPerSecond: bytesPerSecond } = REPAIR_LIMITS;
-  const pace = new Pace(clock, { restsPerWork, bytesPerSecond });
-  return async (namespace, { floors, after }) => {
+  const { purgeIdleRatio: idleRatio, purgeBytesPerSecond: bytesPerSecond } = REPAIR_LIMITS;
+  const pace = new Pace(clock, { idleRatio, bytesPerSecond });
+  return async (namespace, { watermarks, after }) => {
     const pressed = new AbortController();
     const press = (): void => {
       pressed.abort();
@@ -47,9 +47,9 @@ export function purgeOf({ store, clock, limit }: PurgeRunParts, stopping: AbortS
     stopping.addEventListener('abort', press, { once: true });
     try {
       let dropped = 0;
-      for (const run of floors.filter(({ value }) => value > 0)) {
-        const order = { namespace, range: tokensOf(run), upToMs: run.value, from: after };
-        const done = await purgeTombstones({ store, clock, pace, limit }, order, pressed.signal);
+      for (const run of watermarks.filter(({ value }) => value > 0)) {
+        const purge = { namespace, range: tokensOf(run), upToMs: run.value, from: after };
+        const done = await purgeTombstones({ store, clock, pace, limit }, purge, pressed.signal);
         // Fail, or the driver would assume that the remaining tombstones were purged.
         if (stopping.aborted) throw new KvError('KV_NOT_READY', 'the node is stopping');
         dropped += done.purged;

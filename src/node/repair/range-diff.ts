@@ -10,7 +10,7 @@ import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { SlotMap } from '../../core/repair/slot-map.js';
 import { BulkCopy, type BulkCopyParts, type LackedPiece } from './bulk-copy.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
-import { askFor } from './repair-partner.js';
+import { callPartner } from './repair-partner.js';
 import { spansOf } from './slot-comparison.js';
 
 export interface RangeDiffParts extends BulkCopyParts {
@@ -32,7 +32,7 @@ interface DifferingPiece {
 }
 
 /** A sample takes the first slots of evenly spaced pieces. Fewer pieces are cheap to narrow down. */
-const SAMPLE = { leastPieces: 8, runs: 32, runSlots: 32 };
+const SAMPLE = { minPieces: 8, runs: 32, runSlots: 32 };
 
 /**
  * Finds differing slots by comparing hashes of progressively smaller pieces. Also bulk-copies
@@ -77,7 +77,9 @@ export class RangeDiff {
   /** Returns each partner's hashes of the pieces. */
   async #hashes(runs: readonly LeafRun[], pieces: number): Promise<readonly Hashed[]> {
     return await Promise.all(
-      this.#parts.partners.map((one) => askFor(one, { kind: 'hashes', runs, pieces }, 'hashes')),
+      this.#parts.partners.map((one) =>
+        callPartner(one, { kind: 'hashes', runs, pieces }, 'hashes'),
+      ),
     );
   }
 
@@ -97,7 +99,7 @@ export class RangeDiff {
    * are judged one by one.
    */
   async #farBehind(pieces: readonly (readonly LeafRun[])[]): Promise<readonly number[]> {
-    if (pieces.length < SAMPLE.leastPieces) return [];
+    if (pieces.length < SAMPLE.minPieces) return [];
     const step = Math.ceil(pieces.length / SAMPLE.runs);
     const runs = pieces
       .filter((_, place) => place % step === 0)

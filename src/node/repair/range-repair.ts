@@ -9,7 +9,7 @@ import {
 } from '../../core/repair/compare-copies.js';
 import type {
   DroppedCopy,
-  RepairQuestion,
+  RepairRequestBody,
   RepairReply,
   SentCopy,
 } from '../../core/repair/repair-messages.js';
@@ -24,7 +24,7 @@ import { RangeDiff } from './range-diff.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { RecordFetch } from './record-fetch.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
-import { askFor, type RepairPartner } from './repair-partner.js';
+import { callPartner, type RepairPartner } from './repair-partner.js';
 import { SlotComparison, type SlotDifference } from './slot-comparison.js';
 import type { StateHandover } from './state-handover.js';
 import type { SourcePace } from './stream-pace.js';
@@ -37,7 +37,7 @@ export interface RangeRepairPlan {
   /** True if all owners take part. Only then is the data complete up to the watermark. */
   readonly isWhole: boolean;
   /** The new purge watermark: no more versions at or below it can arrive. 0 leaves it unchanged. */
-  readonly floorMs: number;
+  readonly watermarkMs: number;
   /**
    * Indexes of the partners gaining the slots. They hold only writes made since the move started.
    */
@@ -73,7 +73,7 @@ export interface RangeRepairParts {
   /** Page size for bulk copies. */
   readonly pageBytes: () => number;
   /** The least that a record counts for in a bulk copy. */
-  readonly leastRecordBytes?: (() => number) | undefined;
+  readonly minRecordBytes?: (() => number) | undefined;
   /** Set for a plan's transfer. */
   readonly sources?: SourcePace | undefined;
   /** Set for a serial namespace. */
@@ -104,7 +104,7 @@ export class RangeRepair {
    * The highest watermark of any partner, per slot. Tombstones at or below it count as purged on
    * all partners.
    */
-  readonly #blind = new SlotMap();
+  readonly #purgedUpTo = new SlotMap();
   readonly #records: RecordFetch;
   /** Errors from any slot. The first also aborts the other slots in progress. */
   readonly #failures: unknown[] = [];
@@ -120,14 +120,15 @@ export class RangeRepair {
 
   /** @throws KvError if a partner is unreachable, disagrees on ownership, or fails a request */
   async run(): Promise<RangeRepairResult> {
-    const { runs, partners, isWhole, floorMs, isMoving = false } = this.#plan;
+    const { runs, partners, isWhole, watermarkMs, isMoving = false } = this.#plan;
     const startMs = this.#parts.nowMs();
     this.#step('begin');
-    const begun = await this.#askAll({ kind: 'begin', runs }, 'begun');
+    const begun = await this.#sendToAll({ kind: 'begin', runs }, 'begun');
     this.#hasSpans = begun.map(({ hasSpans }) => hasSpans);
-    for (const run of begun.flatMap(({ floors }) => floors)) this.#blind.raise(run, run.value);
-    const floors = this.#blind.runs();
-    if (floors.length > 0 && !isMoving) await this.#settle(floors);
+    for (const run of begun.flatMap(({ watermarks: partnerWatermarks }) => partnerWatermarks))
+      this.#purgedUpTo.raise(run, run.value);
+    const watermarks = this.#purgedUpTo.runs();
+    if (watermarks.length > 0 && !isMoving) await this.#settle(watermarks);
     this.#step('hash');
     const lost = begun.flatMap(({ hasLost }, place) => (hasLost ? [place] : []));
     const { handover } = this.#parts;
@@ -139,9 +140,11 @@ export class RangeRepair {
     if (handover !== undefined) await handover.copyState();
     const complete = async (places: readonly number[], upToMs: number): Promise<void> => {
       const agoMs = Math.ceil(this.#parts.nowMs() - startMs);
-      const about = { kind: 'complete', runs, floorMs: upToMs, agoMs } as const;
+      const about = { kind: 'complete', runs, watermarkMs: upToMs, agoMs } as const;
       await Promise.all(
-        places.map((i) => askFor(partners[i]!, { ...about, boot: begun[i]!.boot }, 'completed')),
+        places.map((i) =>
+          callPartner(partners[i]!, { ...about, boot: begun[i]!.boot }, 'completed'),
+        ),
       );
     };
     const places = [...partners.keys()];
@@ -150,7 +153,7 @@ export class RangeRepair {
       // `complete`. Healing may need those reads, and the partner now has every readable record, so
       // notify it early.
       const lacksWatermark = (i: number): boolean =>
-        begun[i]!.floors.some(({ value }) => value === 0);
+        begun[i]!.watermarks.some(({ value }) => value === 0);
       const early = places.filter((i) => lacksWatermark(i) && this.#unreadable.hasNoneAt(i));
       await complete(early, 0);
     }
@@ -158,7 +161,7 @@ export class RangeRepair {
     this.#requireNoneFull();
     if (isWhole) {
       this.#step('complete');
-      await complete(places, floorMs);
+      await complete(places, watermarkMs);
     }
     return this.#tally;
   }
@@ -180,13 +183,17 @@ export class RangeRepair {
   /**
    * Purges tombstones up to the watermarks on all partners, in a series of time-limited requests.
    */
-  async #settle(floors: readonly ValuedRun[]): Promise<void> {
+  async #settle(watermarks: readonly ValuedRun[]): Promise<void> {
     this.#step('settle');
     await this.#each(async (partner) => {
       let after: Uint8Array | undefined;
       do {
         this.#parts.checkpoint();
-        const settled = await askFor(partner, { kind: 'settle', floors, after }, 'settled');
+        const settled = await callPartner(
+          partner,
+          { kind: 'settle', watermarks, after },
+          'settled',
+        );
         const { dropped, until } = settled;
         if (until !== undefined && dropped === 0 && after !== undefined && equalBytes(until, after))
           throw new KvError('KV_OVERLOADED', `${partner.name} is too busy to purge tombstones`);
@@ -241,7 +248,7 @@ export class RangeRepair {
   async #awaitHints(): Promise<void> {
     const untilMs = this.#parts.nowMs() + REPAIR_LIMITS.hintWaitMs;
     while (this.#parts.nowMs() < untilMs) {
-      const replies = await this.#askAll({ kind: 'begin', runs: this.#plan.runs }, 'begun');
+      const replies = await this.#sendToAll({ kind: 'begin', runs: this.#plan.runs }, 'begun');
       if (!replies.some(({ hasHints }) => hasHints)) return;
       this.#step('hints');
       await this.#parts.pause(REPAIR_LIMITS.settleMs);
@@ -267,8 +274,8 @@ export class RangeRepair {
    * @throws KvError
    */
   async #awaitHealing(): Promise<void> {
-    for (let look = 0; this.#unreadable.count() > 0; look++) {
-      if (look === REPAIR_LIMITS.healLooks) {
+    for (let attempt = 0; this.#unreadable.count() > 0; attempt++) {
+      if (attempt === REPAIR_LIMITS.healAttempts) {
         const copies = this.#unreadable.count();
         const what = copies === 1 ? 'a record' : `${copies} records`;
         throw new KvError('KV_CORRUPT', `${what} cannot be read or healed from other replicas yet`);
@@ -294,8 +301,8 @@ export class RangeRepair {
     for (let left: number = REPAIR_LIMITS.relistings; ; left--) {
       const { replicas, until } = await this.#list(difference, page);
       try {
-        const blindMs = this.#blind.at(difference.slot);
-        await this.#carryOut(compareCopies(replicas, blindMs, this.#plan.merges));
+        const purgedUpToMs = this.#purgedUpTo.at(difference.slot);
+        await this.#carryOut(compareCopies(replicas, purgedUpToMs, this.#plan.merges));
       } catch (error) {
         // A corrupt value shows only when it is read. The next listing reports it as unreadable.
         if (error instanceof KvError && error.code === 'KV_CORRUPT' && left > 0) continue;
@@ -312,22 +319,22 @@ export class RangeRepair {
   ): Promise<{ replicas: readonly ReplicaList[]; until: Uint8Array | undefined }> {
     this.#goOn();
     const request = { kind: 'list', slot, after, parts: parts ?? [], range } as const;
-    const lists = await this.#askAll(request, 'listed');
+    const lists = await this.#sendToAll(request, 'listed');
     // An older release reads every value that it lists, and has no limit of its own.
     const readBytes = Math.max(
       ...lists.map(({ copies }, i) => (this.#hasSpans[i] === true ? 0 : valueBytesOf(copies))),
     );
-    if (readBytes > 0) await this.#records.pay(readBytes);
+    if (readBytes > 0) await this.#records.throttle(readBytes);
     const until = lowestEnd(lists);
     // An older release also lists more than was requested, which the others must not seem to lack.
     const isRequested = ({ dataKey }: ListedCopy): boolean =>
       (parts === undefined || isInParts(parts, tokenOfData(dataKey))) &&
       (range === undefined ||
         (compareBytes(dataKey, range.gte) >= 0 && compareBytes(dataKey, range.lt) < 0));
-    const replicas = lists.map(({ copies, unreadable, floorMs }) => ({
+    const replicas = lists.map(({ copies, unreadable, watermarkMs }) => ({
       unreadable: new Set(unreadable.map(toHex)),
       copies: upTo(copies, until).filter(isRequested),
-      floorMs,
+      watermarkMs,
     }));
     return { replicas, until };
   }
@@ -336,7 +343,7 @@ export class RangeRepair {
     const drops = this.#plan.partners.map((_, replica) => dropsOf(tasks, replica));
     await this.#each(async (partner, replica) => {
       if (drops[replica]!.length === 0) return;
-      await askFor(partner, { kind: 'apply', copies: [], drops: drops[replica]! }, 'applied');
+      await callPartner(partner, { kind: 'apply', copies: [], drops: drops[replica]! }, 'applied');
       this.#add({ dropped: drops[replica]!.length });
     });
     for (const [holder, partner] of this.#plan.partners.entries()) {
@@ -370,7 +377,7 @@ export class RangeRepair {
       );
       if (copies.length === 0) return;
       try {
-        await askFor(partner, { kind: 'apply', copies, drops: [] }, 'applied');
+        await callPartner(partner, { kind: 'apply', copies, drops: [] }, 'applied');
       } catch (error) {
         const isFull = error instanceof KvError && error.code === 'KV_DISK_FULL';
         const hasValues = copies.some(({ record }) => !isTombstoneRecord(record));
@@ -405,11 +412,13 @@ export class RangeRepair {
     if (this.#failures.length > 0) throw this.#failures[0];
   }
 
-  async #askAll<K extends RepairReply['kind']>(
-    request: RepairQuestion,
+  async #sendToAll<K extends RepairReply['kind']>(
+    request: RepairRequestBody,
     kind: K,
   ): Promise<readonly Extract<RepairReply, { kind: K }>[]> {
-    return await Promise.all(this.#plan.partners.map((partner) => askFor(partner, request, kind)));
+    return await Promise.all(
+      this.#plan.partners.map((partner) => callPartner(partner, request, kind)),
+    );
   }
 
   async #each(work: (partner: RepairPartner, replica: number) => Promise<void>): Promise<void> {

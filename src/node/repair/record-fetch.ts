@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
-import { askFor, type RepairPartner } from './repair-partner.js';
+import { callPartner, type RepairPartner } from './repair-partner.js';
 
 interface RecordFetchParts {
   /** Waits until the rate limit allows `bytes` more. Rejects if the repair is aborted. */
@@ -20,7 +20,7 @@ export class RecordFetch {
     permits: REPAIR_LIMITS.fetches,
     maxWaiting: REPAIR_LIMITS.slots,
   });
-  readonly #paying = new Semaphore({ permits: 1, maxWaiting: REPAIR_LIMITS.slots });
+  readonly #throttleQueue = new Semaphore({ permits: 1, maxWaiting: REPAIR_LIMITS.slots });
 
   constructor(parts: RecordFetchParts) {
     this.#parts = parts;
@@ -37,18 +37,18 @@ export class RecordFetch {
   ): Promise<readonly (Uint8Array | undefined)[]> {
     return await inTurn(this.#reading, async () => {
       this.#parts.checkpoint();
-      const { records } = await askFor(holder, { kind: 'fetch', dataKeys }, 'fetched');
+      const { records } = await callPartner(holder, { kind: 'fetch', dataKeys }, 'fetched');
       if (records.length === 0)
         throw new KvError('KV_UNREACHABLE', `${holder.name} sent no record`);
       const bytes = records.reduce((sum, record) => sum + (record?.length ?? 0), 0);
-      await this.pay(bytes);
+      await this.throttle(bytes);
       return records;
     });
   }
 
   /** Waits until the rate limit allows `bytes` more. */
-  async pay(bytes: number): Promise<void> {
-    await inTurn(this.#paying, () => this.#parts.pace(bytes));
+  async throttle(bytes: number): Promise<void> {
+    await inTurn(this.#throttleQueue, () => this.#parts.pace(bytes));
   }
 }
 

@@ -5,7 +5,7 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { slotOf, type Token } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
 import type { EventSink, LivenessService, MetadataService } from '../services.js';
-import { writePatiently, type BackgroundStore } from '../store/background-store.js';
+import { writeWithRetry, type BackgroundStore } from '../store/background-store.js';
 import { LOSS_KEY } from '../store/system-keys.js';
 import type { RepairGroup } from './repair-groups.js';
 import type { RepairTimes } from './repair-times.js';
@@ -91,7 +91,7 @@ export class Recovery {
     const { store, clock, events } = this.#parts;
     const shared = groups.filter(isShared);
     if (this.isOver() || !shared.every((group) => this.#isBack(group))) return;
-    await writePatiently(store, () => [{ type: 'del', key: LOSS_KEY }], clock);
+    await writeWithRetry(store, () => [{ type: 'del', key: LOSS_KEY }], clock);
     this.#lossMs = undefined;
     const forGood = lostForGoodText(this.#alone(groups));
     const message =

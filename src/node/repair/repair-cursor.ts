@@ -18,7 +18,7 @@ export interface RepairCursor {
 }
 
 /** Maximum number of failed groups to persist. With more, a resumed job starts over. */
-const AGAIN_MOST = 4096;
+const MAX_FAILED_GROUPS = 4096;
 const PLAN_KEY = { hi: 0x6b76_7265, lo: 0x7061_6972 };
 
 /** Returns the cursor for a new job. */
@@ -33,7 +33,7 @@ export function cursorAfter(
   isRepaired: boolean,
 ): RepairCursor {
   // The list is already too long to persist, and each update would take longer than the last.
-  if (again.length > AGAIN_MOST) return { plan, next: Math.max(next, index + 1), again };
+  if (again.length > MAX_FAILED_GROUPS) return { plan, next: Math.max(next, index + 1), again };
   const others = again.filter((one) => one !== index);
   const left = isRepaired ? others : [...others, index].sort((a, b) => a - b);
   return { plan, next: Math.max(next, index + 1), again: left };
@@ -45,12 +45,12 @@ export function cursorAfter(
 export function cursorFor(groups: readonly RepairGroup[], earlier: RepairCursor): RepairCursor {
   const fresh = cursorAt(groups);
   const isSame = earlier.plan === fresh.plan && earlier.next <= groups.length;
-  return isSame && earlier.again.length <= AGAIN_MOST ? earlier : fresh;
+  return isSame && earlier.again.length <= MAX_FAILED_GROUPS ? earlier : fresh;
 }
 
 /** Returns the cursor to persist, reset to the start if too many groups failed. */
 export function keptCursor(cursor: RepairCursor): RepairCursor {
-  return cursor.again.length <= AGAIN_MOST ? cursor : { ...cursor, next: 0, again: [] };
+  return cursor.again.length <= MAX_FAILED_GROUPS ? cursor : { ...cursor, next: 0, again: [] };
 }
 
 /** Returns the indexes of the groups still to repair, in order. */

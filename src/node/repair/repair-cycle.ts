@@ -12,7 +12,7 @@ import { repairGroups, type RepairGroup } from './repair-groups.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairMetrics } from './repair-metrics.js';
 import { freshProgress, type RepairProgress } from './repair-progress.js';
-import type { MendReply } from './repair-replica.js';
+import type { LastRepairedReply } from './repair-replica.js';
 import { RepairScheduler, type RepairSchedulerParts } from './repair-scheduler.js';
 
 export interface RepairCycleParts extends RepairSchedulerParts {
@@ -27,7 +27,7 @@ export interface RepairCycleParts extends RepairSchedulerParts {
 }
 
 /** Consecutive failures after which a warning event is emitted. */
-const FAILURES_TOLD = 5;
+const FAILURES_BEFORE_WARNING = 5;
 
 /**
  * Continuously repairs this node's ranges in the background, least recently repaired first.
@@ -88,7 +88,11 @@ export class RepairCycle {
    * Schedules a repair of these slots' groups on this node, unless one started after `sinceMs`.
    * Returns when each run's last full repair started.
    */
-  mend(namespace: number, runs: readonly SlotRun[], sinceMs: number | undefined): MendReply {
+  requestRepair(
+    namespace: number,
+    runs: readonly SlotRun[],
+    sinceMs: number | undefined,
+  ): LastRepairedReply {
     this.#learn();
     const nowMs = this.#parts.clock.monotonicMs();
     const beganMs = runs.map((run) => {
@@ -99,8 +103,8 @@ export class RepairCycle {
       );
       for (const progress of touched)
         progress.wantedMs = Math.max(progress.wantedMs, sinceMs ?? nowMs);
-      const wholes = touched.map(({ wholeMs }) => wholeMs);
-      return wholes.length === 0 ? -1 : Math.min(...wholes);
+      const wholeTimes = touched.map(({ wholeMs }) => wholeMs);
+      return wholeTimes.length === 0 ? -1 : Math.min(...wholeTimes);
     });
     return { nowMs, beganMs };
   }
@@ -113,9 +117,9 @@ export class RepairCycle {
     const { clock, cycleMs, stopping, recovery } = this.#parts;
     if (stopping.aborted) return;
     const turnMs = cycleMs / Math.max(1, this.#known.length);
-    const lookMs =
-      isCatchingUp || !recovery.isOver() ? REPAIR_LIMITS.catchUpLookMs : REPAIR_LIMITS.lookMs;
-    this.#timer = clock.after(Math.min(lookMs, turnMs), () => {
+    const pollMs =
+      isCatchingUp || !recovery.isOver() ? REPAIR_LIMITS.catchUpPollMs : REPAIR_LIMITS.pollMs;
+    this.#timer = clock.after(Math.min(pollMs, turnMs), () => {
       this.#running = this.#turn().then((hasMoved) => {
         this.#schedule(hasMoved);
       });
@@ -144,8 +148,8 @@ export class RepairCycle {
     const startMs = clock.monotonicMs();
     next.triedMs = startMs;
     const boots = this.#turns.bootsOf(next);
-    const order = { signal: stopping, bytesPerSecond: REPAIR_LIMITS.bytesPerSecond };
-    const end = await repairs.run(next.group, { without: this.#leftToPlan(next), ...order });
+    const options = { signal: stopping, bytesPerSecond: REPAIR_LIMITS.bytesPerSecond };
+    const end = await repairs.run(next.group, { without: this.#leftToPlan(next), ...options });
     next.doneMs = startMs;
     if (end === 'alone') return false;
     this.#count(end);
@@ -171,8 +175,8 @@ export class RepairCycle {
     const isWanted = wantedMs >= 0 && wantedMs >= wholeMs;
     if (view === undefined || namespace === undefined || group.isMoving !== true || isWanted)
       return [];
-    const olds = group.runs.map(({ from }) => view.ownersOf(namespace, from * SLOT_SIZE).old);
-    return group.owners.filter((nodeId) => olds.some((old) => !old.includes(nodeId)));
+    const oldOwners = group.runs.map(({ from }) => view.ownersOf(namespace, from * SLOT_SIZE).old);
+    return group.owners.filter((nodeId) => oldOwners.some((old) => !old.includes(nodeId)));
   }
 
   #count(end: Exclude<GroupRepairEnd, 'alone'>): void {
@@ -184,8 +188,8 @@ export class RepairCycle {
   }
 
   #succeeded(progress: RepairProgress): void {
-    if (progress.failures >= FAILURES_TOLD)
-      this.#tell('info', `repair of ranges on ${this.#ownersOf(progress)} is working again`);
+    if (progress.failures >= FAILURES_BEFORE_WARNING)
+      this.#emitEvent('info', `repair of ranges on ${this.#ownersOf(progress)} is working again`);
     progress.failures = 0;
   }
 
@@ -197,14 +201,14 @@ export class RepairCycle {
     if (progress === undefined) return;
     progress.againMs = clock.monotonicMs() + REPAIR_LIMITS.againMs;
     progress.failures += 1;
-    if (progress.failures === FAILURES_TOLD)
-      this.#tell(
+    if (progress.failures === FAILURES_BEFORE_WARNING)
+      this.#emitEvent(
         'warn',
-        `repair of ranges on ${this.#ownersOf(progress)} has failed ${FAILURES_TOLD} times: ${error.message}`,
+        `repair of ranges on ${this.#ownersOf(progress)} has failed ${FAILURES_BEFORE_WARNING} times: ${error.message}`,
       );
   }
 
-  #tell(severity: 'info' | 'warn', message: string): void {
+  #emitEvent(severity: 'info' | 'warn', message: string): void {
     this.#parts.events.emit({ kind: 'repair', severity, message });
   }
 

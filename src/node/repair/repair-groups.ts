@@ -27,7 +27,7 @@ export interface RepairGroup {
 }
 
 /** Maximum slot runs per group. Further runs with the same owners start a new group. */
-const RUNS_MOST = 64;
+const MAX_RUNS = 64;
 
 /** Groups or ranges that a node plans in one turn of its event loop. */
 export const GROUPS_AT_ONCE = 4_096;
@@ -87,7 +87,7 @@ function* groupsOf(map: OwnerMap, { owner, within }: GroupScope): Steps<readonly
     const owners = held.write.toSorted();
     const key = `${owners.join()} ${isMoving}`;
     let group = open.get(key);
-    if (group === undefined || group.runs.length >= RUNS_MOST) {
+    if (group === undefined || group.runs.length >= MAX_RUNS) {
       group = { owners, runs: [], ranges: 0, ...(isMoving ? { isMoving } : {}) };
       open.set(key, group);
       groups.push(group);
@@ -127,8 +127,8 @@ export function driverOf(
   isAlive: (nodeId: NodeId) => boolean,
 ): NodeId | undefined {
   const alive = owners.filter(isAlive);
-  const lot = murmur3_x86_32(utf8Encode(`${owners.join()} ${runs[0]?.from ?? 0}`), 0);
-  return alive[lot % Math.max(1, alive.length)];
+  const hash = murmur3_x86_32(utf8Encode(`${owners.join()} ${runs[0]?.from ?? 0}`), 0);
+  return alive[hash % Math.max(1, alive.length)];
 }
 
 function cutTo(

@@ -58,9 +58,9 @@ export interface RepairJobRecord {
 }
 
 const FORMAT = 1;
-const TEXT_MOST = 1000;
+const MAX_TEXT_LENGTH = 1000;
 /** Maximum length of a hex-encoded key. */
-const KEY_TEXT_MOST = 128 * 1024;
+const MAX_KEY_TEXT_LENGTH = 128 * 1024;
 
 /** Encodes a repair job as canonical JSON. */
 export function encodeRepairJob(job: RepairJobRecord): Uint8Array {
@@ -72,7 +72,7 @@ export function encodeRepairJob(job: RepairJobRecord): Uint8Array {
     startedAtMs: Math.floor(startedAtMs),
     tookMs: Math.floor(tookMs),
     resumedAtMs: resumedAtMs === undefined ? undefined : Math.floor(resumedAtMs),
-    problem: problem.slice(0, TEXT_MOST),
+    problem: problem.slice(0, MAX_TEXT_LENGTH),
     cursor: keptCursor(cursor),
   };
   return utf8Encode(canonicalJson({ format: FORMAT, job: kept }));
@@ -95,7 +95,7 @@ const readJob: Read<RepairJobRecord> = objectOf({
   scope: objectOf({
     node: orUndefined(text),
     range: orUndefined(objectOf({ start: count, end: count })),
-    key: orUndefined((hex) => fromHex(hex.text(KEY_TEXT_MOST))),
+    key: orUndefined((hex) => fromHex(hex.text(MAX_KEY_TEXT_LENGTH))),
     namespace: orUndefined(text),
   }),
   state: oneOf(REPAIR_JOB_STATES),

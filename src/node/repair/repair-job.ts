@@ -12,7 +12,7 @@ import {
   type GroupRepairEnd,
   type GroupRepairs,
 } from './group-repair.js';
-import { JobKeeper, type JobKeeperParts } from './job-keeper.js';
+import { JobSaver, type JobSaverParts } from './job-keeper.js';
 import { JobProgress, type GroupOutcome } from './job-progress.js';
 import { groupsLeft } from './repair-cursor.js';
 import { groupsNow, type RepairGroup } from './repair-groups.js';
@@ -21,7 +21,7 @@ import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairMetrics } from './repair-metrics.js';
 import { slownessOf } from './repair-pace.js';
 
-export interface RepairJobParts extends JobKeeperParts {
+export interface RepairJobParts extends JobSaverParts {
   readonly ownId: string;
   readonly metadata: MetadataService;
   readonly peers: Pick<PeerDirectory, 'nameOf'>;
@@ -46,7 +46,7 @@ export class RepairJob {
   readonly number: number;
   readonly #parts: RepairJobParts;
   readonly #progress: JobProgress;
-  readonly #keeper: JobKeeper;
+  readonly #saver: JobSaver;
   readonly #abort = new AbortController();
   /**
    * The groups to repair. Empty until the job is planned, and for a finished job loaded from disk.
@@ -61,7 +61,7 @@ export class RepairJob {
     this.number = number;
     this.#parts = parts;
     this.#progress = new JobProgress(parts.clock, record);
-    this.#keeper = new JobKeeper(parts, number, () => this.#progress.record());
+    this.#saver = new JobSaver(parts, number, () => this.#progress.record());
   }
 
   get isRunning(): boolean {
@@ -74,11 +74,11 @@ export class RepairJob {
    */
   async begin(groups: readonly RepairGroup[], forgotten: readonly number[]): Promise<void> {
     this.#groups = groups;
-    const kept = this.#keeper.now(forgotten);
+    const kept = this.#saver.now(forgotten);
     const text = `repair ${this.id} of ${this.#progress.scope} started`;
     this.#running = kept.then(
       async () => {
-        this.#tell('info', text);
+        this.#emitEvent('info', text);
         await this.#run(async () => undefined);
       },
       () => undefined,
@@ -89,12 +89,12 @@ export class RepairJob {
   /** Resumes after a restart, with the groups now in scope. @param plan may throw KvError */
   resume(plan: () => Promise<readonly RepairGroup[]>): void {
     // Persist the restart count first, so that a job that crashes the process cannot do so forever.
-    this.#running = this.#keeper.tryNow().then(() => this.#run(() => this.#plan(plan)));
+    this.#running = this.#saver.tryNow().then(() => this.#run(() => this.#plan(plan)));
   }
 
   /** Marks the job as interrupted instead of resuming it. */
-  interrupt(obstacle: string): void {
-    this.#running = this.#end(obstacle);
+  interrupt(blocker: string): void {
+    this.#running = this.#end(blocker);
   }
 
   /**
@@ -103,11 +103,11 @@ export class RepairJob {
    * @throws KvError if the write fails, in which case the job resumes after a restart
    */
   async cancel(): Promise<void> {
-    if (!this.isRunning && !this.#keeper.isOwed) return;
+    if (!this.isRunning && !this.#saver.isUnsaved) return;
     this.#abort.abort();
     if (this.isRunning) this.#progress.end('cancelled');
     try {
-      await this.#keeper.now();
+      await this.#saver.now();
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       const message = `repair ${this.id} has stopped, but will resume after a restart: ${error.message}`;
@@ -138,9 +138,9 @@ export class RepairJob {
     stopping.addEventListener('abort', stop, { once: true });
     if (stopping.aborted) stop();
     try {
-      const obstacle = await prepare();
-      if (obstacle === undefined) await this.#goOver();
-      await this.#end(obstacle);
+      const blocker = await prepare();
+      if (blocker === undefined) await this.#goOver();
+      await this.#end(blocker);
     } finally {
       stopping.removeEventListener('abort', stop);
     }
@@ -160,7 +160,7 @@ export class RepairJob {
     this.#progress.planned(this.#groups);
     const { counts, ranges } = this.#progress.record();
     const done = `${counts.done} of ${ranges} ranges are done`;
-    this.#tell(
+    this.#emitEvent(
       'info',
       `repair ${this.id} of ${this.#progress.scope} resumed after a restart: ${done}`,
     );
@@ -182,7 +182,7 @@ export class RepairJob {
         ) === true;
     this.#progress.stepTo('members');
     while (!this.#isStopped() && !isComplete() && clock.monotonicMs() < untilMs)
-      await pause(clock, REPAIR_LIMITS.lookMs, this.#abort.signal);
+      await pause(clock, REPAIR_LIMITS.pollMs, this.#abort.signal);
   }
 
   async #goOver(): Promise<void> {
@@ -196,8 +196,8 @@ export class RepairJob {
       this.#progress.goTo(at);
       const outcome = this.#isGone(group) ? 'alone' : await this.#repair(group, at);
       if (outcome === undefined) return;
-      this.#progress.wentOver(group, index, outcome);
-      this.#keeper.soon();
+      this.#progress.recordGroup(group, index, outcome);
+      this.#saver.soon();
     }
   }
 
@@ -211,7 +211,7 @@ export class RepairJob {
         if (!(error instanceof KvError)) throw error;
         if (this.#isStopped()) return undefined;
         this.#progress.stuck(`${at}: ${error.message}`);
-        this.#keeper.soon();
+        this.#saver.soon();
         this.#parts.metrics.failures.inc();
         // The owners are unlikely to return before the next attempt.
         if (error.code === 'KV_UNAVAILABLE') break;
@@ -251,7 +251,7 @@ export class RepairJob {
         },
         onDone: (soFar) => {
           this.#progress.moving(soFar);
-          this.#keeper.soon();
+          this.#saver.soon();
         },
       });
     } finally {
@@ -289,22 +289,22 @@ export class RepairJob {
     return this.#abort.signal.aborted;
   }
 
-  async #end(obstacle?: string): Promise<void> {
+  async #end(blocker?: string): Promise<void> {
     const { counts } = this.#progress.record();
     // A shutdown does not finish the job, which resumes at the next start.
     if (this.#isStopped()) this.#progress.rest();
-    else if (obstacle !== undefined) this.#progress.interrupt(obstacle);
+    else if (blocker !== undefined) this.#progress.interrupt(blocker);
     else this.#progress.end(counts.failed > 0 ? 'failed' : 'done');
-    await this.#keeper.end();
+    await this.#saver.end();
     const { state, scope } = this.#progress;
     const done = `${counts.done} ranges, ${counts.partial} partial, ${counts.failed} failed`;
     if (state === 'interrupted')
-      this.#tell('warn', `repair ${this.id} of ${scope} was interrupted: ${obstacle ?? ''}`);
+      this.#emitEvent('warn', `repair ${this.id} of ${scope} was interrupted: ${blocker ?? ''}`);
     else if (state !== 'running')
-      this.#tell(counts.failed > 0 ? 'warn' : 'info', `repair ${this.id} ${state}: ${done}`);
+      this.#emitEvent(counts.failed > 0 ? 'warn' : 'info', `repair ${this.id} ${state}: ${done}`);
   }
 
-  #tell(severity: 'info' | 'warn', message: string): void {
+  #emitEvent(severity: 'info' | 'warn', message: string): void {
     this.#parts.events.emit({ kind: 'repair', severity, message });
   }
 }

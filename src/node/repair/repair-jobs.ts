@@ -193,8 +193,8 @@ export class RepairJobs {
 
   #freshId(): string {
     for (;;) {
-      const lot = this.#parts.random.nextU32() % 0x1_0000;
-      const id = `r-${lot.toString(16).padStart(4, '0')}`;
+      const suffix = this.#parts.random.nextU32() % 0x1_0000;
+      const id = `r-${suffix.toString(16).padStart(4, '0')}`;
       if (!this.#jobs.has(id)) return id;
     }
   }

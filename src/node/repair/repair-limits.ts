@@ -35,24 +35,24 @@ export const REPAIR_LIMITS = {
   hintWaitMs: 10 * 60_000,
   /** Interval and number of checks while waiting for unreadable records to be healed. */
   healMs: 1_000,
-  healLooks: 3,
+  healAttempts: 3,
   /** Purge throttle: idle time per unit of work time, and key bytes per second. */
-  purgeRestsPerWork: 1,
+  purgeIdleRatio: 1,
   purgeBytesPerSecond: 4 * 1024 * 1024,
   /** Each range is repaired once per cycle. */
   cycleMs: 24 * 3_600_000,
   /** Interval between checks for ranges that need repair, for example after an owner returns. */
-  lookMs: 3_000,
+  pollMs: 3_000,
   /**
    * The check interval while a node catches up. Waiting 3 s after each range would take longer than
    * the copying.
    */
-  catchUpLookMs: 100,
+  catchUpPollMs: 100,
   /** Delay before retrying a failed repair. */
   againMs: 15_000,
   bytesPerSecond: 8 * 1024 * 1024,
   /** Minimum rate to a busy node, and the interval between rate adjustments. */
-  leastBytesPerSecond: 256 * 1024,
+  minBytesPerSecond: 256 * 1024,
   paceMs: 1_000,
   /**
    * Initial rate to a node that is busy with clients. Each increase then adds 1/`carefulStep` of
@@ -66,7 +66,7 @@ export const REPAIR_LIMITS = {
    */
   throttledRecordBytes: 256,
   /** Minimum page size for bulk copies. */
-  leastPageBytes: 16 * 1024,
+  minPageBytes: 16 * 1024,
   /**
    * Applying a batch is never slow below `slowMs` and always slow above `slowestMs`. A write queue
    * above `busyBytes` means the node is busy.
@@ -76,12 +76,12 @@ export const REPAIR_LIMITS = {
   busyBytes: 4 * 1024 * 1024,
   /** Initial and maximum exponential backoff for a request rejected as overloaded. */
   refusedMs: 500,
-  refusedMostMs: 4_000,
+  refusedMaxMs: 4_000,
   /**
    * Interval for polling an owner about dirty slots, and the timeout before moving on to other
    * slots.
    */
-  markLookMs: 5_000,
+  markPollMs: 5_000,
   markWaitMs: 10 * 60_000,
   /** Repair jobs per node: running concurrently, and retained. */
   jobs: 4,
@@ -94,7 +94,7 @@ export const REPAIR_LIMITS = {
   /** Minimum increase of a purge watermark. */
   watermarkStepMs: 60_000,
   /** Timeout of one repair request. A purge stops earlier and continues in the next request. */
-  askMs: 10_000,
+  requestMs: 10_000,
   purgeMs: 4_000,
   /** Dirty slots per store write and per repair request. */
   marksAtOnce: 512,

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { loweredRate, raisedRate } from '../../core/rate-steps.js';
-import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
+import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
 import { slowdown } from '../admission/client-pressure.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
@@ -29,27 +29,27 @@ interface Tracked {
   bytesPerSecond: number;
   why: string;
   /** Moving average of the time to apply a batch; undefined before the first batch. */
-  usualMs: number | undefined;
+  typicalMs: number | undefined;
   loweredMs: number;
   changedMs: number;
   /** When the node last replied, and when clients last put it under pressure. */
-  heardMs: number;
+  lastReplyMs: number;
   pressedMs: number;
   /** The highest pressure that the rate has allowed for. */
   peakPressure: number;
 }
 
 const BOUNDS = {
-  least: REPAIR_LIMITS.leastBytesPerSecond,
-  most: REPAIR_LIMITS.bytesPerSecond,
+  min: REPAIR_LIMITS.minBytesPerSecond,
+  max: REPAIR_LIMITS.bytesPerSecond,
 };
 const FRESH: Tracked = {
-  bytesPerSecond: BOUNDS.most,
+  bytesPerSecond: BOUNDS.max,
   why: '',
-  usualMs: undefined,
+  typicalMs: undefined,
   loweredMs: -Infinity,
   changedMs: -Infinity,
-  heardMs: -Infinity,
+  lastReplyMs: -Infinity,
   pressedMs: -Infinity,
   peakPressure: 0,
 };
@@ -111,43 +111,43 @@ export class RepairPace {
     partner: RepairPartner,
     wait: (delayMs: number) => Promise<void>,
   ): RepairPartner {
-    const ask = async (question: RepairQuestion): Promise<RepairReply> => {
+    const call = async (request: RepairRequestBody): Promise<RepairReply> => {
       for (let delayMs: number = REPAIR_LIMITS.refusedMs; ; delayMs *= 2) {
         const startMs = this.#clock.monotonicMs();
         try {
-          const reply = await partner.ask(question);
+          const reply = await partner.call(request);
           if (reply.kind === 'applied' || reply.kind === 'scanned')
-            this.#heed(nodeId, reply, this.#clock.monotonicMs() - startMs);
+            this.#recordReply(nodeId, reply, this.#clock.monotonicMs() - startMs);
           return reply;
         } catch (error) {
           if (!(error instanceof KvError)) throw error;
           const isRefused = error.code === 'KV_OVERLOADED';
           if (isRefused) this.#slow(nodeId, 'is overloaded');
           else if (error.code === 'KV_READ_TIMEOUT') this.#slow(nodeId, 'is timing out');
-          const isLast = delayMs > REPAIR_LIMITS.refusedMostMs || question.kind === 'complete';
+          const isLast = delayMs > REPAIR_LIMITS.refusedMaxMs || request.kind === 'complete';
           if (!isRefused || isLast) throw error;
           await wait(delayMs);
         }
       }
     };
-    return { name: partner.name, scans: partner.scans, ask };
+    return { name: partner.name, scans: partner.scans, call };
   }
 
-  #heed(nodeId: NodeId, reply: MovedReply, tookMs: number): void {
+  #recordReply(nodeId: NodeId, reply: MovedReply, tookMs: number): void {
     const tracked = this.#of(nodeId);
     const nowMs = this.#clock.monotonicMs();
-    tracked.heardMs = nowMs;
+    tracked.lastReplyMs = nowMs;
     const { state, pressure } = reply.clients;
     if (pressure > 0) this.#beginCarefully(tracked, pressure);
     const slowness = reply.kind === 'applied' ? this.#slownessOf(tracked, reply, tookMs) : '';
     // Without clients, the disk is busy only with this repair, and waiting for replies is enough
     // backpressure.
     const why = state === 'none' ? '' : slowness;
-    const least = rateUnder(pressure, BOUNDS.least);
-    const isInTheWay = state === 'late' && pressure > 0 && tracked.bytesPerSecond >= least;
+    const min = rateUnder(pressure, BOUNDS.min);
+    const delaysClients = state === 'late' && pressure > 0 && tracked.bytesPerSecond >= min;
     if (why !== '') this.#slow(nodeId, why);
-    else if (isInTheWay) this.#slow(nodeId, 'keeps clients waiting', least);
-    else this.#hasten(tracked, pressure);
+    else if (delaysClients) this.#slow(nodeId, 'keeps clients waiting', min);
+    else this.#speedUp(tracked, pressure);
   }
 
   /** Lowers the rate as pressure rises, because finding the limit from above would delay clients. */
@@ -166,43 +166,44 @@ export class RepairPace {
   }
 
   #slownessOf(tracked: Tracked, { queuedBytes }: AppliedReply, tookMs: number): string {
-    const usualMs = tracked.usualMs ?? tookMs;
-    tracked.usualMs = usualMs + (tookMs - usualMs) * (tookMs < usualMs ? DOWN_SHARE : UP_SHARE);
-    const slowMs = Math.max(REPAIR_LIMITS.slowMs, usualMs * SLOW_TIMES);
+    const typicalMs = tracked.typicalMs ?? tookMs;
+    tracked.typicalMs =
+      typicalMs + (tookMs - typicalMs) * (tookMs < typicalMs ? DOWN_SHARE : UP_SHARE);
+    const slowMs = Math.max(REPAIR_LIMITS.slowMs, typicalMs * SLOW_TIMES);
     if (queuedBytes > REPAIR_LIMITS.busyBytes) return 'has a long write queue';
     const isSlow = tookMs > Math.min(slowMs, REPAIR_LIMITS.slowestMs);
     return isSlow ? 'writes more slowly than usual' : '';
   }
 
-  #hasten(tracked: Tracked, pressure: number): void {
+  #speedUp(tracked: Tracked, pressure: number): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - tracked.changedMs < REPAIR_LIMITS.paceMs) return;
     tracked.changedMs = nowMs;
     const { bytesPerSecond } = tracked;
     const step = Math.ceil(bytesPerSecond / slowdown(pressure, REPAIR_LIMITS.carefulStep));
     tracked.bytesPerSecond = raisedRate(bytesPerSecond, { ...BOUNDS, step });
-    if (tracked.bytesPerSecond === BOUNDS.most) tracked.why = '';
+    if (tracked.bytesPerSecond === BOUNDS.max) tracked.why = '';
   }
 
-  #slow(nodeId: NodeId, why: string, least: number = BOUNDS.least): void {
+  #slow(nodeId: NodeId, why: string, min: number = BOUNDS.min): void {
     const tracked = this.#of(nodeId);
     const nowMs = this.#clock.monotonicMs();
-    tracked.heardMs = nowMs;
+    tracked.lastReplyMs = nowMs;
     // Lower at most once per interval: a change takes time to show, and concurrent repairs see the
     // same symptoms.
     if (nowMs - tracked.loweredMs < REPAIR_LIMITS.paceMs) return;
     tracked.loweredMs = nowMs;
     tracked.changedMs = nowMs;
-    tracked.bytesPerSecond = loweredRate(tracked.bytesPerSecond, { ...BOUNDS, least });
+    tracked.bytesPerSecond = loweredRate(tracked.bytesPerSecond, { ...BOUNDS, min });
     tracked.why = why;
   }
 
   #of(nodeId: NodeId): Tracked {
     const known = this.#nodes.get(nodeId);
-    const isKnown = this.#clock.monotonicMs() - (known?.heardMs ?? -Infinity) <= KNOWN_MS;
+    const isKnown = this.#clock.monotonicMs() - (known?.lastReplyMs ?? -Infinity) <= KNOWN_MS;
     if (known !== undefined && isKnown) return known;
     // Reset stale state, so that a node that is no longer contacted does not throttle the others.
-    const tracked = { ...FRESH, usualMs: known?.usualMs };
+    const tracked = { ...FRESH, typicalMs: known?.typicalMs };
     this.#nodes.set(nodeId, tracked);
     return tracked;
   }
@@ -210,5 +211,5 @@ export class RepairPace {
 
 /** Returns a rate between the maximum, without pressure, and `busyRate`, under full pressure. */
 function rateUnder(pressure: number, busyRate: number): number {
-  return Math.floor(BOUNDS.most / slowdown(pressure, BOUNDS.most / busyRate));
+  return Math.floor(BOUNDS.max / slowdown(pressure, BOUNDS.max / busyRate));
 }

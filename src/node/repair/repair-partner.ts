@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
+import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 
 /** A local or remote replica that takes part in a repair. */
 export interface RepairPartner {
@@ -10,19 +10,19 @@ export interface RepairPartner {
    */
   readonly scans?: 'here' | 'near' | 'far' | undefined;
   /** @throws KvError */
-  ask(question: RepairQuestion): Promise<RepairReply>;
+  call(request: RepairRequestBody): Promise<RepairReply>;
 }
 
 /**
  * Sends a request and returns the reply.
  * @throws KvError if it fails or the reply has an unexpected kind
  */
-export async function askFor<K extends RepairReply['kind']>(
+export async function callPartner<K extends RepairReply['kind']>(
   partner: RepairPartner,
-  question: RepairQuestion,
+  request: RepairRequestBody,
   ...kinds: readonly K[]
 ): Promise<Extract<RepairReply, { kind: K }>> {
-  const reply = await partner.ask(question);
+  const reply = await partner.call(request);
   if (!kinds.some((kind) => kind === reply.kind))
     throw new KvError(
       'KV_UNREACHABLE',
@@ -40,18 +40,18 @@ export function notingRefusals(
   partner: RepairPartner,
   note: (refusal: KvError) => void,
 ): RepairPartner {
-  const ask = async (question: RepairQuestion): Promise<RepairReply> => {
+  const call = async (request: RepairRequestBody): Promise<RepairReply> => {
     try {
-      return await partner.ask(question);
+      return await partner.call(request);
     } catch (error) {
-      if (error instanceof KvError && isRefusal(error, question)) note(error);
+      if (error instanceof KvError && isRefusal(error, request)) note(error);
       throw error;
     }
   };
-  return { name: partner.name, scans: partner.scans, ask };
+  return { name: partner.name, scans: partner.scans, call };
 }
 
-function isRefusal({ code }: KvError, { kind }: RepairQuestion): boolean {
+function isRefusal({ code }: KvError, { kind }: RepairRequestBody): boolean {
   // After `begin`, this code only means that the hash tree is still being built, which is worth
   // waiting for.
   if (code === 'KV_NOT_READY') return kind === 'begin';

@@ -6,7 +6,7 @@ import { isMovingToken } from '../../core/rebalance/owners.js';
 import type {
   ClientLoad,
   DroppedCopy,
-  RepairQuestion,
+  RepairRequestBody,
   RepairReply,
   RepairRequest,
   SentCopy,
@@ -33,7 +33,7 @@ import { SourceLimit } from './stream-pace.js';
 const WAITING_SHARE = 0.8;
 
 /** When this process last repaired the slots, on its monotonic clock. */
-export type MendReply = Pick<
+export type LastRepairedReply = Pick<
   Extract<RepairReply, { readonly kind: 'mended' }>,
   'nowMs' | 'beganMs'
 >;
@@ -61,13 +61,13 @@ export interface RepairReplicaParts {
   /** Whether this node is serving clients, and whether they are delayed. */
   readonly clients: () => ClientLoad;
   /** Serves the pages of clients' scans, which are fenced like repairs. */
-  readonly scans?: Pick<ScanReplica, 'answer'> | undefined;
+  readonly scans?: Pick<ScanReplica, 'handle'> | undefined;
   /** Schedules a repair of the slots and returns when they were last repaired. */
-  readonly mend: (
+  readonly requestRepair: (
     namespace: number,
     runs: readonly SlotRun[],
     sinceMs: number | undefined,
-  ) => MendReply;
+  ) => LastRepairedReply;
 }
 
 /**
@@ -89,52 +89,52 @@ export class RepairReplica {
    * @throws KvError KV_EPOCH_CHANGED if ownership has changed, KV_NOT_READY, KV_STORE_FAILED,
    * KV_OVERLOADED
    */
-  async answer(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
+  async handle(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
     const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs * WAITING_SHARE;
     const isMoving = await this.#fence(request, remainingMs);
-    const { namespace, question } = request;
+    const { namespace, body } = request;
     const scope = { namespace, deadlineMs };
-    switch (question.kind) {
+    switch (body.kind) {
       case 'begin':
-        return this.#begin(namespace, question.runs);
+        return this.#begin(namespace, body.runs);
       case 'settle':
         // Never purge moving slots: a gainer has only part of the data and no watermark.
         if (isMoving) return { kind: 'settled', dropped: 0, until: undefined };
-        return { kind: 'settled', ...(await this.#settle(namespace, question)) };
+        return { kind: 'settled', ...(await this.#settle(namespace, body)) };
       case 'hashes':
-        return await this.#hashes(namespace, question);
+        return await this.#hashes(namespace, body);
       case 'sums':
-        return { kind: 'sums', slots: await this.#reader.sums(scope, question) };
+        return { kind: 'sums', slots: await this.#reader.sums(scope, body) };
       case 'spans':
-        return await this.#reader.spans(scope, question);
+        return await this.#reader.spans(scope, body);
       case 'list':
-        return await this.#reader.list(scope, question);
+        return await this.#reader.list(scope, body);
       case 'fetch':
         return {
           kind: 'fetched',
-          records: await this.#reader.fetch(question.dataKeys, deadlineMs),
+          records: await this.#reader.fetch(body.dataKeys, deadlineMs),
         };
       case 'scan':
         return {
           kind: 'scanned',
-          ...(await this.#source.serve(() => this.#reader.scan(namespace, question))),
+          ...(await this.#source.serve(() => this.#reader.scan(namespace, body))),
           clients: this.#parts.clients(),
         };
       case 'apply':
-        await this.#apply(question, remainingMs, isMoving);
+        await this.#apply(body, remainingMs, isMoving);
         return {
           kind: 'applied',
           queuedBytes: this.#parts.store.queueBytes(),
           clients: this.#parts.clients(),
         };
       case 'complete':
-        await this.#complete(namespace, isMoving ? { ...question, floorMs: 0 } : question);
+        await this.#complete(namespace, isMoving ? { ...body, watermarkMs: 0 } : body);
         return { kind: 'completed' };
       case 'mend':
-        return this.#mend(namespace, question);
+        return this.#requestRepair(namespace, body);
       case 'page':
         assert(this.#parts.scans !== undefined, 'a whole node serves scans');
-        return await this.#parts.scans.answer({ ...request, question }, remainingMs);
+        return await this.#parts.scans.handle({ ...request, body }, remainingMs);
     }
   }
 
@@ -143,7 +143,7 @@ export class RepairReplica {
     return {
       kind: 'begun',
       boot,
-      floors: runs.flatMap((run) => store.watermarks.within(namespace, run)),
+      watermarks: runs.flatMap((run) => store.watermarks.within(namespace, run)),
       hasLost: hasLost(namespace, runs),
       hasSpans: true,
       hasHints: hasHints(namespace, runs),
@@ -154,14 +154,14 @@ export class RepairReplica {
    * Purges only up to the local watermarks. Above them, only the tombstone stops a delayed older
    * write from being accepted.
    */
-  async #settle(namespace: number, { floors, after }: PurgeRequest): Promise<PurgeEnd> {
+  async #settle(namespace: number, { watermarks, after }: PurgeRequest): Promise<PurgeEnd> {
     const { store, purge } = this.#parts;
-    const own = floors.flatMap((asked) =>
+    const own = watermarks.flatMap((request) =>
       store.watermarks
-        .within(namespace, asked)
-        .map((run) => ({ ...run, value: Math.min(run.value, asked.value) })),
+        .within(namespace, request)
+        .map((run) => ({ ...run, value: Math.min(run.value, request.value) })),
     );
-    return await purge(namespace, { floors: own, after });
+    return await purge(namespace, { watermarks: own, after });
   }
 
   /**
@@ -169,10 +169,7 @@ export class RepairReplica {
    * moving. Without this check, a repair could complete while missing an owner or including a
    * non-owner.
    */
-  async #fence(
-    { epoch, namespace, question }: RepairRequest,
-    remainingMs: number,
-  ): Promise<boolean> {
+  async #fence({ epoch, namespace, body }: RepairRequest, remainingMs: number): Promise<boolean> {
     const { metadata, ownId } = this.#parts;
     if ((metadata.current()?.metadata.epoch ?? 0) < epoch)
       await metadata.catchUp(epoch, remainingMs);
@@ -181,7 +178,7 @@ export class RepairReplica {
     if (view === undefined || found === undefined || epoch < view.metadata.placementEpoch)
       throw new KvError('KV_EPOCH_CHANGED', 'the owners have changed; plan the repair again');
     let isMoving = false;
-    for (const token of tokensOf(question)) {
+    for (const token of tokensOf(body)) {
       const owners = view.ownersOf(found, token);
       if (!owners.write.includes(ownId))
         throw new KvError('KV_EPOCH_CHANGED', 'this node does not own the range');
@@ -190,13 +187,13 @@ export class RepairReplica {
     return isMoving;
   }
 
-  #mend(
+  #requestRepair(
     namespace: number,
-    { runs, since }: Extract<RepairQuestion, { readonly kind: 'mend' }>,
+    { runs, since }: Extract<RepairRequestBody, { readonly kind: 'mend' }>,
   ): RepairReply {
-    const { boot, mend } = this.#parts;
+    const { boot, requestRepair } = this.#parts;
     const sinceMs = since?.boot === boot ? since.nowMs : undefined;
-    return { kind: 'mended', boot, ...mend(namespace, runs, sinceMs) };
+    return { kind: 'mended', boot, ...requestRepair(namespace, runs, sinceMs) };
   }
 
   async #hashes(
@@ -285,12 +282,12 @@ export class RepairReplica {
 
   async #complete(
     namespace: number,
-    { runs, floorMs, boot, agoMs }: Extract<RepairQuestion, { readonly kind: 'complete' }>,
+    { runs, watermarkMs, boot, agoMs }: Extract<RepairRequestBody, { readonly kind: 'complete' }>,
   ): Promise<void> {
     const { store, times, hlc } = this.#parts;
     if (boot !== this.#parts.boot)
       throw new KvError('KV_EPOCH_CHANGED', 'this node restarted during the repair');
-    const heldMs = Math.min(floorMs, this.#oldMs());
+    const heldMs = Math.min(watermarkMs, this.#oldMs());
     if (heldMs > 0) await store.watermarks.raise(namespace, runs, heldMs);
     // The driver sends an age, so the stored time depends only on the local clock.
     await times.note(namespace, runs, Math.floor(hlc.ownMs() - agoMs));
@@ -312,28 +309,26 @@ export class RepairReplica {
  * Returns one token for each slot run or key in a request. One is enough because a vnode range has
  * a single set of owners.
  */
-function tokensOf(question: RepairRequest['question']): readonly number[] {
-  switch (question.kind) {
+function tokensOf(body: RepairRequest['body']): readonly number[] {
+  switch (body.kind) {
     case 'settle':
-      return question.floors.map(({ from }) => from * SLOT_SIZE);
+      return body.watermarks.map(({ from }) => from * SLOT_SIZE);
     case 'begin':
     case 'hashes':
     case 'complete':
     case 'mend':
     case 'scan':
     case 'page':
-      return question.runs.map(({ from }) => from * SLOT_SIZE);
+      return body.runs.map(({ from }) => from * SLOT_SIZE);
     case 'sums':
-      return question.slots.map((slot) => slot * SLOT_SIZE);
+      return body.slots.map((slot) => slot * SLOT_SIZE);
     case 'spans':
     case 'list':
-      return [question.slot * SLOT_SIZE];
+      return [body.slot * SLOT_SIZE];
     case 'fetch':
-      return question.dataKeys.map((dataKey) => decodeDataKey(dataKey).token);
+      return body.dataKeys.map((dataKey) => decodeDataKey(dataKey).token);
     case 'apply':
-      return [...question.copies, ...question.drops].map(
-        ({ dataKey }) => decodeDataKey(dataKey).token,
-      );
+      return [...body.copies, ...body.drops].map(({ dataKey }) => decodeDataKey(dataKey).token);
   }
 }
 

@@ -50,12 +50,12 @@ export class RepairScheduler {
     }
     // A flapping owner makes its groups urgent repeatedly, so rotate among them.
     const fresh = urgent.filter(({ failures }) => failures === 0);
-    return leastOf(fresh.length > 0 ? fresh : urgent, ({ triedMs }) => triedMs);
+    return minBy(fresh.length > 0 ? fresh : urgent, ({ triedMs }) => triedMs);
   }
 
   /** Returns the latest known boot counts of a group's owners. */
   bootsOf({ group }: RepairProgress): string {
-    return group.owners.map((id) => this.#parts.liveness.sightingOf(id)?.boot ?? 0).join();
+    return group.owners.map((id) => this.#parts.liveness.livenessOf(id)?.boot ?? 0).join();
   }
 
   /**
@@ -69,7 +69,7 @@ export class RepairScheduler {
     // The schedule has room for every owned group, but this node drives only some, so skip those
     // repaired recently.
     const due = ages.filter(({ doneMs }) => nowMs - doneMs >= cycleMs / 2);
-    return leastOf(due, ({ progress, doneMs }) => Math.max(progress.triedMs, doneMs))?.progress;
+    return minBy(due, ({ progress, doneMs }) => Math.max(progress.triedMs, doneMs))?.progress;
   }
 
   /**
@@ -85,7 +85,7 @@ export class RepairScheduler {
   /** Whether any owner was not up at some point in the last `forMs`. */
   #wasAway({ owners }: RepairGroup, forMs: number): boolean {
     const { ownId, liveness } = this.#parts;
-    return owners.some((id) => id !== ownId && (liveness.sightingOf(id)?.forMs ?? 0) < forMs);
+    return owners.some((id) => id !== ownId && (liveness.livenessOf(id)?.forMs ?? 0) < forMs);
   }
 
   #isMine({ group }: RepairProgress): boolean {
@@ -114,8 +114,8 @@ export class RepairScheduler {
 }
 
 /** Returns the first item with the smallest number. */
-function leastOf<T>(some: readonly T[], numberOf: (one: T) => number): T | undefined {
+function minBy<T>(some: readonly T[], numberOf: (one: T) => number): T | undefined {
   const [first, ...rest] = some;
   if (first === undefined) return undefined;
-  return rest.reduce((least, one) => (numberOf(one) < numberOf(least) ? one : least), first);
+  return rest.reduce((min, one) => (numberOf(one) < numberOf(min) ? one : min), first);
 }

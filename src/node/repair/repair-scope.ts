@@ -83,9 +83,9 @@ function slotsOf({ range, key }: RepairScope): readonly LeafRun[] | undefined {
   const ofRange = range && slotsIn(range);
   if (key === undefined) return ofRange;
   const slot = slotOf(tokenOf(key));
-  const isMeant =
+  const matches =
     ofRange === undefined || ofRange.some(({ from, to }) => from <= slot && slot < to);
-  return isMeant ? [{ from: slot, to: slot + 1 }] : [];
+  return matches ? [{ from: slot, to: slot + 1 }] : [];
 }
 
 /** Returns all slots that overlap a range. */

@@ -8,30 +8,29 @@ const PARTS_BYTES = 8;
 const SPAN_BYTES = 17;
 
 /** Estimates the wire size of a request. */
-export function repairRequestBytes({ question }: RepairRequest): number {
-  switch (question.kind) {
+export function repairRequestBytes({ body }: RepairRequest): number {
+  switch (body.kind) {
     case 'begin':
     case 'hashes':
     case 'complete':
     case 'mend':
     case 'page':
-      return question.runs.length * RUN_BYTES;
+      return body.runs.length * RUN_BYTES;
     case 'settle':
-      return question.floors.length * RUN_BYTES + (question.after?.length ?? 0);
+      return body.watermarks.length * RUN_BYTES + (body.after?.length ?? 0);
     case 'sums':
-      return question.slots.length * RUN_BYTES;
+      return body.slots.length * RUN_BYTES;
     case 'scan':
-      return question.runs.length * RUN_BYTES + (question.after?.length ?? 0);
+      return body.runs.length * RUN_BYTES + (body.after?.length ?? 0);
     case 'spans':
-      return question.from?.length ?? 0;
+      return body.from?.length ?? 0;
     case 'list':
-      return (question.after?.length ?? 0) + question.parts.length * PARTS_BYTES;
+      return (body.after?.length ?? 0) + body.parts.length * PARTS_BYTES;
     case 'fetch':
-      return sum(question.dataKeys, (key) => key.length);
+      return sum(body.dataKeys, (key) => key.length);
     case 'apply':
       return (
-        sentBytes(question.copies) +
-        sum(question.drops, ({ dataKey }) => dataKey.length + LISTED_BYTES)
+        sentBytes(body.copies) + sum(body.drops, ({ dataKey }) => dataKey.length + LISTED_BYTES)
       );
   }
 }
@@ -40,7 +39,7 @@ export function repairRequestBytes({ question }: RepairRequest): number {
 export function repairReplyBytes(reply: RepairReply): number {
   switch (reply.kind) {
     case 'begun':
-      return reply.floors.length * RUN_BYTES;
+      return reply.watermarks.length * RUN_BYTES;
     case 'hashes':
       return reply.hashes.byteLength;
     case 'sums':

@@ -6,7 +6,7 @@ import type { PurgeWatermarks } from '../store/purge-watermarks.js';
 /** The store operations that repair needs. */
 export interface RepairStore extends BackgroundStore {
   readonly watermarks: PurgeWatermarks;
-  readonly rotten: Pick<CorruptRecords, 'isSuspect'>;
+  readonly corruptRecords: Pick<CorruptRecords, 'isSuspect'>;
   /** Bytes waiting to be written. */
   queueBytes(): number;
   apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void;

@@ -4,7 +4,7 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { BatchOperation } from '../../env/storage.js';
-import { writeBeside, writePatiently, type BackgroundStore } from '../store/background-store.js';
+import { writeBeside, writeWithRetry, type BackgroundStore } from '../store/background-store.js';
 import { sealRuns, unsealRuns } from '../store/sealed-runs.js';
 import { namespaceOfKey, REPAIR_TIMES, repairTimesKey } from '../store/system-keys.js';
 
@@ -45,7 +45,7 @@ export class RepairTimes {
   oldest(namespace: number, runs: readonly SlotRun[]): number {
     const map = this.#times.get(namespace);
     if (map === undefined) return 0;
-    return runs.reduce((least, run) => Math.min(least, map.lowest(run)), Infinity);
+    return runs.reduce((min, run) => Math.min(min, map.lowest(run)), Infinity);
   }
 
   /**
@@ -82,7 +82,7 @@ export class RepairTimes {
     if (map === undefined) return;
     for (const run of runs) map.set(run, 0);
     const { store, clock } = this.#parts;
-    await writePatiently(store, () => [this.#operation(namespace)], clock);
+    await writeWithRetry(store, () => [this.#operation(namespace)], clock);
   }
 
   async #read(): Promise<void> {

@@ -7,7 +7,7 @@ import type { Random } from '../../env/random.js';
 import { compareBytes, equalBytes } from '../../stdx/bytes.js';
 import { dataOfSlots } from '../store/data-range.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
-import { askFor, type RepairPartner } from './repair-partner.js';
+import { callPartner, type RepairPartner } from './repair-partner.js';
 
 /** Where a slot differs. With neither `parts` nor `ranges`, the whole slot is listed. */
 export interface SlotDifference {
@@ -27,7 +27,7 @@ export interface SlotComparisonParts {
   readonly checkpoint: () => void;
 }
 
-type Answer = Extract<RepairReply, { kind: 'sums' | 'hashes' }>;
+type HashReply = Extract<RepairReply, { kind: 'sums' | 'hashes' }>;
 
 /**
  * Finds where slots differ, so that the rest need not be listed. Small slots are summed from their
@@ -48,8 +48,8 @@ export class SlotComparison {
   async compare(slots: readonly number[]): Promise<readonly SlotDifference[]> {
     const { partners } = this.#parts;
     const some = slots.slice(0, REPAIR_LIMITS.sumSlots);
-    const answers = this.#hasSums ? await this.#askSums(some) : [];
-    const sums = answers.flatMap((answer) => (answer.kind === 'sums' ? [answer.slots] : []));
+    const replies = this.#hasSums ? await this.#fetchSums(some) : [];
+    const sums = replies.flatMap((reply) => (reply.kind === 'sums' ? [reply.slots] : []));
     // An older release that does not support `sums` treats it as a `hashes` request.
     this.#hasSums = sums.length === partners.length;
     if (!this.#hasSums) return some.map((slot) => ({ slot, isLarge: false }));
@@ -77,15 +77,15 @@ export class SlotComparison {
     return differingRanges(replicas, bounds.lt);
   }
 
-  async #askSums(slots: readonly number[]): Promise<readonly Answer[]> {
+  async #fetchSums(slots: readonly number[]): Promise<readonly HashReply[]> {
     const { partners, random } = this.#parts;
     const seed = { hi: random.nextU32(), lo: random.nextU32() };
     return await Promise.all(
       partners.map(async (partner) => {
-        const answer = await askFor(partner, { kind: 'sums', slots, seed }, 'sums', 'hashes');
-        if (answer.kind === 'sums' && answer.slots.length === 0)
+        const reply = await callPartner(partner, { kind: 'sums', slots, seed }, 'sums', 'hashes');
+        if (reply.kind === 'sums' && reply.slots.length === 0)
           throw new KvError('KV_UNREACHABLE', `${partner.name} sent no slot sums`);
-        return answer;
+        return reply;
       }),
     );
   }
@@ -105,7 +105,7 @@ export async function spansOf(
   let from: Uint8Array | undefined;
   for (let waits = 0; waits < REPAIR_LIMITS.spanWaits;) {
     checkpoint();
-    const { spans, next } = await askFor(partner, { kind: 'spans', slot, from }, 'spans');
+    const { spans, next } = await callPartner(partner, { kind: 'spans', slot, from }, 'spans');
     const [first] = spans;
     if (first === undefined) {
       waits += 1;

@@ -5,7 +5,11 @@ import { LIMITS } from '../../core/limits.js';
 import type { RecordDigest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ListedCopy } from '../../core/repair/compare-copies.js';
-import type { RepairQuestion, RepairReply, SentCopy } from '../../core/repair/repair-messages.js';
+import type {
+  RepairRequestBody,
+  RepairReply,
+  SentCopy,
+} from '../../core/repair/repair-messages.js';
 import { isInParts, PartSums } from '../../core/repair/slot-parts.js';
 import { slotOf } from '../../core/ring/token.js';
 import { decodeDataKey, tokenOfData, type DataKey } from '../../core/version/data-key.js';
@@ -24,7 +28,10 @@ import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
 
 type Reply<K extends RepairReply['kind']> = Extract<RepairReply, { readonly kind: K }>;
-type Question<K extends RepairQuestion['kind']> = Extract<RepairQuestion, { readonly kind: K }>;
+type RequestOf<K extends RepairRequestBody['kind']> = Extract<
+  RepairRequestBody,
+  { readonly kind: K }
+>;
 
 /** A page is assumed to hold records of at least this size, with their keys. */
 const SMALL_RECORD_BYTES = 128;
@@ -36,7 +43,7 @@ const SPARE_RECORDS = 16;
 
 export interface SlotReaderParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly store: Pick<RepairStore, 'scan' | 'read' | 'watermarks' | 'rotten'>;
+  readonly store: Pick<RepairStore, 'scan' | 'read' | 'watermarks' | 'corruptRecords'>;
   readonly hashTree: Pick<HashTree, 'spans' | 'readLimit'>;
   readonly ownId: NodeId;
   /** Starts healing an unreadable record from a quorum of the other owners. */
@@ -72,7 +79,7 @@ export class SlotReader {
   /** Sums as many leading slots as fit in one request. Returns undefined for a large slot. */
   async sums(
     { namespace, deadlineMs }: ReadScope,
-    { slots, seed }: Pick<Question<'sums'>, 'slots' | 'seed'>,
+    { slots, seed }: Pick<RequestOf<'sums'>, 'slots' | 'seed'>,
   ): Promise<readonly (LeafHashes | undefined)[]> {
     const { hashTree, clock, ownId } = this.#parts;
     const untilMs = clock.monotonicMs() + REPAIR_LIMITS.sumMs;
@@ -100,7 +107,7 @@ export class SlotReader {
   /** Returns one page of a slot's spans. */
   async spans(
     { namespace, deadlineMs }: ReadScope,
-    { slot, from }: Omit<Question<'spans'>, 'kind'>,
+    { slot, from }: Omit<RequestOf<'spans'>, 'kind'>,
   ): Promise<Reply<'spans'>> {
     const all = await this.#parts.hashTree.spans.spans(slotIdOf(namespace, slot), deadlineMs);
     const spans: Span[] = [];
@@ -117,12 +124,12 @@ export class SlotReader {
   }
 
   /** Lists one page of the records in a slot, or in some of its parts or keys. */
-  async list(scope: ReadScope, question: Omit<Question<'list'>, 'kind'>): Promise<Reply<'listed'>> {
+  async list(scope: ReadScope, request: Omit<RequestOf<'list'>, 'kind'>): Promise<Reply<'listed'>> {
     const { hashTree, store } = this.#parts;
     const { namespace, deadlineMs } = scope;
-    const { slot, parts } = question;
+    const { slot, parts } = request;
     const listing: Listing = { copies: [], unreadable: [], last: undefined, keyBytes: 0 };
-    const { gte: first, lt } = boundsOf(namespace, question);
+    const { gte: first, lt } = boundsOf(namespace, request);
     let gte = first;
     let until: Uint8Array | undefined;
     while (until === undefined && compareBytes(gte, lt) < 0) {
@@ -136,12 +143,12 @@ export class SlotReader {
         }
         await this.#add(listing, head, deadlineMs);
       }
-      await this.#vouchFor(namespace, slot, state);
+      await this.#checkComplete(namespace, slot, state);
       gte = end;
     }
     const { copies, unreadable } = listing;
-    const floorMs = store.watermarks.ofSlot(namespace, slot);
-    return { kind: 'listed', copies, unreadable, floorMs, until };
+    const watermarkMs = store.watermarks.ofSlot(namespace, slot);
+    return { kind: 'listed', copies, unreadable, watermarkMs, until };
   }
 
   /**
@@ -177,21 +184,21 @@ export class SlotReader {
    */
   async scan(
     namespace: number,
-    { runs, after, pageBytes }: Omit<Question<'scan'>, 'kind'>,
+    { runs, after, pageBytes }: Omit<RequestOf<'scan'>, 'kind'>,
   ): Promise<Pick<Extract<RepairReply, { kind: 'scanned' }>, 'copies' | 'until'>> {
     const { store, clock } = this.#parts;
     const untilMs = clock.monotonicMs() + REPAIR_LIMITS.sumMs;
-    const mostBytes = Math.min(pageBytes, REPAIR_LIMITS.batchBytes);
+    const maxBytes = Math.min(pageBytes, REPAIR_LIMITS.batchBytes);
     const copies: SentCopy[] = [];
     let bytes = 0;
-    let left = Math.min(REPAIR_LIMITS.scanKeys, Math.ceil(mostBytes / SMALL_RECORD_BYTES));
+    let left = Math.min(REPAIR_LIMITS.scanKeys, Math.ceil(maxBytes / SMALL_RECORD_BYTES));
     for (const run of runs) {
       const range = behind(dataOfSlots(namespace, run), after);
       if (compareBytes(range.gte, range.lt) >= 0) continue;
       for await (const { key, value } of store.scan({ limit: left + SPARE_RECORDS, ...range })) {
         bytes += key.length + value.length;
         const last = copies.at(-1)?.dataKey;
-        if (last !== undefined && bytes > mostBytes) return { copies, until: last };
+        if (last !== undefined && bytes > maxBytes) return { copies, until: last };
         const record = decodeRecord(key, value);
         if (typeof record !== 'object') await this.#meet(key, record);
         // Skip tombstones at or below the watermark, so that the result is the same whether or not
@@ -207,7 +214,7 @@ export class SlotReader {
 
   async #add(listing: Listing, head: HashedHead, deadlineMs: number): Promise<void> {
     const { key } = head;
-    const record = this.#parts.store.rotten.isSuspect(key)
+    const record = this.#parts.store.corruptRecords.isSuspect(key)
       ? await this.#withValue(head, deadlineMs)
       : head.record;
     listing.last = key;
@@ -240,7 +247,7 @@ export class SlotReader {
    * watermark from other replicas.
    * @throws KvError
    */
-  async #vouchFor(namespace: number, slot: number, state: SlotState): Promise<void> {
+  async #checkComplete(namespace: number, slot: number, state: SlotState): Promise<void> {
     const { watermarks } = this.#parts.store;
     if (state === 'corrupt') await watermarks.reset(namespace, slot);
     if (state !== 'intact' && watermarks.ofSlot(namespace, slot) > 0)
@@ -263,7 +270,7 @@ function isFull({ copies, unreadable, keyBytes }: Listing): boolean {
 /** Returns the keys of the slot that a listing still has to cover. */
 function boundsOf(
   namespace: number,
-  { slot, after, range }: Omit<Question<'list'>, 'kind'>,
+  { slot, after, range }: Omit<RequestOf<'list'>, 'kind'>,
 ): KeyBounds {
   const whole = dataOfSlots(namespace, { from: slot, to: slot + 1 });
   const { gte, lt } = range ?? whole;

@@ -14,7 +14,7 @@ export interface StateHandover {
 }
 
 /** The repair that a handover belongs to. */
-export interface HandoverOrder {
+export interface HandoverScope {
   readonly epoch: number;
   readonly namespace: number;
   readonly runs: readonly SlotRun[];

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
+import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
 import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
 import { slowdown } from '../admission/client-pressure.js';
@@ -96,7 +96,7 @@ export interface SourcePace {
 export interface GroupPace {
   readonly pace: (bytes: number) => Promise<void>;
   readonly bulkPace: (bytes: number) => Promise<void>;
-  readonly leastRecordBytes: () => number;
+  readonly minRecordBytes: () => number;
   readonly sources: SourcePace;
 }
 
@@ -143,7 +143,7 @@ export class StreamPace {
     return {
       pace: passSlowest,
       bulkPace: passSlowest,
-      leastRecordBytes: () =>
+      minRecordBytes: () =>
         Math.ceil(STREAM_LIMITS.throttledRecordBytes * Math.min(1, 2 * this.#yieldOf(partners))),
       sources: {
         delayMs: (place) => this.#peer(partners[place]!).delayMs(REPAIR_LIMITS.batchBytes),
@@ -167,11 +167,9 @@ export class StreamPace {
     const limits = { permits: STREAM_LIMITS.writes, maxWaiting: STREAM_LIMITS.writesWaiting };
     const turns = this.#writes.get(nodeId) ?? new Semaphore(limits);
     this.#writes.set(nodeId, turns);
-    const ask = (question: RepairQuestion): Promise<RepairReply> =>
-      question.kind === 'apply'
-        ? inTurn(turns, () => partner.ask(question))
-        : partner.ask(question);
-    return { ...partner, ask };
+    const call = (request: RepairRequestBody): Promise<RepairReply> =>
+      request.kind === 'apply' ? inTurn(turns, () => partner.call(request)) : partner.call(request);
+    return { ...partner, call };
   }
 
   /**
@@ -180,22 +178,22 @@ export class StreamPace {
    */
   #paged(nodeId: NodeId, partner: RepairPartner): RepairPartner {
     let recordBytes = Infinity;
-    const ask = async (question: RepairQuestion): Promise<RepairReply> => {
-      if (question.kind !== 'fetch') return await partner.ask(question);
+    const call = async (request: RepairRequestBody): Promise<RepairReply> => {
+      if (request.kind !== 'fetch') return await partner.call(request);
       const count = Math.max(1, Math.floor(this.#pageBytes(nodeId) / recordBytes));
-      const reply = await partner.ask({ ...question, dataKeys: question.dataKeys.slice(0, count) });
+      const reply = await partner.call({ ...request, dataKeys: request.dataKeys.slice(0, count) });
       const records = reply.kind === 'fetched' ? reply.records : [];
       const bytes = records.reduce((sum, record) => sum + (record?.length ?? 0), 0);
       if (bytes > 0) recordBytes = bytes / records.length;
       return reply;
     };
-    return { ...partner, ask };
+    return { ...partner, call };
   }
 
   #pageBytes(source: NodeId): number {
     const ofPeer = this.#peer(source).rate() / STREAM_LIMITS.peerPagesPerSecond;
     const ofOwn = this.#own.rate() / STREAM_LIMITS.receiverPagesPerSecond;
-    return Math.max(REPAIR_LIMITS.leastPageBytes, Math.ceil(Math.min(ofPeer, ofOwn)));
+    return Math.max(REPAIR_LIMITS.minPageBytes, Math.ceil(Math.min(ofPeer, ofOwn)));
   }
 
   #peer(nodeId: NodeId): RateLimit {
@@ -214,7 +212,7 @@ export class StreamPace {
 
   /** How far the slowest of the nodes is throttled, from 0 (not at all) to 1 (fully). */
   #yieldOf(nodeIds: readonly NodeId[]): number {
-    const { bytesPerSecond: max, leastBytesPerSecond: min } = REPAIR_LIMITS;
+    const { bytesPerSecond: max, minBytesPerSecond: min } = REPAIR_LIMITS;
     const rate = this.#parts.pace.slowest(nodeIds)?.bytesPerSecond ?? max;
     return Math.min(1, Math.max(0, (max - rate) / (max - min)));
   }

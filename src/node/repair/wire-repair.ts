@@ -22,7 +22,7 @@ import type { RepairStore } from './repair-store.js';
 import { RepairTimes } from './repair-times.js';
 
 /** The node services that repair depends on. */
-export interface RepairFoundation {
+export interface RepairResources {
   readonly env: NodeEnv;
   readonly ownId: NodeId;
   readonly boot: number;
@@ -65,38 +65,38 @@ export interface RepairServices {
 }
 
 /** Builds a node's repair services without starting them. */
-export function wireRepair(foundation: RepairFoundation): RepairServices {
-  const { env, store, stopping, repairCycleMs: cycleMs = REPAIR_LIMITS.cycleMs } = foundation;
+export function wireRepair(resources: RepairResources): RepairServices {
+  const { env, store, stopping, repairCycleMs: cycleMs = REPAIR_LIMITS.cycleMs } = resources;
   const { clock, random } = env;
   const log = env.log.child('repair');
   const times = new RepairTimes({ store, clock, log });
-  const limit = foundation.hashTree.readLimit;
-  limit.yieldTo(foundation.clients);
-  const hintWait = new HintWait({ ...foundation, clock });
+  const limit = resources.hashTree.readLimit;
+  limit.yieldTo(resources.clients);
+  const hintWait = new HintWait({ ...resources, clock });
   const replica = new RepairReplica({
-    ...foundation,
+    ...resources,
     clock,
     times,
     purge: purgeOf({ store, clock, limit }, stopping),
     hasHints: (namespace, runs) => hintWait.hasHints(namespace, runs),
     hasLost: (namespace, runs) => recovery.hasLost(namespace, runs),
-    mend: (namespace, runs, sinceMs) => cycle.mend(namespace, runs, sinceMs),
+    requestRepair: (namespace, runs, sinceMs) => cycle.requestRepair(namespace, runs, sinceMs),
   });
   const repairs = new GroupRepairs({
-    ...foundation,
+    ...resources,
     clock,
     random,
     replica,
-    floors: store.watermarks,
+    watermarks: store.watermarks,
   });
   const metrics = repairMetrics(env.metrics, {
     report: () => cycle.report(),
     slowest: () => repairs.pace.slowestOfAll(),
     limit,
   });
-  const recovery: Recovery = new Recovery({ ...foundation, clock, times });
+  const recovery: Recovery = new Recovery({ ...resources, clock, times });
   const cycle: RepairCycle = new RepairCycle({
-    ...foundation,
+    ...resources,
     clock,
     log,
     repairs,
@@ -106,8 +106,8 @@ export function wireRepair(foundation: RepairFoundation): RepairServices {
     metrics,
   });
   const kept = new RepairJobStore({ store, clock, log });
-  const jobs = new RepairJobs({ ...foundation, clock, log, random, repairs, metrics, kept });
-  const marked = new DirtySlotRepair({ ...foundation, clock, log, repairs });
+  const jobs = new RepairJobs({ ...resources, clock, log, random, repairs, metrics, kept });
+  const marked = new DirtySlotRepair({ ...resources, clock, log, repairs });
   return {
     replica,
     cycle,

@@ -307,7 +307,7 @@ export class Replica implements ReplicaService {
       return;
     }
     if (!view.metadata.opened) {
-      done(this.#answer(request, { kind: 'missing' }));
+      done(this.#toReply(request, { kind: 'missing' }));
       return;
     }
     const { namespace, key } = request;
@@ -319,15 +319,15 @@ export class Replica implements ReplicaService {
     const query = { namespace, token, key, deadlineMs, skipsCache: request.skipsCache };
     if (request.mode === 'value')
       store.read(query, (outcome) => {
-        done(this.#movedSince(view) ?? this.#answer(request, outcome));
+        done(this.#movedSince(view) ?? this.#toReply(request, outcome));
       });
     else
       store.readHead(query, (outcome) => {
-        done(this.#movedSince(view) ?? this.#answer(request, outcome));
+        done(this.#movedSince(view) ?? this.#toReply(request, outcome));
       });
   }
 
-  #answer({ mode }: ReadRequest, outcome: ReadOutcome<StoredRecord | RecordHead>): DataReply {
+  #toReply({ mode }: ReadRequest, outcome: ReadOutcome<StoredRecord | RecordHead>): DataReply {
     const { hlc, expiry } = this.#parts;
     const expiredMs = expiry.watermarkMs();
     switch (outcome.kind) {
@@ -366,8 +366,8 @@ function refusalOf(
   if (key.length === 0 || key.length > LIMITS.keyBytes)
     return new KvError('KV_KEY_INVALID', `a key of ${key.length} bytes`);
   const recordBytesMax = settings.valueBytesMax + RECORD_OVERHEAD.expiring;
-  const isNews = !repair && background !== true;
-  if (isNews && record.length > recordBytesMax && !isSetRecord({ header: record }))
+  const isClientWrite = !repair && background !== true;
+  if (isClientWrite && record.length > recordBytesMax && !isSetRecord({ header: record }))
     return new KvError('KV_VALUE_TOO_LARGE', `a record of ${record.length} bytes`);
   return undefined;
 }

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { slotOf } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
-import type { PageQuestion } from '../../core/scan/scan-messages.js';
+import type { PageRequestBody } from '../../core/scan/scan-messages.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { Lane } from '../serial/lanes.js';
@@ -16,12 +16,12 @@ const NO_BYTES = new Uint8Array(0);
 export function listOpenKeys(
   unsettled: Iterable<Lane>,
   namespace: number,
-  question: PageQuestion,
+  body: PageRequestBody,
 ): LocalPage {
-  const { gte, runs } = question;
+  const { gte, runs } = body;
   const keys: Uint8Array[] = [];
-  let until = question.lt;
-  let obstacle: KvError | undefined;
+  let until = body.lt;
+  let failure: KvError | undefined;
   for (const { address, open, damagedBelow } of unsettled) {
     const { token } = address;
     const slot = slotOf(token);
@@ -29,17 +29,17 @@ export function listOpenKeys(
       continue;
     if (damagedBelow !== undefined && isBelow(gte, dataBound(namespace, token + 1))) {
       until = lower(until, higher(gte, dataBound(namespace, token)));
-      obstacle = new KvError('KV_CORRUPT', 'the Paxos state of a partition is unreadable');
+      failure = new KvError('KV_CORRUPT', 'the Paxos state of a partition is unreadable');
     }
     for (const { key } of open?.proposal.records ?? [])
-      if (matchesKey(question, key)) keys.push(encodeDataKey({ namespace, token, key }));
+      if (matchesKey(body, key)) keys.push(encodeDataKey({ namespace, token, key }));
   }
   const first = firstKeys(
     keys.filter((key) => !isBelow(key, gte)),
     until,
   );
   const copies = first.keys.map((dataKey) => ({ dataKey, bytes: NO_BYTES, length: 0 }));
-  return { copies, until: first.until, obstacle };
+  return { copies, until: first.until, failure };
 }
 
 /** Returns as many distinct keys below `lt` as one reply lists, and where that reply ends. */

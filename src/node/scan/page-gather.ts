@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
-import type { PageQuestion, PageReply } from '../../core/scan/scan-messages.js';
+import type { PageRequestBody, PageReply } from '../../core/scan/scan-messages.js';
 import { within } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
 import type { OperationContext } from '../coordinator/operation-context.js';
@@ -23,14 +23,14 @@ export interface PageGatherParts {
   readonly context: OperationContext;
   readonly peers: PeerDirectory;
   /** The local replica, called without going through the network. */
-  readonly local: Pick<RepairReplica, 'answer'>;
+  readonly local: Pick<RepairReplica, 'handle'>;
   readonly serial: Pick<SerialServices, 'coordinator'>;
 }
 
 interface GatherTask {
   readonly namespace: Namespace;
   readonly level: string;
-  readonly question: Omit<PageQuestion, 'runs'>;
+  readonly body: Omit<PageRequestBody, 'runs'>;
   readonly deadlineMs: number;
 }
 
@@ -44,7 +44,7 @@ export class PageGather {
   readonly #task: GatherTask;
   readonly #failed = new Map<NodeId, KvError>();
   /** The requests without a reply. */
-  readonly #pending = new Set<{ readonly nodeId: NodeId; readonly askedMs: number }>();
+  readonly #pending = new Set<{ readonly nodeId: NodeId; readonly sentMs: number }>();
 
   constructor(parts: PageGatherParts, task: GatherTask) {
     this.#parts = parts;
@@ -70,9 +70,9 @@ export class PageGather {
   /** @throws KvError if the other nodes cannot meet the level */
   #plan(failed: ReadonlyMap<NodeId, KvError>): Round {
     const { router } = this.#parts.context;
-    const { level, question } = this.#task;
+    const { level, body } = this.#task;
     const { plans, namespace } = this.#placement();
-    const plan = planPage({ plans, router, namespace, level, failed }, slotsOf(question));
+    const plan = planPage({ plans, router, namespace, level, failed }, slotsOf(body));
     return { epoch: plans.view.metadata.epoch, ...plan };
   }
 
@@ -100,7 +100,7 @@ export class PageGather {
     const { clock, router } = this.#parts.context;
     const nowMs = clock.monotonicMs();
     const late = [...this.#pending]
-      .filter(({ nodeId, askedMs }) => nowMs - askedMs >= router.monitor.delayMs(nodeId, 'page'))
+      .filter(({ nodeId, sentMs }) => nowMs - sentMs >= router.monitor.delayMs(nodeId, 'page'))
       .map(({ nodeId }) => nodeId);
     for (const nodeId of late) router.monitor.markLate(nodeId, 'page');
     return late;
@@ -128,48 +128,48 @@ export class PageGather {
   /** Returns undefined if a replica failed. */
   async #gather(round: Round): Promise<Page | undefined> {
     const { namespace, deadlineMs } = this.#task;
-    const lt = lower(this.#task.question.lt, dataBound(namespace.id, round.endSlot * SLOT_SIZE));
-    const question = { ...this.#task.question, lt };
+    const lt = lower(this.#task.body.lt, dataBound(namespace.id, round.endSlot * SLOT_SIZE));
+    const body = { ...this.#task.body, lt };
     if (namespace.mode !== 'serial') {
-      const replies = await this.#askAll(round, question);
+      const replies = await this.#sendToAll(round, body);
       return replies && pageOf(replies, lt);
     }
     const spareMs = this.#remainingMs() / 2;
     const parts = {
       namespace: namespace.id,
       coordinator: this.#parts.serial.coordinator,
-      ask: (asked: GatherTask['question']) => this.#askAll(round, asked),
+      query: (request: GatherTask['body']) => this.#sendToAll(round, request),
       deadlineMs,
       hasTime: () => this.#remainingMs() > spareMs,
     };
-    return await new SerialPage(parts, question).read();
+    return await new SerialPage(parts, body).read();
   }
 
-  async #askAll(
+  async #sendToAll(
     { epoch, runs }: Round,
-    question: GatherTask['question'],
+    body: GatherTask['body'],
   ): Promise<readonly PageReply[] | undefined> {
     const namespace = this.#task.namespace.id;
     const replies = await Promise.all(
       [...runs].map(([nodeId, own]) =>
-        this.#ask(nodeId, { epoch, namespace, question: { runs: own, ...question } }),
+        this.#call(nodeId, { epoch, namespace, body: { runs: own, ...body } }),
       ),
     );
     return replies.every((reply) => reply !== undefined) ? replies : undefined;
   }
 
-  async #ask(nodeId: NodeId, request: PageRequest): Promise<PageReply | undefined> {
+  async #call(nodeId: NodeId, request: PageRequest): Promise<PageReply | undefined> {
     const { clock, router } = this.#parts.context;
     // Leave time to ask another replica.
     const timeoutMs = this.#remainingMs() / 2;
-    const asked = { nodeId, askedMs: clock.monotonicMs() };
-    this.#pending.add(asked);
+    const requested = { nodeId, sentMs: clock.monotonicMs() };
+    this.#pending.add(requested);
     try {
       const reply = await within(clock, timeoutMs, this.#send(nodeId, request, timeoutMs));
       if (reply === undefined) throw noReply();
       if (reply.kind !== 'paged')
         throw new KvError('KV_INTERNAL', `unexpected reply: ${reply.kind}`);
-      router.monitor.recordPage(nodeId, clock.monotonicMs() - asked.askedMs);
+      router.monitor.recordPage(nodeId, clock.monotonicMs() - requested.sentMs);
       return reply;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
@@ -178,13 +178,13 @@ export class PageGather {
       this.#failed.set(nodeId, error);
       return undefined;
     } finally {
-      this.#pending.delete(asked);
+      this.#pending.delete(requested);
     }
   }
 
   async #send(nodeId: NodeId, request: PageRequest, timeoutMs: number): Promise<RepairReply> {
     const { context, peers, local } = this.#parts;
-    if (nodeId === context.router.ownId) return await local.answer(request, timeoutMs);
+    if (nodeId === context.router.ownId) return await local.handle(request, timeoutMs);
     const link = peers.linkTo(nodeId);
     if (link?.remote() === undefined) await link?.control({ kind: 'probe' }, timeoutMs);
     const hello = link?.remote();

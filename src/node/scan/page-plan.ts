@@ -10,7 +10,7 @@ import type { QuorumGroup } from '../coordinator/requirement.js';
 import { votersOf } from '../serial/voters.js';
 import { SCAN_LIMITS } from './scan-limits.js';
 
-export interface PlanOrder {
+export interface PagePlanOptions {
   readonly plans: ReplicaPlanCache;
   readonly router: ReplicaRouter;
   readonly namespace: Namespace;
@@ -31,12 +31,12 @@ type Quorums = Pick<PlannedRequest, 'plan' | 'requirement' | 'preferred'>;
  * Chooses replicas for as many leading ranges as one request to each node can cover.
  * @throws KvError if the first range cannot meet the level
  */
-export function planPage(order: PlanOrder, wanted: SlotRun): PagePlan {
-  const ranges = order.plans.view.ownerMapOf(order.namespace).pieces();
+export function planPage(options: PagePlanOptions, wanted: SlotRun): PagePlan {
+  const ranges = options.plans.view.ownerMapOf(options.namespace).pieces();
   const runs = new Map<NodeId, SlotRun[]>();
   let from = wanted.from;
   while (from < wanted.to) {
-    const chosen = chooseReplicas(order, from * SLOT_SIZE);
+    const chosen = chooseReplicas(options, from * SLOT_SIZE);
     if (chosen instanceof KvError) {
       if (from === wanted.from) throw chosen;
       break;
@@ -67,8 +67,8 @@ function endOfRange(ranges: RingPieces, slot: number): number {
 }
 
 /** Picks the nearest replicas that meet the requirement of a read of this token. */
-function chooseReplicas(order: PlanOrder, token: number): readonly NodeId[] | KvError {
-  const { plans, router, namespace, level, failed } = order;
+function chooseReplicas(options: PagePlanOptions, token: number): readonly NodeId[] | KvError {
+  const { plans, router, namespace, level, failed } = options;
   const quorums =
     namespace.mode === 'serial'
       ? votersOf(plans, { namespace: namespace.id, token })
@@ -77,10 +77,10 @@ function chooseReplicas(order: PlanOrder, token: number): readonly NodeId[] | Kv
   const { plan, requirement, preferred } = quorums;
   const alive = router.aliveOf(plan);
   const down = findUnavailable(requirement, alive);
-  if (down !== undefined) return unavailable('read', down, router.sightingsOf(plan));
+  if (down !== undefined) return unavailable('read', down, router.replicaLiveness(plan));
   const usable = plan.replicas.map(({ nodeId }, at) => alive[at]! && !failed.has(nodeId));
   const short = findUnavailable(requirement, usable);
-  if (short !== undefined) return tooFewReplies(order, quorums, short);
+  if (short !== undefined) return tooFewReplies(options, quorums, short);
   const ranked = router.orderOf({ plan, alive: usable, preferred }, 'page');
   const chosen = requirement.groups.flatMap(({ members, needed }) =>
     ranked.filter((replica) => members.includes(replica)).slice(0, needed),
@@ -97,7 +97,7 @@ const DISTINCT_CAUSES = [
 ] as const;
 
 function tooFewReplies(
-  { router, failed }: PlanOrder,
+  { router, failed }: PagePlanOptions,
   { plan }: Quorums,
   group: QuorumGroup,
 ): KvError {
@@ -106,7 +106,7 @@ function tooFewReplies(
   const code = DISTINCT_CAUSES.find((one) => errors.every((error) => error.code === one));
   const states = nodes.map(
     (nodeId) =>
-      `${router.nameOf(nodeId)}: ${failed.get(nodeId)?.message ?? router.sightingOf(nodeId).state}`,
+      `${router.nameOf(nodeId)}: ${failed.get(nodeId)?.message ?? router.livenessOf(nodeId).state}`,
   );
   return new KvError(
     code ?? 'KV_UNAVAILABLE',

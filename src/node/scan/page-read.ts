@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
-import type { PagedCopy, PageQuestion } from '../../core/scan/scan-messages.js';
+import type { PagedCopy, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { recordOfSet, setOf } from '../../core/siblings/set-codec.js';
 import { DATA_KEY_HEADER, decodeDataKey, type DataKey } from '../../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
@@ -23,16 +23,16 @@ export interface PageReadParts {
 
 interface PageTask {
   readonly namespace: number;
-  readonly question: PageQuestion;
+  readonly body: PageRequestBody;
   readonly budget: { readonly records: number; readonly bytes: number };
   readonly deadlineMs: number;
 }
 
-/** The matching records below `until`. `obstacle` is why this replica cannot go further. */
+/** The matching records below `until`. `failure` is why this replica cannot go further. */
 export interface LocalPage {
   readonly copies: readonly PagedCopy[];
   readonly until: Uint8Array;
-  readonly obstacle: KvError | undefined;
+  readonly failure: KvError | undefined;
 }
 
 interface Match {
@@ -50,30 +50,30 @@ export class PageRead {
   readonly #matches: Match[] = [];
   readonly #spent = { records: 0, live: 0, bytes: 0 };
   #until: Uint8Array;
-  #obstacle: KvError | undefined;
+  #failure: KvError | undefined;
 
   constructor(parts: PageReadParts, task: PageTask) {
     this.#parts = parts;
     this.#task = task;
-    this.#until = task.question.lt;
+    this.#until = task.body.lt;
   }
 
   /** @throws KvError if the store has failed or is closing */
   async run(): Promise<LocalPage> {
-    const { namespace, question } = this.#task;
-    for (const run of question.runs) {
-      const range = intersect(dataOfSlots(namespace, run), { gte: question.gte, lt: this.#until });
+    const { namespace, body } = this.#task;
+    for (const run of body.runs) {
+      const range = intersect(dataOfSlots(namespace, run), { gte: body.gte, lt: this.#until });
       if (!isBelow(range.gte, range.lt)) continue;
       await this.#walk(range);
       if (!isBelow(range.gte, this.#until)) break;
     }
     await this.#loadValues();
-    const copies = this.#covered().map((match) => copyOf(match, question));
-    return { copies, until: this.#until, obstacle: this.#obstacle };
+    const copies = this.#covered().map((match) => copyOf(match, body));
+    return { copies, until: this.#until, failure: this.#failure };
   }
 
   async #walk(range: DataRange): Promise<void> {
-    const { question, budget } = this.#task;
+    const { body, budget } = this.#task;
     const spent = this.#spent;
     // The entry after the budget shows where the next page starts.
     const limit = budget.records - spent.records + 1;
@@ -86,13 +86,13 @@ export class PageRead {
       if (
         spent.records >= budget.records ||
         spent.bytes >= budget.bytes ||
-        spent.live >= question.limit
+        spent.live >= body.limit
       ) {
         this.#endAt(dataKey);
         break;
       }
       spent.records += 1;
-      if (!matchesKey(question, dataKey.subarray(DATA_KEY_HEADER))) continue;
+      if (!matchesKey(body, dataKey.subarray(DATA_KEY_HEADER))) continue;
       this.#matches.push({ dataKey, record });
       spent.bytes += dataKey.length + (this.#needsValue(record) ? record.encodedBytes : HEAD_BYTES);
       if (!record.tombstone) spent.live += 1;
@@ -142,9 +142,9 @@ export class PageRead {
     );
   }
 
-  #endAt(bound: Uint8Array, obstacle?: KvError): void {
-    this.#until = higher(this.#task.question.gte, lower(this.#until, bound));
-    this.#obstacle = obstacle;
+  #endAt(bound: Uint8Array, failure?: KvError): void {
+    this.#until = higher(this.#task.body.gte, lower(this.#until, bound));
+    this.#failure = failure;
   }
 
   #covered(): readonly Match[] {
@@ -155,11 +155,11 @@ export class PageRead {
   }
 
   #needsValue(record: RecordHead): boolean {
-    return this.#task.question.content === 'values' || isSetRecord(record);
+    return this.#task.body.content === 'values' || isSetRecord(record);
   }
 }
 
-function copyOf({ dataKey, record }: Match, { content }: PageQuestion): PagedCopy {
+function copyOf({ dataKey, record }: Match, { content }: PageRequestBody): PagedCopy {
   const length = record.encodedBytes;
   if (!('encoded' in record)) return { dataKey, bytes: record.header, length };
   if (content === 'values' || length <= HEAD_BYTES)

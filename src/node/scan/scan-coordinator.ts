@@ -12,7 +12,7 @@ import {
 } from '../../core/scan/scan-cursor.js';
 import { checkedFilter, matchesAge } from '../../core/scan/scan-filter.js';
 import type {
-  PageQuestion,
+  PageRequestBody,
   ScanFilter,
   ScannedKey,
   ScanRequest,
@@ -103,8 +103,8 @@ export class ScanCoordinator {
     if (plans === undefined)
       throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
     const { clusterId, settings } = plans.view.metadata;
-    const unfit = readiness.refusesClients() ?? this.#validator.ownClockRefusal(settings);
-    if (unfit !== undefined) throw unfit;
+    const ownRefusal = readiness.refusesClients() ?? this.#validator.ownClockRefusal(settings);
+    if (ownRefusal !== undefined) throw ownRefusal;
     const namespace = plans.namespace(request.namespace);
     if (namespace instanceof KvError) throw namespace;
     const effective = level || namespace.defaultLevel;
@@ -163,7 +163,7 @@ export class ScanCoordinator {
       const gathered = await new PageGather(this.#parts, {
         namespace,
         level,
-        question: questionOf(scan),
+        body: pageBodyOf(scan),
         deadlineMs,
       }).run();
       const nowMs = Math.max(this.#parts.context.expiry.earliestMs(), gathered.clockMs);
@@ -200,7 +200,7 @@ function resumed(text: string, first: ScanCursor): ScanCursor {
   return cursor;
 }
 
-function questionOf({
+function pageBodyOf({
   namespace,
   filter,
   cursor,
@@ -208,11 +208,11 @@ function questionOf({
   keysOnly,
   limit,
   isFirst,
-}: Admitted): Omit<PageQuestion, 'runs'> {
+}: Admitted): Omit<PageRequestBody, 'runs'> {
   const spanSlots = Math.min(Math.max(1, cursor.spanSlots), SCAN_LIMITS.spanSlots);
   const endSlot = Math.min(SLOT_COUNT, slotOf(tokenOfData(range.gte)) + spanSlots);
   // Otherwise a small limit would cross expired or stale records at one per page.
-  const wanted = isFirst ? limit : Math.max(limit, SCAN_LIMITS.leastRecords);
+  const wanted = isFirst ? limit : Math.max(limit, SCAN_LIMITS.minRecords);
   const hasAges = (filter.newerThanMs ?? filter.olderThanMs) !== undefined;
   return {
     kind: 'page',

@@ -7,7 +7,7 @@ export const SCAN_LIMITS = {
   pageEntries: 1_000,
   pageBytes: 1024 * 1024,
   /** The fewest live records that a page after the first asks of a replica. */
-  leastRecords: 64,
+  minRecords: 64,
   /** Maximum slots and nodes that a page covers, and separate runs that it asks of one node. */
   spanSlots: SLOT_COUNT / 8,
   nodes: 8,
@@ -33,7 +33,7 @@ export interface PageBudget {
   readonly records: number;
   readonly bytes: number;
   /** The pause after the page, as a multiple of the time that it took. */
-  readonly restsPerWork: number;
+  readonly idleRatio: number;
 }
 
 /** The busier the node, the smaller the page, which keeps each turn of the event loop short. */
@@ -41,6 +41,6 @@ export function pageBudget({ state, pressure }: ClientLoad): PageBudget {
   return {
     records: Math.round(2_000 / slowdown(pressure, 20)),
     bytes: Math.round(SCAN_LIMITS.pageBytes / slowdown(pressure, 16)),
-    restsPerWork: pressure * (state === 'late' ? 32 : 16),
+    idleRatio: pressure * (state === 'late' ? 32 : 16),
   };
 }

@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
-import type { PageQuestion, PageReply } from '../../core/scan/scan-messages.js';
+import type { PageRequestBody, PageReply } from '../../core/scan/scan-messages.js';
 import type { Clock } from '../../env/clock.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { SerialServices } from '../serial/wire-serial.js';
@@ -29,7 +29,7 @@ export interface ScanReplicaParts extends Pick<PageReadParts, 'heal'> {
 export interface PageRequest {
   readonly epoch: number;
   readonly namespace: number;
-  readonly question: PageQuestion;
+  readonly body: PageRequestBody;
 }
 
 /** The replica side of a scan. It keeps no snapshot or iterator between pages. */
@@ -45,14 +45,14 @@ export class ScanReplica {
    * Serves a request that has passed the fence of `RepairReplica`.
    * @throws KvError if this replica cannot vouch for the start of the range
    */
-  async answer(request: PageRequest, remainingMs: number): Promise<PageReply> {
+  async handle(request: PageRequest, remainingMs: number): Promise<PageReply> {
     const { clock, expiry, metadata, clients } = this.#parts;
     if (this.#running >= SCAN_LIMITS.served)
       throw new KvError('KV_OVERLOADED', 'too many scans are reading from this node');
     const startMs = clock.monotonicMs();
     const budget = pageBudget(clients());
     this.#running += 1;
-    const { copies, until, obstacle } = await this.#read(
+    const { copies, until, failure } = await this.#read(
       request,
       budget,
       startMs + remainingMs,
@@ -62,30 +62,30 @@ export class ScanReplica {
     // A range that moved away meanwhile may already be partly deleted.
     if ((metadata.current()?.metadata.placementEpoch ?? 0) > request.epoch)
       throw new KvError('KV_EPOCH_CHANGED', 'the owners changed during the scan');
-    if (obstacle !== undefined && !isBelow(request.question.gte, until)) throw obstacle;
-    const restMs = (clock.monotonicMs() - startMs) * budget.restsPerWork;
+    if (failure !== undefined && !isBelow(request.body.gte, until)) throw failure;
+    const restMs = (clock.monotonicMs() - startMs) * budget.idleRatio;
     return { kind: 'paged', copies, until, restMs, clockMs: expiry.watermarkMs() };
   }
 
   async #read(request: PageRequest, budget: PageBudget, deadlineMs: number): Promise<LocalPage> {
     const { namespace } = request;
-    const question = this.#beforeLoss(request);
-    if (question.content === 'open')
-      return listOpenKeys(await this.#parts.serial.unsettled(), namespace, question);
+    const body = this.#beforeLoss(request);
+    if (body.content === 'open')
+      return listOpenKeys(await this.#parts.serial.unsettled(), namespace, body);
     return await new PageRead(this.#parts, {
       namespace,
-      question,
+      body,
       budget,
       deadlineMs,
     }).run();
   }
 
   /** Ends the question at the first run that other owners have yet to restore. */
-  #beforeLoss({ namespace, question }: PageRequest): PageQuestion {
-    const lost = question.runs.find((run) => this.#awaitsRecovery(namespace, run));
-    if (lost === undefined) return question;
-    const lt = lower(question.lt, dataOfSlots(namespace, lost).gte);
-    if (isBelow(question.gte, lt)) return { ...question, lt };
+  #beforeLoss({ namespace, body }: PageRequest): PageRequestBody {
+    const lost = body.runs.find((run) => this.#awaitsRecovery(namespace, run));
+    if (lost === undefined) return body;
+    const lt = lower(body.lt, dataOfSlots(namespace, lost).gte);
+    if (isBelow(body.gte, lt)) return { ...body, lt };
     throw new KvError(
       'KV_NOT_READY',
       'this node lost data in this range and has not recovered it yet',

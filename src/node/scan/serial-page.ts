@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { partitionOf } from '../../core/ring/token.js';
-import type { PageQuestion, PageReply } from '../../core/scan/scan-messages.js';
+import type { PageRequestBody, PageReply } from '../../core/scan/scan-messages.js';
 import { DATA_KEY_HEADER, decodeDataKey, tokenOfData } from '../../core/version/data-key.js';
 import { compareVersions } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
@@ -11,13 +11,13 @@ import { coveredBy, mergeCopies, pageOf, type Copy, type Page } from './merge-pa
 import { SCAN_LIMITS } from './scan-limits.js';
 import { higher, intersect, isBelow, lower } from './scan-range.js';
 
-type PageQuery = Omit<PageQuestion, 'runs'>;
+type PageQuery = Omit<PageRequestBody, 'runs'>;
 
 interface SerialPageParts {
   readonly namespace: number;
   readonly coordinator: Pick<SerialCoordinator, 'readRecord' | 'readSnapshot'>;
   /** Asks the same quorum of voters each time. Returns undefined if one of them failed. */
-  readonly ask: (question: PageQuery) => Promise<readonly PageReply[] | undefined>;
+  readonly query: (query: PageQuery) => Promise<readonly PageReply[] | undefined>;
   /** Monotonic time. */
   readonly deadlineMs: number;
   /** Whether there is time to make the page longer. */
@@ -36,21 +36,21 @@ interface Keys {
  */
 export class SerialPage {
   readonly #parts: SerialPageParts;
-  readonly #question: PageQuery;
+  readonly #query: PageQuery;
 
-  constructor(parts: SerialPageParts, question: PageQuery) {
+  constructor(parts: SerialPageParts, query: PageQuery) {
     this.#parts = parts;
-    this.#question = question;
+    this.#query = query;
   }
 
   /** Returns undefined if a replica failed. @throws KvError */
   async read(): Promise<Page | undefined> {
-    const first = await this.#records(this.#question, (page) => this.#isLongEnough(page));
+    const first = await this.#records(this.#query, (page) => this.#isLongEnough(page));
     if (first === undefined) return undefined;
     const open = await this.#openKeys(this.#cut(first, first.until).until);
     if (open === undefined) return undefined;
     const again = await this.#records(
-      { ...this.#question, lt: open.until, content: 'heads', limit: SCAN_LIMITS.pageEntries },
+      { ...this.#query, lt: open.until, content: 'heads', limit: SCAN_LIMITS.pageEntries },
       () => false,
     );
     if (again === undefined) return undefined;
@@ -65,15 +65,12 @@ export class SerialPage {
   }
 
   /** Asks again where the replicas stopped, until the range ends or the page is enough. */
-  async #records(
-    question: PageQuery,
-    isEnough: (page: Page) => boolean,
-  ): Promise<Page | undefined> {
-    let page: Page = { copies: [], until: question.gte, restMs: 0, clockMs: 0 };
-    while (isBelow(page.until, question.lt)) {
-      const replies = await this.#parts.ask({ ...question, gte: page.until });
+  async #records(query: PageQuery, isEnough: (page: Page) => boolean): Promise<Page | undefined> {
+    let page: Page = { copies: [], until: query.gte, restMs: 0, clockMs: 0 };
+    while (isBelow(page.until, query.lt)) {
+      const replies = await this.#parts.query({ ...query, gte: page.until });
       if (replies === undefined) return undefined;
-      const more = pageOf(replies, question.lt);
+      const more = pageOf(replies, query.lt);
       const isStuck = !isBelow(page.until, more.until);
       page = {
         ...more,
@@ -96,7 +93,7 @@ export class SerialPage {
       0,
     );
     return (
-      live.length >= this.#question.limit ||
+      live.length >= this.#query.limit ||
       bytes >= SCAN_LIMITS.pageBytes ||
       copies.length >= SCAN_LIMITS.partitionRecords
     );
@@ -105,10 +102,10 @@ export class SerialPage {
   /** Lists the keys of open proposals below `lt`, or those of more partitions than a page takes. */
   async #openKeys(lt: Uint8Array): Promise<Keys | undefined> {
     const keys: Uint8Array[] = [];
-    let until = this.#question.gte;
+    let until = this.#query.gte;
     while (isBelow(until, lt)) {
       const gte = until;
-      const replies = await this.#parts.ask({ ...this.#question, gte, lt, content: 'open' });
+      const replies = await this.#parts.query({ ...this.#query, gte, lt, content: 'open' });
       if (replies === undefined) return undefined;
       until = coveredBy(replies, lt);
       for (const { copies } of replies) keys.push(...copies.map(({ dataKey }) => dataKey));
@@ -125,7 +122,7 @@ export class SerialPage {
     lt: Uint8Array,
   ): Promise<Pick<Page, 'copies' | 'until'>> {
     const { namespace, coordinator, deadlineMs } = this.#parts;
-    const { gte, prefix, content } = this.#question;
+    const { gte, prefix, content } = this.#query;
     const { token, key } = decodeDataKey(keys[0]!);
     const own = { gte: dataBound(namespace, token), lt: dataBound(namespace, token + 1) };
     const range = { prefix, wantsValues: content === 'values', ...intersect({ gte, lt }, own) };
@@ -152,10 +149,10 @@ export class SerialPage {
 
   /** Ends a page at `until`, or before that token if it would be split and is not the first. */
   #cut(page: Page, until: Uint8Array): Page {
-    const start = higher(this.#question.gte, dataBound(this.#parts.namespace, tokenOfData(until)));
+    const start = higher(this.#query.gte, dataBound(this.#parts.namespace, tokenOfData(until)));
     const [first] = page.copies;
     const isSplit =
-      isBelow(until, this.#question.lt) && first !== undefined && isBelow(first.dataKey, start);
+      isBelow(until, this.#query.lt) && first !== undefined && isBelow(first.dataKey, start);
     const end = isSplit ? lower(start, until) : until;
     return {
       ...page,

@@ -10,9 +10,9 @@ import { revokedUpTo } from '../../core/security/certificate-times.js';
 import type { Requester } from '../../core/security/requester.js';
 import { stageOf, type SecurityStage } from '../../core/security/security-state.js';
 import type {
-  RevokeOrder,
+  RevokeRequest,
   StageChanged,
-  StageOrder,
+  StageRequest,
   TlsCheck,
 } from '../../core/security/security-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
@@ -47,7 +47,7 @@ const PROBE_MS = LIMITS.dialMs + 500;
 const CHECK_MS = 2 * PROBE_MS;
 /** How long plain links get to drain after the change to `optional`, and how often to look. */
 const DRAIN_MS = 10_000;
-const LOOK_MS = 200;
+const POLL_MS = 200;
 /** An error travels in a gRPC trailer, which has to stay small. */
 const PROBLEMS_LISTED = 12;
 
@@ -63,10 +63,14 @@ export class SecurityAdmin {
    * Moves the cluster one stage forward or back. Does nothing if it is at that stage.
    * @throws KvError KV_STAGE_REFUSED; KV_PLAN_REFUSED if a node is too old; KV_NO_VOTER_MAJORITY
    */
-  async setStage(order: StageOrder, remainingMs: number, by?: Requester): Promise<StageChanged> {
+  async setStage(
+    request: StageRequest,
+    remainingMs: number,
+    by?: Requester,
+  ): Promise<StageChanged> {
     const { clock, metadata } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
-    const { stage } = order;
+    const { stage } = request;
     const before = this.#current();
     const from = stageOf(before);
     if (from === stage) return { epoch: before.epoch, skipped: [] };
@@ -75,8 +79,8 @@ export class SecurityAdmin {
         hints: ['kv help security stage'],
       });
     const isForward = from === 'off' || stage === 'required';
-    const skipped = isForward ? await this.#checkCluster(before, order, remainingMs) : [];
-    if (order.dryRun) return { epoch: before.epoch, skipped };
+    const skipped = isForward ? await this.#checkCluster(before, request, remainingMs) : [];
+    if (request.dryRun) return { epoch: before.epoch, skipped };
     const view = await metadata.change(
       ({ metadata: now }) => {
         if (stageOf(now) === stage) return undefined;
@@ -92,7 +96,7 @@ export class SecurityAdmin {
 
   /** Refuses all certificates issued so far for a node name. @throws KvError as `setStage` does */
   async revokeNode(
-    { name, nowMs }: RevokeOrder,
+    { name, nowMs }: RevokeRequest,
     remainingMs: number,
     by?: Requester,
   ): Promise<{ epoch: number }> {
@@ -139,7 +143,7 @@ export class SecurityAdmin {
   /** Returns the names of the nodes that were skipped. @throws KvError unless all are ready */
   async #checkCluster(
     state: ClusterMetadata,
-    { stage, skipDown }: StageOrder,
+    { stage, skipDown }: StageRequest,
     remainingMs: number,
   ): Promise<string[]> {
     const { ownId, liveness } = this.#parts;
@@ -180,7 +184,7 @@ export class SecurityAdmin {
           .map((name) => `still has a plain connection from ${name}`),
       ]);
       if (problems.length === 0 || stopping.aborted || clock.monotonicMs() > endMs) return problems;
-      await pause(clock, LOOK_MS, stopping);
+      await pause(clock, POLL_MS, stopping);
     }
   }
 
@@ -190,7 +194,7 @@ export class SecurityAdmin {
     pick: (check: TlsCheck) => readonly string[],
   ): Promise<Problem[]> {
     const found = await this.#each(members, async ({ nodeId, name }, at) =>
-      pick(await this.#ask(nodeId, dialTargets(targets, at))).map((detail) => ({
+      pick(await this.#requestCheck(nodeId, dialTargets(targets, at))).map((detail) => ({
         node: name,
         detail,
       })),
@@ -225,16 +229,16 @@ export class SecurityAdmin {
 
   #each<R>(
     members: readonly Member[],
-    ask: (member: Member, at: number) => Promise<R>,
+    call: (member: Member, at: number) => Promise<R>,
   ): Promise<R[]> {
     return startedInBatches(
       { clock: this.#parts.clock, atOnce: VIEW_LIMITS.completeMembers },
       members,
-      ask,
+      call,
     );
   }
 
-  async #ask(nodeId: NodeId, nodeIds: readonly NodeId[]): Promise<TlsCheck> {
+  async #requestCheck(nodeId: NodeId, nodeIds: readonly NodeId[]): Promise<TlsCheck> {
     const { ownId, peers } = this.#parts;
     if (nodeId === ownId) return await this.check(nodeIds);
     try {

@@ -10,7 +10,7 @@ import {
   stageOf,
   type User,
 } from '../../core/security/security-state.js';
-import { liveGrants, userEntry, type UserOrder } from '../../core/security/user-entry.js';
+import { liveGrants, userEntry, type HashedUserChange } from '../../core/security/user-entry.js';
 import type {
   CallerView,
   UserChanged,
@@ -55,18 +55,22 @@ export class UserAdmin {
    * Commits a change, then waits briefly for all reachable nodes to apply it.
    * @throws KvError KV_USAGE, KV_NAMESPACE_UNKNOWN, KV_FORBIDDEN, KV_NO_VOTER_MAJORITY
    */
-  async change(order: UserOrder, remainingMs: number, by?: Requester): Promise<UserChanged> {
+  async change(
+    change: HashedUserChange,
+    remainingMs: number,
+    by?: Requester,
+  ): Promise<UserChanged> {
     const { clock, metadata, name } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
     const decide = ({ metadata: state }: ClusterView): MetadataChange =>
-      userEntry(state, order, { node: name, atMs: clusterWallMs(this.#parts, state) });
+      userEntry(state, change, { node: name, atMs: clusterWallMs(this.#parts, state) });
     const view = await metadata.change(decide, remainingMs, by);
-    const spreadMs = Math.min(LIMITS.namespaceSpreadMs, endMs - clock.monotonicMs());
+    const propagationMs = Math.min(LIMITS.namespacePropagationMs, endMs - clock.monotonicMs());
     return {
       ...this.#source(view.metadata),
       epoch: view.metadata.epoch,
-      user: viewNamed(view.metadata, order.name),
-      behind: await membersBehind(this.#parts, view, spreadMs),
+      user: viewNamed(view.metadata, change.name),
+      behind: await membersBehind(this.#parts, view, propagationMs),
     };
   }
 

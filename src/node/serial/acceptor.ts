@@ -1,15 +1,15 @@
 import { expected, KvError } from '../../core/errors.js';
 import {
-  answerBytes,
+  replyBodyBytes,
   proposalBytes,
   type OpenProposal,
   type PartitionPage,
-  type PartitionQuestion,
+  type PartitionRequest,
   type PartitionRange,
   type PartitionState,
   type Proposal,
   type Receipt,
-  type SerialAnswer,
+  type SerialReplyBody,
   type Vote,
 } from '../../core/serial/serial-messages.js';
 import {
@@ -68,15 +68,15 @@ export interface AcceptorParts {
   readonly isOwned: (address: PartitionAddress) => boolean;
 }
 
-type Question<K extends PartitionQuestion['kind']> = Extract<PartitionQuestion, { kind: K }>;
+type RequestOf<K extends PartitionRequest['kind']> = Extract<PartitionRequest, { kind: K }>;
 
-const DONE: SerialAnswer = { kind: 'done' };
-const LACKS: SerialAnswer = { kind: 'lacks' };
+const DONE: SerialReplyBody = { kind: 'done' };
+const LACKS: SerialReplyBody = { kind: 'lacks' };
 const NOTHING_READ: Read = { copies: [], receipts: [] };
 const NO_IDS: readonly Uint8Array[] = [];
 
 /** Receives the answer to a step, exactly once and possibly at once. */
-export type Answered = (answer: SerialAnswer | KvError) => void;
+export type OnReply = (reply: SerialReplyBody | KvError) => void;
 
 /** What a reply to `inspect` or `prepare` needs from the store. */
 type Read = Pick<PartitionState, 'copies' | 'receipts' | 'page'>;
@@ -85,7 +85,7 @@ type Read = Pick<PartitionState, 'copies' | 'receipts' | 'page'>;
 interface Change {
   readonly kind: 'change';
   readonly write: SystemWrite;
-  readonly applied: () => SerialAnswer;
+  readonly applied: () => SerialReplyBody;
 }
 
 /** The acceptor and learner of every partition. Callers hold the lane's turn. Methods throw KvError. */
@@ -114,19 +114,19 @@ export class Acceptor {
   }
 
   /** Calls `done` instead of throwing. A step that needs no read is decided without an await. */
-  answer(lane: Lane, question: PartitionQuestion, done: Answered): void {
+  handle(lane: Lane, request: PartitionRequest, done: OnReply): void {
     const fail = (error: unknown): void => {
       done(expected(error));
     };
-    if (question.kind === 'fetch') {
-      void this.#fetch(lane, question.version).then(done, fail);
+    if (request.kind === 'fetch') {
+      void this.#fetch(lane, request.version).then(done, fail);
       return;
     }
-    const reading = this.#read(lane, question);
-    if (reading === undefined) this.#carryOut(this.#decide(lane, question, NOTHING_READ), done);
+    const reading = this.#read(lane, request);
+    if (reading === undefined) this.#carryOut(this.#decide(lane, request, NOTHING_READ), done);
     else
       void reading.then((read) => {
-        this.#carryOut(this.#decide(lane, question, read), done);
+        this.#carryOut(this.#decide(lane, request, read), done);
       }, fail);
   }
 
@@ -196,19 +196,19 @@ export class Acceptor {
 
   #decide(
     lane: Lane,
-    question: Question<'inspect' | 'prepare' | 'accept' | 'commit'>,
+    request: RequestOf<'inspect' | 'prepare' | 'accept' | 'commit'>,
     read: Read,
-  ): SerialAnswer | Change | KvError {
+  ): SerialReplyBody | Change | KvError {
     try {
-      if (question.kind === 'accept') return this.#accept(lane, question);
-      if (question.kind === 'commit') return this.#commit(lane, question);
-      return this.#report(lane, question, read);
+      if (request.kind === 'accept') return this.#accept(lane, request);
+      if (request.kind === 'commit') return this.#commit(lane, request);
+      return this.#report(lane, request, read);
     } catch (error) {
       return expected(error);
     }
   }
 
-  #carryOut(decided: SerialAnswer | Change | KvError, done: Answered): void {
+  #carryOut(decided: SerialReplyBody | Change | KvError, done: OnReply): void {
     if (decided instanceof KvError || decided.kind !== 'change') done(decided);
     else
       this.#parts.state.submit(decided.write, (error) => {
@@ -216,7 +216,7 @@ export class Acceptor {
       });
   }
 
-  async #stored(decided: SerialAnswer | Change): Promise<SerialAnswer> {
+  async #stored(decided: SerialReplyBody | Change): Promise<SerialReplyBody> {
     if (decided.kind !== 'change') return decided;
     await this.#parts.state.write(decided.write);
     return decided.applied();
@@ -225,20 +225,20 @@ export class Acceptor {
   /** Loads the lane and reads what a step asks for. Returns undefined if there is nothing to read. */
   #read(
     lane: Lane,
-    question: Question<'inspect' | 'prepare' | 'accept' | 'commit'>,
+    request: RequestOf<'inspect' | 'prepare' | 'accept' | 'commit'>,
   ): Promise<Read> | undefined {
-    if (question.kind === 'accept' || question.kind === 'commit')
+    if (request.kind === 'accept' || request.kind === 'commit')
       return lane.isLoaded ? undefined : this.load(lane).then(() => NOTHING_READ);
     const { filter } = this.#parts;
-    const isPrepare = question.kind === 'prepare';
-    const ids = isPrepare ? question.ids.filter((id) => !filter.isAbsent(id)) : NO_IDS;
-    const { keys, range } = question;
+    const isPrepare = request.kind === 'prepare';
+    const ids = isPrepare ? request.ids.filter((id) => !filter.isAbsent(id)) : NO_IDS;
+    const { keys, range } = request;
     if (lane.isLoaded && keys.length + ids.length === 0 && range === undefined) return undefined;
     return this.#readAll(lane, {
       keys,
       ids,
       range,
-      wantsValues: isPrepare || question.wantsValues,
+      wantsValues: isPrepare || request.wantsValues,
     });
   }
 
@@ -249,7 +249,7 @@ export class Acceptor {
       ids,
       range,
       wantsValues,
-    }: Omit<Question<'inspect'>, 'kind'> & Pick<Question<'prepare'>, 'ids'>,
+    }: Omit<RequestOf<'inspect'>, 'kind'> & Pick<RequestOf<'prepare'>, 'ids'>,
   ): Promise<Read> {
     const { address } = lane;
     const reads: Promise<unknown>[] = lane.isLoaded ? [] : [this.load(lane)];
@@ -269,18 +269,18 @@ export class Acceptor {
 
   #report(
     lane: Lane,
-    question: Question<'inspect' | 'prepare'>,
+    request: RequestOf<'inspect' | 'prepare'>,
     { copies, receipts, page }: Read,
-  ): SerialAnswer {
+  ): SerialReplyBody {
     const { state, gate } = this.#parts;
     const { address } = lane;
-    const isPrepare = question.kind === 'prepare';
+    const isPrepare = request.kind === 'prepare';
     // Otherwise one replica with room could accept a write, and the others would have to finish it.
-    if (isPrepare && question.ids.length > 0)
-      this.#requireSpace(question.onlyDeletes === true ? 'delete' : 'write', 0);
-    this.#refuseDamaged(lane, question);
+    if (isPrepare && request.ids.length > 0)
+      this.#requireSpace(request.onlyDeletes === true ? 'delete' : 'write', 0);
+    this.#refuseDamaged(lane, request);
     const { head, open } = lane;
-    const answer: PartitionState = {
+    const reply: PartitionState = {
       kind: 'state',
       head,
       open,
@@ -289,13 +289,13 @@ export class Acceptor {
       receipts,
       page,
     };
-    checkSize(answerBytes(answer) - proposalBytes(open?.proposal));
-    if (!isPrepare) return answer;
-    gate.admit(question.ballot);
-    const rejection = this.#rejectionOf(lane, question.ballot);
+    checkSize(replyBodyBytes(reply) - proposalBytes(open?.proposal));
+    if (!isPrepare) return reply;
+    gate.admit(request.ballot);
+    const rejection = this.#rejectionOf(lane, request.ballot);
     if (rejection !== undefined) return rejection;
-    lane.promised = question.ballot;
-    return answer;
+    lane.promised = request.ballot;
+    return reply;
   }
 
   /** Reads a few keys at a time, so that a small request cannot load far more than a reply holds. */
@@ -330,12 +330,12 @@ export class Acceptor {
   }
 
   /** Ballots are unique, so an equal one comes from the same proposer. */
-  #rejectionOf(lane: Lane, ballot: Version): SerialAnswer | undefined {
+  #rejectionOf(lane: Lane, ballot: Version): SerialReplyBody | undefined {
     const highest = highestBallot(lane, higherOf(lane.promised, this.#parts.gate.lowest()));
     return isAbove(highest, ballot) ? { kind: 'rejected', ballot: highest } : undefined;
   }
 
-  #accept(lane: Lane, open: Question<'accept'>): SerialAnswer | Change {
+  #accept(lane: Lane, open: RequestOf<'accept'>): SerialReplyBody | Change {
     const { store, lanes, gate, clock } = this.#parts;
     const { address } = lane;
     const { ballot, proposal } = open;
@@ -382,7 +382,7 @@ export class Acceptor {
     if (refusal !== undefined) throw refusal;
   }
 
-  #commit(lane: Lane, commit: Question<'commit'>): SerialAnswer | Change {
+  #commit(lane: Lane, commit: RequestOf<'commit'>): SerialReplyBody | Change {
     const { version } = commit;
     if (afterCommit(lane, commit) !== undefined) {
       const proposal = isSame(lane.open?.proposal.version, version)
@@ -403,7 +403,7 @@ export class Acceptor {
     lane: Lane,
     { ballot, version, receipts, written }: Head,
     records: readonly DecidedRecord[],
-  ): SerialAnswer | Change {
+  ): SerialReplyBody | Change {
     const { lanes, hlc, clock } = this.#parts;
     const { address, damagedBelow } = lane;
     const next = afterCommit(lane, { ballot, version });
@@ -431,7 +431,7 @@ export class Acceptor {
   }
 
   /** Rebuilds a committed decision. A record that repair has replaced is newer and also decided. */
-  async #fetch(lane: Lane, version: Version): Promise<SerialAnswer> {
+  async #fetch(lane: Lane, version: Version): Promise<SerialReplyBody> {
     const head = await this.load(lane);
     if (head === undefined || !isSame(head.version, version)) return LACKS;
     const copies = await Promise.all(
@@ -456,7 +456,7 @@ export class Acceptor {
     events.emit({ kind: 'store', severity: 'bad', message });
   }
 
-  #refuseDamaged({ damagedBelow }: Lane, { isUnanimous }: PartitionQuestion): void {
+  #refuseDamaged({ damagedBelow }: Lane, { isUnanimous }: PartitionRequest): void {
     if (damagedBelow !== undefined && isUnanimous !== true)
       throw new KvError('KV_CORRUPT', 'the Paxos state of the partition is unreadable');
   }

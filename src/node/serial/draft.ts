@@ -24,7 +24,7 @@ import { utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
-import { ballotAt, higherOf, isAbove, type Survey } from './paxos-rules.js';
+import { ballotAt, higherOf, isAbove, type QuorumState } from './paxos-rules.js';
 import { encodeResult, isUserId, resultOf } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { snapshotOf, type Snapshot } from './snapshot.js';
@@ -75,7 +75,7 @@ export interface DraftBasis {
   readonly keys: readonly Uint8Array[];
   readonly range?: PartitionRange | undefined;
   readonly states: readonly (PartitionState | undefined)[];
-  readonly survey: Survey;
+  readonly quorumState: QuorumState;
   /** The highest hybrid clock among the replies and the coordinator. It may be seconds ahead. */
   readonly nowMs: number;
   readonly expiry: ExpiryTimes;
@@ -112,16 +112,18 @@ export class Draft {
 
   /** @throws KvError KV_CORRUPT if a record was damaged in transit */
   constructor(basis: DraftBasis) {
-    const { keys, states, survey } = basis;
+    const { keys, states, quorumState } = basis;
     this.#basis = basis;
-    this.#newest = survey.version ?? ballotAt(0);
-    this.#needsDecision = !survey.isAgreed;
+    this.#newest = quorumState.version ?? ballotAt(0);
+    this.#needsDecision = !quorumState.isAgreed;
     for (const state of states) if (state !== undefined) this.#learn(state.receipts);
-    if (survey.proposal !== undefined) this.#learn(survey.proposal.receipts);
+    if (quorumState.proposal !== undefined) this.#learn(quorumState.proposal.receipts);
     this.#snapshot = basis.range && snapshotOf(basis, basis.range);
     for (const { record } of this.#snapshot?.copies ?? []) this.#dependOn(record.version);
     if (keys.length === 0) return;
-    const open = new Map(survey.proposal?.records.map(({ key, value }) => [byteText(key), value]));
+    const open = new Map(
+      quorumState.proposal?.records.map(({ key, value }) => [byteText(key), value]),
+    );
     for (const [at, key] of keys.entries()) {
       const copies = states.map((state) => state?.copies[at]);
       copies.push(open.get(byteText(key)));
@@ -202,9 +204,9 @@ export class Draft {
 
   /** Expiry is a write, so a proposal in flight or a slower clock cannot see the value again. */
   #noteExpiry(key: Uint8Array, record: StoredRecord): void {
-    const { survey, expiry } = this.#basis;
+    const { quorumState, expiry } = this.#basis;
     const { expiresAtMs, version } = record;
-    if (expiresAtMs === undefined || expiresAtMs <= survey.watermarkMs) return;
+    if (expiresAtMs === undefined || expiresAtMs <= quorumState.watermarkMs) return;
     if (
       isDecidedExpiry(record) ||
       effectiveView(record, (this.#passedMs ??= expiry.earliestMs())) === 'found'
@@ -219,8 +221,8 @@ export class Draft {
 
   /** Requires a decision at or above `version`, unless the partition already has one. */
   #dependOn(version: Version): void {
-    const { survey } = this.#basis;
-    if (version.ms <= survey.watermarkMs || !isAbove(version, survey.version)) return;
+    const { quorumState } = this.#basis;
+    if (version.ms <= quorumState.watermarkMs || !isAbove(version, quorumState.version)) return;
     this.#needsDecision = true;
     this.#newest = higherOf(version, this.#newest);
   }
@@ -228,7 +230,7 @@ export class Draft {
   #liveOf(key: Uint8Array): StoredRecord | undefined {
     const record = this.recordOf(key);
     // Below the purge watermark, every clock has passed the expiry.
-    const { watermarkMs } = this.#basis.survey;
+    const { watermarkMs } = this.#basis.quorumState;
     return record && effectiveView(record, watermarkMs) === 'found' ? record : undefined;
   }
 

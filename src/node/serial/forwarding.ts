@@ -49,7 +49,7 @@ export function forwardingOf(
       dc === (home ?? ownDc) &&
       (nodeId === router.ownId ||
         (!maintenance.includes(nodeId) &&
-          router.sightingOf(nodeId).state === 'up' &&
+          router.livenessOf(nodeId).state === 'up' &&
           router.monitor.silentAtMs(nodeId) > clock.monotonicMs())),
   )?.nodeId;
   if (first === undefined || first === router.ownId) return undefined;
@@ -126,13 +126,13 @@ export function forward(
     epoch: metadata.current()?.metadata.epoch ?? 0,
     namespace: address.namespace,
     key: address.partition,
-    question: { kind: 'forward', request },
+    body: { kind: 'forward', request },
   } as const;
   counters.forwarded.inc();
   const remainingMs = deadlineMs - clock.monotonicMs();
   router.send(nodeId, { request: message, remainingMs }, (reply) => {
-    if (reply.kind === 'serial' && reply.answer.kind === 'result') {
-      done(reply.answer.result);
+    if (reply.kind === 'serial' && reply.body.kind === 'result') {
+      done(reply.body.result);
       return;
     }
     const name = router.nameOf(nodeId);

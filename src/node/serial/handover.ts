@@ -2,14 +2,14 @@ import { expected, KvError } from '../../core/errors.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
-import type { KeyValue, RangeQuestion, SerialAnswer } from '../../core/serial/serial-messages.js';
+import type { KeyValue, RangeRequest, SerialReplyBody } from '../../core/serial/serial-messages.js';
 import { decodeHead, decodeReceipt } from '../../core/serial/state-format.js';
 import type { Version } from '../../core/version/version.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { observeReply, type OperationContext } from '../coordinator/operation-context.js';
-import type { HandoverOrder, StateHandover } from '../repair/state-handover.js';
+import type { HandoverScope, StateHandover } from '../repair/state-handover.js';
 import { REPAIR_LIMITS } from '../repair/repair-limits.js';
 import { ballotAt, isAbove, isSame } from './paxos-rules.js';
 import { noteOf } from './round.js';
@@ -36,29 +36,29 @@ const NO_KEY = new Uint8Array(0);
 /** Carries a range's Paxos state through a repair that moves, restores or purges it. See SERIAL.md. */
 export class Handover implements StateHandover {
   readonly #parts: HandoverParts;
-  readonly #order: HandoverOrder;
+  readonly #scope: HandoverScope;
   #isCopied = false;
 
-  constructor(parts: HandoverParts, order: HandoverOrder) {
+  constructor(parts: HandoverParts, scope: HandoverScope) {
     this.#parts = parts;
-    this.#order = order;
+    this.#scope = scope;
   }
 
   async finishOpen(lostPlaces: readonly number[]): Promise<void> {
-    const { partners, isTransfer, isPurge, isWhole } = this.#order;
+    const { partners, isTransfer, isPurge, isWhole } = this.#scope;
     const lost = lostPlaces.map((place) => partners[place]!);
     const isRecovery = isWhole && lost.length > 0;
     this.#isCopied = isTransfer || isRecovery;
     if (!this.#isCopied && !isPurge) return;
     if (
       !isWhole &&
-      this.#order.isEnough?.(partners.filter((nodeId) => !lost.includes(nodeId))) === false
+      this.#scope.isEnough?.(partners.filter((nodeId) => !lost.includes(nodeId))) === false
     )
       throw new KvError(
         'KV_NOT_READY',
         'an owner lost data while another is down: bring that one back, or remove both with --forget',
       );
-    const lostMs = isRecovery ? await this.#outwaitLostBallots(lost) : 0;
+    const lostMs = isRecovery ? await this.#waitOutLostBallots(lost) : 0;
     const fenceMs = Math.max(lostMs, isTransfer ? await this.#abovePromisesMs() : 0);
     for (const nodeId of partners)
       for await (const partitions of this.#openOn(nodeId, fenceMs))
@@ -69,7 +69,7 @@ export class Handover implements StateHandover {
 
   async #finish(partition: Uint8Array): Promise<void> {
     const { coordinator } = this.#parts;
-    const { namespace, isTransfer, isWhole } = this.#order;
+    const { namespace, isTransfer, isWhole } = this.#scope;
     const error = await coordinator.settle(namespace, partition).catch(expected);
     if (error === undefined) return;
     // Half of the old owners are enough to move a range, but not to decide.
@@ -86,7 +86,7 @@ export class Handover implements StateHandover {
 
   /** Gives every partner the highest copy of each head or receipt. @throws KvError */
   async copy(kind: Listing): Promise<void> {
-    for (const run of this.#order.runs) {
+    for (const run of this.#scope.runs) {
       let after: Uint8Array | undefined;
       do after = await this.#copyPage(kind, run, after);
       while (after !== undefined);
@@ -94,27 +94,27 @@ export class Handover implements StateHandover {
   }
 
   /** Waits until every forgotten ballot is in the past, so that fencing them moves no clock. */
-  async #outwaitLostBallots(lost: readonly NodeId[]): Promise<number> {
-    const answers = await Promise.all(lost.map((nodeId) => this.#ask(nodeId, PROBE, 'open')));
-    const fenceMs = Math.max(...answers.map(({ lostBelowMs }) => lostBelowMs));
+  async #waitOutLostBallots(lost: readonly NodeId[]): Promise<number> {
+    const replies = await Promise.all(lost.map((nodeId) => this.#send(nodeId, PROBE, 'open')));
+    const fenceMs = Math.max(...replies.map(({ lostBelowMs }) => lostBelowMs));
     const waitMs = fenceMs - this.#parts.context.hlc.ownMs();
     if (waitMs > SERIAL_LIMITS.lostBallotsMs)
       throw new KvError('KV_NOT_READY', 'the ballots that an owner lost are not in the past yet');
-    await this.#order.pause(waitMs);
+    await this.#scope.pause(waitMs);
     return fenceMs;
   }
 
   /** An absent owner may hold a vote under any ballot that a partner has promised. */
   async #abovePromisesMs(): Promise<number> {
-    await Promise.all(this.#order.partners.map((nodeId) => this.#ask(nodeId, PROBE, 'open')));
+    await Promise.all(this.#scope.partners.map((nodeId) => this.#send(nodeId, PROBE, 'open')));
     return this.#parts.context.hlc.read().ms + 1;
   }
 
   async *#openOn(nodeId: NodeId, fenceMs: number): AsyncGenerator<readonly Uint8Array[]> {
     let after: Uint8Array | undefined;
     do {
-      const question = { kind: 'list-open', runs: this.#order.runs, fenceMs, after } as const;
-      const { partitions } = await this.#ask(nodeId, question, 'open');
+      const request = { kind: 'list-open', runs: this.#scope.runs, fenceMs, after } as const;
+      const { partitions } = await this.#send(nodeId, request, 'open');
       yield partitions;
       after = partitions.at(-1);
     } while (after !== undefined);
@@ -126,9 +126,9 @@ export class Handover implements StateHandover {
     run: SlotRun,
     after: Uint8Array | undefined,
   ): Promise<Uint8Array | undefined> {
-    const { partners, pace } = this.#order;
+    const { partners, pace } = this.#scope;
     const pages = await Promise.all(
-      partners.map((nodeId) => this.#ask(nodeId, { kind, run, after }, 'entries')),
+      partners.map((nodeId) => this.#send(nodeId, { kind, run, after }, 'entries')),
     );
     const [until] = pages
       .flatMap((page) => (page.until === undefined ? [] : [page.until]))
@@ -152,7 +152,7 @@ export class Handover implements StateHandover {
           .filter(({ holders }) => !holders.has(nodeId))
           .map(({ entry }) => entry);
         while (missing.length > 0)
-          await this.#ask(
+          await this.#send(
             nodeId,
             { kind: 'adopt', entries: missing.splice(0, SERIAL_LIMITS.pageEntries) },
             'done',
@@ -163,22 +163,22 @@ export class Handover implements StateHandover {
     return until;
   }
 
-  async #ask<K extends SerialAnswer['kind']>(
+  async #send<K extends SerialReplyBody['kind']>(
     nodeId: NodeId,
-    question: RangeQuestion,
+    body: RangeRequest,
     kind: K,
-  ): Promise<Extract<SerialAnswer, { kind: K }>> {
+  ): Promise<Extract<SerialReplyBody, { kind: K }>> {
     const { router } = this.#parts.context;
-    const { epoch, namespace, checkpoint } = this.#order;
+    const { epoch, namespace, checkpoint } = this.#scope;
     checkpoint();
-    const request = { kind: 'serial', epoch, namespace, key: NO_KEY, question } as const;
+    const request = { kind: 'serial', epoch, namespace, key: NO_KEY, body } as const;
     const reply = await new Promise<DataReply>((done) => {
-      router.send(nodeId, { request, remainingMs: REPAIR_LIMITS.askMs }, done);
+      router.send(nodeId, { request, remainingMs: REPAIR_LIMITS.requestMs }, done);
     });
     observeReply(this.#parts.context, reply);
     // The cast is safe because `kind` discriminates the union.
-    if (reply.kind === 'serial' && reply.answer.kind === kind)
-      return reply.answer as Extract<SerialAnswer, { kind: K }>;
+    if (reply.kind === 'serial' && reply.body.kind === kind)
+      return reply.body as Extract<SerialReplyBody, { kind: K }>;
     throw new KvError(
       reply.kind === 'fenced' ? 'KV_EPOCH_CHANGED' : 'KV_UNAVAILABLE',
       `${router.nameOf(nodeId)} could not hand over its Paxos state (${noteOf(reply)})`,

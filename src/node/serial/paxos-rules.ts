@@ -62,7 +62,7 @@ export function afterCommit(
 export type IsQuorum = (passes: (replica: number) => boolean) => boolean;
 
 /** What the states of a quorum reveal about a partition. */
-export interface Survey {
+export interface QuorumState {
   /** The proposal with the highest ballot; undefined if there is none above the watermark. */
   readonly version: Version | undefined;
   /** Its content, if a replica still has it open. */
@@ -77,10 +77,10 @@ export interface Survey {
 }
 
 /** Interprets the replicas' states, which are undefined for those that have not replied. */
-export function surveyOf(
+export function quorumStateOf(
   states: readonly ((AcceptorState & { readonly watermarkMs: number }) | undefined)[],
   isQuorum: IsQuorum,
-): Survey {
+): QuorumState {
   let watermarkMs = 0;
   for (const state of states) watermarkMs = Math.max(watermarkMs, state?.watermarkMs ?? 0);
   const votes = states.map((state) => state && lastVoteOf(state, watermarkMs));

@@ -1,5 +1,5 @@
 import type { DataReply } from '../../core/messages.js';
-import type { SerialAnswer } from '../../core/serial/serial-messages.js';
+import type { SerialReplyBody } from '../../core/serial/serial-messages.js';
 import type { Waiter } from '../coordinator/hedging.js';
 import type {
   AttemptProgress,
@@ -13,7 +13,7 @@ import type { TraceRecorder } from '../coordinator/trace-recorder.js';
 import type { Voters } from './voters.js';
 
 /** The replicas that one ballot can use. */
-export interface Electorate {
+export interface BallotVoters {
   readonly context: OperationContext;
   readonly voters: Voters;
   readonly alive: readonly boolean[];
@@ -27,7 +27,7 @@ export interface Electorate {
 export interface PollTask {
   /** The answer that counts as a vote. `accepted` is asked of all voters, `state` of a quorum. */
   readonly wanted: 'state' | 'accepted';
-  readonly ask: (replica: number, done: (reply: DataReply) => void) => void;
+  readonly send: (replica: number, done: (reply: DataReply) => void) => void;
   /** Whether a quorum's votes are conclusive. If not, the other voters are asked too. */
   readonly isEnough?: ((poll: Poll) => boolean) | undefined;
 }
@@ -37,13 +37,13 @@ export class Poll implements Timed, AttemptProgress, Waiter {
   readonly requestKind: RequestKind;
   readonly plan: ReplicaPlan;
   readonly alive: readonly boolean[];
-  readonly askedAtMs: (number | undefined)[];
+  readonly sentAtMs: (number | undefined)[];
   /** Replies are still recorded after the poll has ended. */
   readonly replies: (Replied | undefined)[];
-  readonly #electorate: Electorate;
+  readonly #ballotVoters: BallotVoters;
   readonly #task: PollTask;
   readonly #timer = new OperationTimer(this);
-  #asked = 0;
+  #sent = 0;
   #replied = 0;
   #isOverdue = false;
   /** The late voters that a hedge replaced. */
@@ -51,42 +51,42 @@ export class Poll implements Timed, AttemptProgress, Waiter {
   #isRejected = false;
   #end: ((hasQuorum: boolean) => void) | undefined;
 
-  constructor(electorate: Electorate, task: PollTask) {
-    this.#electorate = electorate;
+  constructor(voters: BallotVoters, task: PollTask) {
+    this.#ballotVoters = voters;
     this.#task = task;
     this.requestKind = task.wanted === 'state' ? 'read' : 'write';
-    this.plan = electorate.voters.plan;
-    this.alive = electorate.alive;
-    this.askedAtMs = this.alive.map(() => undefined);
+    this.plan = voters.voters.plan;
+    this.alive = voters.alive;
+    this.sentAtMs = this.alive.map(() => undefined);
     this.replies = this.alive.map(() => undefined);
   }
 
   /** Resolves by the deadline, with whether a quorum voted. */
   run(): Promise<boolean> {
-    const { voters, order } = this.#electorate;
+    const { voters, order } = this.#ballotVoters;
     return new Promise((resolve) => {
       this.#end = resolve;
-      const isAsked = (replica: number): boolean => this.askedAtMs[replica] !== undefined;
+      const wasSent = (replica: number): boolean => this.sentAtMs[replica] !== undefined;
       while (
-        this.#asked < order.length &&
-        (this.#task.wanted === 'accepted' || !voters.isQuorum(isAsked))
+        this.#sent < order.length &&
+        (this.#task.wanted === 'accepted' || !voters.isQuorum(wasSent))
       )
-        this.#askNext();
+        this.#sendNext();
       this.#awaitLate();
     });
   }
 
-  answerOf(replica: number): SerialAnswer | undefined {
+  replyOf(replica: number): SerialReplyBody | undefined {
     const reply = this.replies[replica]?.reply;
-    return reply?.kind === 'serial' ? reply.answer : undefined;
+    return reply?.kind === 'serial' ? reply.body : undefined;
   }
 
   hasVoted(replica: number): boolean {
-    return this.answerOf(replica)?.kind === this.#task.wanted;
+    return this.replyOf(replica)?.kind === this.#task.wanted;
   }
 
   isPending(replica: number): boolean {
-    return this.askedAtMs[replica] !== undefined && this.replies[replica] === undefined;
+    return this.sentAtMs[replica] !== undefined && this.replies[replica] === undefined;
   }
 
   isAwaited(replica: number): boolean {
@@ -94,51 +94,51 @@ export class Poll implements Timed, AttemptProgress, Waiter {
   }
 
   hasSpare(): boolean {
-    return this.#asked < this.#electorate.order.length;
+    return this.#sent < this.#ballotVoters.order.length;
   }
 
   onTimer(): void {
-    const { context, traces, deadlineMs } = this.#electorate;
+    const { context, traces, deadlineMs } = this.#ballotVoters;
     if (context.clock.monotonicMs() >= deadlineMs) {
       this.#finish();
       return;
     }
-    const { late, isHedge, nextMs } = context.hedging.judge(this, this, traces);
+    const { late, isHedge, nextMs } = context.hedging.evaluate(this, this, traces);
     if (isHedge) this.#replaced = late;
     this.#isOverdue = late.length > 0;
     context.timers.set(this.#timer, this.#isOverdue ? deadlineMs : Math.min(deadlineMs, nextMs));
-    if (this.#isOverdue) this.#judge(true);
+    if (this.#isOverdue) this.#evaluate(true);
   }
 
   /** All voters are asked to accept, so a late one matters only after a rejection. */
   #awaitLate(): void {
     if (this.#end === undefined) return;
-    const { context, deadlineMs } = this.#electorate;
+    const { context, deadlineMs } = this.#ballotVoters;
     const matters = !this.#isOverdue && (this.#task.wanted === 'state' || this.#isRejected);
     const lateAtMs = matters ? context.hedging.lateAtMs(this, this) : Infinity;
     context.timers.set(this.#timer, Math.min(deadlineMs, lateAtMs));
   }
 
-  #askNext(): void {
+  #sendNext(): void {
     const {
       context: { clock },
       order,
-    } = this.#electorate;
-    const replica = order[this.#asked++]!;
-    this.askedAtMs[replica] = clock.monotonicMs();
-    this.#task.ask(replica, (reply) => {
+    } = this.#ballotVoters;
+    const replica = order[this.#sent++]!;
+    this.sentAtMs[replica] = clock.monotonicMs();
+    this.#task.send(replica, (reply) => {
       this.replies[replica] = { reply, atMs: clock.monotonicMs() };
       this.#replied += 1;
-      const isRejection = this.answerOf(replica)?.kind === 'rejected';
+      const isRejection = this.replyOf(replica)?.kind === 'rejected';
       this.#isRejected ||= isRejection;
       if (reply.kind === 'fenced') this.#finish();
-      else if (this.#end !== undefined) this.#judge(!this.hasVoted(replica));
+      else if (this.#end !== undefined) this.#evaluate(!this.hasVoted(replica));
       if (isRejection) this.#awaitLate();
     });
   }
 
-  #judge(needsSpares: boolean): void {
-    const { voters, order } = this.#electorate;
+  #evaluate(needsSpares: boolean): void {
+    const { voters, order } = this.#ballotVoters;
     const hasQuorum = this.#hasQuorum();
     const mayVote = (replica: number): boolean =>
       this.hasVoted(replica) ||
@@ -148,16 +148,16 @@ export class Poll implements Timed, AttemptProgress, Waiter {
       ? this.#isOverdue || this.#task.isEnough?.(this) !== false
       : this.#isRejected && (this.#isOverdue || !voters.isQuorum(mayVote));
     if (isOver || this.#replied === order.length) this.#finish();
-    else if (needsSpares || hasQuorum) while (this.#asked < order.length) this.#askNext();
+    else if (needsSpares || hasQuorum) while (this.#sent < order.length) this.#sendNext();
   }
 
   #hasQuorum(): boolean {
-    return this.#electorate.voters.isQuorum((replica) => this.hasVoted(replica));
+    return this.#ballotVoters.voters.isQuorum((replica) => this.hasVoted(replica));
   }
 
   #finish(): void {
     if (this.#end === undefined) return;
-    const { timers, hedging } = this.#electorate.context;
+    const { timers, hedging } = this.#ballotVoters.context;
     const hasQuorum = this.#hasQuorum();
     timers.cancel(this.#timer);
     if (hasQuorum && this.#replaced?.some((replica) => this.isPending(replica))) hedging.won();

@@ -169,7 +169,7 @@ export class Proposer {
     this.#round = round;
     const basis = await round.inspect(keysOf(batch), rangeOf(batch));
     if (basis === undefined) return false;
-    const { isDecided, isAgreed } = basis.survey;
+    const { isDecided, isAgreed } = basis.quorumState;
     const draft = isDecided && isAgreed ? new Draft(basis) : undefined;
     for (const waiting of batch) {
       if (draft?.needsDecision === false)
@@ -194,9 +194,9 @@ export class Proposer {
     const range = rangeOf(batch);
     const basis = await round.prepare({ kind: 'prepare', ballot, keys, ids, onlyDeletes, range });
     if (basis === undefined) return false;
-    const { isDecided, proposal, watermarkMs } = basis.survey;
+    const { isDecided, proposal, watermarkMs } = basis.quorumState;
     if (fallbackOf(batch[0]!) === 'carry') {
-      const isCarried = await round.carry(ballot, basis.survey);
+      const isCarried = await round.carry(ballot, basis.quorumState);
       if (isCarried) this.#complete(batch[0]!, { kind: 'settled' }, round);
       return isCarried;
     }
@@ -236,7 +236,7 @@ export class Proposer {
       for (const waiting of fresh) waiting.mayApply = true;
       const isDecided = await round.decide(ballot, {
         version: ballot,
-        after: basis.survey.after,
+        after: basis.quorumState.after,
         receipts: draft.receipts,
         records: draft.records(),
       });
@@ -263,7 +263,7 @@ export class Proposer {
     } = this.#parts;
     const { poll, deadlineMs } = round;
     const nowMs = clock.monotonicMs();
-    let rival: Version | undefined;
+    let competing: Version | undefined;
     let roundTripMs = 1;
     for (const [replica, replied] of poll.replies.entries()) {
       if (replied?.reply.kind === 'fenced' && nowMs < deadlineMs) {
@@ -271,12 +271,12 @@ export class Proposer {
         await metadata.catchUp(replied.reply.epoch, deadlineMs - nowMs);
         return;
       }
-      const answer = poll.answerOf(replica);
-      if (answer?.kind === 'rejected') rival = higherOf(answer.ballot, rival);
-      roundTripMs = Math.max(roundTripMs, nowMs - (poll.askedAtMs[replica] ?? nowMs));
+      const reply = poll.replyOf(replica);
+      if (reply?.kind === 'rejected') competing = higherOf(reply.ballot, competing);
+      roundTripMs = Math.max(roundTripMs, nowMs - (poll.sentAtMs[replica] ?? nowMs));
     }
     if (nowMs >= deadlineMs) return;
-    if (rival === undefined) throw failureOf(round);
+    if (competing === undefined) throw failureOf(round);
     counters.contended.inc();
     this.#parts.contended.add(this.#address);
     this.#losses += 1;
@@ -287,8 +287,8 @@ export class Proposer {
     await pause(clock, waitMs, stopping);
     // The rival's clock kept running. Without allowing for that, the slower clock would never win.
     hlc.observe({
-      ms: rival.ms + Math.floor(waitMs + Math.min(roundTripMs, SERIAL_LIMITS.backoffMs)),
-      logical: rival.logical,
+      ms: competing.ms + Math.floor(waitMs + Math.min(roundTripMs, SERIAL_LIMITS.backoffMs)),
+      logical: competing.logical,
     });
   }
 

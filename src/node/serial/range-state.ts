@@ -2,9 +2,9 @@ import { KvError } from '../../core/errors.js';
 import { slotOf } from '../../core/ring/token.js';
 import type {
   KeyValue,
-  RangeQuestion,
+  RangeRequest,
   Receipt,
-  SerialAnswer,
+  SerialReplyBody,
 } from '../../core/serial/serial-messages.js';
 import {
   decodeHead,
@@ -43,16 +43,16 @@ export class RangeState {
   }
 
   /** @throws KvError */
-  async answer(namespace: number, question: RangeQuestion): Promise<SerialAnswer> {
-    if (question.kind === 'list-open') return await this.#listOpen(namespace, question);
-    if (question.kind === 'adopt') {
-      await Promise.all(question.entries.map((entry) => this.#adopt(entry)));
+  async handle(namespace: number, request: RangeRequest): Promise<SerialReplyBody> {
+    if (request.kind === 'list-open') return await this.#listOpen(namespace, request);
+    if (request.kind === 'adopt') {
+      await Promise.all(request.entries.map((entry) => this.#adopt(entry)));
       return { kind: 'done' };
     }
-    const kind = question.kind === 'list-heads' ? STATE_KIND.head : STATE_KIND.receipt;
+    const kind = request.kind === 'list-heads' ? STATE_KIND.head : STATE_KIND.receipt;
     const { entries, until } = await this.#parts.state.page(
-      stateOfSlots(kind, namespace, question.run),
-      question.after,
+      stateOfSlots(kind, namespace, request.run),
+      request.after,
     );
     if (kind === STATE_KIND.head) for (const entry of entries) await this.#checkHead(entry);
     return { kind: 'entries', entries, until };
@@ -60,8 +60,8 @@ export class RangeState {
 
   async #listOpen(
     namespace: number,
-    { runs, fenceMs, after }: Extract<RangeQuestion, { kind: 'list-open' }>,
-  ): Promise<SerialAnswer> {
+    { runs, fenceMs, after }: Extract<RangeRequest, { kind: 'list-open' }>,
+  ): Promise<SerialReplyBody> {
     const { gate, state, lanes } = this.#parts;
     if (fenceMs > 0) gate.fence(fenceMs);
     // Accepts that were admitted earlier are durable, and visible, once this write is.

@@ -13,10 +13,10 @@ const LASTING: ReadonlyMap<ErrorCode, string> = new Map([
 ]);
 
 /** Whether every voter that received the proposal refused it before storing it. */
-export function isRefusedByAll({ askedAtMs, replies }: Poll): boolean {
+export function isRefusedByAll({ sentAtMs, replies }: Poll): boolean {
   return replies.every((replied, replica) => {
     const reply = replied?.reply;
-    if (askedAtMs[replica] === undefined) return true;
+    if (sentAtMs[replica] === undefined) return true;
     return (
       reply?.kind === 'failed' && (reply.code === 'KV_DISK_FULL' || reply.code === 'KV_OVERLOADED')
     );

@@ -6,7 +6,7 @@ import { memberOf } from '../../core/metadata/member-of.js';
 import {
   proposalBytes,
   type OpenProposal,
-  type PartitionQuestion,
+  type PartitionRequest,
   type PartitionRange,
   type PartitionState,
   type Proposal,
@@ -20,11 +20,18 @@ import { assert } from '../../stdx/assert.js';
 import { findUnavailable, unavailable, type OperationKind } from '../coordinator/explain.js';
 import { observeReply, type OperationContext } from '../coordinator/operation-context.js';
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
-import type { HintKeeper } from '../services.js';
+import type { HintSink } from '../services.js';
 import type { ContendedPartitions } from './contended-partitions.js';
 import type { Draft, DraftBasis, Fallback } from './draft.js';
-import { finishing, isAbove, isSame, openWith, surveyOf, type Survey } from './paxos-rules.js';
-import { Poll, type Electorate, type PollTask } from './poll.js';
+import {
+  finishing,
+  isAbove,
+  isSame,
+  openWith,
+  quorumStateOf,
+  type QuorumState,
+} from './paxos-rules.js';
+import { Poll, type BallotVoters, type PollTask } from './poll.js';
 import type { SerialMetrics } from './serial-metrics.js';
 import { surviving, unanimous, votersOf, type Voters } from './voters.js';
 import type { DurableHlc } from '../store/hlc-service.js';
@@ -35,7 +42,7 @@ export interface ProposerParts {
   readonly context: OperationContext;
   readonly random: Random;
   readonly hlc: Pick<DurableHlc, 'issueMany'>;
-  readonly hints: HintKeeper;
+  readonly hints: HintSink;
   readonly counters: SerialMetrics;
   readonly commits: CommitQueue;
   readonly contended: ContendedPartitions;
@@ -55,7 +62,7 @@ export interface RoundTask {
 type Done = (reply: DataReply) => void;
 
 /** The messages of one ballot. All use one replica plan, so a ballot lives in one placement epoch. */
-export class Round implements Electorate {
+export class Round implements BallotVoters {
   readonly context: OperationContext;
   readonly voters: Voters;
   readonly alive: readonly boolean[];
@@ -87,7 +94,7 @@ export class Round implements Electorate {
           );
     const { plan, requirement, isVoter, preferred } = this.voters;
     const short = findUnavailable(requirement, this.alive);
-    if (short !== undefined) throw unavailable(task.operation, short, router.sightingsOf(plan));
+    if (short !== undefined) throw unavailable(task.operation, short, router.replicaLiveness(plan));
     const ranked = router.orderOf({ plan, alive: this.alive, preferred }, 'read');
     this.order = ranked.filter((replica) => isVoter[replica]);
   }
@@ -109,15 +116,15 @@ export class Round implements Electorate {
   ): Promise<DraftBasis | undefined> {
     const { order, voters } = this;
     const hasQuorum = await this.#read(keys, {
-      ask: (replica, done) => {
+      send: (replica, done) => {
         // The nearest replica sends values. So does a spare, because the nearest may have failed.
         const wantsValues =
           replica === order[0] ||
-          voters.isQuorum((other) => other !== replica && this.poll.askedAtMs[other] !== undefined);
+          voters.isQuorum((other) => other !== replica && this.poll.sentAtMs[other] !== undefined);
         this.#send(replica, { kind: 'inspect', keys, wantsValues, range }, done);
       },
       isEnough: (poll) => {
-        const { isDecided, isAgreed } = surveyOf(statesOf(poll), voters.isQuorum);
+        const { isDecided, isAgreed } = quorumStateOf(statesOf(poll), voters.isQuorum);
         return isDecided && isAgreed;
       },
     });
@@ -126,15 +133,15 @@ export class Round implements Electorate {
 
   /** Collects promises. Returns undefined if no quorum gives one. */
   async prepare(
-    question: Extract<PartitionQuestion, { kind: 'prepare' }>,
+    request: Extract<PartitionRequest, { kind: 'prepare' }>,
   ): Promise<DraftBasis | undefined> {
     this.#parts.counters.ballots.inc();
-    const hasQuorum = await this.#read(question.keys, {
-      ask: (replica, done) => {
-        this.#send(replica, question, done);
+    const hasQuorum = await this.#read(request.keys, {
+      send: (replica, done) => {
+        this.#send(replica, request, done);
       },
     });
-    return hasQuorum ? this.#basisOf(question.keys, question.range) : undefined;
+    return hasQuorum ? this.#basisOf(request.keys, request.range) : undefined;
   }
 
   /** Proposes to all voters and returns whether a quorum accepted. Commits follow in the background. */
@@ -142,11 +149,11 @@ export class Round implements Electorate {
     const accept = { kind: 'accept', ballot, proposal } as const;
     const deciding = this.#run({
       wanted: 'accepted',
-      ask: (replica, done) => {
+      send: (replica, done) => {
         this.#send(replica, accept, (reply) => {
           if (kindOf(reply) !== 'lacks' || proposal.after === undefined) done(reply);
           else
-            void this.#bring(replica, proposal.after).then(() => {
+            void this.#catchUp(replica, proposal.after).then(() => {
               this.#send(replica, accept, done);
             });
         });
@@ -163,7 +170,7 @@ export class Round implements Electorate {
    * Has all voters accept the highest vote again. They cannot tell whether an open one is decided,
    * and the holder of a committed one may miss the rest of the move. @throws KvError
    */
-  async carry(ballot: Version, { version, watermarkMs }: Survey): Promise<boolean> {
+  async carry(ballot: Version, { version, watermarkMs }: QuorumState): Promise<boolean> {
     if (version === undefined) return true;
     const proposal = await this.#fetch(version);
     if (proposal === undefined)
@@ -177,10 +184,10 @@ export class Round implements Electorate {
   }
 
   /** Sends the newest records to the replicas that promised with older ones. Failures are harmless. */
-  repair({ keys, states, survey }: DraftBasis, draft: Draft): void {
+  repair({ keys, states, quorumState }: DraftBasis, draft: Draft): void {
     const { epoch, namespace, replicas } = this.voters.plan;
     // The commit of an open proposal is on its way, and probably explains the difference.
-    if (survey.proposal !== undefined) return;
+    if (quorumState.proposal !== undefined) return;
     for (const [at, key] of keys.entries()) {
       const record = draft.recordOf(key);
       for (const [replica, state] of states.entries()) {
@@ -222,9 +229,9 @@ export class Round implements Electorate {
 
   #basisOf(keys: readonly Uint8Array[], range: PartitionRange | undefined): DraftBasis {
     const states = statesOf(this.poll);
-    const survey = surveyOf(states, this.voters.isQuorum);
+    const quorumState = quorumStateOf(states, this.voters.isQuorum);
     const { hlc, expiry } = this.context;
-    if (survey.version !== undefined) hlc.observe(survey.version);
+    if (quorumState.version !== undefined) hlc.observe(quorumState.version);
     this.#states = states;
     return {
       address: this.#task.address,
@@ -232,17 +239,17 @@ export class Round implements Electorate {
       keys,
       range,
       states,
-      survey,
+      quorumState,
       nowMs: hlc.read().ms,
       expiry,
     };
   }
 
   /** Commits the preceding decision on a replica that missed it, if any voter can supply it. */
-  async #bring(replica: number, version: Version): Promise<void> {
+  async #catchUp(replica: number, version: Version): Promise<void> {
     const proposal = await (this.#predecessor ??= this.#fetch(version));
     if (proposal !== undefined)
-      await this.#ask(replica, {
+      await this.#call(replica, {
         kind: 'commit',
         ballot: version,
         version,
@@ -257,8 +264,8 @@ export class Round implements Electorate {
     const holds = (replica: number): number =>
       Number(isSame(this.#states[replica]?.head?.version, version));
     for (const replica of this.order.toSorted((a, b) => holds(b) - holds(a))) {
-      const reply = await this.#ask(replica, { kind: 'fetch', version });
-      if (reply.kind === 'serial' && reply.answer.kind === 'decision') return reply.answer.proposal;
+      const reply = await this.#call(replica, { kind: 'fetch', version });
+      if (reply.kind === 'serial' && reply.body.kind === 'decision') return reply.body.proposal;
     }
     return undefined;
   }
@@ -297,34 +304,33 @@ export class Round implements Electorate {
       this.#parts.hints.keep({ targets, namespace, token, key, record });
   }
 
-  #ask(replica: number, question: PartitionQuestion): Promise<DataReply> {
+  #call(replica: number, request: PartitionRequest): Promise<DataReply> {
     return new Promise((resolve) => {
-      this.#send(replica, question, resolve);
+      this.#send(replica, request, resolve);
     });
   }
 
-  #send(replica: number, step: PartitionQuestion, then: Done): void {
-    const question = this.#task.fallback === 'unanimous' ? { ...step, isUnanimous: true } : step;
+  #send(replica: number, step: PartitionRequest, then: Done): void {
+    const body = this.#task.fallback === 'unanimous' ? { ...step, isUnanimous: true } : step;
     const { router, clock, hlc } = this.context;
     const { epoch, namespace, replicas } = this.voters.plan;
     const { address, traces } = this.#task;
     const { nodeId } = replicas[replica]!;
     const leftMs = this.deadlineMs - clock.monotonicMs();
-    const remainingMs = Math.max(leftMs, question.kind === 'commit' ? LIMITS.requestMs : 1);
-    const done = traces.length === 0 ? then : this.#traced(nodeId, question, then);
-    const request = { kind: 'serial', epoch, namespace, key: address.partition, question } as const;
+    const remainingMs = Math.max(leftMs, body.kind === 'commit' ? LIMITS.requestMs : 1);
+    const done = traces.length === 0 ? then : this.#traced(nodeId, body, then);
+    const request = { kind: 'serial', epoch, namespace, key: address.partition, body } as const;
     router.send(nodeId, { request, remainingMs }, (reply) => {
       if (reply.kind === 'serial') {
         hlc.observe(reply.stamp);
-        if (reply.answer.kind === 'accepted')
-          this.#parts.noteSequence(nodeId, reply.answer.sequence);
+        if (reply.body.kind === 'accepted') this.#parts.noteSequence(nodeId, reply.body.sequence);
       }
       done(reply);
     });
   }
 
   /** Begins a step in each trace, and returns a callback that ends them. */
-  #traced(nodeId: NodeId, { kind }: PartitionQuestion, done: Done): Done {
+  #traced(nodeId: NodeId, { kind }: PartitionRequest, done: Done): Done {
     const { traces } = this.#task;
     const steps = traces.map((trace) => trace.begin(this.context.router.nameOf(nodeId), kind));
     return (reply) => {
@@ -348,19 +354,19 @@ function isDead({ metadata }: OperationContext, nodeId: NodeId): boolean {
 
 function statesOf(poll: Poll): readonly (PartitionState | undefined)[] {
   return poll.replies.map((_, replica) => {
-    const answer = poll.answerOf(replica);
-    return answer?.kind === 'state' ? answer : undefined;
+    const reply = poll.replyOf(replica);
+    return reply?.kind === 'state' ? reply : undefined;
   });
 }
 
 function kindOf(reply: DataReply): string {
-  return reply.kind === 'serial' ? reply.answer.kind : reply.kind;
+  return reply.kind === 'serial' ? reply.body.kind : reply.kind;
 }
 
 /** Summarises a reply for the trace. */
 export function noteOf(reply: DataReply): string {
   if (reply.kind === 'failed') return `${reply.code}: ${reply.message}`;
   if (reply.kind !== 'serial') return reply.kind;
-  if (reply.answer.kind === 'rejected') return 'rejected for a higher ballot';
-  return reply.answer.kind === 'lacks' ? 'lacks the previous decision' : 'ok';
+  if (reply.body.kind === 'rejected') return 'rejected for a higher ballot';
+  return reply.body.kind === 'lacks' ? 'lacks the previous decision' : 'ok';
 }

@@ -33,7 +33,7 @@ export const SERIAL_LIMITS = {
   openBytes: 64 * MIB,
   /** The age at which an owner finishes an open proposal, and the interval between checks. */
   openMs: 5_000,
-  openLookMs: 1_000,
+  openPollMs: 1_000,
   /** Partitions that one background task settles concurrently. */
   settlesAtOnce: 32,
   /** The longest that a repair waits for the ballots of a lost disk to be in the past. */

@@ -3,15 +3,15 @@ import type { DataReply } from '../../core/messages.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import { slotOf, tokenOf } from '../../core/ring/token.js';
 import type {
-  PartitionQuestion,
-  SerialAnswer,
+  PartitionRequest,
+  SerialReplyBody,
   SerialRequest,
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Clock } from '../../env/clock.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { HlcService, MetadataService } from '../services.js';
-import type { Acceptor, Answered } from './acceptor.js';
+import type { Acceptor, OnReply } from './acceptor.js';
 import type { Lane, Lanes } from './lanes.js';
 import type { RangeState } from './range-state.js';
 
@@ -35,9 +35,9 @@ export interface SerialReplicaParts {
 /** A request about one partition. */
 interface Step {
   readonly request: SerialRequest;
-  readonly question: PartitionQuestion;
+  readonly body: PartitionRequest;
   readonly deadlineMs: number;
-  readonly done: Answered;
+  readonly done: OnReply;
 }
 
 /** Fences serial requests by placement epoch and passes them to their partition's lane. */
@@ -51,15 +51,15 @@ export class SerialReplica {
   /** Serves a request whose epoch this node has applied. Calls `done` exactly once. */
   handle(request: SerialRequest, deadlineMs: number, done: (reply: DataReply) => void): void {
     const { acceptor } = this.#parts;
-    const reply = (answer: SerialAnswer | KvError): void => {
+    const reply = (body: SerialReplyBody | KvError): void => {
       // A handover may already have read this node, so a vote in flight must not count.
-      done(this.fenceOf(request) ?? this.#replyOf(answer));
+      done(this.fenceOf(request) ?? this.#replyOf(body));
     };
-    if (acceptor.isOpen) this.#answer(request, deadlineMs, reply);
+    if (acceptor.isOpen) this.#handle(request, deadlineMs, reply);
     else
       void acceptor.open().then(
         () => {
-          this.#answer(request, deadlineMs, reply);
+          this.#handle(request, deadlineMs, reply);
         },
         (error: unknown) => {
           reply(expected(error));
@@ -68,29 +68,29 @@ export class SerialReplica {
   }
 
   /** Returns the reply for a request from before the last placement change. Decisions stay valid. */
-  fenceOf({ epoch, question: { kind } }: SerialRequest): DataReply | undefined {
+  fenceOf({ epoch, body: { kind } }: SerialRequest): DataReply | undefined {
     const now = this.#parts.metadata.current()?.metadata;
     if (now === undefined || epoch >= now.placementEpoch || kind === 'commit' || kind === 'forward')
       return undefined;
     return { kind: 'fenced', epoch: now.epoch };
   }
 
-  #replyOf(answer: SerialAnswer | KvError): DataReply {
-    return answer instanceof KvError
-      ? { kind: 'failed', code: answer.code, message: answer.message }
-      : { kind: 'serial', stamp: this.#parts.hlc.read(), answer };
+  #replyOf(body: SerialReplyBody | KvError): DataReply {
+    return body instanceof KvError
+      ? { kind: 'failed', code: body.code, message: body.message }
+      : { kind: 'serial', stamp: this.#parts.hlc.read(), body };
   }
 
-  #answer(request: SerialRequest, deadlineMs: number, done: Answered): void {
+  #handle(request: SerialRequest, deadlineMs: number, done: OnReply): void {
     const { ranges, clock, execute } = this.#parts;
-    const { namespace, question } = request;
+    const { namespace, body } = request;
     if (this.fenceOf(request) !== undefined) {
       done(moved());
       return;
     }
-    switch (question.kind) {
+    switch (body.kind) {
       case 'forward':
-        execute(question.request, deadlineMs - clock.monotonicMs(), (result) => {
+        execute(body.request, deadlineMs - clock.monotonicMs(), (result) => {
           done({ kind: 'result', result });
         });
         return;
@@ -98,7 +98,7 @@ export class SerialReplica {
       case 'list-heads':
       case 'list-receipts':
       case 'adopt':
-        void ranges.answer(namespace, question).then(done, (error: unknown) => {
+        void ranges.handle(namespace, body).then(done, (error: unknown) => {
           done(expected(error));
         });
         return;
@@ -107,7 +107,7 @@ export class SerialReplica {
       case 'accept':
       case 'commit':
       case 'fetch':
-        this.#enter({ request, question, deadlineMs, done });
+        this.#enter({ request, body, deadlineMs, done });
     }
   }
 
@@ -126,12 +126,12 @@ export class SerialReplica {
 
   /** Answers a step that holds its lane's turn. */
   #take(lane: Lane, step: Step, refused: KvError | undefined): void {
-    const leave: Answered = (answer) => {
+    const leave: OnReply = (body) => {
       lane.leave();
-      step.done(answer);
+      step.done(body);
     };
     const refusal = refused ?? this.#refusalOf(lane.address, step);
-    if (refusal === undefined) this.#parts.acceptor.answer(lane, step.question, leave);
+    if (refusal === undefined) this.#parts.acceptor.handle(lane, step.body, leave);
     else leave(refusal);
   }
 
@@ -153,7 +153,7 @@ export class SerialReplica {
 
   #refusalOf(
     { namespace, token }: PartitionAddress,
-    { question: { kind, isUnanimous }, deadlineMs }: Step,
+    { body: { kind, isUnanimous }, deadlineMs }: Step,
   ): KvError | undefined {
     const { readiness, recovery, clock } = this.#parts;
     // After a failed write, the disk may hold a vote that memory does not show.

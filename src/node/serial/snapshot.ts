@@ -12,7 +12,7 @@ import { copiesOf, coveredBy, mergeCopies, type Page } from '../scan/merge-pages
 import { PageRead, type PageReadParts } from '../scan/page-read.js';
 import { SCAN_LIMITS } from '../scan/scan-limits.js';
 import { isBelow } from '../scan/scan-range.js';
-import type { Survey } from './paxos-rules.js';
+import type { QuorumState } from './paxos-rules.js';
 import { verified } from './state-store.js';
 
 /** The records of a partition after one decision, complete below `until`. */
@@ -21,7 +21,7 @@ export type Snapshot = Pick<Page, 'copies' | 'until'>;
 interface Replies {
   readonly address: PartitionAddress;
   readonly states: readonly (PartitionState | undefined)[];
-  readonly survey: Survey;
+  readonly quorumState: QuorumState;
 }
 
 /** Room for a whole page, and for what was written since the scan first read it. */
@@ -38,7 +38,7 @@ export async function readRange(
   { gte, lt, prefix, wantsValues }: PartitionRange,
 ): Promise<PartitionPage> {
   const slot = slotOf(token);
-  const question = {
+  const body = {
     kind: 'page',
     runs: [{ from: slot, to: slot + 1 }],
     gte,
@@ -48,9 +48,9 @@ export async function readRange(
     content: wantsValues ? 'values' : 'heads',
     limit: Infinity,
   } as const;
-  const task = { namespace, question, budget: BUDGET, deadlineMs: Infinity };
-  const { copies, until, obstacle } = await new PageRead({ store, heal }, task).run();
-  if (obstacle !== undefined) throw obstacle;
+  const task = { namespace, body, budget: BUDGET, deadlineMs: Infinity };
+  const { copies, until, failure } = await new PageRead({ store, heal }, task).run();
+  if (failure !== undefined) throw failure;
   return { copies, until };
 }
 
@@ -59,14 +59,14 @@ export async function readRange(
  * have sent any. @throws KvError KV_CORRUPT
  */
 export function snapshotOf(
-  { address, states, survey }: Replies,
+  { address, states, quorumState }: Replies,
   range: PartitionRange,
 ): Snapshot | undefined {
   const pages = states.filter((state) => state !== undefined).map(({ page }) => page);
   if (!pages.every((page) => page !== undefined)) return undefined;
   const until = coveredBy(pages, range.lt);
   const filter = { prefix: range.prefix, tag: address.partition };
-  const open = verified(address, survey.proposal?.records ?? [])
+  const open = verified(address, quorumState.proposal?.records ?? [])
     .filter(({ dataKey }) => !isBelow(dataKey, range.gte) && isBelow(dataKey, until))
     .filter(({ dataKey }) => matchesKey(filter, dataKey.subarray(DATA_KEY_HEADER)))
     .sort((a, b) => compareBytes(a.dataKey, b.dataKey));

@@ -28,7 +28,7 @@ export interface UpkeepParts extends ReceiptSweepParts {
 }
 
 interface Sweep {
-  readonly restsPerWork: number;
+  readonly idleRatio: number;
   /** The number of pages that the next step reads. */
   readonly pages: () => number;
   readonly step: (entries: readonly KeyValue[]) => Promise<unknown>;
@@ -47,7 +47,7 @@ export class Upkeep {
   start(): void {
     const { graceMs } = this.#parts.settings();
     this.#running ??= Promise.all([
-      this.#repeat(SERIAL_LIMITS.openLookMs, () => this.#finishAbandoned()),
+      this.#repeat(SERIAL_LIMITS.openPollMs, () => this.#finishAbandoned()),
       this.#repeat(Math.min(SERIAL_LIMITS.receiptSweepMs, graceMs), () => this.#sweepReceipts()),
       this.#repeat(Math.min(SERIAL_LIMITS.headSweepMs, graceMs), () => this.#sweepHeads()),
     ]);
@@ -92,7 +92,7 @@ export class Upkeep {
   async #sweepReceipts(): Promise<void> {
     const sweep = new ReceiptSweep(this.#parts);
     const isComplete = await this.#sweep(RECEIPT_KEYS, {
-      restsPerWork: 1,
+      idleRatio: 1,
       pages: () => sweep.nextPages(),
       step: (entries) => sweep.step(entries, (address, key) => this.#disown(address, key)),
     });
@@ -102,18 +102,18 @@ export class Upkeep {
   #sweepHeads(): Promise<boolean> {
     const range = { gte: STATE_KEYS.gte, lt: RECEIPT_KEYS.gte };
     return this.#sweep(range, {
-      restsPerWork: STORE_LIMITS.scrubRestsPerWork.most,
+      idleRatio: STORE_LIMITS.scrubIdleRatio.max,
       pages: () => 1,
       step: (entries) => Promise.all(entries.map((entry) => this.#sweepHead(entry))),
     });
   }
 
   /** Returns whether it reached the end of the range. */
-  async #sweep(range: KeyRange, { restsPerWork, pages, step }: Sweep): Promise<boolean> {
+  async #sweep(range: KeyRange, { idleRatio, pages, step }: Sweep): Promise<boolean> {
     const { state, clock, hlc, stopping } = this.#parts;
     if (!hlc.isCompared()) return false;
     const pace = new Pace(clock, {
-      restsPerWork,
+      idleRatio,
       bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
     });
     let after: Uint8Array | undefined;

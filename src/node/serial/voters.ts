@@ -57,9 +57,9 @@ export function votersOf(
 }
 
 /** Requires the vote of every replica that is not excused, in addition to the usual quorum. */
-export function unanimous(voters: Voters, isExcused: (replica: number) => boolean): Voters {
+export function unanimous(voters: Voters, isExempt: (replica: number) => boolean): Voters {
   const members = [...voters.isVoter.keys()].filter(
-    (replica) => voters.isVoter[replica] === true && !isExcused(replica),
+    (replica) => voters.isVoter[replica] === true && !isExempt(replica),
   );
   const groups = [...voters.requirement.groups, { dc: undefined, needed: members.length, members }];
   const requirement: Requirement = { level: 'all', groups };

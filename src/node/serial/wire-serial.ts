@@ -5,9 +5,9 @@ import type { DataKey } from '../../core/version/data-key.js';
 
 import type { OperationContext } from '../coordinator/operation-context.js';
 import type { PeerMemory } from '../identity/peer-memory.js';
-import type { NodeFoundation } from '../node-foundation.js';
-import type { HandoverOrder, StateHandover } from '../repair/state-handover.js';
-import type { ClusterView, HintKeeper, PeerDirectory } from '../services.js';
+import type { NodeResources } from '../node-foundation.js';
+import type { HandoverScope, StateHandover } from '../repair/state-handover.js';
+import type { ClusterView, HintSink, PeerDirectory } from '../services.js';
 import { Acceptor } from './acceptor.js';
 import { BallotGate } from './ballot-gate.js';
 import { ContendedPartitions } from './contended-partitions.js';
@@ -28,7 +28,7 @@ export interface SerialParts extends Pick<SerialReplicaParts, 'recovery' | 'exec
   readonly context: OperationContext;
   readonly peers: PeerDirectory;
   readonly peerMemory: PeerMemory;
-  readonly hints: HintKeeper;
+  readonly hints: HintSink;
   readonly heal: (copy: DataKey) => void;
 }
 
@@ -36,7 +36,7 @@ export interface SerialParts extends Pick<SerialReplicaParts, 'recovery' | 'exec
 export interface SerialServices {
   readonly coordinator: SerialCoordinator;
   readonly replica: SerialReplica;
-  readonly handover: (order: HandoverOrder) => StateHandover;
+  readonly handover: (scope: HandoverScope) => StateHandover;
   /** Returns the partitions with an open proposal or damaged state. @throws KvError */
   unsettled(): Promise<Iterable<Lane>>;
   start(): void;
@@ -50,15 +50,15 @@ export interface SerialServices {
 const MODES_FORMAT = 5;
 
 /** Builds the services of serial namespaces. They do nothing in a cluster that uses only `lww`. */
-export function wireSerial(foundation: NodeFoundation, parts: SerialParts): SerialServices {
-  const { env, store } = foundation;
+export function wireSerial(resources: NodeResources, parts: SerialParts): SerialServices {
+  const { env, store } = resources;
   const { context } = parts;
   const { metadata } = context;
   const settings = (): ClusterSettings => metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS;
   const lanes = new Lanes();
   const shared = {
     ...env,
-    ...foundation,
+    ...resources,
     ...parts,
     isOwned: (address: PartitionAddress) => isOwned(context, address),
     metadata,
@@ -68,7 +68,7 @@ export function wireSerial(foundation: NodeFoundation, parts: SerialParts): Seri
     commits: new CommitQueue(env.clock),
     filter: new ReceiptFilter(),
     state: new StateStore(store, parts.heal),
-    gate: new BallotGate({ ...foundation, settings }),
+    gate: new BallotGate({ ...resources, settings }),
   };
   const acceptor = new Acceptor({
     ...shared,
@@ -94,7 +94,7 @@ export function wireSerial(foundation: NodeFoundation, parts: SerialParts): Seri
   return {
     coordinator,
     replica,
-    handover: (order) => new Handover({ context, coordinator }, order),
+    handover: (scope) => new Handover({ context, coordinator }, scope),
     unsettled: async () => {
       await acceptor.open();
       return lanes.unsettled.keys();

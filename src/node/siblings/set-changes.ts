@@ -64,10 +64,10 @@ export class SetMerge implements RecordUpdate {
     const own = setOf(held);
     // A recent set can carry an old value whose tombstone was purged here. Dropping only that value
     // would delete it everywhere if this replica has lost it instead, so range repair decides.
-    const isInDoubt = withoutExpired(incoming, nowMs).values.some(
+    const isUncertain = withoutExpired(incoming, nowMs).values.some(
       ({ dot }) => dot.ms <= watermarkMs && !covers(own.clock, dot),
     );
-    if (isInDoubt) return repair ? failed(needsRepair()) : obsolete;
+    if (isUncertain) return repair ? failed(needsRepair()) : obsolete;
     const addsValue = incoming.values.some(({ dot }) => !covers(own.clock, dot));
     const refusal = addsValue ? refusesValues?.() : undefined;
     if (refusal !== undefined) return failed(refusal);
@@ -140,9 +140,9 @@ export class DotAssignment implements RecordUpdate {
     const count = visibleValues(after, nowMs).length;
     if (count > SIBLING_LIMITS.values)
       throw tooMany(`the key would have ${count} siblings, the limit is ${SIBLING_LIMITS.values}`);
-    const mostBytes = Math.floor(LIMITS.valueBytesHard / owners);
-    if (record.encodedBytes <= mostBytes) return record;
-    const sizes = `${formatSize(record.encodedBytes)}, the limit is ${formatSize(mostBytes)} (${formatSize(LIMITS.valueBytesHard)} divided by the number of replicas)`;
+    const maxBytes = Math.floor(LIMITS.valueBytesHard / owners);
+    if (record.encodedBytes <= maxBytes) return record;
+    const sizes = `${formatSize(record.encodedBytes)}, the limit is ${formatSize(maxBytes)} (${formatSize(LIMITS.valueBytesHard)} divided by the number of replicas)`;
     if (count > 1) throw tooMany(`the key's ${count} siblings would take ${sizes}`);
     throw new KvError('KV_VALUE_TOO_LARGE', `the value would take ${sizes}; store a smaller value`);
   }

@@ -86,7 +86,7 @@ export class ShardSiblings implements Derivation {
     ];
   }
 
-  ride(): readonly BatchOperation[] {
+  extraOperations(): readonly BatchOperation[] {
     if (!this.#areSaltsStored) return NOTHING;
     this.#areSaltsStored = false;
     return [{ type: 'del', key: DOT_SALTS_KEY }];

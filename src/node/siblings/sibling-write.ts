@@ -48,8 +48,8 @@ interface Attempt extends AttemptProgress {
   readonly write: SiblingWrite;
   readonly request: AssignRequest;
   /** The owners still to ask, best first. */
-  readonly unasked: number[];
-  readonly askedAtMs: (number | undefined)[];
+  readonly untried: number[];
+  readonly sentAtMs: (number | undefined)[];
   readonly replies: (Replied | undefined)[];
 }
 
@@ -90,7 +90,7 @@ export class SiblingWriteOperation implements Timed, Waiter {
     if (attempt instanceof KvError) this.#fail(attempt);
     else if (attempt.route.planCache.view.metadata.opened) {
       this.#attempt = attempt;
-      this.#askNext(attempt);
+      this.#sendNext(attempt);
     } else this.#startAfter(this.#context.metadata.open(this.#remainingMs()));
   }
 
@@ -105,8 +105,8 @@ export class SiblingWriteOperation implements Timed, Waiter {
     const { hedging, clock } = this.#context;
     const { trace } = this.#task;
     // This write keeps waiting for a late owner, but the next ones avoid it.
-    const { nextMs } = hedging.judge(attempt, this, trace ? [trace] : []);
-    if (clock.monotonicMs() >= this.#nextOwnerAtMs) this.#askNext(attempt);
+    const { nextMs } = hedging.evaluate(attempt, this, trace ? [trace] : []);
+    if (clock.monotonicMs() >= this.#nextOwnerAtMs) this.#sendNext(attempt);
     else this.#context.timers.set(this.#timer, Math.min(this.#nextOwnerAtMs, nextMs));
   }
 
@@ -138,8 +138,8 @@ export class SiblingWriteOperation implements Timed, Waiter {
       dataKey,
       write,
       request: { kind: 'assign', epoch, namespace, key, write: encodeSiblingWrite(write) },
-      unasked: complete.length > 0 ? complete : [...order],
-      askedAtMs: replicas.map(() => undefined),
+      untried: complete.length > 0 ? complete : [...order],
+      sentAtMs: replicas.map(() => undefined),
       replies: replicas.map(() => undefined),
     };
   }
@@ -173,24 +173,24 @@ export class SiblingWriteOperation implements Timed, Waiter {
     };
   }
 
-  #askNext(attempt: Attempt): void {
+  #sendNext(attempt: Attempt): void {
     const { timers, clock, hedging } = this.#context;
     const { deadlineMs } = this.#task;
     const timedOut = this.#remainingMs() <= 0;
-    const replica = timedOut ? undefined : attempt.unasked.shift();
+    const replica = timedOut ? undefined : attempt.untried.shift();
     if (replica !== undefined) {
       const nowMs = clock.monotonicMs();
       this.#nextOwnerAtMs = Math.min(deadlineMs, nowMs + SLOW_OWNER_MS);
-      attempt.askedAtMs[replica] = nowMs;
+      attempt.sentAtMs[replica] = nowMs;
       timers.set(this.#timer, Math.min(this.#nextOwnerAtMs, hedging.lateAtMs(attempt, this)));
-      this.#ask(attempt, replica);
+      this.#send(attempt, replica);
     } else if (!timedOut && attempt.replies.some((_, i) => isPending(attempt, i))) {
       this.#nextOwnerAtMs = deadlineMs;
       timers.set(this.#timer, deadlineMs);
     } else this.#fail(noOwner(outcomesOf(this.#context, attempt), timedOut));
   }
 
-  #ask(attempt: Attempt, replica: number): void {
+  #send(attempt: Attempt, replica: number): void {
     const { router, clock, reportCorrupt } = this.#context;
     const { trace } = this.#task;
     const { request, route, dataKey } = attempt;
@@ -213,7 +213,7 @@ export class SiblingWriteOperation implements Timed, Waiter {
   #refused(attempt: Attempt, reply: DataReply): void {
     const final = finalRefusal(reply);
     if (final !== undefined) this.#fail(final);
-    else if (reply.kind !== 'fenced') this.#askNext(attempt);
+    else if (reply.kind !== 'fenced') this.#sendNext(attempt);
     else if (this.#replans === LIMITS.replans) {
       const message = `the placement changed ${LIMITS.replans} times during the write`;
       this.#fail(new KvError('KV_EPOCH_CHANGED', message));
@@ -282,8 +282,8 @@ export class SiblingWriteOperation implements Timed, Waiter {
   }
 }
 
-function isPending({ askedAtMs, replies }: Attempt, replica: number): boolean {
-  return askedAtMs[replica] !== undefined && replies[replica] === undefined;
+function isPending({ sentAtMs, replies }: Attempt, replica: number): boolean {
+  return sentAtMs[replica] !== undefined && replies[replica] === undefined;
 }
 
 function finalRefusal(reply: DataReply): KvError | undefined {

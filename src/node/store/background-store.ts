@@ -76,7 +76,7 @@ export function writeBeside(
  * again, so a retry cannot undo a later write.
  * @throws KvError KV_STORE_FAILED, KV_NOT_READY, KV_OVERLOADED after 10 s
  */
-export async function writePatiently(
+export async function writeWithRetry(
   store: Pick<BackgroundStore, 'writeSystem'>,
   operationsNow: () => readonly BatchOperation[],
   clock: Pick<Clock, 'after'>,

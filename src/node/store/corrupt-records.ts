@@ -6,7 +6,7 @@ import { toHex } from '../../stdx/bytes.js';
 import type { Derivation, RecordChange } from './record-change.js';
 
 /** A record that could not be read. */
-interface Rotten {
+interface CorruptRecord {
   /** When the corruption was last seen. */
   readonly atMs: number;
   readonly isHealed: boolean;
@@ -20,7 +20,7 @@ interface Rotten {
 export class CorruptRecords implements Derivation {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** Keyed by data key, with the most recently seen last. */
-  readonly #copies = new Map<string, Rotten>();
+  readonly #copies = new Map<string, CorruptRecord>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;

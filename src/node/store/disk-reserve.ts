@@ -18,9 +18,9 @@ export type SpaceUse = 'write' | 'move' | 'delete';
 const LEFT_SHARE = { move: 1 / 2, delete: 1 / 8 };
 /** Writes resume when this share of the working room is free above the reserve. */
 const RESUME_SHARE = 1 / 4;
-const LEAST_WORKING_BYTES = 16 * 1024 * 1024;
+const MIN_WORKING_BYTES = 16 * 1024 * 1024;
 /** Free space is checked early once records may have used this share of what was left for them. */
-const UNCHECKED = { share: 1 / 4, leastBytes: 64 * 1024 };
+const UNCHECKED = { share: 1 / 4, minBytes: 64 * 1024 };
 
 type Engine = Pick<Storage, 'logFigures' | 'logUpkeep'>;
 
@@ -43,7 +43,7 @@ export class DiskReserve {
   readonly #refusals: Counter;
   #freeBytes: number | undefined;
   #isLow = false;
-  #isAsking = false;
+  #isChecking = false;
   #timer: Timer | undefined;
   #isStopped = false;
   #engine: Engine | undefined;
@@ -94,15 +94,15 @@ export class DiskReserve {
     const reserve = formatSize(this.#parts.reserveBytes);
     const lacking = formatSize(Math.max(1, this.#resumeBytes() - (this.#freeBytes ?? 0)));
     const backupBytes = this.#pinned?.backupBytes() ?? 0;
-    const ways = [
+    const remedies = [
       backupBytes > 0 ? `delete backups on this disk (${formatSize(backupBytes)})` : '',
       this.#hasRoom('delete') ? 'delete keys' : '',
       'drop a namespace',
       'remove other files',
-    ].filter((way) => way !== '');
+    ].filter((remedy) => remedy !== '');
     return new KvError(
       'KV_DISK_FULL',
-      `${free} free, --disk-reserve is ${reserve}; writes need ${lacking} more: ${ways.join(', ')} or lower --disk-reserve`,
+      `${free} free, --disk-reserve is ${reserve}; writes need ${lacking} more: ${remedies.join(', ')} or lower --disk-reserve`,
     );
   }
 
@@ -113,7 +113,7 @@ export class DiskReserve {
       return this.fullness();
     }
     // A fast writer could fill a small reserve between two regular checks.
-    if ((this.#uncheckedBytes -= bytes) < 0) void this.#look();
+    if ((this.#uncheckedBytes -= bytes) < 0) void this.#checkFreeSpace();
     return undefined;
   }
 
@@ -131,7 +131,7 @@ export class DiskReserve {
   /** The part of the reserve that a store of this size can need for its own upkeep. */
   #workingBytes(): number {
     const logBytes = this.#engine?.logFigures()?.bytes ?? 0;
-    return Math.min(this.#parts.reserveBytes, Math.max(LEAST_WORKING_BYTES, logBytes));
+    return Math.min(this.#parts.reserveBytes, Math.max(MIN_WORKING_BYTES, logBytes));
   }
 
   #resumeBytes(): number {
@@ -144,7 +144,7 @@ export class DiskReserve {
 
   /** Checks free space now, then every few seconds. */
   async start(): Promise<void> {
-    await this.#look();
+    await this.#checkFreeSpace();
     this.#tick();
   }
 
@@ -156,8 +156,8 @@ export class DiskReserve {
 
   #tick(): void {
     if (this.#isStopped) return;
-    this.#timer = this.#parts.env.clock.after(STORE_LIMITS.diskLookMs, () => {
-      void this.#look();
+    this.#timer = this.#parts.env.clock.after(STORE_LIMITS.diskPollMs, () => {
+      void this.#checkFreeSpace();
       void this.#pinned?.refresh();
       if (this.#isLow) void this.#reclaim();
       this.#tick();
@@ -165,21 +165,21 @@ export class DiskReserve {
   }
 
   /** Checks free space, keeping the previous value if the call hangs or fails. Never rejects. */
-  async #look(): Promise<void> {
-    if (this.#isAsking) return;
-    this.#isAsking = true;
+  async #checkFreeSpace(): Promise<void> {
+    if (this.#isChecking) return;
+    this.#isChecking = true;
     this.#uncheckedBytes = 0;
     const { disk, log } = this.#parts.env;
     try {
       const borrowedBytes = this.#borrowedBytes();
       this.#freeBytes = await disk.freeBytes();
       // The collector may have copied more, or deleted its segment, during the call.
-      this.#judge(this.#freeBytes ?? Infinity, Math.max(borrowedBytes, this.#borrowedBytes()));
+      this.#evaluate(this.#freeBytes ?? Infinity, Math.max(borrowedBytes, this.#borrowedBytes()));
     } catch (error) {
       log.warn('could not read the free disk space', { error });
       this.#uncheckedBytes = Infinity;
     }
-    this.#isAsking = false;
+    this.#isChecking = false;
   }
 
   async #reclaim(): Promise<void> {
@@ -199,23 +199,23 @@ export class DiskReserve {
   }
 
   /** The collector may borrow up to half of the reserve without stopping writes. */
-  #judge(freeBytes: number, borrowedBytes: number): void {
+  #evaluate(freeBytes: number, borrowedBytes: number): void {
     const { reserveBytes } = this.#parts;
     if (!this.#isLow && freeBytes + Math.min(borrowedBytes, reserveBytes / 2) < reserveBytes) {
       this.#isLow = true;
-      this.#tell('bad', this.fullness()?.message ?? '');
+      this.#emitEvent('bad', this.fullness()?.message ?? '');
     } else if (this.#isLow && freeBytes >= this.#resumeBytes()) {
       this.#isLow = false;
-      this.#tell('info', `disk space is available again; accepting writes`);
+      this.#emitEvent('info', `disk space is available again; accepting writes`);
     }
     const limitBytes = this.#isLow ? this.#workingBytes() * LEFT_SHARE.delete : reserveBytes;
     this.#uncheckedBytes += Math.max(
-      UNCHECKED.leastBytes,
+      UNCHECKED.minBytes,
       (freeBytes - limitBytes) * UNCHECKED.share,
     );
   }
 
-  #tell(severity: 'info' | 'bad', message: string): void {
+  #emitEvent(severity: 'info' | 'bad', message: string): void {
     if (!this.#isStopped) this.#parts.events.emit({ kind: 'store', severity, message });
   }
 }

@@ -63,10 +63,10 @@ export class ExpiryClock implements ExpiryTimes {
     }
   }
 
-  async #write(leastMs: number): Promise<void> {
+  async #write(minMs: number): Promise<void> {
     const { hlc, store } = this.#parts;
     // Cover everything that has expired so far, so that reads of those values need no write.
-    const ms = Math.max(leastMs, hlc.isCompared() ? this.earliestMs() : 0);
+    const ms = Math.max(minMs, hlc.isCompared() ? this.earliestMs() : 0);
     const put = { type: 'put', key: EXPIRED_KEY, value: sealU48(EXPIRED_KEY, ms) } as const;
     const outcome = await writeBeside(store, { operations: [put], priority: 'live' });
     this.#writing = undefined;

@@ -25,7 +25,7 @@ import { buildIndexes } from './indexes/index-builder.js';
 import { expiryBound, readExpiryKey } from './indexes/index-keys.js';
 import { valueExpiresAtMs } from './indexes/record-indexes.js';
 import type { ApplyOutcome } from './mutation.js';
-import { Pace, restsWhenLate } from './pace.js';
+import { Pace, idleRatioWhenLate } from './pace.js';
 
 export interface SweeperParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
@@ -61,10 +61,10 @@ export class Sweeper {
   constructor(parts: SweeperParts) {
     this.#parts = parts;
     this.#metrics = sweepMetrics(parts.env.metrics);
-    const { sweepBehindMs, sweepUrgentMs, expiredRestsPerWork } = STORE_LIMITS;
+    const { sweepBehindMs, sweepUrgentMs, expiredIdleRatio } = STORE_LIMITS;
     this.#pace = new Pace(parts.env.clock, () => ({
-      restsPerWork: restsWhenLate(
-        expiredRestsPerWork,
+      idleRatio: idleRatioWhenLate(
+        expiredIdleRatio,
         (this.#behindMs - sweepBehindMs) / (sweepUrgentMs - sweepBehindMs),
       ),
       // A page counts the values that it drops, although it reads only their heads.
@@ -104,7 +104,7 @@ export class Sweeper {
   async #index(): Promise<void> {
     const { store, env } = this.#parts;
     const pace = new Pace(env.clock, {
-      restsPerWork: STORE_LIMITS.sweepRestsPerWork,
+      idleRatio: STORE_LIMITS.sweepIdleRatio,
       bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
     });
     await buildIndexes({ store, clock: env.clock, pace }, this.#abort.signal);
@@ -271,7 +271,7 @@ async function sweepEntry(
         },
         deadlineMs: deadlineOf(parts),
       }));
-  if (isUnanswered(outcome)) return 'again';
+  if (needsRetry(outcome)) return 'again';
   const { metrics } = parts;
   const [copy] = swept;
   if (entry !== undefined && copy !== undefined && isSetRecord(copy))
@@ -293,7 +293,7 @@ async function sweepSet(
   const key = decodeDataKey(dataKey);
   const read = await readCopy(store, key, deadlineOf(parts));
   if (read.kind === 'missing') return dataKey.length;
-  if (read.kind !== 'found') return isUnanswered(read) ? 'again' : dataKey.length;
+  if (read.kind !== 'found') return needsRetry(read) ? 'again' : dataKey.length;
   const { record } = read;
   const by = recordOfSet(dataKey, withoutExpired(setOf(record), dueMs)).encoded;
   const outcome = await swapCopy(store, {
@@ -302,7 +302,7 @@ async function sweepSet(
     deadlineMs: deadlineOf(parts),
     ...key,
   });
-  if (isUnanswered(outcome)) return 'again';
+  if (needsRetry(outcome)) return 'again';
   if (outcome.kind === 'written') {
     metrics.swept.inc();
     metrics.sweptBytes.inc(record.encodedBytes - by.length);
@@ -332,7 +332,7 @@ const NONE = new Uint8Array(0);
  * Whether the change must be retried.
  * @throws KvError when the store is closing or has failed
  */
-function isUnanswered(outcome: ApplyOutcome): boolean {
+function needsRetry(outcome: ApplyOutcome): boolean {
   if (outcome.kind !== 'failed') return outcome.kind === 'overloaded';
   if (outcome.error.code === 'KV_WRITE_TIMEOUT') return true;
   throw outcome.error;

@@ -182,7 +182,7 @@ export class DurableHlc implements HlcService {
     const offsetMs = this.#parts.clockOffsetMs() ?? 0;
     if (Math.abs(offsetMs) > clockSkewMaxMs) throw skewed(offsetMs, clockSkewMaxMs);
     const aheadMs = this.#hlc.peek(this.#heldMs()).ms - this.#parts.clock.wallMs();
-    if (aheadMs > clockSkewMaxMs) throw outrun(aheadMs, clockSkewMaxMs);
+    if (aheadMs > clockSkewMaxMs) throw boundExceeded(aheadMs, clockSkewMaxMs);
     if (-aheadMs > clockSkewMaxMs) throw this.#late();
   }
 
@@ -282,7 +282,7 @@ function skewed(offsetMs: number, boundMs: number): KvError {
   );
 }
 
-function outrun(aheadMs: number, boundMs: number): KvError {
+function boundExceeded(aheadMs: number, boundMs: number): KvError {
   return new KvError(
     'KV_CLOCK_SKEW',
     `the next version would be ${seconds(aheadMs)} ahead of this node's clock (limit ${seconds(boundMs)}); ` +

@@ -12,7 +12,7 @@ import type { Derivation, RecordChange } from './record-change.js';
 import { KEY_COUNTS, keyCountKey, namespaceOfKey, seal, unseal } from './system-keys.js';
 
 const STEP_RECORDS = 1024;
-const PACE = { restsPerWork: 9, bytesPerSecond: Infinity };
+const PACE = { idleRatio: 9, bytesPerSecond: Infinity };
 const NOTHING: readonly BatchOperation[] = [];
 const POSITION_KEY = KEY_COUNTS.gte;
 /** Bytes of each stored number. */
@@ -97,7 +97,7 @@ export class KeyCounts implements Derivation {
     return NOTHING;
   }
 
-  ride(sequence: number): readonly BatchOperation[] {
+  extraOperations(sequence: number): readonly BatchOperation[] {
     if (this.#next === DATA_KEYS.gte || !this.#isExact) return NOTHING;
     const operations: BatchOperation[] = [];
     let hasSequence = false;

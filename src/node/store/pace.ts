@@ -6,7 +6,7 @@ import { slowdown } from '../admission/client-pressure.js';
 /** Rate limits for background work. */
 export interface PaceBounds {
   /** The minimum pause after each step, as a multiple of the step's duration. */
-  readonly restsPerWork: number;
+  readonly idleRatio: number;
   readonly bytesPerSecond: number;
   /** Client load on this node. Pauses are longer while the clients of a busy node are waiting. */
   readonly clients?: (() => ClientLoad) | undefined;
@@ -34,9 +34,9 @@ export class Pace {
     const startMs = this.#clock.monotonicMs();
     const result = await piece();
     const workMs = this.#clock.monotonicMs() - startMs;
-    const { restsPerWork, bytesPerSecond, clients } = this.#bounds();
+    const { idleRatio, bytesPerSecond, clients } = this.#bounds();
     const shareMs = (result.sizeBytes / bytesPerSecond) * 1000 - workMs;
-    const restMs = Math.max(workMs * restsPerWork, shareMs, LEAST_MS);
+    const restMs = Math.max(workMs * idleRatio, shareMs, MIN_MS);
     const load = result.sizeBytes > 0 ? clients?.() : undefined;
     const times = load?.state === 'late' ? slowdown(load.pressure, LATE_TIMES) : 1;
     await pause(this.#clock, restMs * times, signal);
@@ -44,17 +44,17 @@ export class Pace {
   }
 }
 
-/** Returns an idle ratio that falls from `most` to `least` as `lateness` grows from 0 to 1. */
-export function restsWhenLate(
-  { most, least }: { readonly most: number; readonly least: number },
+/** Returns an idle ratio that falls from `max` to `min` as `lateness` grows from 0 to 1. */
+export function idleRatioWhenLate(
+  { max, min }: { readonly max: number; readonly min: number },
   lateness: number,
 ): number {
   const slack = 1 - Math.max(0, Math.min(1, lateness));
-  return least + (most - least) * slack * slack * slack;
+  return min + (max - min) * slack * slack * slack;
 }
 
 /** The minimum pause, so that cheap work cannot starve the event loop. */
-const LEAST_MS = 1;
+const MIN_MS = 1;
 /**
  * The largest pause multiplier. Work never stops entirely, because unremoved data
  * would fill the disk.

@@ -3,7 +3,7 @@ import { slotOf } from '../../core/ring/token.js';
 import { namespaceOfData, tokenOfData } from '../../core/version/data-key.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { sealRuns, unsealRuns } from './sealed-runs.js';
-import { FLOORS, watermarkKey, namespaceOfKey } from './system-keys.js';
+import { WATERMARKS, watermarkKey, namespaceOfKey } from './system-keys.js';
 
 /**
  * Writes the result of `operationsNow`, which it may call more than once, and resolves when that is
@@ -34,7 +34,7 @@ export class PurgeWatermarks {
     onDamage: (namespace: number) => void,
   ): Promise<PurgeWatermarks> {
     const watermarks = new Map<number, SlotMap>();
-    for await (const { key, value } of storage.iterate(FLOORS)) {
+    for await (const { key, value } of storage.iterate(WATERMARKS)) {
       const namespace = namespaceOfKey(key);
       const runs = unsealRuns(key, value);
       if (runs === undefined) onDamage(namespace);
@@ -67,9 +67,9 @@ export class PurgeWatermarks {
    * Raises watermarks and resolves when they are durable. Purge tombstones only after that.
    * @throws KvError if the write fails
    */
-  async raise(namespace: number, runs: readonly SlotRun[], floorMs: number): Promise<void> {
+  async raise(namespace: number, runs: readonly SlotRun[], watermarkMs: number): Promise<void> {
     const map = this.#mapOf(namespace);
-    for (const run of runs) map.raise(run, floorMs);
+    for (const run of runs) map.raise(run, watermarkMs);
     await this.#store(namespace);
   }
 

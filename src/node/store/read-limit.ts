@@ -30,7 +30,7 @@ export class ReadLimit {
   readonly #turns = new Semaphore(TURNS);
   #clients: (() => ClientLoad) | undefined;
   /** When the reads so far would have ended at the full rate. */
-  #paidMs = -Infinity;
+  #scheduledEndMs = -Infinity;
 
   /** @param signal ends all waiting */
   constructor(clock: Clock, signal: AbortSignal) {
@@ -52,8 +52,8 @@ export class ReadLimit {
     if (!this.#turns.tryAcquire()) await this.#queue(deadlineMs);
     const cost = { entries: 0, bytes: 0 };
     try {
-      const waitMs = this.#paidMs - this.#clock.monotonicMs();
-      if (waitMs > 0 && this.#paidMs > deadlineMs) throw overloaded();
+      const waitMs = this.#scheduledEndMs - this.#clock.monotonicMs();
+      if (waitMs > 0 && this.#scheduledEndMs > deadlineMs) throw overloaded();
       if (waitMs > 0) await pause(this.#clock, waitMs, this.#signal);
       return await work(cost);
     } finally {
@@ -84,8 +84,8 @@ export class ReadLimit {
     );
     const load = this.#clients?.();
     const times = load === undefined ? 1 : slowdown(load.pressure, SLOWER[load.state]);
-    const fromMs = Math.max(this.#paidMs, this.#clock.monotonicMs() - BURST_MS);
-    this.#paidMs = fromMs + 1000 * seconds * times;
+    const fromMs = Math.max(this.#scheduledEndMs, this.#clock.monotonicMs() - BURST_MS);
+    this.#scheduledEndMs = fromMs + 1000 * seconds * times;
   }
 }
 

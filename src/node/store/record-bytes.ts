@@ -45,7 +45,7 @@ export class RecordBytes implements Derivation {
     return [];
   }
 
-  ride(sequence: number): readonly BatchOperation[] {
+  extraOperations(sequence: number): readonly BatchOperation[] {
     const body = new Uint8Array(12);
     writeU48be(body, 0, sequence);
     writeU48be(body, 6, this.#bytes);

@@ -26,5 +26,5 @@ export interface Derivation {
    * after `derive` for every batch that is written, even one without record changes. The previous
    * batch is durable by then.
    */
-  ride?(sequence: number): readonly BatchOperation[];
+  extraOperations?(sequence: number): readonly BatchOperation[];
 }

@@ -20,7 +20,7 @@ export function storeMetrics(
   read: {
     readonly queueBytes: () => number;
     readonly sequence: () => number;
-    readonly rotten: () => CorruptionReport;
+    readonly corrupt: () => CorruptionReport;
     readonly log: () => LogFigures | undefined;
   },
 ): StoreMetrics {
@@ -37,14 +37,14 @@ export function storeMetrics(
       name: 'kv_store_rotten_copies',
       help: 'Distinct records that failed their checksum in the last day.',
     },
-    () => read.rotten().rotten,
+    () => read.corrupt().rotten,
   );
   metrics.gaugeFrom(
     {
       name: 'kv_store_unhealed_copies',
       help: 'Corrupt records seen in the last day that are not healed yet.',
     },
-    () => read.rotten().unhealed,
+    () => read.corrupt().unhealed,
   );
   logMetrics(metrics, read.log);
   return {

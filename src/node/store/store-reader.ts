@@ -53,13 +53,13 @@ export class StoreReader {
 
   /** Calls `done` exactly once, possibly before it returns. */
   read(pending: Pending, skipsCache = false): void {
-    if (!skipsCache && this.#answerFromCache(pending)) return;
+    if (!skipsCache && this.#serveFromCache(pending)) return;
     if (this.#freeReads > 0) this.#start(pending);
     else if (this.#queue.size < STORE_LIMITS.readQueueKeys) this.#queue.push(pending);
     else pending.done({ kind: 'overloaded' });
   }
 
-  #answerFromCache(pending: Pending): boolean {
+  #serveFromCache(pending: Pending): boolean {
     const { cache } = this.#parts.rules;
     const { dataKey } = pending;
     if (pending.headOnly === true) {
@@ -77,21 +77,25 @@ export class StoreReader {
     const batches = rules.cache?.batches ?? 0;
     if (pending.headOnly === true) {
       const head = storage.getHead(pending.dataKey);
-      if (!(head instanceof Promise)) this.#answerHead(pending, head, batches);
-      else this.#wait(pending, head, (later) => this.#answerHead(pending, later, batches));
+      if (!(head instanceof Promise)) this.#serveHead(pending, head, batches);
+      else this.#wait(pending, head, (later) => this.#serveHead(pending, later, batches));
     } else {
       const value = storage.get(pending.dataKey);
-      if (!(value instanceof Promise)) this.#answerRecord(pending, value, batches);
-      else this.#wait(pending, value, (later) => this.#answerRecord(pending, later, batches));
+      if (!(value instanceof Promise)) this.#serveRecord(pending, value, batches);
+      else this.#wait(pending, value, (later) => this.#serveRecord(pending, later, batches));
     }
   }
 
-  #wait<T>({ done }: Pending, reading: Promise<T>, answer: (copy: T | 'unreadable') => void): void {
+  #wait<T>(
+    { done }: Pending,
+    reading: Promise<T>,
+    respond: (copy: T | 'unreadable') => void,
+  ): void {
     this.#freeReads -= 1;
     void reading.catch(unreadable).then(
       (copy) => {
         this.#startQueued();
-        answer(copy);
+        respond(copy);
       },
       (error: unknown) => {
         this.#startQueued();
@@ -111,13 +115,13 @@ export class StoreReader {
     }
   }
 
-  #answerRecord({ dataKey, done }: PendingRead, copy: Raw<Uint8Array>, batches: number): void {
+  #serveRecord({ dataKey, done }: PendingRead, copy: Raw<Uint8Array>, batches: number): void {
     const record = copy === 'unreadable' ? 'corrupt' : copy && decodeRecord(dataKey, copy);
     if (typeof record === 'object') this.#parts.rules.cache?.offerRecord(dataKey, record, batches);
     done(this.#outcome(dataKey, record));
   }
 
-  #answerHead({ dataKey, done }: PendingHead, copy: Raw<ValueHead>, batches: number): void {
+  #serveHead({ dataKey, done }: PendingHead, copy: Raw<ValueHead>, batches: number): void {
     const head = copy === 'unreadable' ? 'corrupt' : copy && decodeHead(dataKey, copy);
     if (typeof head === 'object') this.#parts.rules.cache?.offerHead(dataKey, head, batches);
     done(this.#outcome(dataKey, head));

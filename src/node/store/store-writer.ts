@@ -163,10 +163,10 @@ export class StoreWriter {
   /** Moves mutations from the queue into the batch, and returns the keys that must be read. */
   #gather(): readonly Slot[] {
     const batch = this.#gathering;
-    const mostBytes = this.#parts.storage.logUpkeep()?.batchBytes();
+    const maxBytes = this.#parts.storage.logUpkeep()?.batchBytes();
     while (batch.unread < READ_KEYS && batch.heldBytes < HELD_BYTES) {
       if (this.#isShort && batch.mutations > 0) break;
-      const next = this.#queue.next(batch, mostBytes);
+      const next = this.#queue.next(batch, maxBytes);
       if (next === undefined) break;
       if (!this.#expired(next.pending)) batch.add(next, this.#syncing);
     }
@@ -251,7 +251,8 @@ export class StoreWriter {
         for (const derived of one.derive(changes, sequence)) operations.push(derived);
     // Piggybacked operations alone do not trigger a write, unless a caller requested a batch.
     const isWritten = operations.length + this.#ceilings.length > 0 || batch.isWanted;
-    if (isWritten) for (const one of derivations) operations.push(...(one.ride?.(sequence) ?? []));
+    if (isWritten)
+      for (const one of derivations) operations.push(...(one.extraOperations?.(sequence) ?? []));
     return operations;
   }
 
@@ -297,11 +298,11 @@ export class StoreWriter {
 
   #fail(cause: unknown, ceilings: readonly Ceiling[]): void {
     // LevelDB stops when a compaction hits a damaged table, and would stop again after a restart.
-    const way =
+    const remedy =
       cause instanceof StoreDamage
         ? 'it is damaged; check the disk, then replace the node, or start it with --accept-loss'
         : 'writes fail until the node restarts';
-    const text = `the store could not write and sync a batch: ${way}`;
+    const text = `the store could not write and sync a batch: ${remedy}`;
     const error = new KvError('KV_STORE_FAILED', text, { cause });
     const unknown = new KvError('KV_STORE_FAILED', text, { cause, outcome: 'unknown' });
     this.#failed = error;

@@ -16,7 +16,7 @@ import { transientBytes } from '../../stdx/transient-bytes.js';
 import type { Readiness } from '../services.js';
 import { SetMerge } from '../siblings/set-changes.js';
 import { ShardSiblings } from '../siblings/shard-siblings.js';
-import { writePatiently } from './background-store.js';
+import { writeWithRetry } from './background-store.js';
 import { CorruptRecords } from './corrupt-records.js';
 import type { SpaceUse } from './disk-reserve.js';
 import { RECORD_INDEXES } from './indexes/record-indexes.js';
@@ -93,7 +93,7 @@ export class Store {
   /** The purge watermarks of the shard's slots. */
   readonly watermarks: PurgeWatermarks;
   /** Records recently found corrupt. */
-  readonly rotten: CorruptRecords;
+  readonly corruptRecords: CorruptRecords;
   readonly siblings: ShardSiblings;
   readonly counts: KeyCounts;
   readonly #parts: StoreParts;
@@ -118,12 +118,12 @@ export class Store {
     this.watermarks = watermarks;
     this.#size = size;
     this.counts = opened.counts;
-    this.rotten = new CorruptRecords(clock);
+    this.corruptRecords = new CorruptRecords(clock);
     this.siblings = new ShardSiblings(parts.env.random, recovered.siblings);
     const metrics = storeMetrics(parts.env.metrics, {
       queueBytes: () => this.#writer.queueBytes,
       sequence: () => this.#writer.sequence,
-      rotten: () => this.rotten.report(),
+      corrupt: () => this.corruptRecords.report(),
       log: () => storage.logFigures(),
     });
     parts.env.metrics.gaugeFrom(
@@ -142,7 +142,7 @@ export class Store {
       onCorrupt: (dataKey) => {
         metrics.corrupt.inc();
         cache?.invalidate(dataKey);
-        this.rotten.note(dataKey);
+        this.corruptRecords.note(dataKey);
         this.#distrust(dataKey);
         upkeep?.checkEntry(dataKey).catch((error: unknown) => {
           parts.env.log.warn('could not check the index entry of a corrupt record', { error });
@@ -155,7 +155,14 @@ export class Store {
       buggify,
       metrics,
       rules,
-      derivations: [RECORD_INDEXES, this.rotten, size, this.siblings, this.counts, ...derivations],
+      derivations: [
+        RECORD_INDEXES,
+        this.corruptRecords,
+        size,
+        this.siblings,
+        this.counts,
+        ...derivations,
+      ],
       markers: new SequenceMarkers(
         recovered.markers,
         // A record log finds gaps by its frame numbers, and needs only the last marker.
@@ -166,7 +173,7 @@ export class Store {
       },
     });
     this.#reader = new StoreReader({ storage, clock, rules }, this.#options.diskReads);
-    watermarks.writeWith((operations) => writePatiently(this, operations, clock));
+    watermarks.writeWith((operations) => writeWithRetry(this, operations, clock));
   }
 
   /**

@@ -36,12 +36,12 @@ export const MARKERS = {
   lt: Uint8Array.of(PREFIX, MARKER + 1),
 } as const;
 
-const FLOOR = 0x66;
+const WATERMARK = 0x66;
 
 /** The key range of purge watermarks. */
-export const FLOORS = {
-  gte: Uint8Array.of(PREFIX, FLOOR),
-  lt: Uint8Array.of(PREFIX, FLOOR + 1),
+export const WATERMARKS = {
+  gte: Uint8Array.of(PREFIX, WATERMARK),
+  lt: Uint8Array.of(PREFIX, WATERMARK + 1),
 } as const;
 
 const REPAIRED = 0x74;
@@ -85,7 +85,7 @@ export function numberOfRepairJob(key: Uint8Array): number {
 
 /** The key of a namespace's purge watermarks: `m | f | namespace u32be`. */
 export function watermarkKey(namespace: number): Uint8Array {
-  return keyOfNumber(FLOORS.gte, namespace);
+  return keyOfNumber(WATERMARKS.gte, namespace);
 }
 
 /** The key of a namespace's repair times: `m | t | namespace u32be`. */

@@ -324,7 +324,7 @@ function isDecidedByValue(pending: PendingMerge | PendingSwap | PendingUpdate): 
 
 const WRITTEN: ApplyOutcome = { kind: 'written' };
 
-function merge(slot: Slot, { record, repair }: PendingMerge, floorMs: number): ApplyOutcome {
+function merge(slot: Slot, { record, repair }: PendingMerge, watermarkMs: number): ApplyOutcome {
   const { held } = slot;
   if (held === 'unknown-format') return { kind: 'failed', error: newerFormat() };
   // Only a repair may overwrite a corrupt record, which could be a newer acknowledged write.
@@ -335,10 +335,10 @@ function merge(slot: Slot, { record, repair }: PendingMerge, floorMs: number): A
       return { kind: 'superseded', version: held.version };
     if (order <= 0) return WRITTEN;
   }
-  if (record.version.ms <= floorMs) {
+  if (record.version.ms <= watermarkMs) {
     // A record this old is already stored, overwritten or deleted, and its tombstone may be purged.
     // A client that still wants the write restamps it.
-    return repair ? WRITTEN : { kind: 'superseded', version: highestOf(floorMs) };
+    return repair ? WRITTEN : { kind: 'superseded', version: highestOf(watermarkMs) };
   }
   slot.held = record;
   slot.changed = true;

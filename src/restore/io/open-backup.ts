@@ -113,7 +113,7 @@ async function openBackup(
     atMs: atMs ?? chosen.upToMs,
     namespaces,
     share,
-    warnings: [...surprisesOf(all, found.chosen, request), ...losses],
+    warnings: [...choiceWarnings(all, found.chosen, request), ...losses],
     prepare: (target) => folder.join([...options, ...target]),
     read: async ({ nowMs, onProgress, wait }) => {
       const parts = { runner: new TaskRunner(folder, share, wait), onProgress };
@@ -122,8 +122,8 @@ async function openBackup(
         earlierMs === undefined
           ? chosen
           : await logsAt({ series, backup: chosen, atMs: earlierMs, hints, timeText, ...parts });
-      const order = { backup, namespaces, atMs: earlierMs, pieces, nowMs, folder, ...parts };
-      const merged = await mergeLogs(order);
+      const readOptions = { backup, namespaces, atMs: earlierMs, pieces, nowMs, folder, ...parts };
+      const merged = await mergeLogs(readOptions);
       return { ...merged, namespaces: existing(merged.namespaces, backup, request) };
     },
     complete,
@@ -145,21 +145,21 @@ function checkCoverage(
     ({ nodeId, state }) => state !== 'removed' && !present.has(nodeId),
   );
   if (absent.length === 0) return [];
-  const lead = `without the data of ${namesText(absent.map(({ name }) => name))}`;
+  const prefix = `without the data of ${namesText(absent.map(({ name }) => name))}`;
   const owners = new BackupOwners(backup);
   const gaps = namespaces.flatMap((namespace) => {
     const share = owners.uncoveredShare(namespace);
     return share === 0 ? [] : [`${formatShare(share)} of ${namespace.name}`];
   });
   if (gaps.length === 0)
-    return [`${lead}, writes that were acknowledged below quorum may be missing`];
-  const loss = `${lead}, acknowledged writes and deletes may be missing in ${gaps.join(', ')}`;
+    return [`${prefix}, writes that were acknowledged below quorum may be missing`];
+  const loss = `${prefix}, acknowledged writes and deletes may be missing in ${gaps.join(', ')}`;
   if (acceptsLoss) return [loss];
   throw new KvError('KV_BACKUP_DAMAGED', `${loss}: choose another backup, or add --accept-loss`);
 }
 
 /** Warns if the choice is not the whole of the newest backup, or that lacks keys. */
-function surprisesOf(
+function choiceWarnings(
   all: readonly StoredBackup[],
   chosen: ReadableBackup,
   request: BackupRequest,

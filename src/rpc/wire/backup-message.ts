@@ -1,7 +1,7 @@
-import { BACKUP_LIMITS, type BackupOrder } from '../../core/backup/backup-order.js';
+import { BACKUP_LIMITS, type BackupSpec } from '../../core/backup/backup-order.js';
 import {
   BACKUP_STATES,
-  type BackupAnswer,
+  type BackupResult,
   type BackupCall,
   type BackupJobView,
   type ScheduleView,
@@ -28,12 +28,12 @@ export function backupCallFromMessage({ action, order, id, schedule }: BackupReq
   );
 }
 
-function withRate(order: BackupOrder): BackupOrder {
-  return { ...order, bytesPerSecond: order.bytesPerSecond || BACKUP_LIMITS.bytesPerSecond.usual };
+function withRate(spec: BackupSpec): BackupSpec {
+  return { ...spec, bytesPerSecond: spec.bytesPerSecond || BACKUP_LIMITS.bytesPerSecond.default };
 }
 
 /** @throws BadFrame */
-export function backupAnswerFromMessage({ job, running, scheduled }: BackupResponse): BackupAnswer {
+export function backupResultFromMessage({ job, running, scheduled }: BackupResponse): BackupResult {
   return {
     job: job && jobFromMessage(job),
     running,

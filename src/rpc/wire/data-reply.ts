@@ -6,7 +6,7 @@ import { BadFrame } from './bad-frame.js';
 import type { NumberedReply } from './peer-frame.js';
 import type { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
-import { decodeAnswer, encodeAnswer, serialAnswerBytes } from './serial-message.js';
+import { decodeReplyBody, encodeReplyBody, maxReplyBodyBytes } from './serial-message.js';
 
 const KINDS = [
   'unspecified',
@@ -26,7 +26,7 @@ const FIXED_BYTES = 96;
 /** Returns an upper bound on the bytes that `writeDataReply` appends. */
 export function dataReplyBytes(reply: DataReply): number {
   if (reply.kind === 'value') return FIXED_BYTES + (reply.record?.length ?? 0);
-  if (reply.kind === 'serial') return FIXED_BYTES + serialAnswerBytes(reply.answer);
+  if (reply.kind === 'serial') return FIXED_BYTES + maxReplyBodyBytes(reply.body);
   return reply.kind === 'failed' ? FIXED_BYTES + 3 * reply.message.length : FIXED_BYTES;
 }
 
@@ -49,7 +49,7 @@ export function writeDataReply(writer: ProtoWriter, { id, reply }: NumberedReply
       if (reply.expiredMs !== undefined) writer.uintAlways(13, reply.expiredMs);
       break;
     case 'serial':
-      writer.bytes(5, encodeAnswer(reply.answer));
+      writer.bytes(5, encodeReplyBody(reply.body));
       break;
     case 'fenced':
       writer.uint(9, reply.epoch);
@@ -182,7 +182,7 @@ function replyOf(fields: ReplyFields): DataReply {
       return failureOf(fields);
     case 'serial':
       if (fields.record === undefined) throw new BadFrame('a serial reply without an answer');
-      return { kind, stamp: stampOf(fields), answer: decodeAnswer(fields.record) };
+      return { kind, stamp: stampOf(fields), body: decodeReplyBody(fields.record) };
     case 'unspecified':
     case undefined:
       throw new BadFrame(`a reply of unknown kind ${fields.kind}`);

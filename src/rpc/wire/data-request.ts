@@ -5,7 +5,7 @@ import { BadFrame } from './bad-frame.js';
 import type { NumberedRequest } from './peer-frame.js';
 import type { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
-import { decodeQuestion, encodeQuestion, serialQuestionBytes } from './serial-message.js';
+import { decodeRequestBody, encodeRequestBody, maxRequestBodyBytes } from './serial-message.js';
 
 const WRITE = 1;
 const REPAIR = 2;
@@ -22,7 +22,7 @@ const FIXED_BYTES = 96;
 /** Returns an upper bound on the bytes that `writeDataRequest` appends. */
 export function dataRequestBytes(request: DataRequest): number {
   if (request.kind === 'serial')
-    return FIXED_BYTES + request.key.length + serialQuestionBytes(request.question);
+    return FIXED_BYTES + request.key.length + maxRequestBodyBytes(request.body);
   if (request.kind === 'assign') return FIXED_BYTES + request.key.length + request.write.length;
   const record = request.kind === 'write' ? request.record.length : 0;
   return FIXED_BYTES + request.key.length + record;
@@ -42,7 +42,7 @@ export function writeDataRequest(
   writer.bytes(6, request.key);
   if (request.kind === 'write') writer.bytes(7, request.record);
   if (request.kind === 'assign') writer.bytes(7, request.write);
-  if (request.kind === 'serial') writer.bytes(7, encodeQuestion(request.question));
+  if (request.kind === 'serial') writer.bytes(7, encodeRequestBody(request.body));
   if (request.kind === 'read') {
     writer.stamp(8, request.stamp);
     writer.bool(9, request.skipsCache === true);
@@ -137,7 +137,7 @@ function requestOf(fields: OpFields): DataRequest {
   if (kind === REPAIR && record.length === 0) return { kind: 'discard', epoch, namespace, key };
   if (kind === ASSIGN) return { kind: 'assign', epoch, namespace, key, write: record };
   if (kind === SERIAL)
-    return { kind: 'serial', epoch, namespace, key, question: decodeQuestion(record) };
+    return { kind: 'serial', epoch, namespace, key, body: decodeRequestBody(record) };
   const isWrite = kind === WRITE || kind === REPAIR || kind === HINT;
   // The handler reads the record's version before the record is verified.
   if (isWrite && record.length < RECORD_OVERHEAD.plain)

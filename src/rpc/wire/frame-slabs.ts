@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 
 /** Smaller frames come from Node.js's own pool. */
-const LEAST_BYTES = 4096;
+const MIN_BYTES = 4096;
 /** Room for underestimated items. It also keeps a slab's size apart from that of Node.js's pool. */
 const SLACK_BYTES = 1024;
 /** Maximum free bytes of each size. More are needed only when many streams write at once. */
@@ -15,7 +15,7 @@ const pools = [32, 16, 8, 4, 2, 1].map((divisor) => ({
 
 /** Returns a buffer of at least `bytes`, for a frame that goes to `giveSlab` once it is sent. */
 export function takeSlab(bytes: number): Buffer {
-  if (bytes >= LEAST_BYTES)
+  if (bytes >= MIN_BYTES)
     for (const { sizeBytes, free } of pools)
       if (bytes <= sizeBytes) return free.pop() ?? Buffer.allocUnsafeSlow(sizeBytes);
   return Buffer.allocUnsafe(bytes);

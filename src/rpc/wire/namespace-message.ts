@@ -30,11 +30,11 @@ export function namespaceChangedFromMessage(message: ChangeNamespaceResponse): N
 
 function namespaceFromMessage(message: Namespace): NamespaceView {
   const { mode, replication, defaultTtlMs } = message;
-  const isAsked = Object.keys(replication).length > 0;
+  const isRequested = Object.keys(replication).length > 0;
   return {
     ...message,
     mode: modeOf(mode),
-    replication: isAsked ? replication : undefined,
+    replication: isRequested ? replication : undefined,
     defaultTtlMs,
   };
 }
@@ -55,8 +55,8 @@ export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest
       };
     }
     case 'alter': {
-      const { name, defaultTtlMs: life, defaultLevel = '' } = change;
-      const defaultTtlMs = life === 'none' ? 0 : life;
+      const { name, defaultTtlMs: ttl, defaultLevel = '' } = change;
+      const defaultTtlMs = ttl === 'none' ? 0 : ttl;
       return { action, name, replication: {}, defaultTtlMs, defaultLevel };
     }
     case 'drop':
@@ -78,12 +78,12 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
     case 'create-serial':
     case 'create-siblings': {
       const mode = action === 'create' ? 'lww' : modeOf(action.slice('create-'.length));
-      const isAsked = Object.keys(replication).length > 0;
+      const isRequested = Object.keys(replication).length > 0;
       const namespace = {
         name,
         mode,
         ...(home === undefined ? {} : { home }),
-        replication: isAsked ? replication : undefined,
+        replication: isRequested ? replication : undefined,
         defaultTtlMs,
         defaultLevel: defaultLevel === '' ? defaultLevelOf(mode) : defaultLevel,
       } as const;

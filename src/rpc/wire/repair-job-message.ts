@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import {
   REPAIR_JOB_STATES,
-  type RepairAnswer,
+  type RepairResult,
   type RepairCall,
   type RepairJobView,
   type RepairScope,
@@ -41,7 +41,7 @@ export function repairCallFromMessage(message: RequestMessage): RepairCall {
 }
 
 /** Builds an admin `Repair` response. */
-export function repairAnswerToMessage({ node, plan, jobs }: RepairAnswer): ResponseMessage {
+export function repairResultToMessage({ node, plan, jobs }: RepairResult): ResponseMessage {
   return {
     node,
     plan: plan && { ...plan, owners: [...plan.owners] },
@@ -50,7 +50,7 @@ export function repairAnswerToMessage({ node, plan, jobs }: RepairAnswer): Respo
 }
 
 /** Parses an admin `Repair` response. @throws BadFrame for an unknown job state */
-export function repairAnswerFromMessage({ node, plan, jobs }: ResponseMessage): RepairAnswer {
+export function repairResultFromMessage({ node, plan, jobs }: ResponseMessage): RepairResult {
   return { node, plan, jobs: jobs.map(jobFromMessage) };
 }
 

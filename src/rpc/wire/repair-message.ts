@@ -3,8 +3,8 @@ import type { Span } from '../../core/hash-tree/spans.js';
 import type { ListedCopy } from '../../core/repair/compare-copies.js';
 import type {
   ClientLoad,
-  MendTime,
-  RepairQuestion,
+  MonotonicTime,
+  RepairRequestBody,
   RepairReply,
   SentCopy,
 } from '../../core/repair/repair-messages.js';
@@ -34,72 +34,74 @@ import { wordOf } from './words.js';
 const HASH_BYTES = 8;
 const NO_BYTES = new Uint8Array(0);
 /** Minimum size of a data key: prefix, namespace and token. */
-const DATA_KEY_LEAST = 10;
+const MIN_DATA_KEY_BYTES = 10;
 
 const contentOf = wordOf('values', 'heads', 'open');
 
 /** Builds the body of a RepairRequest. */
-export function repairRequestBody(question: RepairQuestion): NonNullable<RequestMessage['body']> {
-  switch (question.kind) {
+export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestMessage['body']> {
+  switch (body.kind) {
     case 'begin':
-      return { $case: 'begin', value: question };
+      return { $case: 'begin', value: body };
     case 'settle':
       return {
         $case: 'settle',
-        value: { floors: question.floors.map(floorMessage), after: question.after },
+        value: { floors: body.watermarks.map(watermarkMessage), after: body.after },
       };
     case 'hashes':
-      return { $case: 'hashes', value: { ...question, sumSeed: undefined } };
+      return { $case: 'hashes', value: { ...body, sumSeed: undefined } };
     case 'sums': {
-      const runs = question.slots.map((slot) => ({ from: slot, to: slot + 1 }));
-      const sumSeed = hashBytes(Uint32Array.of(question.seed.hi, question.seed.lo));
+      const runs = body.slots.map((slot) => ({ from: slot, to: slot + 1 }));
+      const sumSeed = hashBytes(Uint32Array.of(body.seed.hi, body.seed.lo));
       // An older node ignores the seed and replies with hashes, which shows that it does not
       // support sums.
       return { $case: 'hashes', value: { runs, pieces: runs.length, sumSeed } };
     }
     case 'spans':
-      return { $case: 'spans', value: question };
+      return { $case: 'spans', value: body };
     case 'list':
-      return { $case: 'list', value: { range: undefined, ...question } };
+      return { $case: 'list', value: { range: undefined, ...body } };
     case 'fetch':
-      return { $case: 'fetch', value: question };
+      return { $case: 'fetch', value: body };
     case 'scan':
-      return { $case: 'scan', value: question };
+      return { $case: 'scan', value: body };
     case 'page':
-      return { $case: 'page', value: question };
+      return { $case: 'page', value: body };
     case 'apply': {
-      const drops = question.drops.map(({ dataKey, digest: { version, checksum } }) => ({
+      const drops = body.drops.map(({ dataKey, digest: { version, checksum } }) => ({
         dataKey,
         version: versionToBytes(version),
         checksum,
       }));
-      return { $case: 'apply', value: { copies: question.copies, drops } };
+      return { $case: 'apply', value: { copies: body.copies, drops } };
     }
-    case 'complete':
-      return { $case: 'complete', value: question };
+    case 'complete': {
+      const { runs, watermarkMs, boot, agoMs } = body;
+      return { $case: 'complete', value: { runs, floorMs: watermarkMs, boot, agoMs } };
+    }
     case 'mend':
       return {
         $case: 'mend',
         value: {
-          runs: question.runs,
-          sinceBoot: question.since?.boot,
-          sinceMs: question.since?.nowMs ?? 0,
+          runs: body.runs,
+          sinceBoot: body.since?.boot,
+          sinceMs: body.since?.nowMs ?? 0,
         },
       };
     default:
-      return unreachable(question);
+      return unreachable(body);
   }
 }
 
 /** Parses the body of a RepairRequest. @throws BadFrame */
-export function repairQuestionOf(body: RequestMessage['body']): RepairQuestion {
+export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
   switch (body?.$case) {
     case 'begin':
       return { kind: 'begin', runs: body.value.runs.map(runOf) };
     case 'settle':
       return {
         kind: 'settle',
-        floors: body.value.floors.map(watermarkOf),
+        watermarks: body.value.floors.map(watermarkOf),
         after: body.value.after,
       };
     case 'hashes': {
@@ -133,7 +135,7 @@ export function repairQuestionOf(body: RequestMessage['body']): RepairQuestion {
     }
     case 'complete': {
       const { runs, floorMs, boot, agoMs } = body.value;
-      return { kind: 'complete', runs: runs.map(runOf), floorMs, boot, agoMs };
+      return { kind: 'complete', runs: runs.map(runOf), watermarkMs: floorMs, boot, agoMs };
     }
     case 'mend':
       return { kind: 'mend', runs: body.value.runs.map(runOf), since: sinceOf(body.value) };
@@ -154,7 +156,7 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
     case 'begun':
       return {
         $case: 'begun',
-        value: { ...reply, floors: reply.floors.map(floorMessage) },
+        value: { ...reply, floors: reply.watermarks.map(watermarkMessage) },
       };
     case 'settled':
       return { $case: 'settled', value: reply };
@@ -171,9 +173,9 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
         value: { hashes: NO_BYTES, sums: reply.slots.map(sumsMessage), records: [] },
       };
     case 'listed': {
-      const { copies, unreadable, floorMs, until } = reply;
+      const { copies, unreadable, watermarkMs, until } = reply;
       const value = { copies: copies.map(listedMessage), unreadable: [...unreadable] };
-      return { $case: 'listed', value: { ...value, floorMs, until } };
+      return { $case: 'listed', value: { ...value, floorMs: watermarkMs, until } };
     }
     case 'fetched':
       return { $case: 'fetched', value: { copies: reply.records.map((record) => ({ record })) } };
@@ -196,7 +198,7 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
 export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
   switch (body?.$case) {
     case 'begun':
-      return { kind: 'begun', ...body.value, floors: body.value.floors.map(watermarkOf) };
+      return { kind: 'begun', ...body.value, watermarks: body.value.floors.map(watermarkOf) };
     case 'settled':
       return { kind: 'settled', dropped: body.value.dropped, until: body.value.until };
     case 'hashed':
@@ -206,7 +208,13 @@ export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
       return { kind: 'spans', spans: body.value.spans.map(spanOf), next: body.value.next };
     case 'listed': {
       const { copies, unreadable, floorMs, until } = body.value;
-      return { kind: 'listed', copies: copies.map(listedOf), unreadable, floorMs, until };
+      return {
+        kind: 'listed',
+        copies: copies.map(listedOf),
+        unreadable,
+        watermarkMs: floorMs,
+        until,
+      };
     }
     case 'fetched':
       return { kind: 'fetched', records: body.value.copies.map(({ record }) => record) };
@@ -237,7 +245,7 @@ export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
   }
 }
 
-function sinceOf({ sinceBoot: boot, sinceMs: nowMs }: RepairMend): MendTime | undefined {
+function sinceOf({ sinceBoot: boot, sinceMs: nowMs }: RepairMend): MonotonicTime | undefined {
   return boot === undefined ? undefined : { boot, nowMs };
 }
 
@@ -288,16 +296,16 @@ function sumsOf({ sums: bytes }: SlotSums): LeafHashes | undefined {
   return sums;
 }
 
-function floorMessage({ from, to, value }: ValuedRun): SlotFloor {
+function watermarkMessage({ from, to, value }: ValuedRun): SlotFloor {
   return { from, to, floorMs: value };
 }
 
-function watermarkOf(floor: SlotFloor): ValuedRun {
-  return { ...runOf(floor), value: floor.floorMs };
+function watermarkOf(watermark: SlotFloor): ValuedRun {
+  return { ...runOf(watermark), value: watermark.floorMs };
 }
 
 function dataKeyOf(bytes: Uint8Array): Uint8Array {
-  if (bytes.length < DATA_KEY_LEAST) throw new BadFrame('a data key that is too short');
+  if (bytes.length < MIN_DATA_KEY_BYTES) throw new BadFrame('a data key that is too short');
   return bytes;
 }
 

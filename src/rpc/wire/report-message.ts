@@ -4,7 +4,7 @@ import type {
   NodeReport,
   NodeView,
   OperationView,
-  SightingView,
+  PeerLivenessView,
 } from '../../core/views/node-views.js';
 import type {
   GossipNode,
@@ -41,7 +41,7 @@ export function logFromMessage(message: ValueLog | undefined): LogFigures | unde
 }
 
 /** Parses one node's liveness view of a peer. @throws BadFrame for an unknown state */
-export function sightingFromMessage(message: Sighting | GossipNode): SightingView {
+export function peerLivenessFromMessage(message: Sighting | GossipNode): PeerLivenessView {
   return {
     nodeId: message.nodeId,
     name: message.name,
@@ -72,7 +72,7 @@ export function reportFromMessage(message: ReportMessage): NodeReport {
     planReport: message.planReport,
     damage: message.damage ?? NO_DAMAGE,
     log: logFromMessage(message.log),
-    sightings: message.sightings.map(sightingFromMessage),
+    sightings: message.sightings.map(peerLivenessFromMessage),
     hints: message.hints.map((one) => ({ ...one, state: hintStateOf(one.state) })),
   };
 }

@@ -2,13 +2,13 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import { FieldReader, FieldWriter, MalformedFields } from '../../core/serial/fields.js';
 import {
-  answerBytes,
-  questionBytes,
+  replyBodyBytes,
+  requestBodyBytes,
   type PartitionPage,
   type PartitionRange,
   type PartitionState,
-  type SerialAnswer,
-  type SerialQuestion,
+  type SerialReplyBody,
+  type SerialRequestBody,
 } from '../../core/serial/serial-messages.js';
 import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
 import { BadFrame } from './bad-frame.js';
@@ -17,7 +17,7 @@ import { ProtoWriter } from './proto-writer.js';
 import { decodeServerFrame, opResultBytes, writeOpResult } from './server-frame.js';
 
 /** The position of a kind is its tag on the wire. See docs/internals/peer-protocol.md. */
-const QUESTIONS = [
+const REQUEST_KINDS = [
   'inspect',
   'prepare',
   'accept',
@@ -29,7 +29,7 @@ const QUESTIONS = [
   'adopt',
   'forward',
 ] as const;
-const ANSWERS = [
+const REPLY_KINDS = [
   'state',
   'rejected',
   'accepted',
@@ -46,70 +46,68 @@ const UNANIMOUS = 0x80;
 const ONLY_DELETES = new Uint8Array(0);
 const COPY = { none: 0, record: 1, version: 2 } as const;
 
-/** Returns an upper bound on the length of `encodeQuestion`. */
-export function serialQuestionBytes(question: SerialQuestion): number {
-  return (
-    questionBytes(question) + (question.kind === 'forward' ? clientOpBytes(question.request) : 0)
-  );
+/** Returns an upper bound on the length of `encodeRequestBody`. */
+export function maxRequestBodyBytes(body: SerialRequestBody): number {
+  return requestBodyBytes(body) + (body.kind === 'forward' ? clientOpBytes(body.request) : 0);
 }
 
-/** Returns an upper bound on the length of `encodeAnswer`. */
-export function serialAnswerBytes(answer: SerialAnswer): number {
-  return answerBytes(answer) + (answer.kind === 'result' ? opResultBytes(answer.result) : 0);
+/** Returns an upper bound on the length of `encodeReplyBody`. */
+export function maxReplyBodyBytes(body: SerialReplyBody): number {
+  return replyBodyBytes(body) + (body.kind === 'result' ? opResultBytes(body.result) : 0);
 }
 
 /** Encodes a question into a shared buffer, which the caller must copy immediately. */
-export function encodeQuestion(question: SerialQuestion): Uint8Array {
-  const flag = 'isUnanimous' in question && question.isUnanimous === true ? UNANIMOUS : 0;
-  return writeQuestion(
-    new FieldWriter().u8(QUESTIONS.indexOf(question.kind) + flag),
-    question,
+export function encodeRequestBody(body: SerialRequestBody): Uint8Array {
+  const flag = 'isUnanimous' in body && body.isUnanimous === true ? UNANIMOUS : 0;
+  return writeRequestBody(
+    new FieldWriter().u8(REQUEST_KINDS.indexOf(body.kind) + flag),
+    body,
   ).view();
 }
 
-function writeQuestion(fields: FieldWriter, question: SerialQuestion): FieldWriter {
+function writeRequestBody(fields: FieldWriter, body: SerialRequestBody): FieldWriter {
   const bytes = (value: Uint8Array): FieldWriter => fields.bytes(value);
-  switch (question.kind) {
+  switch (body.kind) {
     case 'inspect':
-      fields.list(question.keys, bytes).u8(Number(question.wantsValues));
-      return writeRange(fields, question.range);
+      fields.list(body.keys, bytes).u8(Number(body.wantsValues));
+      return writeRange(fields, body.range);
     case 'prepare': {
-      const ids = question.onlyDeletes === true ? [...question.ids, ONLY_DELETES] : question.ids;
-      fields.version(question.ballot).list(question.keys, bytes).list(ids, bytes);
-      return writeRange(fields, question.range);
+      const ids = body.onlyDeletes === true ? [...body.ids, ONLY_DELETES] : body.ids;
+      fields.version(body.ballot).list(body.keys, bytes).list(ids, bytes);
+      return writeRange(fields, body.range);
     }
     case 'accept':
-      return fields.version(question.ballot).proposal(question.proposal);
+      return fields.version(body.ballot).proposal(body.proposal);
     case 'commit':
-      fields.version(question.ballot).version(question.version).u8(Number(question.isNeeded));
-      return fields.optional(question.proposal, (proposal) => fields.proposal(proposal));
+      fields.version(body.ballot).version(body.version).u8(Number(body.isNeeded));
+      return fields.optional(body.proposal, (proposal) => fields.proposal(proposal));
     case 'fetch':
-      return fields.version(question.version);
+      return fields.version(body.version);
     case 'list-open':
-      fields.list(question.runs, ({ from, to }) => fields.u32(from).u32(to));
-      return fields.u48(question.fenceMs).optional(question.after, bytes);
+      fields.list(body.runs, ({ from, to }) => fields.u32(from).u32(to));
+      return fields.u48(body.fenceMs).optional(body.after, bytes);
     case 'list-heads':
     case 'list-receipts':
-      return fields.u32(question.run.from).u32(question.run.to).optional(question.after, bytes);
+      return fields.u32(body.run.from).u32(body.run.to).optional(body.after, bytes);
     case 'adopt':
-      return fields.entries(question.entries);
+      return fields.entries(body.entries);
     case 'forward': {
-      const frame = new ProtoWriter(clientOpBytes(question.request));
-      writeClientOp(frame, { id: 1, remainingMs: 0, request: question.request });
+      const frame = new ProtoWriter(clientOpBytes(body.request));
+      writeClientOp(frame, { id: 1, remainingMs: 0, request: body.request });
       return fields.raw(frame.finish());
     }
   }
 }
 
 /** @throws BadFrame if the question is malformed */
-export function decodeQuestion(bytes: Uint8Array): SerialQuestion {
-  const question = decode(bytes, readQuestion);
-  return bytes[0]! < UNANIMOUS ? question : Object.assign(question, { isUnanimous: true });
+export function decodeRequestBody(bytes: Uint8Array): SerialRequestBody {
+  const body = decode(bytes, readRequestBody);
+  return bytes[0]! < UNANIMOUS ? body : Object.assign(body, { isUnanimous: true });
 }
 
-function readQuestion(fields: FieldReader): SerialQuestion {
+function readRequestBody(fields: FieldReader): SerialRequestBody {
   const bytes = (): Uint8Array => fields.bytes();
-  const kind = QUESTIONS[fields.u8() % UNANIMOUS];
+  const kind = REQUEST_KINDS[fields.u8() % UNANIMOUS];
   if (kind === undefined) throw new MalformedFields('an unknown kind');
   switch (kind) {
     case 'inspect':
@@ -174,30 +172,30 @@ function readRun(fields: FieldReader): SlotRun {
 }
 
 /** Encodes an answer into a shared buffer, which the caller must copy immediately. */
-export function encodeAnswer(answer: SerialAnswer): Uint8Array {
-  return writeAnswer(new FieldWriter().u8(ANSWERS.indexOf(answer.kind)), answer).view();
+export function encodeReplyBody(body: SerialReplyBody): Uint8Array {
+  return writeReplyBody(new FieldWriter().u8(REPLY_KINDS.indexOf(body.kind)), body).view();
 }
 
-function writeAnswer(fields: FieldWriter, answer: SerialAnswer): FieldWriter {
-  switch (answer.kind) {
+function writeReplyBody(fields: FieldWriter, body: SerialReplyBody): FieldWriter {
+  switch (body.kind) {
     case 'state':
-      return writeState(fields, answer);
+      return writeState(fields, body);
     case 'rejected':
-      return fields.version(answer.ballot);
+      return fields.version(body.ballot);
     case 'accepted':
-      return fields.u48(answer.sequence);
+      return fields.u48(body.sequence);
     case 'lacks':
     case 'done':
       return fields;
     case 'decision':
-      return fields.proposal(answer.proposal);
+      return fields.proposal(body.proposal);
     case 'open':
-      return fields.list(answer.partitions, (one) => fields.bytes(one)).u48(answer.lostBelowMs);
+      return fields.list(body.partitions, (one) => fields.bytes(one)).u48(body.lostBelowMs);
     case 'entries':
-      return fields.entries(answer.entries).optional(answer.until, (key) => fields.bytes(key));
+      return fields.entries(body.entries).optional(body.until, (key) => fields.bytes(key));
     case 'result': {
-      const frame = new ProtoWriter(opResultBytes(answer.result));
-      writeOpResult(frame, { id: 1, result: answer.result });
+      const frame = new ProtoWriter(opResultBytes(body.result));
+      writeOpResult(frame, { id: 1, result: body.result });
       return fields.raw(frame.finish());
     }
   }
@@ -221,12 +219,12 @@ function writeState(fields: FieldWriter, state: PartitionState): FieldWriter {
 }
 
 /** @throws BadFrame if the answer is malformed */
-export function decodeAnswer(bytes: Uint8Array): SerialAnswer {
-  return decode(bytes, readAnswer);
+export function decodeReplyBody(bytes: Uint8Array): SerialReplyBody {
+  return decode(bytes, readReplyBody);
 }
 
-function readAnswer(fields: FieldReader): SerialAnswer {
-  const kind = ANSWERS[fields.u8()];
+function readReplyBody(fields: FieldReader): SerialReplyBody {
+  const kind = REPLY_KINDS[fields.u8()];
   if (kind === undefined) throw new MalformedFields('an unknown kind');
   switch (kind) {
     case 'state':

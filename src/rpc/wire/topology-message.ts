@@ -4,7 +4,7 @@ import type {
   PlanPreview,
   PlanView,
   TopologyChange,
-  TopologyOrder,
+  TopologyChangeRequest,
   TopologyView,
 } from '../../core/rebalance/topology-views.js';
 import type {
@@ -109,7 +109,10 @@ const NOTHING: Omit<ChangeTopologyRequest, 'action' | 'checks' | 'commit' | 'dry
 };
 
 /** Builds a `ChangeTopology` request. */
-export function orderToMessage({ change, ...how }: TopologyOrder): ChangeTopologyRequest {
+export function changeRequestToMessage({
+  change,
+  ...how
+}: TopologyChangeRequest): ChangeTopologyRequest {
   const { node = '', ...rest } = { node: '', ...change };
   return { ...NOTHING, ...rest, node, ...how, expected: [...(how.expected ?? [])] };
 }
@@ -120,13 +123,13 @@ const CHECKS = ['strict', 'enabled', 'skip'] as const;
  * Parses a `ChangeTopology` request.
  * @throws KvError KV_USAGE for an unknown action or check mode
  */
-export function orderFromMessage(message: ChangeTopologyRequest): TopologyOrder {
+export function changeRequestFromMessage(message: ChangeTopologyRequest): TopologyChangeRequest {
   const { commit, dryRun, expected } = message;
   const checks = CHECKS.find((one) => one === (message.checks === '' ? 'strict' : message.checks));
   if (checks === undefined)
     throw new KvError('KV_USAGE', `checks must be strict, enabled or skip, not ${message.checks}`);
-  const order = { change: changeOf(message), checks, commit, dryRun };
-  return expected.length === 0 ? order : { ...order, expected };
+  const request = { change: changeOf(message), checks, commit, dryRun };
+  return expected.length === 0 ? request : { ...request, expected };
 }
 
 function changeOf(message: ChangeTopologyRequest): TopologyChange {

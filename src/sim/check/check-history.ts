@@ -6,7 +6,7 @@ import { earlyExpiries, expiredValues, neverWritten } from './read-values.js';
 import { versionsBack } from './versions-back.js';
 
 /** Maximum violations reported per rule and key. The first few are enough to show the problem. */
-const TOLD = 3;
+const MAX_REPORTED = 3;
 
 export interface HistoryCheck {
   /** In order of detection. */
@@ -36,7 +36,7 @@ export function checkHistory(history: readonly HistoryOperation[]): HistoryCheck
   const violations: Violation[] = [];
   const linearized = { keys: 0, operations: 0, undecided: 0 };
   for (const key of byKey(history)) {
-    for (const rule of RULES) violations.push(...first(TOLD, rule(key)));
+    for (const rule of RULES) violations.push(...first(MAX_REPORTED, rule(key)));
     const check = checkLinearizable(key);
     if (check.kind === 'not-eligible') continue;
     linearized.keys += 1;

@@ -1,13 +1,13 @@
 import { formatVersion } from '../../core/version/version.js';
 import { describeOperation } from './describe-operation.js';
-import type { AnsweredRead } from './key-history.js';
+import type { CompletedRead } from './key-history.js';
 
 /**
  * Describes a read and its result for a violation message: `get #4 by c2 found v7 at <version>`.
  */
-export function describeAnswer({ operation, answer }: AnsweredRead): string {
-  const what = answer.found ? (answer.value ?? 'a value') : 'nothing';
+export function describeRead({ operation, result }: CompletedRead): string {
+  const what = result.found ? (result.value ?? 'a value') : 'nothing';
   const where =
-    answer.version === undefined ? ', without a version' : ` at ${formatVersion(answer.version)}`;
+    result.version === undefined ? ', without a version' : ` at ${formatVersion(result.version)}`;
   return `${describeOperation(operation)} found ${what}${where}`;
 }

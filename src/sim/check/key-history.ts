@@ -10,18 +10,18 @@ import type {
 export interface KeyHistory {
   readonly key: string;
   /** Successful reads only. A failed or pending read proves nothing. */
-  readonly reads: readonly AnsweredRead[];
+  readonly reads: readonly CompletedRead[];
   /** All writes, including those that must not have taken effect. */
   readonly writes: readonly AttemptedWrite[];
 }
 
-type ReadAnswer = Extract<HistoryResult, { readonly kind: 'read' }>;
+type HistoryRead = Extract<HistoryResult, { readonly kind: 'read' }>;
 
-export interface AnsweredRead {
+export interface CompletedRead {
   readonly operation: HistoryOperation;
   readonly strong: boolean;
   readonly end: HistoryEnd;
-  readonly answer: ReadAnswer;
+  readonly result: HistoryRead;
 }
 
 /** A write and its outcome as the client saw it. */
@@ -51,14 +51,14 @@ export interface SettledWrite extends AttemptedWrite {
 
 /** Splits a history by key, in order of first use. */
 export function byKey(history: readonly HistoryOperation[]): readonly KeyHistory[] {
-  const keys = new Map<string, { reads: AnsweredRead[]; writes: AttemptedWrite[] }>();
+  const keys = new Map<string, { reads: CompletedRead[]; writes: AttemptedWrite[] }>();
   for (const operation of [...history].sort((a, b) => a.startAt - b.startAt)) {
     let entry = keys.get(operation.key);
     if (entry === undefined) keys.set(operation.key, (entry = { reads: [], writes: [] }));
     if (operation.kind === 'put' || operation.kind === 'delete')
       entry.writes.push(attempted(operation));
     else {
-      const read = answered(operation);
+      const read = completedRead(operation);
       if (read !== undefined) entry.reads.push(read);
     }
   }
@@ -75,10 +75,10 @@ export function settledWrites(key: KeyHistory): readonly SettledWrite[] {
   });
 }
 
-function answered(operation: HistoryOperation): AnsweredRead | undefined {
+function completedRead(operation: HistoryOperation): CompletedRead | undefined {
   const { end } = operation;
   if (end?.result.kind !== 'read') return undefined;
-  return { operation, strong: isStrong(operation.level), end, answer: end.result };
+  return { operation, strong: isStrong(operation.level), end, result: end.result };
 }
 
 function attempted(operation: HistoryOperation): AttemptedWrite {

@@ -1,11 +1,11 @@
 import { compareVersions } from '../../core/version/version.js';
 import { Heap } from '../../stdx/heap.js';
 import type { HistoryVersion, Violation } from '../workload/history.js';
-import { describeAnswer } from './describe-answer.js';
+import { describeRead } from './describe-answer.js';
 import { describeOperation } from './describe-operation.js';
 import {
   settledWrites,
-  type AnsweredRead,
+  type CompletedRead,
   type AttemptedWrite,
   type KeyHistory,
   type SettledWrite,
@@ -42,7 +42,7 @@ export function* lostWrites(key: KeyHistory): Generator<Violation> {
     const explanation = explanations.get(read);
     if (explanation !== undefined && explanation.settledAt < latest.operation.startAt)
       yield overwritten(read, latest, explanation.write);
-    else if (isBehind(read.answer.version ?? forgotten.get(read), highest))
+    else if (isBehind(read.result.version ?? forgotten.get(read), highest))
       yield behind(read, highest);
   }
 }
@@ -55,7 +55,7 @@ interface Explanation {
 
 const NOBODY: Explanation = { settledAt: -Infinity, write: undefined };
 /** A possibly purged record is checked only by its version. */
-const UNTOLD: Explanation = { settledAt: Infinity, write: undefined };
+const VERSION_ONLY: Explanation = { settledAt: Infinity, write: undefined };
 
 /**
  * The latest explanation of each strong read. Undefined for values that were never written, which
@@ -64,13 +64,13 @@ const UNTOLD: Explanation = { settledAt: Infinity, write: undefined };
 function explain({
   reads,
   writes,
-}: KeyHistory): ReadonlyMap<AnsweredRead, Explanation | undefined> {
+}: KeyHistory): ReadonlyMap<CompletedRead, Explanation | undefined> {
   const puts = new Map(writes.map((write) => [write.operation.value, write]));
   const begun = new Sweep(writes.filter(mayApply), (write) => write.operation.startAt);
   const expiring = new Heap<AttemptedWrite>((a, b) => a.expiresFromMs - b.expiresFromMs);
   let present = NOBODY;
   let absent = NOBODY;
-  const explanations = new Map<AnsweredRead, Explanation | undefined>();
+  const explanations = new Map<CompletedRead, Explanation | undefined>();
   const strong = reads.filter((read) => read.strong);
   for (const read of [...strong].sort((a, b) => a.end.at - b.end.at)) {
     begun.below(read.end.at, (write) => {
@@ -83,9 +83,9 @@ function explain({
       absent = later(absent, next);
       expiring.pop();
     }
-    const { found, value, version } = read.answer;
+    const { found, value, version } = read.result;
     const put = value === undefined ? undefined : puts.get(value);
-    if (!found) explanations.set(read, version === undefined ? UNTOLD : absent);
+    if (!found) explanations.set(read, version === undefined ? VERSION_ONLY : absent);
     else if (read.operation.kind === 'exists') explanations.set(read, present);
     else explanations.set(read, put && later(NOBODY, put));
   }
@@ -105,7 +105,7 @@ function isBehind(version: HistoryVersion | undefined, write: SettledWrite): boo
 }
 
 function overwritten(
-  read: AnsweredRead,
+  read: CompletedRead,
   lost: SettledWrite,
   found: AttemptedWrite | undefined,
 ): Violation {
@@ -115,21 +115,21 @@ function overwritten(
       ? 'and no write started early enough to explain that'
       : `and ${describeOperation(found.operation)} ended before that write started`;
   return lostWrite(read, {
-    message: `${describeAnswer(read)}, not ${acknowledged}, ${stale}`,
+    message: `${describeRead(read)}, not ${acknowledged}, ${stale}`,
     operations: [...(found === undefined ? [] : [found.operation.id]), lost.operation.id],
   });
 }
 
-function behind(read: AnsweredRead, lost: SettledWrite): Violation {
+function behind(read: CompletedRead, lost: SettledWrite): Violation {
   const acknowledged = `${describeOperation(lost.operation)}, acknowledged before the read started`;
   return lostWrite(read, {
-    message: `${describeAnswer(read)}, below the version of ${acknowledged}`,
+    message: `${describeRead(read)}, below the version of ${acknowledged}`,
     operations: [lost.operation.id],
   });
 }
 
 function lostWrite(
-  { operation, end }: AnsweredRead,
+  { operation, end }: CompletedRead,
   { message, operations }: Pick<Violation, 'message' | 'operations'>,
 ): Violation {
   return {

@@ -1,8 +1,8 @@
 import { formatVersion } from '../../core/version/version.js';
 import type { Violation } from '../workload/history.js';
-import { describeAnswer } from './describe-answer.js';
+import { describeRead } from './describe-answer.js';
 import { describeOperation } from './describe-operation.js';
-import type { AnsweredRead, AttemptedWrite, KeyHistory } from './key-history.js';
+import type { CompletedRead, AttemptedWrite, KeyHistory } from './key-history.js';
 import { writersByVersion } from './writers-by-version.js';
 
 /**
@@ -14,7 +14,7 @@ export function* neverWritten(key: KeyHistory): Generator<Violation> {
   const puts = new Map(key.writes.map((write) => [write.operation.value, write]));
   const versions = writersByVersion(key);
   for (const read of key.reads) {
-    const { found, value, version } = read.answer;
+    const { found, value, version } = read.result;
     const writers = version === undefined ? undefined : versions.get(formatVersion(version));
     if (read.operation.kind === 'get' && found) {
       const put = value === undefined ? undefined : puts.get(value);
@@ -34,14 +34,14 @@ export function* neverWritten(key: KeyHistory): Generator<Violation> {
 export function* expiredValues(key: KeyHistory): Generator<Violation> {
   const puts = new Map(key.writes.map((write) => [write.operation.value, write.operation]));
   for (const read of key.reads) {
-    const { operation, end, answer } = read;
-    const put = answer.value === undefined ? undefined : puts.get(answer.value);
+    const { operation, end, result } = read;
+    const put = result.value === undefined ? undefined : puts.get(result.value);
     const expiresAtMs =
-      answer.expiresAtMs ?? (answer.version?.ms ?? Infinity) + (put?.ttlMs ?? Infinity);
-    if (!answer.found || expiresAtMs > operation.lowestWallMs) continue;
+      result.expiresAtMs ?? (result.version?.ms ?? Infinity) + (put?.ttlMs ?? Infinity);
+    if (!result.found || expiresAtMs > operation.lowestWallMs) continue;
     yield {
       rule: 'expired-value-returned',
-      message: `${describeAnswer(read)}, which expired at ${expiresAtMs}, and no clock was below ${operation.lowestWallMs}`,
+      message: `${describeRead(read)}, which expired at ${expiresAtMs}, and no clock was below ${operation.lowestWallMs}`,
       key: operation.key,
       operations: [...(put === undefined ? [] : [put.id]), operation.id],
       atMs: end.ms,
@@ -56,15 +56,15 @@ export function* expiredValues(key: KeyHistory): Generator<Violation> {
 export function* earlyExpiries(key: KeyHistory): Generator<Violation> {
   const versions = writersByVersion(key);
   for (const read of key.reads) {
-    const { operation, end, answer } = read;
-    if (answer.found || answer.version === undefined) continue;
-    const put = versions.get(formatVersion(answer.version))?.[0]?.operation;
+    const { operation, end, result } = read;
+    if (result.found || result.version === undefined) continue;
+    const put = versions.get(formatVersion(result.version))?.[0]?.operation;
     if (put?.ttlMs === undefined) continue;
     const earlyMs = put.lowestWallMs + put.ttlMs - end.highestWallMs;
     if (earlyMs <= 0) continue;
     yield {
       rule: 'expired-early',
-      message: `${describeAnswer(read)}, but ${describeOperation(put)} had ${earlyMs} ms left to live`,
+      message: `${describeRead(read)}, but ${describeOperation(put)} had ${earlyMs} ms left to live`,
       key: operation.key,
       operations: [put.id, operation.id],
       atMs: end.ms,
@@ -73,24 +73,24 @@ export function* earlyExpiries(key: KeyHistory): Generator<Violation> {
 }
 
 function impossibleValue(
-  { operation, end, answer }: AnsweredRead,
+  { operation, end, result }: CompletedRead,
   put: AttemptedWrite | undefined,
 ): string | undefined {
-  if (answer.value === undefined) return 'a get that finds a key must return its value';
+  if (result.value === undefined) return 'a get that finds a key must return its value';
   if (put === undefined) return `that value was never written to ${operation.key}`;
   if (put.outcome === 'not_applied') return 'which was not applied';
   return put.operation.startAt > end.at ? 'which started after the read ended' : undefined;
 }
 
 /** Whether the read's result is possible if this write was the latest. */
-function leaves({ operation, outcome }: AttemptedWrite, { answer }: AnsweredRead): boolean {
+function leaves({ operation, outcome }: AttemptedWrite, { result }: CompletedRead): boolean {
   if (outcome === 'not_applied') return false;
-  if (operation.kind === 'delete' || answer.version === undefined) return !answer.found;
-  return answer.found || operation.ttlMs !== undefined;
+  if (operation.kind === 'delete' || result.version === undefined) return !result.found;
+  return result.found || operation.ttlMs !== undefined;
 }
 
 function unwritten(
-  read: AnsweredRead,
+  read: CompletedRead,
   write: AttemptedWrite | undefined,
   reason: string,
 ): Violation {
@@ -98,7 +98,7 @@ function unwritten(
   const by = write === undefined ? '' : `${describeOperation(write.operation)}, `;
   return {
     rule: 'value-never-written',
-    message: `${describeAnswer(read)}: ${by}${reason}`,
+    message: `${describeRead(read)}: ${by}${reason}`,
     key: operation.key,
     operations: [...(write === undefined ? [] : [write.operation.id]), operation.id],
     atMs: end.ms,

@@ -1,7 +1,7 @@
 import { compareVersions } from '../../core/version/version.js';
 import { Heap } from '../../stdx/heap.js';
 import type { HistoryVersion } from '../workload/history.js';
-import type { AnsweredRead, AttemptedWrite, KeyHistory } from './key-history.js';
+import type { CompletedRead, AttemptedWrite, KeyHistory } from './key-history.js';
 import { Sweep } from './sweep.js';
 
 /**
@@ -9,9 +9,9 @@ import { Sweep } from './sweep.js';
  * been purged when it ended. Candidates are deletes and expired values; the entry is undefined if
  * there is none. If that version is below the missing one, a write was lost.
  */
-export function standIns(key: KeyHistory): ReadonlyMap<AnsweredRead, HistoryVersion | undefined> {
-  const found = new Map<AnsweredRead, HistoryVersion | undefined>();
-  const reads = key.reads.filter(({ strong, answer }) => strong && answer.version === undefined);
+export function standIns(key: KeyHistory): ReadonlyMap<CompletedRead, HistoryVersion | undefined> {
+  const found = new Map<CompletedRead, HistoryVersion | undefined>();
+  const reads = key.reads.filter(({ strong, result }) => strong && result.version === undefined);
   if (reads.length === 0) return found;
   const begun = new Sweep(key.writes.filter(mayGo), (write) => write.operation.startAt);
   const expiring = new Heap<AttemptedWrite>((a, b) => expiresFromMs(a) - expiresFromMs(b));
@@ -22,13 +22,13 @@ export function standIns(key: KeyHistory): ReadonlyMap<AnsweredRead, HistoryVers
     begun.below(at, (write) => {
       expiring.push(write);
     });
-    popUpTo(expiring, { most: highestWallMs, of: expiresFromMs }, (write) => {
+    popUpTo(expiring, { max: highestWallMs, of: expiresFromMs }, (write) => {
       ageing.push(write);
     });
-    popUpTo(ageing, { most: forgottenMs, of: stampMs }, (write) => {
+    popUpTo(ageing, { max: forgottenMs, of: stampMs }, (write) => {
       highest = higher(highest, highestOf(write));
     });
-    if (!read.answer.found) found.set(read, highest);
+    if (!read.result.found) found.set(read, highest);
   }
   return found;
 }
@@ -63,10 +63,10 @@ function higher(a: HistoryVersion | undefined, b: HistoryVersion): HistoryVersio
 
 function popUpTo<T>(
   heap: Heap<T>,
-  { most, of }: { readonly most: number; readonly of: (item: T) => number },
+  { max, of }: { readonly max: number; readonly of: (item: T) => number },
   visit: (item: T) => void,
 ): void {
-  for (let next = heap.peek(); next !== undefined && of(next) <= most; next = heap.peek()) {
+  for (let next = heap.peek(); next !== undefined && of(next) <= max; next = heap.peek()) {
     heap.pop();
     visit(next);
   }

@@ -17,7 +17,7 @@ interface Shown {
   /** Lower bound of the version, or undefined if unknown. */
   readonly version: HistoryVersion | undefined;
   /** Upper bound. Differs from `version` only for an absent result without a version. */
-  readonly most: HistoryVersion | undefined;
+  readonly max: HistoryVersion | undefined;
   /** For a read, whether it found a value. */
   readonly found: boolean | undefined;
 }
@@ -34,16 +34,16 @@ interface Shown {
 export function* versionsBack(key: KeyHistory): Generator<Violation> {
   const writes = settledWrites(key).map((write): Shown => ({
     ...write,
-    most: write.version,
+    max: write.version,
     found: undefined,
   }));
   const forgotten = standIns(key);
-  const told = key.reads.flatMap((read): readonly Shown[] => {
-    const { strong, operation, end, answer } = read;
-    const { version, found } = answer;
-    return strong ? [{ operation, end, version, found, most: version ?? forgotten.get(read) }] : [];
+  const withVersions = key.reads.flatMap((read): readonly Shown[] => {
+    const { strong, operation, end, result } = read;
+    const { version, found } = result;
+    return strong ? [{ operation, end, version, found, max: version ?? forgotten.get(read) }] : [];
   });
-  const reads = withLeast(told, [...told, ...writes]);
+  const reads = withLowerBounds(withVersions, [...withVersions, ...writes]);
   yield* goneBack(reads, reads);
   yield* goneBack(writes, [...reads, ...writes]);
 }
@@ -56,13 +56,13 @@ function* goneBack(later: readonly Shown[], earlier: readonly Shown[]): Generato
     ended.below(shown.operation.startAt, (one) => {
       if (highest === undefined || isBehind(highest, one)) highest = one;
     });
-    if (highest !== undefined && isBehind({ ...shown, version: shown.most }, highest))
+    if (highest !== undefined && isBehind({ ...shown, version: shown.max }, highest))
       yield wentBack(shown, highest);
   }
 }
 
 /** Gives each read without a version a lower bound: the highest version seen before it started. */
-function withLeast(reads: readonly Shown[], earlier: readonly Shown[]): readonly Shown[] {
+function withLowerBounds(reads: readonly Shown[], earlier: readonly Shown[]): readonly Shown[] {
   const ended = new Sweep(earlier, ({ end }) => end.at);
   let highest: Shown | undefined;
   return reads.map((read) => {
@@ -89,9 +89,9 @@ function wentBack(later: Shown, earlier: Shown): Violation {
   return { rule: 'read-went-back', message, key: operation.key, operations, atMs: end.ms };
 }
 
-function shownText({ version, most, found }: Shown): string {
-  if (most === undefined) return 'no version';
-  if (version === undefined || version !== most)
-    return `no version, and nothing above ${formatVersion(most)} can have been purged`;
+function shownText({ version, max, found }: Shown): string {
+  if (max === undefined) return 'no version';
+  if (version === undefined || version !== max)
+    return `no version, and nothing above ${formatVersion(max)} can have been purged`;
   return `${found === false ? 'nothing at ' : ''}version ${formatVersion(version)}`;
 }

@@ -23,11 +23,11 @@ export function writersByVersion({ reads, writes }: KeyHistory): WritersByVersio
     add(write.operation.stamped, write);
     add(write.version, write);
   }
-  for (const { answer } of reads) {
-    const name = answer.version === undefined ? undefined : formatVersion(answer.version);
+  for (const { result } of reads) {
+    const name = result.version === undefined ? undefined : formatVersion(result.version);
     // A version reported by a writer takes precedence over a read.
-    if (name !== undefined && answer.value !== undefined && !writers.has(name))
-      add(answer.version, puts.get(answer.value));
+    if (name !== undefined && result.value !== undefined && !writers.has(name))
+      add(result.version, puts.get(result.value));
   }
   return writers;
 }

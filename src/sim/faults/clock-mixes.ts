@@ -14,7 +14,7 @@ const DRIFT_PPM = 500;
 
 /** Skews a node's clock temporarily, within the tolerated bound. */
 export function nodeClockOff(plan: SchedulePlan, atMs: number): boolean {
-  return step(plan, { among: plan.nodes, atMs, byMs: eitherWay(plan, [50, NODE_STEP_MS]) });
+  return step(plan, { among: plan.nodes, atMs, byMs: eitherDirection(plan, [50, NODE_STEP_MS]) });
 }
 
 /** Sets a node's clock an hour ahead, at most once per run. The node must stop coordinating. */
@@ -27,7 +27,11 @@ export function nodeClockHourAhead(plan: SchedulePlan, atMs: number): boolean {
 
 /** Skews a client's clock by up to five seconds in either direction. */
 export function clientClockOff(plan: SchedulePlan, atMs: number): boolean {
-  return step(plan, { among: plan.clients, atMs, byMs: eitherWay(plan, [20, CLIENT_STEP_MS]) });
+  return step(plan, {
+    among: plan.clients,
+    atMs,
+    byMs: eitherDirection(plan, [20, CLIENT_STEP_MS]),
+  });
 }
 
 /** Skews a client's clock by more than the cluster accepts. */
@@ -35,7 +39,7 @@ export function clientClockFarOff(plan: SchedulePlan, atMs: number): boolean {
   return step(plan, {
     among: plan.clients,
     atMs,
-    byMs: eitherWay(plan, [CLIENT_FAR_MS, CLIENT_FAR_MS]),
+    byMs: eitherDirection(plan, [CLIENT_FAR_MS, CLIENT_FAR_MS]),
   });
 }
 
@@ -46,7 +50,7 @@ export function clockDrifts(plan: SchedulePlan, atMs: number): boolean {
   if (steady.length === 0) return false;
   const machine = plan.pick(steady);
   const endMs = atMs + plan.span(atMs, [30_000, 300_000]);
-  const partsPerMillion = eitherWay(plan, [50, DRIFT_PPM]);
+  const partsPerMillion = eitherDirection(plan, [50, DRIFT_PPM]);
   plan.add(atMs, { kind: 'clock-drift', machine, partsPerMillion });
   plan.add(endMs, { kind: 'clock-drift', machine, partsPerMillion: 0 });
   plan.hold(`drift ${machine}`, endMs + 1);
@@ -72,10 +76,10 @@ function step(
   return true;
 }
 
-function eitherWay(
+function eitherDirection(
   plan: SchedulePlan,
-  [least, most]: readonly [least: number, most: number],
+  [min, max]: readonly [smallest: number, largest: number],
 ): number {
-  const size = plan.between(least, most);
+  const size = plan.between(min, max);
   return plan.oneIn(2) ? size : -size;
 }

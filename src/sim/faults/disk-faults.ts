@@ -104,7 +104,7 @@ export class DiskFaults {
     const { disk } = cluster.machine(node);
     for (const folder of [SHARD_FOLDER, LOG_FOLDER]) disk.failWrites(folder, how);
     this.#after(forMs, () => {
-      this.#tell(node, 'restarts with a working disk');
+      this.#record(node, 'restarts with a working disk');
       for (const folder of [SHARD_FOLDER, LOG_FOLDER]) disk.healWrites(folder);
       this.#parts.kill(node);
       supervisor.ensure(node);
@@ -115,7 +115,7 @@ export class DiskFaults {
     const { disk } = this.#world.cluster.machine(node);
     disk.setFreeBytes(LEFT_BYTES);
     this.#after(forMs, () => {
-      this.#tell(node, 'has free disk space again');
+      this.#record(node, 'has free disk space again');
       disk.setFreeBytes(undefined);
     });
   }
@@ -125,7 +125,7 @@ export class DiskFaults {
     // Until recovery has run, the index may point to positions that are no longer in the log.
     if (this.#world.cluster.find(node)?.isUp() !== true) return false;
     const key = damageOneRecord(this.#world.cluster.machine(node).disk, this.#parts.random);
-    this.#tell(
+    this.#record(
       node,
       key === undefined ? 'has no record to corrupt' : `a bit of ${key} flips on its disk`,
     );
@@ -148,7 +148,7 @@ export class DiskFaults {
     cluster.addMachine(node, image);
     this.#impostors.add(cluster.launch(node).process);
     this.#after(forMs, () => {
-      this.#tell(node, 'gets its current disk back');
+      this.#record(node, 'gets its current disk back');
       this.#parts.kill(node);
       cluster.addMachine(node, right);
       supervisor.release(node);
@@ -173,7 +173,7 @@ export class DiskFaults {
       // If nothing was written after the image was taken, the later start wins and its disk becomes
       // the current one.
       const took = cluster.find(copy)?.isUp() === true && !original.process.alive();
-      this.#tell(
+      this.#record(
         node,
         took ? 'continues with the disk of its clone' : 'restarts after its clone is removed',
       );
@@ -206,8 +206,8 @@ export class DiskFaults {
     this.#world.cluster.scheduler.after(delayMs, run);
   }
 
-  #tell(who: string, what: string): void {
-    this.#world.chronicle.add(who, what);
+  #record(who: string, what: string): void {
+    this.#world.timeline.add(who, what);
   }
 }
 

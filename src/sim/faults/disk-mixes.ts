@@ -5,7 +5,7 @@ const HEAL_MS = 20_000;
 /** The gap after corrupting a record, which only a read of its key repairs. */
 const ROT_HEAL_MS = 60_000;
 /** Minimum age of a rollback image, so that the node has reported later progress to its peers. */
-const LEAST_AGE_MS = 20_000;
+const MIN_AGE_MS = 20_000;
 /**
  * Quiet period around an impostor's start, in which no fault stops, partitions or slows its peers.
  */
@@ -26,23 +26,23 @@ export function slowDisk(plan: SchedulePlan, atMs: number): boolean {
 
 /** Fails writes on one disk. The node stops serving and later restarts with a working disk. */
 export function failDisk(plan: SchedulePlan, atMs: number): boolean {
-  const hurt = damage(plan, { atMs, lengthMs: [3_000, 25_000] });
-  if (hurt === undefined) return false;
-  plan.add(atMs, { kind: 'disk-fail', ...hurt, how: plan.pick(['write', 'sync']) });
+  const damaged = damage(plan, { atMs, lengthMs: [3_000, 25_000] });
+  if (damaged === undefined) return false;
+  plan.add(atMs, { kind: 'disk-fail', ...damaged, how: plan.pick(['write', 'sync']) });
   return true;
 }
 
 /** Nearly fills one disk for a while, so that its node rejects writes. */
 export function fillDisk(plan: SchedulePlan, atMs: number): boolean {
-  const hurt = damage(plan, { atMs, lengthMs: [3_000, 25_000] });
-  if (hurt === undefined) return false;
-  plan.add(atMs, { kind: 'disk-full', ...hurt });
+  const damaged = damage(plan, { atMs, lengthMs: [3_000, 25_000] });
+  if (damaged === undefined) return false;
+  plan.add(atMs, { kind: 'disk-full', ...damaged });
   return true;
 }
 
 /** Flips a bit in a record, always on the same node within a run. */
 export function rotRecord(plan: SchedulePlan, atMs: number): boolean {
-  const node = plan.rotting;
+  const node = plan.corruptedNode;
   if (!plan.free('damage', atMs) || !plan.up(atMs).includes(node)) return false;
   plan.add(atMs, { kind: 'rot', node });
   plan.hold('damage', atMs + ROT_HEAL_MS);
@@ -52,23 +52,23 @@ export function rotRecord(plan: SchedulePlan, atMs: number): boolean {
 /** Starts a node from a stale disk image once the cluster is stable enough to detect it. */
 export function rollBack(plan: SchedulePlan, atMs: number): boolean {
   // Include images that predate deletes which have since been purged.
-  const mostMs = plan.graceMs < Infinity ? 3 * plan.graceMs : 0;
-  const ageMs = plan.between(LEAST_AGE_MS, Math.max(mostMs, 2 * LEAST_AGE_MS));
-  const strikeMs = Math.max(atMs, plan.disturbedUntilMs() + WITNESS_MS);
-  const hurt = damage(plan, { atMs: strikeMs, lengthMs: [3_000, 20_000], upForMs: ageMs });
-  if (hurt === undefined) return false;
-  plan.add(strikeMs, { kind: 'rollback', ...hurt, ageMs });
-  plan.keepQuietUntil(strikeMs + WITNESS_MS);
+  const maxMs = plan.graceMs < Infinity ? 3 * plan.graceMs : 0;
+  const ageMs = plan.between(MIN_AGE_MS, Math.max(maxMs, 2 * MIN_AGE_MS));
+  const faultMs = Math.max(atMs, plan.disturbedUntilMs() + WITNESS_MS);
+  const damaged = damage(plan, { atMs: faultMs, lengthMs: [3_000, 20_000], upForMs: ageMs });
+  if (damaged === undefined) return false;
+  plan.add(faultMs, { kind: 'rollback', ...damaged, ageMs });
+  plan.keepQuietUntil(faultMs + WITNESS_MS);
   return true;
 }
 
 /** Runs a clone next to a node once the cluster is stable enough to tell them apart. */
 export function cloneNode(plan: SchedulePlan, atMs: number): boolean {
-  const strikeMs = Math.max(atMs, plan.disturbedUntilMs() + WITNESS_MS);
-  const hurt = damage(plan, { atMs: strikeMs, lengthMs: [3_000, 20_000], upForMs: WITNESS_MS });
-  if (hurt === undefined) return false;
-  plan.add(strikeMs, { kind: 'clone', ...hurt });
-  plan.keepQuietUntil(strikeMs + WITNESS_MS);
+  const faultMs = Math.max(atMs, plan.disturbedUntilMs() + WITNESS_MS);
+  const damaged = damage(plan, { atMs: faultMs, lengthMs: [3_000, 20_000], upForMs: WITNESS_MS });
+  if (damaged === undefined) return false;
+  plan.add(faultMs, { kind: 'clone', ...damaged });
+  plan.keepQuietUntil(faultMs + WITNESS_MS);
   return true;
 }
 

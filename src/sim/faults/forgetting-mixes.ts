@@ -6,10 +6,10 @@ const ONE_IN = 5;
 /** Time that a node needs to serve again after a crash. */
 const START_MS = 2_000;
 
-const MIXES: readonly Mix['strike'][] = [
+const MIXES: readonly Mix['add'][] = [
   crashedLong,
   isolatedLong,
-  unheardLong,
+  longSilence,
   lateMessages,
   clientBehind,
 ];
@@ -18,7 +18,7 @@ const MIXES: readonly Mix['strike'][] = [
  * Occasionally adds a fault that outlasts the grace period, in runs where that period is short.
  * Returns whether it added one.
  */
-export function strikeForgetting(plan: SchedulePlan, atMs: number): boolean {
+export function addForgettingFault(plan: SchedulePlan, atMs: number): boolean {
   if (plan.graceMs === Infinity || !plan.oneIn(ONE_IN)) return false;
   return plan.pick(MIXES)(plan, atMs);
 }
@@ -42,7 +42,7 @@ function isolatedLong(plan: SchedulePlan, atMs: number): boolean {
 }
 
 /** Drops one node's messages to its peers for longer than the grace period. */
-function unheardLong(plan: SchedulePlan, atMs: number): boolean {
+function longSilence(plan: SchedulePlan, atMs: number): boolean {
   return cutLong(plan, atMs, 'one-way');
 }
 
@@ -80,7 +80,7 @@ function cutLong(plan: SchedulePlan, atMs: number, direction: 'both' | 'one-way'
 
 /** A duration well above the grace period, or undefined if too little of the run remains. */
 function longSpan(plan: SchedulePlan, atMs: number): number | undefined {
-  const leastMs = Math.round(plan.graceMs * 1.2);
-  const mostMs = Math.min(plan.graceMs * 3, plan.endMs - atMs);
-  return mostMs < leastMs ? undefined : plan.between(leastMs, mostMs);
+  const minMs = Math.round(plan.graceMs * 1.2);
+  const maxMs = Math.min(plan.graceMs * 3, plan.endMs - atMs);
+  return maxMs < minMs ? undefined : plan.between(minMs, maxMs);
 }

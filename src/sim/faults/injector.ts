@@ -68,11 +68,11 @@ export class FaultInjector {
     const { cluster, clients, clocks, supervisor } = this.#world;
     this.#network.heal();
     this.#disks.heal();
-    clocks.look();
+    clocks.sample();
     for (const { process } of cluster.processes()) if (process.paused()) process.resume();
     for (const process of clients.values()) if (process.paused()) process.resume();
     for (const { clock } of [...cluster.machines(), ...clients.values()]) clock.setRight();
-    clocks.look();
+    clocks.sample();
     for (const { name } of cluster.machines()) supervisor.ensure(name);
   }
 
@@ -81,18 +81,18 @@ export class FaultInjector {
     this.#world.cluster.scheduler.trace.text(fault.kind);
     const machines = new Set(machinesOf(fault));
     const who = machines.size === 1 ? ([...machines][0] ?? 'all') : 'all';
-    this.#world.chronicle.add(
+    this.#world.timeline.add(
       who,
       `FAULT ${formatFault(fault)}`,
       isLasting(fault) ? fault.forMs : undefined,
     );
-    if (this.#strike(fault, scheduled))
+    if (this.#applyFault(fault, scheduled))
       this.#injected.set(fault.kind, (this.#injected.get(fault.kind) ?? 0) + 1);
-    else this.#tell(who, `is unaffected: ${fault.kind} had no target`);
+    else this.#record(who, `is unaffected: ${fault.kind} had no target`);
   }
 
   /** Returns whether the fault had a target. */
-  #strike(fault: Fault, scheduled: ScheduledFault): boolean {
+  #applyFault(fault: Fault, scheduled: ScheduledFault): boolean {
     switch (fault.kind) {
       case 'crash':
         return this.#crash(fault);
@@ -107,7 +107,7 @@ export class FaultInjector {
         this.#network.clog(fault);
         break;
       case 'network':
-        this.#network.changeWeather(fault);
+        this.#network.degrade(fault);
         break;
       case 'reset':
         this.#world.cluster.network.reset(fault.from, fault.to);
@@ -154,7 +154,7 @@ export class FaultInjector {
     // The drain never settles if the node is killed first. A rejection is a bug and stops the
     // simulation.
     void cluster.drain(node).then(() => {
-      this.#tell(node, 'has drained and stopped');
+      this.#record(node, 'has drained and stopped');
       this.#world.supervisor.ensure(node);
     });
     return true;
@@ -171,9 +171,9 @@ export class FaultInjector {
   }
 
   #jump({ machine, byMs }: FaultOf<'clock-jump'>): void {
-    this.#world.clocks.look();
+    this.#world.clocks.sample();
     this.#clockOf(machine).jump(byMs);
-    this.#world.clocks.look();
+    this.#world.clocks.sample();
   }
 
   /** Prevents the supervisor from starting a node for `forMs`. */
@@ -203,7 +203,7 @@ export class FaultInjector {
     this.#world.cluster.scheduler.after(delayMs, run);
   }
 
-  #tell(who: string, what: string): void {
-    this.#world.chronicle.add(who, what);
+  #record(who: string, what: string): void {
+    this.#world.timeline.add(who, what);
   }
 }

@@ -1,7 +1,7 @@
 import type { ScenarioLine } from './scenario-line.js';
 
 /** The number of nodes (n1, n2, ...) and clients (c1, c2, ...) in a scenario. */
-export interface Roster {
+export interface MachineCounts {
   readonly nodes: number;
   readonly clients: number;
   readonly racks?: number | undefined;
@@ -26,18 +26,18 @@ export function namesOf(letter: 'n' | 'c', count: number): readonly string[] {
 /** Parses a list such as `n1,n2`, `r1`, `nodes` or `c1`. Rejects unknown and repeated machines. */
 export function readMachines(
   line: ScenarioLine,
-  roster: Roster,
+  counts: MachineCounts,
   sort: MachineSort,
 ): readonly string[] {
   const expected = sort === 'node' ? 'nodes such as n1 or n1,n2' : 'machines such as n1 or n1,c2';
   const names: string[] = [];
   for (const word of line.take(expected).split(',')) {
-    const expanded = expand(word, roster);
+    const expanded = expand(word, counts);
     if (RACK.test(word) && expanded.length === 0)
-      throw line.wrong(word, `a rack up to r${Math.min(roster.racks ?? 1, roster.nodes)}`);
+      throw line.wrong(word, `a rack up to r${Math.min(counts.racks ?? 1, counts.nodes)}`);
     for (const name of expanded) {
       const refusal =
-        refuse(name, roster, sort) ?? (names.includes(name) ? 'each machine once' : '');
+        refuse(name, counts, sort) ?? (names.includes(name) ? 'each machine once' : '');
       if (refusal !== '') throw line.wrong(word, refusal === 'name' ? expected : refusal);
       names.push(name);
     }
@@ -48,7 +48,7 @@ export function readMachines(
 /** Parses a list of directed links such as `n1->n2,n2->c1`. */
 export function readLinks(
   line: ScenarioLine,
-  roster: Roster,
+  counts: MachineCounts,
   sort: MachineSort,
 ): readonly (readonly [from: string, to: string])[] {
   const expected = 'links such as n1->n2 or n1->n2,n2->n1';
@@ -57,7 +57,7 @@ export function readLinks(
     const [from = '', to = '', ...more] = word.split('->');
     if (more.length > 0 || from === to) throw line.wrong(word, expected);
     for (const name of [from, to]) {
-      const refusal = refuse(name, roster, sort);
+      const refusal = refuse(name, counts, sort);
       if (refusal !== undefined) throw line.wrong(word, refusal === 'name' ? expected : refusal);
     }
     links.push([from, to]);
@@ -65,7 +65,7 @@ export function readLinks(
   return links;
 }
 
-function expand(word: string, { nodes, clients, racks }: Roster): readonly string[] {
+function expand(word: string, { nodes, clients, racks }: MachineCounts): readonly string[] {
   if (RACK.test(word))
     return namesOf('n', nodes).filter((name) => `r${rackOf(name, racks)}` === word);
   if (word === 'nodes') return namesOf('n', nodes);
@@ -77,7 +77,11 @@ function expand(word: string, { nodes, clients, racks }: Roster): readonly strin
  * Validates a machine name. Returns `name` if it is malformed, the expected input if it is not
  * allowed, or undefined.
  */
-function refuse(name: string, { nodes, clients }: Roster, sort: MachineSort): string | undefined {
+function refuse(
+  name: string,
+  { nodes, clients }: MachineCounts,
+  sort: MachineSort,
+): string | undefined {
   const [, letter, index = ''] = NAME.exec(name) ?? [];
   if (letter === undefined) return 'name';
   if (letter === 'c' && sort === 'node') return 'a node, not a client';

@@ -3,25 +3,25 @@ import type { World } from '../run/world.js';
 import type { FaultOf } from './fault-parts.js';
 
 /** A fault that degrades the whole network. */
-type Weather = FaultOf<'network'>;
+type NetworkDegradation = FaultOf<'network'>;
 
 /** Injects partitions, clogged links and network-wide degradation. */
 export class NetworkFaults {
   readonly #world: World;
-  readonly #calm: NetworkOptions;
-  readonly #weather = new Set<Weather>();
+  readonly #baseline: NetworkOptions;
+  readonly #degradations = new Set<NetworkDegradation>();
 
   constructor(world: World) {
     this.#world = world;
-    this.#calm = world.cluster.network.options;
+    this.#baseline = world.cluster.network.options;
   }
 
   partition({ sides, direction, forMs }: FaultOf<'partition'>): void {
     const { rules } = this.#world.cluster.network;
-    const ways = waysBetween(sides, direction);
-    for (const [from, to] of ways) rules.cut(from, to);
+    const links = linksBetween(sides, direction);
+    for (const [from, to] of links) rules.cut(from, to);
     this.#after(forMs, () => {
-      for (const [from, to] of ways) rules.heal(from, to);
+      for (const [from, to] of links) rules.heal(from, to);
     });
   }
 
@@ -33,38 +33,39 @@ export class NetworkFaults {
     });
   }
 
-  changeWeather(weather: Weather): void {
-    this.#weather.add(weather);
-    this.#applyWeather();
-    this.#after(weather.forMs, () => {
-      this.#weather.delete(weather);
-      this.#applyWeather();
+  degrade(degradation: NetworkDegradation): void {
+    this.#degradations.add(degradation);
+    this.#applyDegradations();
+    this.#after(degradation.forMs, () => {
+      this.#degradations.delete(degradation);
+      this.#applyDegradations();
     });
   }
 
   /** Ends all network faults. */
   heal(): void {
     this.#world.cluster.network.healAll();
-    this.#weather.clear();
-    this.#applyWeather();
+    this.#degradations.clear();
+    this.#applyDegradations();
   }
 
-  #applyWeather(): void {
-    const all = [...this.#weather];
-    const worst = (of: (weather: Weather) => number): number => Math.max(0, ...all.map(of));
-    const loss = worst((weather) => weather.loss);
-    const duplicates = worst((weather) => weather.duplicates);
+  #applyDegradations(): void {
+    const all = [...this.#degradations];
+    const worst = (of: (degradation: NetworkDegradation) => number): number =>
+      Math.max(0, ...all.map(of));
+    const loss = worst((degradation) => degradation.loss);
+    const duplicates = worst((degradation) => degradation.duplicates);
     const factor = Math.max(
       1,
-      worst((weather) => weather.latencyFactor),
+      worst((degradation) => degradation.latencyFactor),
     );
     const bounds = all.flatMap(({ bytesPerMs }) => (bytesPerMs === undefined ? [] : [bytesPerMs]));
-    const calm = this.#calm;
+    const baseline = this.#baseline;
     this.#world.cluster.network.options = {
-      latencyMs: (from, to) => factor * calm.latencyMs(from, to),
-      loss: (from, to) => Math.max(loss, calm.loss(from, to)),
+      latencyMs: (from, to) => factor * baseline.latencyMs(from, to),
+      loss: (from, to) => Math.max(loss, baseline.loss(from, to)),
       duplicates: () => duplicates,
-      bytesPerMs: bounds.length === 0 ? calm.bytesPerMs : Math.min(...bounds),
+      bytesPerMs: bounds.length === 0 ? baseline.bytesPerMs : Math.min(...bounds),
     };
   }
 
@@ -74,16 +75,16 @@ export class NetworkFaults {
 }
 
 /** The directed links that a partition cuts. */
-function waysBetween(
+function linksBetween(
   sides: FaultOf<'partition'>['sides'],
   direction: FaultOf<'partition'>['direction'],
 ): readonly (readonly [from: string, to: string])[] {
-  const ways: (readonly [string, string])[] = [];
+  const links: (readonly [string, string])[] = [];
   for (const [i, side] of sides.entries()) {
     for (const [j, other] of sides.entries()) {
       if (i === j || (direction === 'one-way' && !(i === 0 && j === 1))) continue;
-      for (const from of side) for (const to of other) ways.push([from, to]);
+      for (const from of side) for (const to of other) links.push([from, to]);
     }
   }
-  return ways;
+  return links;
 }

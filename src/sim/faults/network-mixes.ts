@@ -42,7 +42,7 @@ function worsen(
 
 /** Partitions the nodes into two or three groups of any size. */
 export function splitNodes(plan: SchedulePlan, atMs: number): boolean {
-  const sides = deal(plan, plan.nodes, plan.oneIn(4) ? 3 : 2);
+  const sides = randomSides(plan, plan.nodes, plan.oneIn(4) ? 3 : 2);
   return cut(plan, atMs, { sides, direction: 'both' });
 }
 
@@ -53,14 +53,14 @@ export function isolateOne(plan: SchedulePlan, atMs: number): boolean {
 
 /** Cuts traffic either to or from one group, often a single node. */
 export function cutOneWay(plan: SchedulePlan, atMs: number): boolean {
-  const sides = plan.oneIn(2) ? oneAgainstTheRest(plan) : deal(plan, plan.nodes, 2);
+  const sides = plan.oneIn(2) ? oneAgainstTheRest(plan) : randomSides(plan, plan.nodes, 2);
   return cut(plan, atMs, { sides: plan.chance.shuffle(sides), direction: 'one-way' });
 }
 
 /** Partitions the nodes into two groups, with one node that both can reach. */
 export function bridgeNodes(plan: SchedulePlan, atMs: number): boolean {
   const [, ...others] = plan.chance.shuffle(plan.nodes);
-  return cut(plan, atMs, { sides: deal(plan, others, 2), direction: 'both' });
+  return cut(plan, atMs, { sides: randomSides(plan, others, 2), direction: 'both' });
 }
 
 /** Isolates and reconnects one node faster than the failure detector can settle. */
@@ -85,10 +85,10 @@ export function swizzle(plan: SchedulePlan, atMs: number): boolean {
   if (plan.nodes.length < 2) return false;
   const clogged = plan.chance.shuffle(plan.nodes).slice(0, plan.between(1, plan.nodes.length));
   for (const node of clogged) {
-    const strikeMs = plan.soon(atMs, 3_000);
+    const faultMs = plan.soon(atMs, 3_000);
     const others = plan.nodes.filter((other) => other !== node);
     const links = others.flatMap((other) => [[node, other] as const, [other, node] as const]);
-    plan.add(strikeMs, { kind: 'clog', links, forMs: plan.span(strikeMs, [1_000, 15_000]) });
+    plan.add(faultMs, { kind: 'clog', links, forMs: plan.span(faultMs, [1_000, 15_000]) });
   }
   return true;
 }
@@ -156,7 +156,7 @@ function oneAgainstTheRest(plan: SchedulePlan): readonly (readonly string[])[] {
 }
 
 /** Splits the nodes into `count` non-empty sides. Returns no sides if there are too few nodes. */
-function deal(
+function randomSides(
   plan: SchedulePlan,
   nodes: readonly string[],
   count: number,

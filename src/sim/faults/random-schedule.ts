@@ -1,7 +1,7 @@
 import type { Random } from '../../env/random.js';
 import { MIXES } from './fault-mixes.js';
 import type { ScheduledFault } from './fault.js';
-import { strikeForgetting } from './forgetting-mixes.js';
+import { addForgettingFault } from './forgetting-mixes.js';
 import { SchedulePlan } from './schedule-plan.js';
 
 /** The fault intensity of a random schedule. */
@@ -19,9 +19,9 @@ export interface RandomScheduleOptions {
 }
 
 /** Fault-free period at the start of a run. */
-export const CALM_START_MS = 10_000;
+export const FAULT_FREE_START_MS = 10_000;
 /** Fault-free period at the end of a long run. */
-const CALM_END_MS = 60_000;
+const FAULT_FREE_END_MS = 60_000;
 
 const LONG_RUN_MS = 180_000;
 /** With a longer grace period, runs are too short to purge tombstones. */
@@ -67,9 +67,9 @@ export function randomSchedule(options: RandomScheduleOptions): readonly Schedul
     graceMs: forgets ? graceMs : Infinity,
     endMs,
   });
-  let atMs = CALM_START_MS + plan.between(0, 5_000);
+  let atMs = FAULT_FREE_START_MS + plan.between(0, 5_000);
   while (atMs < plan.endMs) {
-    strike(plan, intensity, atMs);
+    addMix(plan, intensity, atMs);
     atMs =
       intensity === 'heavy'
         ? Math.max(atMs + plan.between(8_000, 15_000), plan.quietUntilMs())
@@ -80,16 +80,16 @@ export function randomSchedule(options: RandomScheduleOptions): readonly Schedul
 
 /** The time by which all faults of a random schedule have ended. */
 export function faultsEndMs(durationMs: number): number {
-  return durationMs >= LONG_RUN_MS ? durationMs - CALM_END_MS : Math.floor(durationMs * 0.6);
+  return durationMs >= LONG_RUN_MS ? durationMs - FAULT_FREE_END_MS : Math.floor(durationMs * 0.6);
 }
 
 /** Adds a random mix, drawing again if it is not allowed now. */
-function strike(plan: SchedulePlan, intensity: 'light' | 'heavy', atMs: number): void {
-  if (intensity === 'heavy' && strikeForgetting(plan, atMs)) return;
+function addMix(plan: SchedulePlan, intensity: 'light' | 'heavy', atMs: number): void {
+  if (intensity === 'heavy' && addForgettingFault(plan, atMs)) return;
   const total = MIXES.reduce((sum, mix) => sum + mix[intensity], 0);
   for (let left = TRIES; left > 0; left--) {
     let rest = plan.chance.int(total);
     const drawn = MIXES.find((mix) => (rest -= mix[intensity]) < 0);
-    if (drawn?.strike(plan, atMs) === true) return;
+    if (drawn?.add(plan, atMs) === true) return;
   }
 }

@@ -1,9 +1,9 @@
 import type { Fault } from './fault.js';
-import { namesOf, readLinks, readMachines, type Roster } from './machine-list.js';
+import { namesOf, readLinks, readMachines, type MachineCounts } from './machine-list.js';
 import { readNetwork } from './read-network.js';
 import type { ScenarioLine } from './scenario-line.js';
 
-type Reader = (line: ScenarioLine, roster: Roster) => readonly Fault[];
+type Reader = (line: ScenarioLine, counts: MachineCounts) => readonly Fault[];
 
 /** Default downtime of a restart. */
 const RESTART_MS = 5_000;
@@ -27,7 +27,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['fill-disk', lastingOnNodes('disk-full')],
   [
     'rot',
-    (line, roster) => readMachines(line, roster, 'node').map((node) => ({ kind: 'rot', node })),
+    (line, counts) => readMachines(line, counts, 'node').map((node) => ({ kind: 'rot', node })),
   ],
   ['rollback', readRollback],
   ['clone', lastingOnNodes('clone')],
@@ -36,40 +36,40 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
 ]);
 
 /** Parses the rest of a line into one fault per listed machine, in list order. */
-export function readFault(line: ScenarioLine, roster: Roster): readonly Fault[] {
+export function readFault(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
   const expected = `a fault: ${[...READERS.keys()].join(', ')}`;
   const verb = line.take(expected);
   const read = READERS.get(verb);
   if (read === undefined) throw line.wrong(verb, expected);
-  const faults = read(line, roster);
+  const faults = read(line, counts);
   line.end();
   return faults;
 }
 
-function readCrash(line: ScenarioLine, roster: Roster): readonly Fault[] {
-  const nodes = readMachines(line, roster, 'node');
+function readCrash(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  const nodes = readMachines(line, counts, 'node');
   const underWay = line.accept('kept') ? 'kept' : 'lost';
   if (line.peek() !== 'for') throw line.wrongNext(underWay === 'kept' ? 'for' : 'for, or kept');
   const forMs = line.lasting();
   return nodes.map((node) => ({ kind: 'crash', node, forMs, underWay }));
 }
 
-function readRestart(line: ScenarioLine, roster: Roster): readonly Fault[] {
-  const nodes = readMachines(line, roster, 'node');
+function readRestart(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  const nodes = readMachines(line, counts, 'node');
   const forMs = line.peek() === undefined ? RESTART_MS : line.lasting();
   return nodes.map((node) => ({ kind: 'restart', node, forMs }));
 }
 
-function readPause(line: ScenarioLine, roster: Roster): readonly Fault[] {
-  const machines = readMachines(line, roster, 'machine');
+function readPause(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  const machines = readMachines(line, counts, 'machine');
   const forMs = line.lasting();
   return machines.map((machine) => ({ kind: 'pause', machine, forMs }));
 }
 
 /** Isolates nodes from all other nodes. Clients can still reach them. */
-function readIsolate(line: ScenarioLine, roster: Roster): readonly Fault[] {
-  const cutOff = readMachines(line, roster, 'node');
-  const others = namesOf('n', roster.nodes).filter((name) => !cutOff.includes(name));
+function readIsolate(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  const cutOff = readMachines(line, counts, 'node');
+  const others = namesOf('n', counts.nodes).filter((name) => !cutOff.includes(name));
   if (others.length === 0)
     throw line.wrong(cutOff.join(','), 'at least one node left on the other side');
   const forMs = line.lasting();
@@ -77,11 +77,11 @@ function readIsolate(line: ScenarioLine, roster: Roster): readonly Fault[] {
   return [{ kind: 'partition', sides: [cutOff, others], direction, forMs }];
 }
 
-function readPartition(line: ScenarioLine, roster: Roster): readonly Fault[] {
-  const sides = [readMachines(line, roster, 'machine')];
+function readPartition(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  const sides = [readMachines(line, counts, 'machine')];
   if (line.peek() !== '|') throw line.wrongNext('| and the other side');
   while (line.accept('|')) {
-    const side = readMachines(line, roster, 'machine');
+    const side = readMachines(line, counts, 'machine');
     const twice = side.find((name) => sides.flat().includes(name));
     if (twice !== undefined) throw line.wrong(twice, 'each machine on one side only');
     sides.push(side);
@@ -93,18 +93,18 @@ function readPartition(line: ScenarioLine, roster: Roster): readonly Fault[] {
   return [{ kind: 'partition', sides, direction, forMs }];
 }
 
-function readClog(line: ScenarioLine, roster: Roster): readonly Fault[] {
-  const links = readLinks(line, roster, 'machine');
+function readClog(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  const links = readLinks(line, counts, 'machine');
   return [{ kind: 'clog', links, forMs: line.lasting() }];
 }
 
-function readReset(line: ScenarioLine, roster: Roster): readonly Fault[] {
-  return readLinks(line, roster, 'node').map(([from, to]) => ({ kind: 'reset', from, to }));
+function readReset(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  return readLinks(line, counts, 'node').map(([from, to]) => ({ kind: 'reset', from, to }));
 }
 
-function readClock(line: ScenarioLine, roster: Roster): readonly Fault[] {
+function readClock(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
   line.expect('of');
-  const machines = readMachines(line, roster, 'machine');
+  const machines = readMachines(line, counts, 'machine');
   const expected = 'a signed duration, such as +1h or -400ms';
   const word = line.take(expected);
   const [, sign, duration = ''] = SIGNED.exec(word) ?? [];
@@ -114,9 +114,9 @@ function readClock(line: ScenarioLine, roster: Roster): readonly Fault[] {
   return machines.map((machine) => ({ kind: 'clock-jump', machine, byMs }));
 }
 
-function readDrift(line: ScenarioLine, roster: Roster): readonly Fault[] {
+function readDrift(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
   line.expect('of');
-  const machines = readMachines(line, roster, 'machine');
+  const machines = readMachines(line, counts, 'machine');
   const expected = 'signed parts per million, such as +300ppm';
   const word = line.take(expected);
   const [, sign, digits] = PPM.exec(word) ?? [];
@@ -126,16 +126,16 @@ function readDrift(line: ScenarioLine, roster: Roster): readonly Fault[] {
   return machines.map((machine) => ({ kind: 'clock-drift', machine, partsPerMillion }));
 }
 
-function readSlowDisk(line: ScenarioLine, roster: Roster): readonly Fault[] {
-  const nodes = readMachines(line, roster, 'node');
+function readSlowDisk(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  const nodes = readMachines(line, counts, 'node');
   line.expect('by');
   const stepMs = line.duration();
   const forMs = line.lasting();
   return nodes.map((node) => ({ kind: 'disk-slow', node, stepMs, forMs }));
 }
 
-function readFailDisk(line: ScenarioLine, roster: Roster): readonly Fault[] {
-  const nodes = readMachines(line, roster, 'node');
+function readFailDisk(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  const nodes = readMachines(line, counts, 'node');
   line.expect('on');
   const how = line.take('write or sync');
   if (how !== 'write' && how !== 'sync') throw line.wrong(how, 'write or sync');
@@ -143,8 +143,8 @@ function readFailDisk(line: ScenarioLine, roster: Roster): readonly Fault[] {
   return nodes.map((node) => ({ kind: 'disk-fail', node, how, forMs }));
 }
 
-function readRollback(line: ScenarioLine, roster: Roster): readonly Fault[] {
-  const nodes = readMachines(line, roster, 'node');
+function readRollback(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  const nodes = readMachines(line, counts, 'node');
   line.expect('by');
   const ageMs = line.duration();
   const forMs = line.lasting();
@@ -152,8 +152,8 @@ function readRollback(line: ScenarioLine, roster: Roster): readonly Fault[] {
 }
 
 function lastingOnNodes(kind: 'disk-full' | 'clone'): Reader {
-  return (line, roster) => {
-    const nodes = readMachines(line, roster, 'node');
+  return (line, counts) => {
+    const nodes = readMachines(line, counts, 'node');
     const forMs = line.lasting();
     return nodes.map((node) => ({ kind, node, forMs }));
   };

@@ -14,7 +14,7 @@ type Draft = { -readonly [Key in keyof Scenario]: Scenario[Key] } & { faults: Sc
  * The longest write plus the maximum clock skew, plus a second. Younger tombstones must not be
  * purged.
  */
-const LEAST_GRACE_MS = LIMITS.clientTotalMs + DEFAULT_SETTINGS.clockSkewMaxMs + 1_000;
+const MIN_GRACE_MS = LIMITS.clientTotalMs + DEFAULT_SETTINGS.clockSkewMaxMs + 1_000;
 const NAME = /^[a-z0-9][a-z0-9-]{0,63}$/;
 const ABOUT = /^\s*about(?:\s|$)/;
 const COUNT = /^\d{1,6}$/;
@@ -52,11 +52,11 @@ function readSetting(line: ScenarioLine, draft: Draft, given: Set<string>): void
   if (given.has(setting)) throw line.refusal(`${setting} is already set: remove one of the lines`);
   if (setting === 'name') draft.name = readName(line);
   else if (setting === 'nodes')
-    draft.nodes = readCount(line, { least: 1, most: SCENARIO_LIMITS.nodes });
+    draft.nodes = readCount(line, { min: 1, max: SCENARIO_LIMITS.nodes });
   else if (setting === 'racks')
-    draft.racks = readCount(line, { least: 1, most: SCENARIO_LIMITS.racks });
+    draft.racks = readCount(line, { min: 1, max: SCENARIO_LIMITS.racks });
   else if (setting === 'clients')
-    draft.clients = readCount(line, { least: 0, most: SCENARIO_LIMITS.clients });
+    draft.clients = readCount(line, { min: 0, max: SCENARIO_LIMITS.clients });
   else if (setting === 'minutes') draft.minutes = readMinutes(line);
   else if (setting === 'grace') draft.graceMs = readGrace(line);
   else throw line.wrong(setting, LINE_START);
@@ -75,12 +75,12 @@ function readName(line: ScenarioLine): string {
 
 function readCount(
   line: ScenarioLine,
-  { least, most }: { readonly least: number; readonly most: number },
+  { min, max }: { readonly min: number; readonly max: number },
 ): number {
-  const expected = `a number from ${least} to ${most}`;
+  const expected = `a number from ${min} to ${max}`;
   const word = line.take(expected);
   const count = Number(word);
-  if (!COUNT.test(word) || count < least || count > most) throw line.wrong(word, expected);
+  if (!COUNT.test(word) || count < min || count > max) throw line.wrong(word, expected);
   return count;
 }
 
@@ -96,10 +96,10 @@ function readMinutes(line: ScenarioLine): number {
 function readGrace(line: ScenarioLine): number {
   const word = line.peek() ?? '';
   const graceMs = line.duration();
-  if (graceMs < LEAST_GRACE_MS)
+  if (graceMs < MIN_GRACE_MS)
     throw line.wrong(
       word,
-      `at least ${formatDuration(LEAST_GRACE_MS)}: younger tombstones are still needed`,
+      `at least ${formatDuration(MIN_GRACE_MS)}: younger tombstones are still needed`,
     );
   return graceMs;
 }

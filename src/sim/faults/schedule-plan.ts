@@ -40,7 +40,7 @@ export class SchedulePlan {
   /**
    * The only node that gets corrupt records, so that an unread key never has two corrupt replicas.
    */
-  readonly rotting: string;
+  readonly corruptedNode: string;
   readonly #faults: ScheduledFault[] = [];
   readonly #heldUntil = new Map<Hold, number>();
   #lastEndMs = 0;
@@ -53,12 +53,12 @@ export class SchedulePlan {
     this.clients = namesOf('c', clients);
     this.endMs = endMs;
     this.graceMs = graceMs;
-    this.rotting = this.pick(this.nodes);
+    this.corruptedNode = this.pick(this.nodes);
   }
 
-  /** A random integer from `least` to `most`, inclusive. */
-  between(least: number, most: number): number {
-    return least + this.chance.int(most - least + 1);
+  /** A random integer from `min` to `max`, inclusive. */
+  between(min: number, max: number): number {
+    return min + this.chance.int(max - min + 1);
   }
 
   /** True with probability 1 / `count`. */
@@ -73,8 +73,8 @@ export class SchedulePlan {
   }
 
   /** A random duration in the range, capped so that a fault starting at `atMs` ends by `endMs`. */
-  span(atMs: number, [leastMs, mostMs]: readonly [least: number, most: number]): number {
-    return Math.min(this.between(leastMs, mostMs), this.endMs - atMs);
+  span(atMs: number, [minMs, maxMs]: readonly [min: number, max: number]): number {
+    return Math.min(this.between(minMs, maxMs), this.endMs - atMs);
   }
 
   /** A random time up to `withinMs` after `atMs`, and before `endMs`. */

@@ -17,16 +17,16 @@ export interface Minimized {
 export type StillFails = (candidate: Scenario) => Promise<boolean>;
 
 /** Three replicas need three nodes. */
-const LEAST_NODES = 3;
+const MIN_NODES = 3;
 /** A shorter fault would have no effect. */
-const LEAST_FAULT_MS = 100;
+const MIN_FAULT_MS = 100;
 /** Earliest fault time, as in a random schedule. */
 const FIRST_FAULT_MS = 10_000;
 /** Target gap between faults when the schedule is compressed. */
 const APART_MS = 1_000;
 const HUNDREDTH_MINUTE_MS = 600;
 /** The shortest run that `kv sim run` accepts. */
-const LEAST_RUN_MS = 6_000;
+const MIN_RUN_MS = 6_000;
 
 /**
  * Shrinks a failing scenario, calling `stillFails` at most `budget` times.
@@ -145,7 +145,7 @@ class Shrinker {
       });
     }
     for (const divisor of [1, 2, 4, 8]) {
-      const endMs = Math.max(lastEndOf(this.#best.faults), LEAST_RUN_MS);
+      const endMs = Math.max(lastEndOf(this.#best.faults), MIN_RUN_MS);
       const spareMs = durationOf(this.#best) - endMs;
       const shorterMs = durationOf(this.#best) - spareMs / divisor;
       if (spareMs > 0 && (await this.#take({ minutes: minutesOf(shorterMs) }))) return;
@@ -155,16 +155,16 @@ class Shrinker {
   /** Reduces the number of nodes or clients, keeping every machine that a fault names. */
   async #fewer(sort: 'nodes' | 'clients'): Promise<void> {
     const letter = sort === 'nodes' ? 'n' : 'c';
-    const least = Math.max(
-      sort === 'nodes' ? LEAST_NODES : 1,
+    const min = Math.max(
+      sort === 'nodes' ? MIN_NODES : 1,
       ...this.#best.faults.map(({ fault }) => highestOf(fault, letter)),
     );
     for (;;) {
       const count = this.#best[sort];
-      if (count <= least) return;
+      if (count <= min) return;
       const taken =
-        (await this.#take({ [sort]: least })) ||
-        (await this.#take({ [sort]: Math.floor((least + count) / 2) })) ||
+        (await this.#take({ [sort]: min })) ||
+        (await this.#take({ [sort]: Math.floor((min + count) / 2) })) ||
         (await this.#take({ [sort]: count - 1 }));
       if (!taken) return;
     }
@@ -182,7 +182,7 @@ class Shrinker {
 function withHalf(faults: readonly ScheduledFault[], place: number): readonly ScheduledFault[] {
   return faults.map((scheduled, i) => {
     const { atMs, fault } = scheduled;
-    if (i !== place || !isLasting(fault) || fault.forMs < 2 * LEAST_FAULT_MS) return scheduled;
+    if (i !== place || !isLasting(fault) || fault.forMs < 2 * MIN_FAULT_MS) return scheduled;
     return { atMs, fault: { ...fault, forMs: Math.floor(fault.forMs / 2) } };
   });
 }

@@ -2,7 +2,7 @@ import type { EndpointState } from '../../node/membership/endpoint-state.js';
 import { EndpointTable } from '../../node/membership/endpoint-table.js';
 import { gossipBytes } from '../../node/membership/gossip-size.js';
 import {
-  answerDigests,
+  replyToDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
@@ -40,8 +40,8 @@ export class FullExchange {
     this.#states = this.#states.map((state) => oneRoundLater(state, this.#round));
     for (const [half, table] of this.#tables.entries()) {
       table.setSelf(this.#states[half]!, this.#round);
-      const heard = this.#states.filter((_, node) => node > 1 && node % 2 === half);
-      applyDeltas(table, heard, this.#round);
+      const received = this.#states.filter((_, node) => node > 1 && node % 2 === half);
+      applyDeltas(table, received, this.#round);
     }
   }
 
@@ -50,13 +50,13 @@ export class FullExchange {
     const [a, b] = this.#tables;
     const turn = { rotation, round: this.#round };
     const digests = makeDigests(a, turn);
-    const answer = answerDigests(b, { ...digests, from: a.selfId }, turn);
-    applyDeltas(a, answer.deltas, this.#round);
-    const last = deltasFor(a, answer.wanted, turn);
+    const reply = replyToDigests(b, { ...digests, from: a.selfId }, turn);
+    applyDeltas(a, reply.deltas, this.#round);
+    const last = deltasFor(a, reply.wanted, turn);
     applyDeltas(b, last, this.#round);
     return {
       digests: gossipBytes(digests.digests, []),
-      answer: gossipBytes(answer.wanted, answer.deltas),
+      answer: gossipBytes(reply.wanted, reply.deltas),
       last: gossipBytes([], last),
     };
   }

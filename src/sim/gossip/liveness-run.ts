@@ -19,7 +19,7 @@ export interface LivenessFigures {
   readonly largestMessageBytes: number;
 }
 
-export interface LivenessScene {
+export interface LivenessScenario {
   readonly nodes: number;
   /** Probability of losing a message, in [0, 1). */
   readonly loss: number;

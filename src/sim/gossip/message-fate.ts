@@ -1,10 +1,10 @@
 import type { Prng } from '../../stdx/prng.js';
 
-const LEAST_LATENCY_MS = 1;
-const MOST_LATENCY_MS = 20;
+const MIN_LATENCY_MS = 1;
+const MAX_LATENCY_MS = 20;
 
 /** Drops each message with a fixed probability, or delays it by 1 to 20 ms. */
-export class MessageFate {
+export class LossModel {
   readonly #loss: number;
   readonly #prng: Prng;
 
@@ -18,7 +18,7 @@ export class MessageFate {
   }
 
   latencyMs(): number {
-    return LEAST_LATENCY_MS + this.#prng.nextFloat() * (MOST_LATENCY_MS - LEAST_LATENCY_MS);
+    return MIN_LATENCY_MS + this.#prng.nextFloat() * (MAX_LATENCY_MS - MIN_LATENCY_MS);
   }
 
   /** Total latency of consecutive messages, or undefined if one is lost. */

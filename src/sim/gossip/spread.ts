@@ -3,7 +3,7 @@ import { factOf, stateFact } from '../../node/membership/endpoint-state.js';
 import { EndpointTable } from '../../node/membership/endpoint-table.js';
 import { FACT } from '../../node/membership/fact-names.js';
 import {
-  answerDigests,
+  replyToDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
@@ -11,16 +11,16 @@ import {
 import { selectPeers } from '../../node/membership/peer-selection.js';
 import { Prng } from '../../stdx/prng.js';
 import { idOf } from './gossip-members.js';
-import type { LivenessScene } from './liveness-run.js';
+import type { LivenessScenario } from './liveness-run.js';
 import { standingEndpoint } from './standing-endpoint.js';
 
 /** The result of an exchange for both sides, applied at the end of the round. */
 type Effect = () => void;
 
-const NEWS = '2';
+const UPDATE = '2';
 const ORIGIN = 0;
 /** Far more rounds than any update needs if it spreads at all. */
-const ROUNDS_MOST = 1_000;
+const MAX_ROUNDS = 1_000;
 
 /**
  * Counts the rounds until one node's update reaches every node, using production digests, deltas
@@ -31,12 +31,12 @@ const ROUNDS_MOST = 1_000;
  * may be lost. Each table holds only its own node and the updated one. State changes have priority,
  * so other entries would not affect the result.
  */
-export function roundsToReachAll({ nodes, loss, seed }: LivenessScene): number {
+export function roundsToReachAll({ nodes, loss, seed }: LivenessScenario): number {
   const prng = Prng.named(`gossip ${nodes} ${loss} ${seed}`);
   const tables = sparseTables(nodes);
   const byId = new Map(tables.map((table) => [table.selfId, table]));
   const live = [...byId.keys()];
-  for (let round = 1; round < ROUNDS_MOST; round++) {
+  for (let round = 1; round < MAX_ROUNDS; round++) {
     const effects: Effect[] = [];
     for (const a of tables) {
       const peers = selectPeers({ live, down: [], seeds: [] }, GOSSIP_LIMITS.fanout, (bound) =>
@@ -48,9 +48,9 @@ export function roundsToReachAll({ nodes, loss, seed }: LivenessScene): number {
       }
     }
     for (const effect of effects) effect();
-    if (tables.every(hasNews)) return round;
+    if (tables.every(hasUpdate)) return round;
   }
-  return ROUNDS_MOST;
+  return MAX_ROUNDS;
 }
 
 /** Tables that hold only their own node and node 0, which has just changed its epoch. */
@@ -63,13 +63,13 @@ function sparseTables(nodes: number): readonly EndpointTable[] {
     if (node !== ORIGIN) applyDeltas(table, [before], -Infinity);
     return table;
   });
-  tables[ORIGIN]?.setSelf(stateFact(before, FACT.epoch, NEWS), 0);
+  tables[ORIGIN]?.setSelf(stateFact(before, FACT.epoch, UPDATE), 0);
   return tables;
 }
 
-function hasNews(table: EndpointTable): boolean {
+function hasUpdate(table: EndpointTable): boolean {
   const known = table.get(idOf(ORIGIN));
-  return known !== undefined && factOf(known, FACT.epoch) === NEWS;
+  return known !== undefined && factOf(known, FACT.epoch) === UPDATE;
 }
 
 function exchange(
@@ -80,11 +80,11 @@ function exchange(
   const lost = (): boolean => prng.nextFloat() < loss;
   const turn = { rotation: prng.nextU32(), round };
   if (lost()) return () => undefined;
-  const answer = answerDigests(b, { ...makeDigests(a, turn), from: a.selfId }, turn);
+  const reply = replyToDigests(b, { ...makeDigests(a, turn), from: a.selfId }, turn);
   if (lost()) return () => undefined;
-  const last = lost() ? [] : deltasFor(a, answer.wanted, turn);
+  const last = lost() ? [] : deltasFor(a, reply.wanted, turn);
   return () => {
-    applyDeltas(a, answer.deltas, round);
+    applyDeltas(a, reply.deltas, round);
     applyDeltas(b, last, round);
   };
 }

@@ -11,14 +11,14 @@ import {
 } from './ring-figures.js';
 import { growRing, type RingLayout } from './ring-layout.js';
 
-export interface RingStudyOptions {
+export interface RingMeasurementOptions {
   readonly layout: RingLayout;
   readonly nodes: number;
   readonly seed: number;
 }
 
 /** Figures for a ring, and for adding or removing one node. */
-export interface RingStudy extends RingFigures {
+export interface RingMeasurement extends RingFigures {
   readonly added: MoveFigures;
   /** The seed picks the node to remove. Undefined for a single-node ring. */
   readonly removed: MoveFigures | undefined;
@@ -28,11 +28,11 @@ export interface RingStudy extends RingFigures {
  * Grows a ring node by node and measures it. Yields the node count after each join, for progress
  * reports.
  */
-export function* studyRing({
+export function* measureRingGrowth({
   layout,
   nodes,
   seed,
-}: RingStudyOptions): Generator<number, RingStudy, undefined> {
+}: RingMeasurementOptions): Generator<number, RingMeasurement, undefined> {
   const name = `ring, seed ${seed}`;
   let [ring, next] = [Ring.of([]), Ring.of([])];
   for (const grown of growRing(layout, { nodes: nodes + 1, seed: name })) {
@@ -49,23 +49,26 @@ export function* studyRing({
 }
 
 /** The median of each figure over several studies of one layout. */
-export function medianStudy(studies: readonly RingStudy[]): RingStudy {
-  const of = (figure: (study: RingStudy) => number): number => medianOf(studies.map(figure));
-  const moveOf = (move: (study: RingStudy) => MoveFigures): MoveFigures => ({
-    moved: of((study) => move(study).moved),
-    fairShares: of((study) => move(study).fairShares),
-    replicated: of((study) => move(study).replicated),
+export function medianMeasurement(measurements: readonly RingMeasurement[]): RingMeasurement {
+  const of = (figure: (measurement: RingMeasurement) => number): number =>
+    medianOf(measurements.map(figure));
+  const moveOf = (move: (measurement: RingMeasurement) => MoveFigures): MoveFigures => ({
+    moved: of((measurement) => move(measurement).moved),
+    fairShares: of((measurement) => move(measurement).fairShares),
+    replicated: of((measurement) => move(measurement).replicated),
   });
-  const [first] = studies;
+  const [first] = measurements;
   assert(first !== undefined, 'a median needs at least one value');
   return {
-    replicated: of((study) => study.replicated),
-    primary: of((study) => study.primary),
-    replicaSets: of((study) => study.replicaSets),
-    fatalPairs: of((study) => study.fatalPairs),
-    added: moveOf((study) => study.added),
+    replicated: of((measurement) => measurement.replicated),
+    primary: of((measurement) => measurement.primary),
+    replicaSets: of((measurement) => measurement.replicaSets),
+    fatalPairs: of((measurement) => measurement.fatalPairs),
+    added: moveOf((measurement) => measurement.added),
     // Either every study has `removed` or none does.
     removed:
-      first.removed === undefined ? undefined : moveOf((study) => study.removed ?? study.added),
+      first.removed === undefined
+        ? undefined
+        : moveOf((measurement) => measurement.removed ?? measurement.added),
   };
 }

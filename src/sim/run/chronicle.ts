@@ -1,5 +1,5 @@
 /** One entry of the event log. */
-export interface ChronicleLine {
+export interface TimelineEntry {
   /** Virtual time. */
   readonly atMs: number;
   /** The affected machine, or `all`. */
@@ -12,8 +12,8 @@ export interface ChronicleLine {
 const LINES_MAX = 50_000;
 
 /** The ordered log of a run's faults and node events. Drops new entries when full. */
-export class Chronicle {
-  readonly #lines: ChronicleLine[] = [];
+export class Timeline {
+  readonly #lines: TimelineEntry[] = [];
   readonly #nowMs: () => number;
 
   constructor(nowMs: () => number) {
@@ -27,7 +27,7 @@ export class Chronicle {
     this.#lines.push({ atMs, who, what, untilMs: forMs === undefined ? undefined : atMs + forMs });
   }
 
-  lines(): readonly ChronicleLine[] {
+  lines(): readonly TimelineEntry[] {
     return this.#lines;
   }
 }

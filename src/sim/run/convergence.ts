@@ -22,7 +22,7 @@ const SETTLE_MS = 90_000;
  */
 const REPAIR_MS = 120_000;
 /** Polling interval. Inspecting all nodes costs more than simulating them in between. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** Attempts to read a key at `all` before reporting it, and the delay between attempts. */
 const READS = 5;
 const READ_AGAIN_MS = 3_000;
@@ -64,13 +64,13 @@ export async function awaitRepair(
   findings: Findings,
 ): Promise<void> {
   let differing = keys;
-  for (let waitedMs = 0; waitedMs < REPAIR_MS; waitedMs += LOOK_MS) {
+  for (let waitedMs = 0; waitedMs < REPAIR_MS; waitedMs += POLL_MS) {
     differing = differing.filter(
       (key) =>
         differenceOf(world, namespace, key) !== undefined && !isCorrupt(world, namespace, key),
     );
     if (differing.length === 0) return;
-    await world.cluster.scheduler.advance(LOOK_MS);
+    await world.cluster.scheduler.advance(POLL_MS);
   }
   for (const key of differing)
     findings.add(
@@ -81,9 +81,9 @@ export async function awaitRepair(
 }
 
 async function settles({ cluster }: World): Promise<boolean> {
-  for (let waitedMs = 0; waitedMs < SETTLE_MS; waitedMs += LOOK_MS) {
+  for (let waitedMs = 0; waitedMs < SETTLE_MS; waitedMs += POLL_MS) {
     if (isSettled(cluster)) return true;
-    await cluster.scheduler.advance(LOOK_MS);
+    await cluster.scheduler.advance(POLL_MS);
   }
   return isSettled(cluster);
 }
@@ -144,13 +144,13 @@ function copiesOf(world: World, namespaceName: string, key: string): Copies {
     .running()
     .filter(({ node }) => owners.includes(node.nodeId))
     .map(({ machine: { name, disk } }) => ({ name, disk }));
-  const floorMs = Math.max(0, ...disks.map(({ disk }) => watermarkOnDisk(disk, dataKey)));
+  const watermarkMs = Math.max(0, ...disks.map(({ disk }) => watermarkOnDisk(disk, dataKey)));
   const wallMs = world.clocks.lowestMs();
   const copies = disks.map(({ name, disk }) => {
     const copy = disk.valueOf(SHARD_FOLDER, dataKey);
     return {
       name,
-      copy: copy === undefined || mayGo(dataKey, copy, { floorMs, wallMs }) ? NONE : copy,
+      copy: copy === undefined || mayGo(dataKey, copy, { watermarkMs, wallMs }) ? NONE : copy,
     };
   });
   return { dataKey, copies };
@@ -164,10 +164,10 @@ const NONE = new Uint8Array(0);
 function mayGo(
   dataKey: Uint8Array,
   copy: Uint8Array,
-  { floorMs, wallMs }: { readonly floorMs: number; readonly wallMs: number },
+  { watermarkMs, wallMs }: { readonly watermarkMs: number; readonly wallMs: number },
 ): boolean {
   const record = decodeRecord(dataKey, copy);
-  if (typeof record !== 'object' || record.version.ms > floorMs) return false;
+  if (typeof record !== 'object' || record.version.ms > watermarkMs) return false;
   if (isSetRecord(record)) return record.tombstone;
   return record.tombstone || (record.expiresAtMs ?? Infinity) <= wallMs;
 }
@@ -193,8 +193,8 @@ function describeNodes(world: World): string {
   const views = running.map(({ machine, node }) => {
     const { epoch, nodes } = node.admin.describe();
     const others = nodes.filter(({ liveness }) => liveness !== 'up');
-    const doubts = others.map(({ name, liveness }) => `${name} ${liveness}`).join(', ');
-    return `${machine.name} is at epoch ${epoch}${doubts === '' ? '' : ` and sees ${doubts}`}`;
+    const suspicions = others.map(({ name, liveness }) => `${name} ${liveness}`).join(', ');
+    return `${machine.name} is at epoch ${epoch}${suspicions === '' ? '' : ` and sees ${suspicions}`}`;
   });
   const down = world.cluster
     .machines()

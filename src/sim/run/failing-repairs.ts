@@ -26,10 +26,10 @@ export class FailingRepairs {
     return withHandler(transport, (handler) => ({
       ...delegating(handler),
       repair: async (from, request, remainingMs) => {
-        const lot = this.#random.nextFloat();
-        if (lot < this.#share / 2) throw refused();
+        const draw = this.#random.nextFloat();
+        if (draw < this.#share / 2) throw refused();
         const reply = await handler.repair(from, request, remainingMs);
-        if (lot < this.#share) throw refused();
+        if (draw < this.#share) throw refused();
         return reply;
       },
     }));

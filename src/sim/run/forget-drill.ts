@@ -8,12 +8,12 @@ import type { SimOptions } from './sim-options.js';
 import type { World } from './world.js';
 
 /** Shorter than a plan's step, so that the drill sees each step. */
-const LOOK_MS = 400;
+const POLL_MS = 400;
 /** How long the clients write while the plan is paused, and how long the third owner is down. */
-const LEAST_MS = 10_000;
-const MOST_MS = 20_000;
+const MIN_MS = 10_000;
+const MAX_MS = 20_000;
 /** Time for a cancellation to be decided or refused. */
-const ANSWER_MS = 3_000;
+const RESPONSE_MS = 3_000;
 /** The voters of a cluster of five or more. A majority of them survives the loss of two nodes. */
 const VOTERS = 5;
 const VOTERS_MS = 60_000;
@@ -26,7 +26,7 @@ type Act = (metadata: ClusterMetadata) => boolean;
 export interface DrillParts {
   readonly world: World;
   readonly random: Random;
-  readonly order: (change: TopologyChange, how?: { readonly commit: boolean }) => void;
+  readonly change: (change: TopologyChange, how?: { readonly commit: boolean }) => void;
 }
 
 /** Whether a run begins with the drill: every fourth seed with ring changes and enough nodes. */
@@ -50,8 +50,8 @@ export class ForgetDrill {
     const { random } = parts;
     this.#parts = parts;
     const cancel: Act = ({ plan }) => {
-      if (plan !== undefined) parts.order({ action: 'cancel', plan: plan.id });
-      return this.#wait(ANSWER_MS);
+      if (plan !== undefined) parts.change({ action: 'cancel', plan: plan.id });
+      return this.#wait(RESPONSE_MS);
     };
     const isEarly = random.nextFloat() < EARLY_CANCEL_SHARE;
     this.#acts = [
@@ -72,7 +72,7 @@ export class ForgetDrill {
     this.#losesThird = mayLoseThird && this.#parts.random.nextFloat() < THIRD_LOSS_SHARE;
     // The workloads create their namespace through n1.
     this.#lost.push(this.#kill('n1'), this.#kill('n1'));
-    this.#look();
+    this.#check();
   }
 
   isRunning(): boolean {
@@ -90,13 +90,13 @@ export class ForgetDrill {
       if (this.#isLost(name) && !awaited.has(nodeId)) supervisor.release(name);
   }
 
-  #look(): void {
+  #check(): void {
     const { cluster } = this.#parts.world;
-    cluster.scheduler.after(LOOK_MS, () => {
+    cluster.scheduler.after(POLL_MS, () => {
       const metadata = newestViewOf(cluster)?.metadata;
       const isDue = metadata?.opened === true && cluster.scheduler.nowMs() >= this.#nextMs;
       if (isDue && this.#acts[0]?.(metadata) === true) this.#acts.shift();
-      if (this.isRunning()) this.#look();
+      if (this.isRunning()) this.#check();
     });
   }
 
@@ -106,14 +106,14 @@ export class ForgetDrill {
     const next = present.find(({ nodeId }) =>
       staged.every((one) => one.kind !== 'leave' || one.nodeId !== nodeId),
     );
-    this.#parts.order(next ? { action: 'forget', node: next.name } : { action: 'commit' });
+    this.#parts.change(next ? { action: 'forget', node: next.name } : { action: 'commit' });
     return false;
   }
 
   #pauseMove({ plan }: ClusterMetadata): boolean {
     if (plan === undefined || plan.step === 'read-new') return true;
     if (plan.paused && plan.step === 'write-both') return this.#wait(this.#spanMs());
-    if (plan.step === 'write-both') this.#parts.order({ action: 'pause', plan: plan.id });
+    if (plan.step === 'write-both') this.#parts.change({ action: 'pause', plan: plan.id });
     return false;
   }
 
@@ -143,12 +143,12 @@ export class ForgetDrill {
   #forgetThird({ members, plan }: ClusterMetadata, third: string): boolean {
     const isForgotten = members.some((one) => one.name === third && 'isForgotten' in one);
     if (plan === undefined || isForgotten) return true;
-    this.#parts.order({ action: 'forget', node: third }, { commit: true });
+    this.#parts.change({ action: 'forget', node: third }, { commit: true });
     return false;
   }
 
   #finish({ plan }: ClusterMetadata): boolean {
-    if (plan?.paused === true) this.#parts.order({ action: 'resume', plan: plan.id });
+    if (plan?.paused === true) this.#parts.change({ action: 'resume', plan: plan.id });
     return plan === undefined;
   }
 
@@ -169,7 +169,7 @@ export class ForgetDrill {
   }
 
   #spanMs(): number {
-    return LEAST_MS + this.#parts.random.nextFloat() * (MOST_MS - LEAST_MS);
+    return MIN_MS + this.#parts.random.nextFloat() * (MAX_MS - MIN_MS);
   }
 
   #wait(delayMs: number): true {

@@ -48,7 +48,7 @@ export class HintWatch {
   }
 
   /** Runs the final check, after the cluster has converged. */
-  async judge(): Promise<void> {
+  async finalCheck(): Promise<void> {
     const cluster = this.#cluster;
     const left = (): readonly NodeRun[] =>
       cluster.running().filter(({ node }) => node.hints.count > 0);
@@ -78,7 +78,7 @@ export class HintWatch {
       write: async (batch, options) => {
         for (const { type, key } of batch) {
           if (key[0] !== HINT_KEYS.gte[0]) continue;
-          if (type === 'del') this.#lookAt(machine, key, batch);
+          if (type === 'del') this.#check(machine, key, batch);
           else this.#storedAt.set(byteText(key), newestViewOf(this.#cluster)?.metadata.epoch ?? 0);
         }
         await storage.write(batch, options);
@@ -87,7 +87,7 @@ export class HintWatch {
   }
 
   /** Checks a hint that is about to be deleted. */
-  #lookAt(machine: SimMachine, hintKey: Uint8Array, batch: readonly BatchOperation[]): void {
+  #check(machine: SimMachine, hintKey: Uint8Array, batch: readonly BatchOperation[]): void {
     const id = decodeHintKey(hintKey);
     if (isMarked(machine, id, batch)) return;
     const stored = machine.disk.valueOf(SHARD_FOLDER, hintKey);
@@ -114,7 +114,7 @@ export class HintWatch {
    * Whether the hint went to all owners just before its target began to gain the range again. The
    * move then delivers it. A hint stored during the move must still reach its target.
    */
-  #isLeftToMove(hintKey: Uint8Array, hint: Brought): boolean {
+  #isLeftToMove(hintKey: Uint8Array, hint: DeliveredHint): boolean {
     const view = newestViewOf(this.#cluster);
     const plan = view?.metadata.plan;
     const namespace = view?.metadata.namespaces.find(({ id }) => id === hint.namespace);
@@ -132,10 +132,10 @@ export class HintWatch {
    * Whether a leaving node has handed the hint to another owner. Repair then delivers it to the
    * target.
    */
-  #isHandedOver(keeper: SimMachine, hint: Brought): boolean {
-    const run = this.#cluster.find(keeper.name);
+  #isHandedOver(holder: SimMachine, hint: DeliveredHint): boolean {
+    const run = this.#cluster.find(holder.name);
     const state = run?.node.metadata.current()?.metadata;
-    const own = state?.members.find(({ name }) => name === keeper.name);
+    const own = state?.members.find(({ name }) => name === holder.name);
     if (own?.state !== 'leaving' || state?.plan?.step !== 'read-new') return false;
     const owners = ownersOfData(this.#cluster, encodeDataKey(hint)) ?? [];
     return this.#cluster
@@ -149,7 +149,7 @@ export class HintWatch {
   }
 }
 
-type Brought = HintId & { readonly key: Uint8Array; readonly record: Uint8Array };
+type DeliveredHint = HintId & { readonly key: Uint8Array; readonly record: Uint8Array };
 
 /** Whether the hint's slot is already dirty or this batch marks it dirty. */
 function isMarked(machine: SimMachine, id: HintId, batch: readonly BatchOperation[]): boolean {
@@ -159,25 +159,27 @@ function isMarked(machine: SimMachine, id: HintId, batch: readonly BatchOperatio
 }
 
 /** Describes how the target is behind the hint, or returns undefined if it is not. */
-function missingOn(target: SimMachine, hint: Brought): string | undefined {
+function missingOn(target: SimMachine, hint: DeliveredHint): string | undefined {
   const dataKey = encodeDataKey(hint);
-  const brought = decodeRecord(dataKey, hint.record);
-  if (typeof brought !== 'object') return undefined;
+  const delivered = decodeRecord(dataKey, hint.record);
+  if (typeof delivered !== 'object') return undefined;
   // The target is complete up to its purge watermark, whatever happened to the record later.
-  if (brought.version.ms <= watermarkOnDisk(target.disk, dataKey)) return undefined;
+  if (delivered.version.ms <= watermarkOnDisk(target.disk, dataKey)) return undefined;
   const stored = target.disk.valueOf(SHARD_FOLDER, dataKey);
   // A tombstone or expired value may have been purged.
   if (stored === undefined)
-    return brought.tombstone || brought.expiresAtMs !== undefined ? undefined : 'holds nothing';
+    return delivered.tombstone || delivered.expiresAtMs !== undefined ? undefined : 'holds nothing';
   const held = decodeRecord(dataKey, stored);
   if (typeof held === 'object' && isSetRecord(held)) {
     const { clock } = setOf(held);
     const watermarkMs = watermarkOnDisk(target.disk, dataKey);
-    const missed = setOf(brought).clock.find((dot) => dot.ms > watermarkMs && !covers(clock, dot));
+    const missed = setOf(delivered).clock.find(
+      (dot) => dot.ms > watermarkMs && !covers(clock, dot),
+    );
     return missed && `has not seen ${formatVersion(missed)}`;
   }
   // A corrupt record cannot be compared.
-  if (typeof held !== 'object' || compareVersions(held.version, brought.version) >= 0)
+  if (typeof held !== 'object' || compareVersions(held.version, delivered.version) >= 0)
     return undefined;
-  return `holds ${formatVersion(held.version)}, older than ${formatVersion(brought.version)}`;
+  return `holds ${formatVersion(held.version)}, older than ${formatVersion(delivered.version)}`;
 }

@@ -30,16 +30,16 @@ export class IndexWatch {
 
   /** Checks a node that has just started. */
   follow({ machine }: NodeRun): void {
-    this.#judge(machine.name, machine.disk, 'after its start');
+    this.#evaluate(machine.name, machine.disk, 'after its start');
   }
 
   /** Checks all nodes at the end of the run. */
-  judge({ cluster }: World): void {
+  finalCheck({ cluster }: World): void {
     for (const { machine } of cluster.running())
-      this.#judge(machine.name, machine.disk, 'at the end');
+      this.#evaluate(machine.name, machine.disk, 'at the end');
   }
 
-  #judge(name: string, disk: MemoryDisk, when: string): void {
+  #evaluate(name: string, disk: MemoryDisk, when: string): void {
     const wrong = firstWrong(disk);
     if (wrong !== undefined) this.#findings.add('index-differs', `${when} ${name} ${wrong}`);
   }

@@ -8,28 +8,28 @@ import type { BatchOperation, Storage } from '../../env/storage.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
 import { utf8Decode, utf8Encode, equalBytes } from '../../stdx/bytes.js';
 import type { NodeRun } from '../node-run.js';
-import type { Chronicle } from './chronicle.js';
+import type { Timeline } from './chronicle.js';
 import { delegating, withHandler } from './handler-tap.js';
 import { replacing } from './replacing.js';
-import type { SerialAnswer } from '../../core/serial/serial-messages.js';
+import type { SerialReplyBody } from '../../core/serial/serial-messages.js';
 
 /** Logs every node's requests, replies and writes for one key to the event log. */
 export class KeyWatch {
   readonly #key: Uint8Array;
-  readonly #chronicle: Chronicle;
+  readonly #timeline: Timeline;
   /** Pending peer requests for the key, by node. */
-  readonly #asked = new Map<string, number>();
+  readonly #pending = new Map<string, number>();
 
-  constructor(key: string, chronicle: Chronicle) {
+  constructor(key: string, timeline: Timeline) {
     this.#key = utf8Encode(key);
-    this.#chronicle = chronicle;
+    this.#timeline = timeline;
   }
 
   /** Wraps a node's env to observe the key. */
   watch(run: NodeRun, env: NodeEnv): NodeEnv {
     const { name } = run.machine;
     // Requests to an earlier process will never get a reply.
-    this.#asked.set(name, 0);
+    this.#pending.set(name, 0);
     const transport = withHandler(env.transport, (handler) => ({
       ...delegating(handler),
       data: (from, call, done) => {
@@ -40,8 +40,8 @@ export class KeyWatch {
         this.#count(name, 1);
         handler.data(from, call, (reply) => {
           this.#count(name, -1);
-          const asked = `is asked by ${from.name} ${askedOf(call.request)}`;
-          this.#chronicle.add(name, `${asked}: ${answerOf(reply)}`);
+          const description = `is asked by ${from.name} ${describeRequest(call.request)}`;
+          this.#timeline.add(name, `${description}: ${describeReply(reply)}`);
           done(reply);
         });
       },
@@ -54,56 +54,56 @@ export class KeyWatch {
   }
 
   #count(name: string, by: number): void {
-    this.#asked.set(name, (this.#asked.get(name) ?? 0) + by);
+    this.#pending.set(name, (this.#pending.get(name) ?? 0) + by);
   }
 
   #watchStorage(name: string, storage: Storage): Storage {
     return replacing(storage, {
       get: (key) => {
         const value = storage.get(key);
-        const see = (found: Uint8Array | undefined): void => this.#tellRead(name, key, found);
+        const see = (found: Uint8Array | undefined): void => this.#logRead(name, key, found);
         if (value instanceof Promise) return observed(value, see);
         see(value);
         return value;
       },
       write: (batch, options) =>
         observed(storage.write(batch, options), () => {
-          for (const operation of batch) this.#tellWrite(name, operation);
+          for (const operation of batch) this.#logWrite(name, operation);
         }),
     });
   }
 
   /** Logs a local read. A read for a peer is logged with the reply instead. */
-  #tellRead(name: string, key: Uint8Array, value: Uint8Array | undefined): void {
-    if (!this.#isWatched(key) || (this.#asked.get(name) ?? 0) > 0) return;
+  #logRead(name: string, key: Uint8Array, value: Uint8Array | undefined): void {
+    if (!this.#isWatched(key) || (this.#pending.get(name) ?? 0) > 0) return;
     const found = value === undefined ? 'nothing' : describeRecord(decodeRecord(key, value));
-    this.#chronicle.add(name, `finds ${found} in its own store`);
+    this.#timeline.add(name, `finds ${found} in its own store`);
   }
 
   #isWatched(key: Uint8Array): boolean {
     return key[0] === DATA_PREFIX && equalBytes(decodeDataKey(key).key, this.#key);
   }
 
-  #tellWrite(name: string, operation: BatchOperation): void {
+  #logWrite(name: string, operation: BatchOperation): void {
     if (operation.type !== 'put' || !this.#isWatched(operation.key)) return;
     const record = decodeRecord(operation.key, operation.value);
     if (typeof record !== 'object') return;
-    this.#chronicle.add(name, `has stored ${describeRecord(record)}`);
+    this.#timeline.add(name, `has stored ${describeRecord(record)}`);
   }
 }
 
-function askedOf(request: DataRequest): string {
+function describeRequest(request: DataRequest): string {
   if (request.kind === 'read') return `for its ${request.mode}`;
   if (request.kind === 'serial') {
-    const { question } = request;
-    return `to ${question.kind}${'ballot' in question ? ` ${formatVersion(question.ballot)}` : ''}`;
+    const { body } = request;
+    return `to ${body.kind}${'ballot' in body ? ` ${formatVersion(body.ballot)}` : ''}`;
   }
   if (request.kind === 'assign') return 'to assign a dot';
   if (request.kind === 'discard') return 'to drop a corrupt record';
   return request.repair ? 'to apply a repair' : 'to write';
 }
 
-function answerOf(reply: DataReply): string {
+function describeReply(reply: DataReply): string {
   switch (reply.kind) {
     case 'superseded':
       return `superseded by ${formatVersion(reply.version)}`;
@@ -112,7 +112,7 @@ function answerOf(reply: DataReply): string {
     case 'value':
       return reply.record === undefined ? 'nothing' : 'its record';
     case 'serial':
-      return describeSerial(reply.answer);
+      return describeSerial(reply.body);
     case 'fenced':
       return `fenced, it is at epoch ${reply.epoch}`;
     case 'failed':
@@ -123,9 +123,9 @@ function answerOf(reply: DataReply): string {
   }
 }
 
-function describeSerial(answer: SerialAnswer): string {
-  if (answer.kind !== 'state') return answer.kind;
-  const { head, open } = answer;
+function describeSerial(body: SerialReplyBody): string {
+  if (body.kind !== 'state') return body.kind;
+  const { head, open } = body;
   return `head ${head ? formatVersion(head.version) : 'none'}, open ${open ? formatVersion(open.proposal.version) : 'none'}`;
 }
 

@@ -56,7 +56,7 @@ export class LateCopies {
     const running = this.#running.get(name);
     if (this.#random.nextFloat() >= SHARE || confirmed === undefined || running === undefined)
       return;
-    const call = this.#disguised(confirmed.call);
+    const call = this.#rewritten(confirmed.call);
     running.process.after(this.#random.nextFloat() * WITHIN_MS, () => {
       running.handler.data(confirmed.from, call, () => undefined);
     });
@@ -68,10 +68,10 @@ export class LateCopies {
       this.#confirmed.set(nameOf(name, request.key), confirmed);
   }
 
-  #disguised({ request, remainingMs }: DataCall): DataCall {
+  #rewritten({ request, remainingMs }: DataCall): DataCall {
     if (request.kind !== 'write') return { request, remainingMs };
-    const lot = this.#random.nextFloat();
-    const as = lot < 1 / 3 ? { background: true } : { repair: lot < 2 / 3 };
+    const draw = this.#random.nextFloat();
+    const as = draw < 1 / 3 ? { background: true } : { repair: draw < 2 / 3 };
     return { request: { ...request, ...as }, remainingMs };
   }
 }

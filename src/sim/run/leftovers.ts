@@ -9,13 +9,13 @@ import type { World } from './world.js';
 /** Time allowed for nodes to remove unowned data once the ring is stable. */
 const CLEAR_MS = 120_000;
 /** Polling interval. Scanning all disks costs more than simulating the nodes in between. */
-const LOOK_MS = 2_000;
+const POLL_MS = 2_000;
 
 /** Checks at the end of a run that no node holds a record that it does not own. */
 export async function checkLeftovers({ cluster }: World, findings: Findings): Promise<void> {
-  for (let waitedMs = 0; waitedMs < CLEAR_MS; waitedMs += LOOK_MS) {
+  for (let waitedMs = 0; waitedMs < CLEAR_MS; waitedMs += POLL_MS) {
     if (cluster.running().every((run) => leftoverOn(run) === undefined)) return;
-    await cluster.scheduler.advance(LOOK_MS);
+    await cluster.scheduler.advance(POLL_MS);
   }
   for (const run of cluster.running()) {
     const key = leftoverOn(run);

@@ -41,7 +41,7 @@ export class MetadataWatch {
       const { epoch } = view.metadata;
       if (epoch <= last) this.#report(run, `applied epoch ${epoch} after epoch ${last}`);
       last = epoch;
-      this.#judge(run, view);
+      this.#evaluate(run, view);
     };
     metadata.subscribe(see);
     const current = metadata.current();
@@ -70,7 +70,7 @@ export class MetadataWatch {
     );
   }
 
-  #judge(run: NodeRun, { metadata }: ClusterView): void {
+  #evaluate(run: NodeRun, { metadata }: ClusterView): void {
     const { epoch } = metadata;
     const known = this.#values.get(epoch);
     if (known === undefined) {

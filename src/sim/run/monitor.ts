@@ -8,17 +8,17 @@ import type { SimClient } from '../workload/sim-client.js';
 import type { Findings } from './findings.js';
 import type { World } from './world.js';
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** Two nodes that have both been fault-free for this long must not consider each other down. */
-const CALM_MS = 30_000;
+const FAULT_FREE_MS = 30_000;
 /**
  * Allowance beyond an operation's timeout, for a late timer on a busy node and the response's
  * latency.
  */
 const LATE_MS = 3_000;
 /** Loss and latency up to these levels do not excuse a false death. */
-const CALM_LOSS = 0.05;
-const CALM_LATENCY = 5;
+const HARMLESS_LOSS = 0.05;
+const HARMLESS_LATENCY = 5;
 
 /** Checks, once per virtual second, the invariants that must hold even during faults. */
 export class Monitor {
@@ -26,8 +26,8 @@ export class Monitor {
   readonly #findings: Findings;
   readonly #clients: readonly SimClient[];
   /** When the last fault on each machine ends. */
-  readonly #troubledUntilMs = new Map<string, number>();
-  #allTroubledUntilMs = 0;
+  readonly #faultEndMs = new Map<string, number>();
+  #globalFaultEndMs = 0;
   readonly #clientPausedMs = new Map<string, number>();
   #stopped = false;
 
@@ -41,7 +41,7 @@ export class Monitor {
   start(faults: readonly ScheduledFault[]): void {
     for (const { atMs, fault } of faults) {
       this.#world.cluster.scheduler.after(atMs, () => {
-        this.#trouble(fault);
+        this.#recordFault(fault);
       });
     }
     this.#next();
@@ -53,31 +53,31 @@ export class Monitor {
 
   /** Records that a node started or stopped, which its peers need time to notice. */
   touched(run: NodeRun): void {
-    this.#troubleMachine(run.machine.name, this.#nowMs());
+    this.#recordMachineFault(run.machine.name, this.#nowMs());
   }
 
   #next(): void {
-    this.#world.cluster.scheduler.after(LOOK_MS, () => {
+    this.#world.cluster.scheduler.after(POLL_MS, () => {
       if (this.#stopped) return;
-      this.#look();
+      this.#check();
       this.#next();
     });
   }
 
-  #look(): void {
+  #check(): void {
     const running = this.#world.cluster.running();
-    for (const run of running) this.#lookAtQueues(run);
-    for (const client of this.#clients) this.#lookAtClient(client);
-    const calm = running.filter((run) => this.#isCalm(run.machine.name));
+    for (const run of running) this.#checkQueues(run);
+    for (const client of this.#clients) this.#checkClient(client);
+    const faultFree = running.filter((run) => this.#isFaultFree(run.machine.name));
     // A removed node exits as soon as it learns of its removal, which its peers may learn later.
     const members = newestViewOf(this.#world.cluster)?.metadata.members ?? [];
-    const names = new Set(calm.map((run) => run.machine.name));
+    const names = new Set(faultFree.map((run) => run.machine.name));
     const expected = members.filter(({ name, state }) => state !== 'removed' && names.has(name));
     const ids = new Set(expected.map(({ nodeId }) => nodeId));
-    for (const run of calm) this.#lookAtSight(run, ids);
+    for (const run of faultFree) this.#checkLiveness(run, ids);
   }
 
-  #lookAtQueues({ machine, metrics }: NodeRun): void {
+  #checkQueues({ machine, metrics }: NodeRun): void {
     const bounds = [
       ['kv_node_queue_bytes', LIMITS.nodeQueueBytes],
       [
@@ -95,7 +95,7 @@ export class Monitor {
     }
   }
 
-  #lookAtClient(client: SimClient): void {
+  #checkClient(client: SimClient): void {
     const nowMs = this.#nowMs();
     if (client.process.paused()) this.#clientPausedMs.set(client.name, nowMs);
     const open = client.open();
@@ -106,33 +106,33 @@ export class Monitor {
     this.#findings.add('waits-for-ever', message, { key: open.key, operations: [open.id] });
   }
 
-  #lookAtSight(run: NodeRun, calm: ReadonlySet<string>): void {
+  #checkLiveness(run: NodeRun, faultFree: ReadonlySet<string>): void {
     for (const other of run.node.admin.describe().nodes) {
-      if (other.liveness !== 'down' || !calm.has(other.nodeId)) continue;
-      const message = `${run.machine.name} considers ${other.name} down, but neither has had a fault for ${CALM_MS} ms`;
+      if (other.liveness !== 'down' || !faultFree.has(other.nodeId)) continue;
+      const message = `${run.machine.name} considers ${other.name} down, but neither has had a fault for ${FAULT_FREE_MS} ms`;
       this.#findings.add('false-death', message);
     }
   }
 
-  #isCalm(name: string): boolean {
-    const untilMs = Math.max(this.#allTroubledUntilMs, this.#troubledUntilMs.get(name) ?? 0);
-    return this.#nowMs() > untilMs + CALM_MS;
+  #isFaultFree(name: string): boolean {
+    const untilMs = Math.max(this.#globalFaultEndMs, this.#faultEndMs.get(name) ?? 0);
+    return this.#nowMs() > untilMs + FAULT_FREE_MS;
   }
 
-  #trouble(fault: Fault): void {
+  #recordFault(fault: Fault): void {
     const untilMs = this.#nowMs() + (isLasting(fault) ? fault.forMs : 0);
     if (fault.kind === 'network') {
-      if (fault.loss <= CALM_LOSS && fault.latencyFactor <= CALM_LATENCY) return;
-      this.#allTroubledUntilMs = Math.max(this.#allTroubledUntilMs, untilMs);
+      if (fault.loss <= HARMLESS_LOSS && fault.latencyFactor <= HARMLESS_LATENCY) return;
+      this.#globalFaultEndMs = Math.max(this.#globalFaultEndMs, untilMs);
       return;
     }
     // A fault at either end of a link can explain the silence.
-    for (const machine of machinesOf(fault)) this.#troubleMachine(machine, untilMs);
+    for (const machine of machinesOf(fault)) this.#recordMachineFault(machine, untilMs);
   }
 
-  #troubleMachine(machine: string, untilMs: number): void {
-    const known = this.#troubledUntilMs.get(machine) ?? 0;
-    this.#troubledUntilMs.set(machine, Math.max(known, untilMs));
+  #recordMachineFault(machine: string, untilMs: number): void {
+    const known = this.#faultEndMs.get(machine) ?? 0;
+    this.#faultEndMs.set(machine, Math.max(known, untilMs));
   }
 
   #nowMs(): number {

@@ -6,9 +6,9 @@ import type { SimCluster } from '../sim-cluster.js';
 import { pick } from '../workload/key-space.js';
 
 /** Mean time between bursts of changes. One run in ten uses the shorter interval. */
-const CALM_MS = 30_000;
-const RESTLESS_MS = 3_000;
-const RESTLESS_SHARE = 1 / 10;
+const BURST_INTERVAL_MS = 30_000;
+const SHORT_BURST_INTERVAL_MS = 3_000;
+const SHORT_INTERVAL_SHARE = 1 / 10;
 /** Maximum concurrent proposals in a burst. */
 const AT_ONCE_MAX = 3;
 /** Timeout for one change, and the allowance beyond it. */
@@ -39,7 +39,8 @@ export class Operator {
   constructor(cluster: SimCluster, random: Random) {
     this.#cluster = cluster;
     this.#random = random;
-    this.#burstMs = random.nextFloat() < RESTLESS_SHARE ? RESTLESS_MS : CALM_MS;
+    this.#burstMs =
+      random.nextFloat() < SHORT_INTERVAL_SHARE ? SHORT_BURST_INTERVAL_MS : BURST_INTERVAL_MS;
   }
 
   start(): void {

@@ -1,7 +1,7 @@
 import type { Fault, ScheduledFault } from '../faults/fault.js';
 import type { Traffic } from '../network.js';
 import type { HistoryOperation, Violation } from '../workload/history.js';
-import type { ChronicleLine } from './chronicle.js';
+import type { TimelineEntry } from './chronicle.js';
 import type { RingChanges } from './ring-operator.js';
 import type { ViewBytes } from './view-reader.js';
 import type { Forgotten } from './watermark-watch.js';
@@ -50,5 +50,5 @@ export interface SimReport {
   readonly viewBytes: ViewBytes;
   readonly violations: readonly Violation[];
   readonly history: readonly HistoryOperation[];
-  readonly chronicle: readonly ChronicleLine[];
+  readonly timeline: readonly TimelineEntry[];
 }

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
 import { isUrgent, type PlannedChange } from '../../core/rebalance/topology-plan.js';
-import type { TopologyChange, TopologyOrder } from '../../core/rebalance/topology-views.js';
+import type { TopologyChange, TopologyChangeRequest } from '../../core/rebalance/topology-views.js';
 import type { Random } from '../../env/random.js';
 import type { ClusterView } from '../../node/services.js';
 import { newestViewOf } from '../newest-view.js';
@@ -15,15 +15,15 @@ import type { World } from './world.js';
 
 /** Mean time between operator actions. */
 const TURN_MS = 12_000;
-const ORDER_MS = 5_000;
+const COMMAND_MS = 5_000;
 /** The operator keeps the number of range owners within these bounds. */
-const LEAST = 4;
-const MOST = 7;
+const MIN_OWNERS = 4;
+const MAX_OWNERS = 7;
 /** Maximum downtime when the operator kills a newly joined node. */
-const KILL_MOST_MS = 15_000;
+const MAX_DOWNTIME_MS = 15_000;
 /** Time allowed for a plan to finish after the last fault. */
 const END_MS = 180_000;
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** Time allowed for a starting node to come up or exit. */
 const START_MS = 30_000;
 
@@ -70,8 +70,8 @@ export class RingOperator {
 
   /** Begins with a `ForgetDrill`. Call it before the first write. */
   async beginDrill(): Promise<void> {
-    const order = this.#order.bind(this);
-    this.#drill = new ForgetDrill({ world: this.#world, random: this.#random, order });
+    const change = this.#command.bind(this);
+    this.#drill = new ForgetDrill({ world: this.#world, random: this.#random, change });
     await this.#drill.start({ mayLoseThird: !this.#hasRot });
   }
 
@@ -90,12 +90,12 @@ export class RingOperator {
 
   #commitJoin(name: string): void {
     const { cluster } = this.#world;
-    cluster.scheduler.after(LOOK_MS, () => {
+    cluster.scheduler.after(POLL_MS, () => {
       const metadata = newestViewOf(cluster)?.metadata;
       const state = metadata?.members.find((member) => member.name === name)?.state;
       if (this.#stopped || (state ?? 'joining') !== 'joining') return;
       if (state !== undefined && metadata?.plan === undefined)
-        this.#order({ action: 'commit' }, { checks: 'skip' });
+        this.#command({ action: 'commit' }, { checks: 'skip' });
       this.#commitJoin(name);
     });
   }
@@ -143,13 +143,13 @@ export class RingOperator {
 
   async #finish(): Promise<void> {
     const { cluster } = this.#world;
-    for (let waitedMs = 0; waitedMs < END_MS; waitedMs += LOOK_MS) {
+    for (let waitedMs = 0; waitedMs < END_MS; waitedMs += POLL_MS) {
       const metadata = newestViewOf(cluster)?.metadata;
       if (metadata !== undefined) this.#raise(metadata);
       if (metadata?.plan === undefined && metadata?.staged === undefined) return;
-      if (metadata.plan === undefined) this.#order({ action: 'commit' });
-      else if (metadata.plan.paused) this.#order({ action: 'resume', plan: metadata.plan.id });
-      await cluster.scheduler.advance(LOOK_MS);
+      if (metadata.plan === undefined) this.#command({ action: 'commit' });
+      else if (metadata.plan.paused) this.#command({ action: 'resume', plan: metadata.plan.id });
+      await cluster.scheduler.advance(POLL_MS);
     }
     const { plan, staged = [] } = newestViewOf(cluster)?.metadata ?? {};
     const left =
@@ -182,52 +182,52 @@ export class RingOperator {
     const { plan, staged, members } = view.metadata;
     if (members.some(({ name, state }) => name === this.#dead && state === 'removed'))
       this.#dead = undefined;
-    if (plan !== undefined) this.#meddle(view);
+    if (plan !== undefined) this.#interfere(view);
     else if (staged !== undefined) {
       const [first] = staged;
-      const newcomer = members.find(
+      const joiner = members.find(
         ({ nodeId }) => first?.kind === 'join' && nodeId === first.nodeId,
       );
       const isReplacing = first?.kind === 'join' && first.replaces !== undefined;
-      if (this.#dead !== undefined && newcomer !== undefined && !isReplacing)
-        this.#order({ action: 'replace', node: this.#dead, by: newcomer.name });
-      else if (this.#random.nextFloat() < 0.7) this.#order({ action: 'commit' });
+      if (this.#dead !== undefined && joiner !== undefined && !isReplacing)
+        this.#command({ action: 'replace', node: this.#dead, by: joiner.name });
+      else if (this.#random.nextFloat() < 0.7) this.#command({ action: 'commit' });
       else this.#stage(view);
     } else this.#stage(view);
   }
 
   /** Randomly interferes with the running plan. */
-  #meddle({ metadata: { plan, members } }: ClusterView): void {
+  #interfere({ metadata: { plan, members } }: ClusterView): void {
     if (plan === undefined) return;
     const chance = this.#random.nextFloat();
     const owners = members.filter(({ state }) => state === 'normal');
-    const mayBury = this.#dead === undefined && owners.length > LEAST && !this.#hasRot;
+    const mayKill = this.#dead === undefined && owners.length > MIN_OWNERS && !this.#hasRot;
     if (this.#dead !== undefined && !plan.changes.some(isUrgent) && chance < 0.8)
-      this.#order({ action: 'remove', node: this.#dead }, { commit: true });
-    else if (mayBury && chance > 0.6) {
+      this.#command({ action: 'remove', node: this.#dead }, { commit: true });
+    else if (mayKill && chance > 0.6) {
       // The pause keeps the plan running until the node is known to be down.
-      this.#order({ action: 'pause', plan: plan.id });
-      this.#bury(owners);
-    } else if (plan.paused) this.#order({ action: 'resume', plan: plan.id });
-    else if (chance < 0.1) this.#order({ action: 'cancel', plan: plan.id });
-    else if (chance < 0.2) this.#order({ action: 'pause', plan: plan.id });
-    else if (chance < 0.5) this.#killNewcomer();
+      this.#command({ action: 'pause', plan: plan.id });
+      this.#killPermanently(owners);
+    } else if (plan.paused) this.#command({ action: 'resume', plan: plan.id });
+    else if (chance < 0.1) this.#command({ action: 'cancel', plan: plan.id });
+    else if (chance < 0.2) this.#command({ action: 'pause', plan: plan.id });
+    else if (chance < 0.5) this.#killJoiner();
   }
 
   #stage(view: ClusterView): void {
     const owners = view.metadata.members.filter(({ state }) => state === 'normal');
     const chance = this.#random.nextFloat();
     if (this.#dead !== undefined) {
-      if (chance < 0.7) this.#order({ action: 'remove', node: this.#dead });
+      if (chance < 0.7) this.#command({ action: 'remove', node: this.#dead });
       else this.#join();
       return;
     }
     // A dead node plus a corrupt record could leave a key with too few replicas.
-    if (owners.length > LEAST && chance > 0.9 && !this.#hasRot) {
-      this.#bury(owners);
+    if (owners.length > MIN_OWNERS && chance > 0.9 && !this.#hasRot) {
+      this.#killPermanently(owners);
       return;
     }
-    if (owners.length <= LEAST || (owners.length < MOST && chance < 0.45)) this.#join();
+    if (owners.length <= MIN_OWNERS || (owners.length < MAX_OWNERS && chance < 0.45)) this.#join();
     else if (chance < 0.85) this.#leave(owners);
     else this.#replicate();
   }
@@ -248,18 +248,22 @@ export class RingOperator {
 
   #leave(owners: readonly Member[]): void {
     const { name } = pick(owners, this.#random);
-    this.#order({ action: 'leave', node: name });
+    this.#command({ action: 'leave', node: name });
   }
 
   #replicate(): void {
     // With two replicas, one corrupt record leaves no quorum to repair it from.
-    const least = this.#hasRot ? 3 : 2;
-    const copies = least + Math.floor(this.#random.nextFloat() * 3);
-    this.#order({ action: 'replicate', namespace: this.#namespace, replication: { dc1: copies } });
+    const min = this.#hasRot ? 3 : 2;
+    const copies = min + Math.floor(this.#random.nextFloat() * 3);
+    this.#command({
+      action: 'replicate',
+      namespace: this.#namespace,
+      replication: { dc1: copies },
+    });
   }
 
   /** Kills a node permanently. */
-  #bury(owners: readonly Member[]): void {
+  #killPermanently(owners: readonly Member[]): void {
     const { cluster, supervisor } = this.#world;
     const { name } = pick(owners, this.#random);
     if (cluster.find(name) === undefined) return;
@@ -285,17 +289,15 @@ export class RingOperator {
   }
 
   /** Kills a node that joined later, because the fault schedule covers only the initial nodes. */
-  #killNewcomer(): void {
+  #killJoiner(): void {
     const { cluster, supervisor } = this.#world;
-    const newcomers = cluster
-      .processes()
-      .filter(({ machine }) => supervisor.isAdopted(machine.name));
-    if (newcomers.length === 0) return;
-    const { name } = pick(newcomers, this.#random).machine;
+    const joiners = cluster.processes().filter(({ machine }) => supervisor.isAdopted(machine.name));
+    if (joiners.length === 0) return;
+    const { name } = pick(joiners, this.#random).machine;
     this.#count('kill');
     supervisor.hold(name);
     cluster.kill(name, drawnSurvivors(this.#random));
-    cluster.scheduler.after(this.#random.nextFloat() * KILL_MOST_MS, () => {
+    cluster.scheduler.after(this.#random.nextFloat() * MAX_DOWNTIME_MS, () => {
       supervisor.release(name);
     });
   }
@@ -304,28 +306,28 @@ export class RingOperator {
    * Sends a command to a random running node. Rejections are expected, but an error without a code
    * is a bug.
    */
-  #order(
+  #command(
     change: TopologyChange,
-    how: Partial<Pick<TopologyOrder, 'commit' | 'checks'>> = {},
+    how: Partial<Pick<TopologyChangeRequest, 'commit' | 'checks'>> = {},
   ): void {
     const running = this.#world.cluster.running();
     if (running.length === 0) return;
     this.#count(change.action);
-    const order: TopologyOrder = {
+    const request: TopologyChangeRequest = {
       change,
       checks: 'enabled',
       commit: false,
       dryRun: false,
       ...how,
     };
-    this.#ask(pick(running, this.#random), order);
+    this.#send(pick(running, this.#random), request);
   }
 
-  #ask(run: NodeRun, order: TopologyOrder): void {
+  #send(run: NodeRun, request: TopologyChangeRequest): void {
     run.process.run(() => {
-      void run.node.admin.topology.change(order, ORDER_MS).catch((error: unknown) => {
+      void run.node.admin.topology.change(request, COMMAND_MS).catch((error: unknown) => {
         if (!(error instanceof KvError)) throw error;
-        this.#refusal = `${order.change.action} was refused by ${run.machine.name}: ${error.message}`;
+        this.#refusal = `${request.change.action} was refused by ${run.machine.name}: ${error.message}`;
       });
     });
   }

@@ -36,7 +36,7 @@ export interface SimHost {
   /** Returns the unhandled rejections since the last call. */
   readonly takeDefects: () => readonly unknown[];
   /** Called periodically with the elapsed and total virtual time. */
-  readonly tell?: ((passedMs: number, ofMs: number) => Promise<void>) | undefined;
+  readonly onProgress?: ((passedMs: number, ofMs: number) => Promise<void>) | undefined;
   /** True if the run was cancelled. The simulation then rethrows the error from `turns`. */
   readonly interrupted?: (() => boolean) | undefined;
 }

@@ -16,7 +16,7 @@ import { KeySpace } from '../workload/key-space.js';
 import { HistoryRecorder } from '../workload/recorder.js';
 import { SimClient } from '../workload/sim-client.js';
 import { Buggifier } from './buggifier.js';
-import { Chronicle } from './chronicle.js';
+import { Timeline } from './chronicle.js';
 import { checkConvergence } from './convergence.js';
 import { describeError } from './describe-error.js';
 import { FailingRepairs } from './failing-repairs.js';
@@ -50,7 +50,7 @@ const MINUTE_MS = 60_000;
 /** Mean time between a client's operations. */
 const THINK_MS = 500;
 /** Time allowed for pending operations to finish after the workload stops. */
-const LAST_ANSWER_MS = 15_000;
+const LAST_RESPONSE_MS = 15_000;
 /** Virtual time between progress reports. */
 const SLICE_MS = 5_000;
 
@@ -69,7 +69,7 @@ class Simulation {
   readonly #cluster: SimCluster;
   readonly #findings: Findings;
   readonly #guard: RunGuard;
-  readonly #chronicle: Chronicle;
+  readonly #timeline: Timeline;
   readonly #buggifier: Buggifier;
   readonly #keys: KeySpace;
   readonly #recorder: HistoryRecorder;
@@ -80,7 +80,7 @@ class Simulation {
   readonly #hashTrees: TreeWatch;
   readonly #indexes: IndexWatch;
   readonly #hints: HintWatch;
-  readonly #floors: WatermarkWatch;
+  readonly #watermarks: WatermarkWatch;
   readonly #repairs: FailingRepairs;
   readonly #lateCopies: LateCopies;
   readonly #monitor: Monitor;
@@ -105,14 +105,14 @@ class Simulation {
     const nowMs = (): number => this.#scheduler.nowMs();
     this.#findings = new Findings(nowMs);
     this.#guard = new RunGuard(this.#scheduler, this.#findings, host.takeDefects);
-    this.#chronicle = new Chronicle(nowMs);
+    this.#timeline = new Timeline(nowMs);
     this.#cluster = clusterOf(this.#scheduler, options);
     this.#buggifier = new Buggifier(chanceOf(seed, 'buggify'));
     const processes = new Map<string, SimProcess>();
     const cluster = this.#cluster;
     const clocks = watchClocks(cluster, processes);
     const supervisor = new Supervisor(cluster);
-    this.#world = { cluster, supervisor, clocks, clients: processes, chronicle: this.#chronicle };
+    this.#world = { cluster, supervisor, clocks, clients: processes, timeline: this.#timeline };
     const names = Array.from({ length: clients }, (_, i) => `c${i + 1}`);
     this.#keys = new KeySpace({ clients: names, registersEach: 3, hot: 4, mixed: 40 });
     this.#recorder = new HistoryRecorder(this.#scheduler, clocks, cluster.settings.graceMs);
@@ -131,7 +131,7 @@ class Simulation {
     this.#hints = new HintWatch(this.#cluster, this.#findings);
     this.#repairs = new FailingRepairs(chanceOf(seed, 'repairs'));
     this.#lateCopies = new LateCopies(chanceOf(seed, 'late copies'));
-    this.#floors = new WatermarkWatch({
+    this.#watermarks = new WatermarkWatch({
       world: this.#world,
       findings: this.#findings,
       isWrongDisk: (one) => this.#injector.isWrongDisk(one),
@@ -148,7 +148,7 @@ class Simulation {
       hasRot: this.#schedule.some(({ fault }) => fault.kind === 'rot'),
     });
     const { follow } = options;
-    this.#keyWatch = follow === undefined ? undefined : new KeyWatch(follow, this.#chronicle);
+    this.#keyWatch = follow === undefined ? undefined : new KeyWatch(follow, this.#timeline);
     this.#observe();
   }
 
@@ -197,17 +197,17 @@ class Simulation {
     this.#mode?.stop();
     this.#injector.healAll();
     this.#repairs.stop();
-    await this.#awaitAnswers();
+    await this.#awaitResponses();
     await this.#ring.finish();
     const auditor = this.#addClient('auditor');
     const keys = this.#mode === undefined ? this.#keys.all().map(({ name }) => name) : [];
     await checkConvergence(this.#world, auditor, { keys, findings: this.#findings });
     if (this.#mode !== undefined) await this.#mode.audit(this.#modeClients[this.#options.clients]!);
     if (this.#options.ringChanges === true) await checkLeftovers(this.#world, this.#findings);
-    await this.#hints.judge();
+    await this.#hints.finalCheck();
     await checkIdle(this.#world, this.#findings);
-    await this.#hashTrees.judge(this.#world);
-    this.#indexes.judge(this.#world);
+    await this.#hashTrees.finalCheck(this.#world);
+    this.#indexes.finalCheck(this.#world);
     for (const name of this.#operator.forgottenBy())
       this.#findings.add('waits-for-ever', `${name} never responded to a metadata change`);
     this.#monitor.stop();
@@ -226,13 +226,13 @@ class Simulation {
   async #work(durationMs: number): Promise<void> {
     for (let passedMs = 0; passedMs < durationMs; passedMs += SLICE_MS) {
       await this.#scheduler.advance(Math.min(SLICE_MS, durationMs - passedMs));
-      await this.#host.tell?.(passedMs, durationMs);
+      await this.#host.onProgress?.(passedMs, durationMs);
     }
   }
 
-  async #awaitAnswers(): Promise<void> {
+  async #awaitResponses(): Promise<void> {
     const silent = (): boolean => this.#clients.every((client) => client.open() === undefined);
-    if (await this.#scheduler.reached(silent, LAST_ANSWER_MS)) return;
+    if (await this.#scheduler.reached(silent, LAST_RESPONSE_MS)) return;
     for (const client of this.#clients) {
       const open = client.open();
       if (open === undefined) continue;
@@ -267,27 +267,27 @@ class Simulation {
     this.#cluster.observer = {
       launched: (run, env) => {
         this.#monitor.touched(run);
-        this.#chronicle.add(run.machine.name, 'starts');
+        this.#timeline.add(run.machine.name, 'starts');
         const voting = this.#metadata.watchVotes(run, env.transport);
         const transport = this.#repairs.watch(this.#lateCopies.watch(run, voting));
         // Use a new release on each restart, so that the node has a metadata change to propose.
         const starts = this.#world.supervisor.starts();
         const release = starts === 0 ? env.facts.release : `0.0.0-start${starts}`;
-        const told = { ...env, transport, facts: { ...env.facts, release } };
-        const watched = this.#floors.watch(run, this.#hints.watch(run, told));
+        const nodeEnv = { ...env, transport, facts: { ...env.facts, release } };
+        const watched = this.#watermarks.watch(run, this.#hints.watch(run, nodeEnv));
         return this.#keyWatch?.watch(run, watched) ?? watched;
       },
       up: (run) => {
         this.#monitor.touched(run);
         const { length } = run.node.admin.describe().nodes;
-        this.#chronicle.add(run.machine.name, `is up, cluster size ${length}`);
+        this.#timeline.add(run.machine.name, `is up, cluster size ${length}`);
         this.#metadata.follow(run);
         this.#hashTrees.follow(run);
         this.#indexes.follow(run);
       },
       failed: (run, error) => {
         this.#monitor.touched(run);
-        this.#chronicle.add(run.machine.name, `exits: ${error.message}`);
+        this.#timeline.add(run.machine.name, `exits: ${error.message}`);
         // Refusals and disk problems have error codes. Any other error is a bug, even if the next
         // start succeeds.
         if (!(error instanceof KvError)) this.#findings.add('assertion', describeError(error));
@@ -318,11 +318,11 @@ class Simulation {
       epochs: this.#metadata.epochs(),
       linearized,
       ringChanges: this.#ring.changes(),
-      forgotten: this.#floors.forgotten(),
+      forgotten: this.#watermarks.forgotten(),
       viewBytes: this.#views.bytes(),
       violations: this.#findings.all(),
       history,
-      chronicle: this.#chronicle.lines(),
+      timeline: this.#timeline.lines(),
     };
   }
 }
@@ -397,9 +397,9 @@ function networkOf(random: Random): NetworkOptions {
   };
   return {
     latencyMs: (from, to) => {
-      const lot = random.nextFloat();
-      const jitter = 1 + lot * lot * 2;
-      const tailMs = lot > 0.99 ? random.nextFloat() * 20 : 0;
+      const draw = random.nextFloat();
+      const jitter = 1 + draw * draw * 2;
+      const tailMs = draw > 0.99 ? random.nextFloat() * 20 : 0;
       return baseOf(from, to) * jitter + tailMs;
     },
     loss: () => 0,
@@ -411,7 +411,7 @@ function networkOf(random: Random): NetworkOptions {
  * of the reads find their bytes in memory, and return without waiting.
  */
 function diskMs(random: Random, step: DiskStep): number {
-  const lot = random.nextFloat();
-  if (step === 'read' && lot < 0.5) return 0;
-  return lot > 0.995 ? random.nextFloat() * 30 : 0.05 + lot * 0.5;
+  const draw = random.nextFloat();
+  if (step === 'read' && draw < 0.5) return 0;
+  return draw > 0.995 ? random.nextFloat() * 30 : 0.05 + draw * 0.5;
 }

@@ -1,11 +1,11 @@
 import { formatVersion } from '../../core/version/version.js';
 import { describeOperation } from '../check/describe-operation.js';
 import type { HistoryOperation, Violation } from '../workload/history.js';
-import type { ChronicleLine } from './chronicle.js';
+import type { TimelineEntry } from './chronicle.js';
 import type { SimReport } from './report.js';
 
 /** One line of a violation's timeline. */
-export type StoryLine = Pick<ChronicleLine, 'atMs' | 'who' | 'what'>;
+export type ViolationEntry = Pick<TimelineEntry, 'atMs' | 'who' | 'what'>;
 
 /** How long before the first relevant operation the timeline starts. */
 const BEFORE_MS = 1_000;
@@ -17,7 +17,10 @@ const LINES_MAX = 80;
  * Builds a violation's timeline from the operations on its key, node events and faults. It runs
  * from the first relevant operation until detection. The middle of a long timeline is omitted.
  */
-export function storyOf(report: SimReport, violation: Violation): readonly StoryLine[] {
+export function violationTimeline(
+  report: SimReport,
+  violation: Violation,
+): readonly ViolationEntry[] {
   const concerned = violation.operations.flatMap((id) => report.history[id] ?? []);
   const beginMs =
     concerned.length === 0
@@ -25,23 +28,23 @@ export function storyOf(report: SimReport, violation: Violation): readonly Story
       : Math.min(...concerned.map(({ startMs }) => startMs)) - BEFORE_MS;
   const endMs = Math.max(violation.atMs, ...concerned.map(({ end }) => end?.ms ?? 0));
   // Include events that started earlier and are still active.
-  const within = ({ atMs, untilMs }: ChronicleLine): boolean =>
+  const within = ({ atMs, untilMs }: TimelineEntry): boolean =>
     (untilMs ?? atMs) >= beginMs && atMs <= endMs;
   const operations =
     violation.key === undefined
       ? []
       : report.history.filter(({ key }) => key === violation.key).flatMap(linesOf);
-  const lines = [...operations, ...report.chronicle].filter(within);
+  const lines = [...operations, ...report.timeline].filter(within);
   // The sort is stable, so at equal times operations precede the events that they cause.
   return shortened(lines.sort((a, b) => a.atMs - b.atMs));
 }
 
-function linesOf(operation: HistoryOperation): readonly StoryLine[] {
+function linesOf(operation: HistoryOperation): readonly ViolationEntry[] {
   const { client: who, startMs, level, stamped, end, ttlMs } = operation;
   const stamp = stamped === undefined ? '' : `, version ${formatVersion(stamped)}`;
-  const life = ttlMs === undefined ? '' : `, ttl ${ttlMs} ms`;
+  const ttl = ttlMs === undefined ? '' : `, ttl ${ttlMs} ms`;
   const what = describeOperation(operation).replace(` by ${who}`, '');
-  const begin = { atMs: startMs, who, what: `starts ${what} at ${level}${life}${stamp}` };
+  const begin = { atMs: startMs, who, what: `starts ${what} at ${level}${ttl}${stamp}` };
   if (end === undefined) return [begin];
   return [begin, { atMs: end.ms, who, what: `finishes #${operation.id}: ${endText(end.result)}` }];
 }
@@ -59,7 +62,7 @@ function endText(result: NonNullable<HistoryOperation['end']>['result']): string
   }
 }
 
-function shortened(lines: readonly StoryLine[]): readonly StoryLine[] {
+function shortened(lines: readonly ViolationEntry[]): readonly ViolationEntry[] {
   if (lines.length <= LINES_MAX) return lines;
   const half = LINES_MAX / 2;
   const left = lines.length - LINES_MAX;

@@ -27,7 +27,7 @@ export class TreeWatch {
   }
 
   /** Checks all nodes at the end of the run. */
-  async judge({ cluster }: World): Promise<void> {
+  async finalCheck({ cluster }: World): Promise<void> {
     const complete = (): boolean =>
       cluster.running().every(({ node }) => node.hashTree.isComplete());
     if (!(await cluster.scheduler.reached(complete, KNOWN_MS)))
@@ -41,14 +41,14 @@ export class TreeWatch {
 
   async #compare(run: NodeRun, when: string): Promise<void> {
     try {
-      this.#judge(run, await run.node.hashTree.verify(), when);
+      this.#evaluate(run, await run.node.hashTree.verify(), when);
     } catch (error) {
       // A KvError means that the store failed or closed, so there is nothing to compare.
       if (!(error instanceof KvError)) this.#findings.add('assertion', String(error));
     }
   }
 
-  #judge({ machine }: NodeRun, verdict: TreeVerdict, when: string): void {
+  #evaluate({ machine }: NodeRun, verdict: TreeVerdict, when: string): void {
     if (verdict.differingCount === 0) return;
     const leaves = verdict.differing.map(({ namespace, leaf }) => `${namespace}/${leaf}`);
     const message = `${when} ${verdict.differingCount} leaves of ${machine.name} differ from its records: ${leaves.slice(0, 5).join(', ')}`;

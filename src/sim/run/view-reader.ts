@@ -68,7 +68,7 @@ export class ViewReader {
     const { health, nodes, alerts } = status.view;
     if (nodes.length !== sent.nodes.length) this.#report(run, 'lost nodes of its status');
     const summary = `${health}, ${nodes.length} nodes, ${alerts.length} alerts`;
-    world.chronicle.add(run.machine.name, `reports status: ${summary}`);
+    world.timeline.add(run.machine.name, `reports status: ${summary}`);
   }
 
   #measure(run: NodeRun, what: keyof ViewBytes, bytes: number): void {

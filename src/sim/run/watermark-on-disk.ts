@@ -16,12 +16,12 @@ const NOTHING = new SlotMap();
 /** Decodes a namespace's purge watermarks. The map is empty if they are unreadable. */
 export function watermarksIn(key: Uint8Array, value: Uint8Array | undefined): SlotMap {
   if (value === undefined) return NOTHING;
-  let floors = seen.get(value);
-  if (floors === undefined) {
-    floors = new SlotMap(unsealRuns(key, value));
-    seen.set(value, floors);
+  let watermarks = seen.get(value);
+  if (watermarks === undefined) {
+    watermarks = new SlotMap(unsealRuns(key, value));
+    seen.set(value, watermarks);
   }
-  return floors;
+  return watermarks;
 }
 
 /**

@@ -5,7 +5,7 @@ import { compareVersions, formatVersion } from '../../core/version/version.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
-import { FLOORS } from '../../node/store/system-keys.js';
+import { WATERMARKS } from '../../node/store/system-keys.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import { ownersOfData } from '../newest-view.js';
@@ -71,25 +71,25 @@ export class WatermarkWatch {
   #watchStorage(machine: SimMachine, storage: Storage): Storage {
     return replacing(storage, {
       write: async (batch, options) => {
-        if (!this.#parts.isWrongDisk(machine.disk)) this.#lookAt(machine, batch);
+        if (!this.#parts.isWrongDisk(machine.disk)) this.#check(machine, batch);
         await storage.write(batch, options);
       },
     });
   }
 
   /** Checks a batch before it is written. */
-  #lookAt(machine: SimMachine, batch: readonly BatchOperation[]): void {
-    const isBelowWatermark = batch.some(({ key }) => isFloor(key));
+  #check(machine: SimMachine, batch: readonly BatchOperation[]): void {
+    const isBelowWatermark = batch.some(({ key }) => isWatermark(key));
     for (const operation of batch) {
       const { key } = operation;
-      if (operation.type === 'put' && isFloor(key))
+      if (operation.type === 'put' && isWatermark(key))
         this.#checkWatermarks(machine, key, operation.value);
       if (key[0] !== DATA_KEYS.gte[0]) continue;
       const held = copyOf(machine.disk, key);
       // The version of a corrupt record is unknown.
       if (held === 'damaged') continue;
-      if (operation.type === 'del') this.#lookAtRemoval(machine, key, held);
-      else if (!isBelowWatermark) this.#lookAtPut(machine, operation, held);
+      if (operation.type === 'del') this.#checkRemoval(machine, key, held);
+      else if (!isBelowWatermark) this.#checkPut(machine, operation, held);
     }
   }
 
@@ -98,14 +98,14 @@ export class WatermarkWatch {
     const before = watermarksIn(key, disk.valueOf(SHARD_FOLDER, key));
     const runs = watermarksIn(key, value).runs();
     if (runs.some((run) => run.value > before.lowest(run))) this.#counts.rises += 1;
-    const mostMs = clocks.highest().wallMs - cluster.settings.graceMs;
-    const high = runs.find((run) => run.value > mostMs);
+    const maxMs = clocks.highest().wallMs - cluster.settings.graceMs;
+    const high = runs.find((run) => run.value > maxMs);
     if (high === undefined) return;
-    const aboveMs = Math.round(high.value - mostMs);
-    this.#tell(`${name} raises a watermark ${aboveMs} ms into the grace period`);
+    const aboveMs = Math.round(high.value - maxMs);
+    this.#report(`${name} raises a watermark ${aboveMs} ms into the grace period`);
   }
 
-  #lookAtRemoval(machine: SimMachine, key: Uint8Array, held: StoredRecord | undefined): void {
+  #checkRemoval(machine: SimMachine, key: Uint8Array, held: StoredRecord | undefined): void {
     if (held === undefined) return;
     const owners = ownersOfData(this.#parts.world.cluster, key);
     // A node may remove unowned data at any time, because no request reads it.
@@ -115,21 +115,21 @@ export class WatermarkWatch {
     }
     this.#counts[held.tombstone ? 'purged' : 'dropped'] += 1;
     const others = this.#machines().filter(({ name }) => owners?.includes(name) !== false);
-    const floorMs = Math.max(...others.map(({ disk }) => watermarkOnDisk(disk, key)));
+    const watermarkMs = Math.max(...others.map(({ disk }) => watermarkOnDisk(disk, key)));
     const what = `${held.tombstone ? 'a tombstone' : 'a value'} at ${formatVersion(held.version)}`;
-    if (held.version.ms > floorMs)
-      this.#tell(`${machine.name} removes ${what}, above every watermark`, key);
+    if (held.version.ms > watermarkMs)
+      this.#report(`${machine.name} removes ${what}, above every watermark`, key);
     if (!held.tombstone) return;
     this.#parts.purged(machine.name, decodeDataKey(key).key);
     for (const { name, disk } of others) {
       const copy = copyOf(disk, key);
       if (typeof copy !== 'object' || compareVersions(copy.version, held.version) >= 0) continue;
       const older = `one at ${formatVersion(copy.version)}`;
-      this.#tell(`${machine.name} purges ${what} while ${name} still has ${older}`, key);
+      this.#report(`${machine.name} purges ${what} while ${name} still has ${older}`, key);
     }
   }
 
-  #lookAtPut(
+  #checkPut(
     { name, disk }: SimMachine,
     { key, value }: Extract<BatchOperation, { readonly type: 'put' }>,
     held: StoredRecord | undefined,
@@ -140,7 +140,7 @@ export class WatermarkWatch {
     if (order === 0 && record.tombstone && held?.tombstone === false) this.#counts.swept += 1;
     if (order >= 0 || record.version.ms > watermarkOnDisk(disk, key)) return;
     const what = `a copy at ${formatVersion(record.version)}`;
-    this.#tell(`${name} accepts ${what}, at or below its watermark`, key);
+    this.#report(`${name} accepts ${what}, at or below its watermark`, key);
   }
 
   /** The machines whose disk is neither stale nor cloned. */
@@ -149,15 +149,15 @@ export class WatermarkWatch {
     return cluster.machines().filter(({ disk }) => !this.#parts.isWrongDisk(disk));
   }
 
-  #tell(message: string, dataKey?: Uint8Array): void {
+  #report(message: string, dataKey?: Uint8Array): void {
     const key = dataKey && utf8Decode(decodeDataKey(dataKey).key);
     const about = key === undefined ? {} : { key };
     this.#parts.findings.add('floor-broken', `${key ?? 'a range'}: ${message}`, about);
   }
 }
 
-function isFloor(key: Uint8Array): boolean {
-  return key[0] === FLOORS.gte[0] && key[1] === FLOORS.gte[1];
+function isWatermark(key: Uint8Array): boolean {
+  return key[0] === WATERMARKS.gte[0] && key[1] === WATERMARKS.gte[1];
 }
 
 function copyOf(disk: MemoryDisk, dataKey: Uint8Array): StoredRecord | 'damaged' | undefined {

@@ -3,7 +3,7 @@ import { Prng } from '../../stdx/prng.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { SimProcess } from '../sim-process.js';
 import type { ClockWatch } from '../workload/clock-watch.js';
-import type { Chronicle } from './chronicle.js';
+import type { Timeline } from './chronicle.js';
 import type { Supervisor } from './supervisor.js';
 
 /** A simulated cluster with its clients, supervisor and observers. */
@@ -14,7 +14,7 @@ export interface World {
   /** Client processes by name. */
   readonly clients: ReadonlyMap<string, SimProcess>;
   /** The event log, from which violation timelines are built. */
-  readonly chronicle: Chronicle;
+  readonly timeline: Timeline;
 }
 
 /**

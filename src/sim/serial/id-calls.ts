@@ -1,6 +1,6 @@
 import type { KvClient } from '../../client/client.js';
 import type { SerialOutcome } from './check-serial.js';
-import { perform, type SerialOrder } from './serial-calls.js';
+import { perform, type TargetedIntent } from './serial-calls.js';
 
 /** What the calls with one id returned. */
 interface Tally {
@@ -16,11 +16,11 @@ export class IdCalls {
   readonly #tallies = new Map<string, Tally>();
 
   /** Runs an order, and counts its result. An order without an id must never be marked. */
-  async perform(client: KvClient, order: SerialOrder): Promise<SerialOutcome> {
-    if (order.get !== undefined || order.isScan === true) return await perform(client, order);
-    const id = order.id ?? `(generated) ${this.#tallies.size}`;
+  async perform(client: KvClient, intent: TargetedIntent): Promise<SerialOutcome> {
+    if (intent.get !== undefined || intent.isScan === true) return await perform(client, intent);
+    const id = intent.id ?? `(generated) ${this.#tallies.size}`;
     const tally = this.#tallies.get(id) ?? {
-      key: order.partition,
+      key: intent.partition,
       marked: 0,
       unmarked: 0,
       unknown: 0,
@@ -30,7 +30,7 @@ export class IdCalls {
     const onWritten = (repeated: boolean): void => {
       tally[repeated ? 'marked' : 'unmarked'] += 1;
     };
-    const outcome = await perform(client, { onWritten, ...order });
+    const outcome = await perform(client, { onWritten, ...intent });
     if (outcome.kind !== 'unknown') tally.unknown -= 1;
     return outcome;
   }

@@ -13,7 +13,7 @@ const CREATE_MS = 15_000;
 const LARGE_BYTES = 3_000;
 
 /** An intent with its target. */
-export interface SerialOrder extends SerialIntent {
+export interface TargetedIntent extends SerialIntent {
   readonly partition: string;
   /** The user's id of a transaction. */
   readonly id?: string | undefined;
@@ -53,20 +53,20 @@ export function keyOf(partition: string, cell: Cell): string {
 }
 
 /** Runs an order through the client library. */
-export async function perform(client: KvClient, order: SerialOrder): Promise<SerialOutcome> {
+export async function perform(client: KvClient, intent: TargetedIntent): Promise<SerialOutcome> {
   try {
-    if (order.isScan === true) return await scan(client, order.partition);
-    if (order.get === undefined) {
-      const written = await write(client, order);
-      order.onWritten?.(written.repeated === true);
-      return outcomeOf(order, written);
+    if (intent.isScan === true) return await scan(client, intent.partition);
+    if (intent.get === undefined) {
+      const written = await write(client, intent);
+      intent.onWritten?.(written.repeated === true);
+      return outcomeOf(intent, written);
     }
-    const read = await client.get(keyOf(order.partition, order.get), { namespace: NAMESPACE });
-    if (read.expiresAtMs !== undefined) order.onExpiry?.(read.expiresAtMs, read.found);
-    return outcomeOf(order, read);
+    const read = await client.get(keyOf(intent.partition, intent.get), { namespace: NAMESPACE });
+    if (read.expiresAtMs !== undefined) intent.onExpiry?.(read.expiresAtMs, read.found);
+    return outcomeOf(intent, read);
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
-    return outcomeOf(order, error);
+    return outcomeOf(intent, error);
   }
 }
 
@@ -104,7 +104,11 @@ export function outcomeOf({ get, tests }: SerialIntent, result: Result | KvError
   return outcomeOf({ get: tests?.[condition.index]?.cell }, condition);
 }
 
-export function transactionOf({ partition, tests = [], changes = [] }: SerialOrder): Transaction {
+export function transactionOf({
+  partition,
+  tests = [],
+  changes = [],
+}: TargetedIntent): Transaction {
   const bytesOf = ({ cell }: Test | Change): Uint8Array => utf8Encode(keyOf(partition, cell));
   return {
     conditions: tests.map((test) => conditionOf(bytesOf(test), test)),
@@ -112,9 +116,9 @@ export function transactionOf({ partition, tests = [], changes = [] }: SerialOrd
   };
 }
 
-function write(client: KvClient, order: SerialOrder): Promise<Result> {
-  const { id } = order;
-  const { conditions, writes } = transactionOf(order);
+function write(client: KvClient, intent: TargetedIntent): Promise<Result> {
+  const { id } = intent;
+  const { conditions, writes } = transactionOf(intent);
   const plain =
     conditions.length === 0 && writes.length === 1 && id === undefined ? writes[0] : undefined;
   if (plain?.kind === 'put')

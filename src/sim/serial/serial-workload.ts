@@ -15,7 +15,7 @@ import {
   type SerialOutcome,
 } from './check-serial.js';
 import { IdCalls } from './id-calls.js';
-import { createNamespace, keyOf, NAMESPACE, type SerialOrder } from './serial-calls.js';
+import { createNamespace, keyOf, NAMESPACE, type TargetedIntent } from './serial-calls.js';
 
 /** Partitions that rest long enough to be purged, or moved while nobody uses them. */
 const COLD = 30;
@@ -23,9 +23,9 @@ const COLD = 30;
 const HOT_MS = 4_000;
 /** Clients start operations on a common beat, so that they overlap. */
 const BEAT_MS = 500;
-const SPREAD_MS = 10;
+const JITTER_MS = 10;
 /** Additional clients that each use one fixed node, and so compete with the first owner. */
-const RIVALS = 2;
+const COMPETING_CLIENTS = 2;
 /** From this size on, a cluster with a fixed ring has two data centres and a home. */
 const TWO_DC_NODES = 6;
 const TTL_MAX_MS = 5_000;
@@ -38,7 +38,7 @@ export class SerialWorkload implements ModeWorkload {
   readonly #parts: ModeParts;
   readonly #histories = new Map<string, SerialCall[]>();
   /** Requests with a user's id and a known outcome, which every repeat must return. */
-  readonly #answered: { readonly order: SerialOrder; readonly outcome: SerialOutcome }[] = [];
+  readonly #completed: { readonly intent: TargetedIntent; readonly outcome: SerialOutcome }[] = [];
   readonly #ids = new IdCalls();
   #clients: readonly ModeClient[] = [];
   readonly #hasHome: boolean;
@@ -60,14 +60,14 @@ export class SerialWorkload implements ModeWorkload {
   async start(clients: readonly ModeClient[]): Promise<void> {
     const { cluster } = this.#parts.world;
     await createNamespace(cluster, this.#hasHome ? { home: 'dc1' } : {});
-    const rivals = Array.from({ length: RIVALS }, (_, i) => {
+    const competitors = Array.from({ length: COMPETING_CLIENTS }, (_, i) => {
       const name = `r${i + 1}`;
       return {
         name,
         ...cluster.client(name, { endpoints: [clientAddressOf(`n${i + 1}`)], routing: 'any' }),
       };
     });
-    this.#clients = [...clients, ...rivals];
+    this.#clients = [...clients, ...competitors];
     for (const client of this.#clients)
       this.#next(client, chanceOf(this.#parts.options.seed, `serial ${client.name}`));
   }
@@ -94,13 +94,13 @@ export class SerialWorkload implements ModeWorkload {
     const partitions = [...this.#histories.keys()];
     const keys = partitions.flatMap((partition) => CELLS.map((cell) => keyOf(partition, cell)));
     await awaitRepair(world, { namespace: NAMESPACE, keys }, findings);
-    for (const { order, outcome } of this.#answered) {
-      const again = await scheduler.settle(this.#ids.perform(auditor.client, order), SETTLE_MS);
+    for (const { intent, outcome } of this.#completed) {
+      const again = await scheduler.settle(this.#ids.perform(auditor.client, intent), SETTLE_MS);
       if ('version' in again && JSON.stringify(again) !== JSON.stringify(outcome))
         findings.add(
           'not-linearizable',
-          `id ${order.id ?? ''} returned ${JSON.stringify(outcome)}, then ${JSON.stringify(again)}`,
-          { key: order.partition },
+          `id ${intent.id ?? ''} returned ${JSON.stringify(outcome)}, then ${JSON.stringify(again)}`,
+          { key: intent.partition },
         );
     }
     for (const partition of partitions)
@@ -135,14 +135,14 @@ export class SerialWorkload implements ModeWorkload {
     return [...this.#histories.values()].flat();
   }
 
-  async #finalRead(auditor: ModeClient, order: SerialOrder): Promise<void> {
+  async #finalRead(auditor: ModeClient, intent: TargetedIntent): Promise<void> {
     const { scheduler } = this.#parts.world.cluster;
     for (let i = 0; i < READS; i++) {
-      if ((await scheduler.settle(this.#run(auditor, order), SETTLE_MS)).kind === 'saw') return;
+      if ((await scheduler.settle(this.#run(auditor, intent), SETTLE_MS)).kind === 'saw') return;
       await scheduler.advance(READ_AGAIN_MS);
     }
-    this.#parts.findings.add('not-converged', `${order.partition} cannot be read`, {
-      key: order.partition,
+    this.#parts.findings.add('not-converged', `${intent.partition} cannot be read`, {
+      key: intent.partition,
     });
   }
 
@@ -150,7 +150,7 @@ export class SerialWorkload implements ModeWorkload {
     const { scheduler } = this.#parts.world.cluster;
     const beatMs = BEAT_MS * pick([1, 2], random) - (scheduler.nowMs() % BEAT_MS);
     client.process.after(
-      (random.nextFloat() < 0.25 ? 0 : beatMs) + random.nextFloat() * SPREAD_MS,
+      (random.nextFloat() < 0.25 ? 0 : beatMs) + random.nextFloat() * JITTER_MS,
       () => {
         if (this.#stopped) return;
         const partition =
@@ -173,47 +173,47 @@ export class SerialWorkload implements ModeWorkload {
   /** `twin` sends the same order at the same time, as a second worker with the same job would. */
   async #run(
     { name, client }: ModeClient,
-    order: SerialOrder,
+    intent: TargetedIntent,
     twin?: ModeClient,
   ): Promise<SerialOutcome> {
     const {
       cluster: { scheduler },
       clocks,
-      chronicle,
+      timeline,
     } = this.#parts.world;
-    const { partition, id } = order;
+    const { partition, id } = intent;
     const call: SerialCall & { lowestWallMs: number } = {
       lowestWallMs: clocks.lowestMs(),
       client: name,
       startMs: scheduler.nowMs(),
       endMs: Infinity,
       outcome: { kind: 'unknown', code: 'pending' },
-      ...order,
+      ...intent,
     };
     this.#histories.set(partition, [...(this.#histories.get(partition) ?? []), call]);
-    if (order.changes?.some((change) => 'ttlMs' in change) === true) clocks.follow(call);
+    if (intent.changes?.some((change) => 'ttlMs' in change) === true) clocks.follow(call);
     const [own, other] = await Promise.all([
-      this.#ids.perform(client, { onExpiry: this.#expiryCheck(partition), ...order }),
-      twin && this.#ids.perform(twin.client, order),
+      this.#ids.perform(client, { onExpiry: this.#expiryCheck(partition), ...intent }),
+      twin && this.#ids.perform(twin.client, intent),
     ]);
     call.outcome =
       other === undefined || 'version' in own || other.kind === 'not_applied' ? own : other;
     if (id !== undefined && call.outcome.kind === 'unknown') {
-      const again = await this.#ids.perform(client, order);
+      const again = await this.#ids.perform(client, intent);
       if ('version' in again) call.outcome = again;
     }
     call.endMs = scheduler.nowMs();
     call.highestWallMs = clocks.highest().expiryMs;
     if (id !== undefined && 'version' in call.outcome)
-      this.#answered.push({ order, outcome: call.outcome });
+      this.#completed.push({ intent, outcome: call.outcome });
     const text = describeCall(call);
     scheduler.trace.text(text);
-    if (partition === this.#parts.options.follow) chronicle.add(name, text);
+    if (partition === this.#parts.options.follow) timeline.add(name, text);
     return call.outcome;
   }
 
   /** Checks the expiry time that a read reports against the nodes' clocks. */
-  #expiryCheck(key: string): SerialOrder['onExpiry'] {
+  #expiryCheck(key: string): TargetedIntent['onExpiry'] {
     const {
       world: { clocks },
       findings,

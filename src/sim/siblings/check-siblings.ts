@@ -48,7 +48,7 @@ export function checkSiblings(history: readonly SiblingOperation[], graceMs: num
   const puts = history.filter(({ kind, outcome }) => kind === 'put' && outcome !== 'not_applied');
   const problems = [
     ...reads.flatMap((read) => wrongValues(read, puts)),
-    ...puts.flatMap((put) => fateOf(put, { history, reads, puts, graceMs })),
+    ...puts.flatMap((put) => checkValue(put, { history, reads, puts, graceMs })),
   ];
   return problems.map(([rule, { client, key, endMs }, text]) => ({
     rule,
@@ -78,7 +78,7 @@ interface KeyHistory {
 }
 
 /** Follows one value through the strong reads, and returns the first problem. */
-function fateOf(put: SiblingOperation, key: KeyHistory): Problem[] {
+function checkValue(put: SiblingOperation, key: KeyHistory): Problem[] {
   const { name = '', ttlMs = Infinity } = put;
   const replacers = key.history.filter(
     ({ basis, outcome }) => outcome !== 'not_applied' && seenIn(basis, name) !== undefined,

@@ -17,8 +17,8 @@ const MIXED = numbered('mixed', 8);
 /** Keys that rest long enough for their tombstones to be purged. */
 const COLD = numbered('cold', 40);
 /** No client merges this key, so it reaches the limit on siblings. */
-const PILE = 'pile';
-const KEYS = [...HOT, ...MIXED, ...COLD, PILE];
+const UNMERGED_KEY = 'pile';
+const KEYS = [...HOT, ...MIXED, ...COLD, UNMERGED_KEY];
 
 const STRONG = ['quorum', 'quorum', 'quorum', 'quorum', 'quorum', 'local-quorum', 'all'];
 const LEVELS = [...STRONG, 'one', 'one', 'one', 'local-one'];
@@ -32,7 +32,7 @@ const READS = 5;
 const READ_AGAIN_MS = 3_000;
 
 /** A context, and the operation that returned it. */
-interface Knowledge {
+interface KnownContext {
   readonly context: Uint8Array | undefined;
   readonly from: SiblingOperation;
 }
@@ -40,12 +40,12 @@ interface Knowledge {
 interface Session extends ModeClient {
   readonly random: Random;
   /** The latest context of each key, however stale. */
-  readonly known: Map<string, Knowledge>;
+  readonly known: Map<string, KnownContext>;
 }
 
 interface Intent extends Pick<SiblingOperation, 'kind' | 'key'> {
   readonly level: string;
-  readonly known?: Knowledge | undefined;
+  readonly known?: KnownContext | undefined;
   readonly ttlMs?: number | undefined;
   readonly sizeBytes?: number | undefined;
   readonly isFinal?: boolean | undefined;
@@ -153,10 +153,10 @@ export class SiblingsWorkload implements ModeWorkload {
   async #act(session: Session): Promise<void> {
     const { random } = session;
     const chance = (share: number): boolean => random.nextFloat() < share;
-    const keys = chance(0.08) ? COLD : pick([HOT, HOT, MIXED, MIXED, [PILE]], random);
+    const keys = chance(0.08) ? COLD : pick([HOT, HOT, MIXED, MIXED, [UNMERGED_KEY]], random);
     const key = pick(keys, random);
     const level = (): string => pick(keys === HOT ? STRONG : LEVELS, random);
-    if (key === PILE) {
+    if (key === UNMERGED_KEY) {
       await this.#run(session, { kind: chance(0.2) ? 'get' : 'put', key, level: level() });
       return;
     }
@@ -172,7 +172,7 @@ export class SiblingsWorkload implements ModeWorkload {
   }
 
   async #run(session: Session, intent: Intent): Promise<void> {
-    const { cluster, clocks, chronicle } = this.#parts.world;
+    const { cluster, clocks, timeline } = this.#parts.world;
     const { kind, key, level, ttlMs, known, isFinal = false } = intent;
     const name = kind === 'put' ? `${session.name}.${this.#history.length}` : undefined;
     const operation: SiblingOperation = {
@@ -211,7 +211,7 @@ export class SiblingsWorkload implements ModeWorkload {
     cluster.scheduler.trace.text(result);
     if (key !== this.#parts.options.follow) return;
     const after = known === undefined ? '' : ` after seeing ${describeValues(known.from.values)}`;
-    chronicle.add(session.name, `${kind} ${name ?? key} at ${level}${after}: ${result}`);
+    timeline.add(session.name, `${kind} ${name ?? key} at ${level}${after}: ${result}`);
   }
 }
 

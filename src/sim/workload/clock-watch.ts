@@ -52,7 +52,7 @@ export class ClockWatch {
   }
 
   /** Samples all clocks. Call this before and after stepping one. */
-  look(): void {
+  sample(): void {
     const clocks = Float64Array.from(this.#clocks.all()).sort();
     const middleMs = clocks[clocks.length >> 1] ?? 0;
     const followedMs = clocks.findLast((wallMs) => wallMs - middleMs <= FOLLOWED_MS) ?? 0;
@@ -88,7 +88,7 @@ export class ClockWatch {
    * readings.
    */
   highest(): { readonly expiryMs: number; readonly wallMs: number } {
-    this.look();
+    this.sample();
     return { expiryMs: this.#expiryMs, wallMs: this.#highestMs + ESTIMATE_MS };
   }
 }

@@ -48,9 +48,9 @@ export class KeySpace {
 
   /** Picks registers and hot keys uniformly, and mixed keys from a Zipf distribution. */
   choose(random: Random): SimKey {
-    const lot = random.nextFloat();
-    if (lot < 0.4) return pick(this.#registers, random);
-    if (lot < 0.65) return pick(this.#hot, random);
+    const draw = random.nextFloat();
+    if (draw < 0.4) return pick(this.#registers, random);
+    if (draw < 0.65) return pick(this.#hot, random);
     const at = random.nextFloat();
     const index = this.#mixedShares.findIndex((share) => at < share);
     return this.#mixed[index < 0 ? this.#mixed.length - 1 : index]!;

@@ -87,10 +87,10 @@ function levelOf(key: SimKey, kind: Intent['kind'], random: Random): string {
 
 function choose<T>(weighted: Weighted<T>, random: Random): T {
   const total = weighted.reduce((sum, [weight]) => sum + weight, 0);
-  let lot = random.nextFloat() * total;
+  let draw = random.nextFloat() * total;
   for (const [weight, value] of weighted) {
-    lot -= weight;
-    if (lot < 0) return value;
+    draw -= weight;
+    if (draw < 0) return value;
   }
   return weighted[weighted.length - 1]![1];
 }

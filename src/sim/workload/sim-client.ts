@@ -71,7 +71,7 @@ export class SimClient {
     const { recorder } = this.#parts;
     const open = recorder.begin(intent);
     this.#open = open;
-    const result = await this.#ask(intent);
+    const result = await this.#call(intent);
     recorder.end(open, result);
     this.#open = undefined;
     return result;
@@ -92,7 +92,7 @@ export class SimClient {
     });
   }
 
-  async #ask(intent: Intent): Promise<HistoryResult> {
+  async #call(intent: Intent): Promise<HistoryResult> {
     try {
       return await this.#send(intent);
     } catch (error) {

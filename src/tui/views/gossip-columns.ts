@@ -14,7 +14,7 @@ export interface GossipColumnContext {
   readonly elapsedMs: number;
   readonly suspectPhi: number;
   readonly intervalMs: number;
-  readonly roomy: boolean;
+  readonly isWide: boolean;
   /** Undefined when the columns are used only for sorting. */
   readonly glyphs: Glyphs | undefined;
 }
@@ -93,19 +93,19 @@ function figure(
 }
 
 /** Age of the latest heartbeat, with a bar that fills at the down threshold. */
-function ageColumn({ elapsedMs, intervalMs, roomy, glyphs }: GossipColumnContext): GossipColumn {
+function ageColumn({ elapsedMs, intervalMs, isWide, glyphs }: GossipColumnContext): GossipColumn {
   return {
     id: 'age',
     title: 'AGE',
     align: 'left',
-    min: roomy ? 10 : 6,
-    max: roomy ? 16 : 6,
+    min: isWide ? 10 : 6,
+    max: isWide ? 16 : 6,
     drop: 0,
     cell: (node, width): Line => {
       if (node.self) return [span('  self', 'dim')];
       const age = node.heartbeatAgeMs + elapsedMs;
       const text = span(padText(formatAge(age), 6, 'right'));
-      if (!roomy || glyphs === undefined) return [text];
+      if (!isWide || glyphs === undefined) return [text];
       const scale = { value: age, max: scaledMs('downAfterMs', intervalMs), role: liveRole(node) };
       return [text, span(' '), ...bar(scale, width - 7, glyphs)];
     },
@@ -115,13 +115,13 @@ function ageColumn({ elapsedMs, intervalMs, roomy, glyphs }: GossipColumnContext
 
 /** Phi, with a bar that has the suspect threshold at its midpoint. */
 function phiColumn(context: GossipColumnContext): GossipColumn {
-  const { suspectPhi, roomy, glyphs } = context;
+  const { suspectPhi, isWide, glyphs } = context;
   return {
     id: 'phi',
-    title: roomy ? `PHI suspect ${suspectPhi}` : 'PHI',
+    title: isWide ? `PHI suspect ${suspectPhi}` : 'PHI',
     align: 'left',
-    min: roomy ? 16 : 14,
-    max: roomy ? 26 : 20,
+    min: isWide ? 16 : 14,
+    max: isWide ? 26 : 20,
     drop: 0,
     cell: (node, width): Line => {
       const phi = phiNow(node, context);
@@ -157,7 +157,7 @@ function liveRole(node: GossipNodeView): Role {
 
 /** The release column. A `!` flags releases other than the most common one. */
 function releaseColumn(nodes: readonly GossipNodeView[]): readonly GossipColumn[] {
-  const usual = mostCommon(nodes.map(({ release }) => release));
+  const commonest = mostCommon(nodes.map(({ release }) => release));
   const width = widest(
     nodes.map(({ release }) => [span(release)]),
     { min: 4, max: 12 },
@@ -171,7 +171,9 @@ function releaseColumn(nodes: readonly GossipNodeView[]): readonly GossipColumn[
       max: width + 1,
       drop: 6,
       cell: ({ release }) =>
-        release === usual ? [span(clean(release), 'dim')] : [span(`${clean(release)}!`, 'warn')],
+        release === commonest
+          ? [span(clean(release), 'dim')]
+          : [span(`${clean(release)}!`, 'warn')],
       sort: ({ release }) => release,
     },
   ];

@@ -1,6 +1,6 @@
 import type { GossipNodeView, GossipView } from '../../core/views/gossip-views.js';
 import { formatInterval } from '../format.js';
-import { bodyArea, ROOMY_COLUMNS } from '../layout.js';
+import { bodyArea, MIN_WIDE_COLUMNS } from '../layout.js';
 import { clean, joinFitting, span, type Line } from '../line.js';
 import { gossipRows } from '../rows.js';
 import { elapsedMs, shownFacts, type State } from '../state.js';
@@ -42,7 +42,7 @@ function columnContext(state: State, theme?: Theme): Parameters<typeof gossipCol
     elapsedMs: elapsedMs(state),
     suspectPhi: gossip?.suspectPhi ?? 1,
     intervalMs: gossip?.intervalMs ?? 1000,
-    roomy: bodyArea(state).width >= ROOMY_COLUMNS,
+    isWide: bodyArea(state).width >= MIN_WIDE_COLUMNS,
     glyphs: theme?.glyphs,
   };
 }
@@ -113,8 +113,8 @@ function headLine(gossip: GossipView, width: number): Line {
 /** Explains the selected node's state. */
 function reasonLine(node: GossipNodeView, gossip: GossipView, elapsed: number): Line {
   const word = stateWord(node.state, node.forMs + elapsed);
-  const told = node.reason === '' ? '' : `${clean(gossip.viewedFrom)}: ${clean(node.reason)}`;
-  const reason = node.self ? 'the viewed node' : told;
+  const shown = node.reason === '' ? '' : `${clean(gossip.viewedFrom)}: ${clean(node.reason)}`;
+  const reason = node.self ? 'the viewed node' : shown;
   const seen =
     node.upIn === node.askedIn
       ? []

@@ -34,7 +34,7 @@ type Holder = TargetHints['holders'][number];
 const HEAD_ROWS = 3;
 /** The rule, column titles and suggested command. */
 const HOLDER_FRAME = 3;
-const MOST_HOLDERS = 8;
+const MAX_HOLDERS = 8;
 
 /** Shows stored hints per target node, with the time left and the replay rate. */
 export const hintsView: View = {
@@ -57,9 +57,9 @@ function sorted(state: State): readonly TargetHints[] {
 function holderRows(state: State): number {
   const { height } = bodyArea(state);
   const rows = hintRows(state);
-  const most = Math.max(0, ...rows.map(({ holders }) => holders.length));
+  const max = Math.max(0, ...rows.map(({ holders }) => holders.length));
   const room = Math.floor((height - HEAD_ROWS - HOLDER_FRAME) / 2);
-  return Math.max(0, Math.min(most, MOST_HOLDERS, room));
+  return Math.max(0, Math.min(max, MAX_HOLDERS, room));
 }
 
 function tableRows(state: State): number {

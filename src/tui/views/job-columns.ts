@@ -2,7 +2,7 @@ import { percent } from '../../core/rebalance/plan-words.js';
 import { formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import type { JobRow } from '../job-rows.js';
-import { ROOMY_COLUMNS } from '../layout.js';
+import { MIN_WIDE_COLUMNS } from '../layout.js';
 import { clean, padText, span, type Line, type Role, type Span } from '../line.js';
 import type { Glyphs } from '../theme.js';
 import { bar } from '../widgets/bar.js';
@@ -80,20 +80,20 @@ function identityColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] 
 }
 
 function progressColumns({ width, glyphs }: JobColumnContext): readonly Column<JobRow>[] {
-  const roomy = width >= ROOMY_COLUMNS;
+  const isWide = width >= MIN_WIDE_COLUMNS;
   return [
     {
       id: 'done',
       title: 'DONE',
-      align: roomy ? 'left' : 'right',
-      min: roomy ? 11 : 4,
-      max: roomy ? 24 : 4,
+      align: isWide ? 'left' : 'right',
+      min: isWide ? 11 : 4,
+      max: isWide ? 24 : 4,
       drop: 0,
       cell: (row, cells): Line => {
         const share = shareOf(row);
-        if (share === undefined) return [span(padText(UNKNOWN, roomy ? 4 : 1, 'right'), 'dim')];
+        if (share === undefined) return [span(padText(UNKNOWN, isWide ? 4 : 1, 'right'), 'dim')];
         const done = span(padText(percent(share), 4, 'right'));
-        if (!roomy || glyphs === undefined) return [done];
+        if (!isWide || glyphs === undefined) return [done];
         const { role = 'info' } = jobWord(row);
         return [done, span(' '), ...bar({ value: share, max: 1, role }, cells - 5, glyphs)];
       },

@@ -30,9 +30,9 @@ import {
 /** A line above the table, and its titles. */
 const HEAD_ROWS = 2;
 /** Maximum job rows, leaving room for the selected job's details. */
-const MOST_ROWS = 6;
+const MAX_ROWS = 6;
 /** Minimum rows for the details, including the rule. */
-const LEAST_DETAIL = 4;
+const MIN_DETAIL_ROWS = 4;
 
 /** Shows plans and repairs with their progress, rate, driver and blockers. */
 export const jobsView: View = {
@@ -55,8 +55,8 @@ function sorted(state: State, theme?: Theme): readonly JobRow[] {
 }
 
 function tableRows(state: State, { height, tall }: Area): number {
-  const most = tall ? 2 * MOST_ROWS : MOST_ROWS;
-  const room = Math.min(most, height - HEAD_ROWS - LEAST_DETAIL);
+  const max = tall ? 2 * MAX_ROWS : MAX_ROWS;
+  const room = Math.min(max, height - HEAD_ROWS - MIN_DETAIL_ROWS);
   return Math.max(1, Math.min(room, jobRows(state).length));
 }
 
@@ -188,9 +188,9 @@ function jobDetail(state: State, row: JobRow, room: DetailRoom): readonly Line[]
   ];
   const { facts, table, command } = detailOf(state, row, room);
   const rate = rateLine(ratesOf(shownFacts(state).tracks.get(row.id)), area, theme);
-  const told = [...facts, ...(hasRate(row) ? [rate] : [])];
+  const reported = [...facts, ...(hasRate(row) ? [rate] : [])];
   const left = rows - 2;
-  const shown = told.slice(0, left);
+  const shown = reported.slice(0, left);
   return [
     rule(area.width, theme.glyphs, { title: clip(title, area.width - 6, theme.glyphs.cut) }),
     ...shown.map((line) => clip(line, area.width - 1, theme.glyphs.cut)),

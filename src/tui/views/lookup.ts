@@ -8,13 +8,13 @@ import type { Theme } from '../theme.js';
 import { rule } from '../widgets/rule.js';
 import { stateMark, stateWord } from './node-state.js';
 
-const MOST_OWNERS = 5;
+const MAX_OWNERS = 5;
 
 /** Height of the key lookup panel. */
 export function lookupRows(lookup: Lookup | undefined, height: number): number {
   if (lookup === undefined) return 0;
   const owners = lookup.owners?.replicas.length ?? 1;
-  return 1 + Math.max(1, Math.min(owners, MOST_OWNERS, height - 8));
+  return 1 + Math.max(1, Math.min(owners, MAX_OWNERS, height - 8));
 }
 
 /** Renders the owners of the looked-up key and the record that each one holds. */

@@ -5,7 +5,7 @@ import { nodeRows, observerRows } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
 import { drawTable, widest, type Column } from '../widgets/table.js';
-import { sightMark, stateMark } from './node-state.js';
+import { livenessMark, stateMark } from './node-state.js';
 import { selectedIndex, windowOf, type Drawn } from './view.js';
 
 /** A line above, the titles, a line below. */
@@ -72,11 +72,11 @@ export function drawMatrix(state: State, theme: Theme): Drawn {
 function headLine({ glyphs }: Theme): Line {
   return [
     span(' peer liveness  '),
-    sightMark('up', glyphs.dot),
+    livenessMark('up', glyphs.dot),
     span(' up  '),
-    sightMark('suspect', glyphs.dot),
+    livenessMark('suspect', glyphs.dot),
     span(' suspect  '),
-    sightMark('down', glyphs.dot),
+    livenessMark('down', glyphs.dot),
     span(' down  blank: no reply'),
   ];
 }
@@ -107,7 +107,7 @@ function column(name: string, width: number, theme: Theme): Column<ObserverView>
     max: width,
     drop: 1,
     cell: ({ node, sees }) => [
-      sightMark(
+      livenessMark(
         sees?.[name] ?? (sees !== undefined && node === name ? 'up' : undefined),
         theme.glyphs.dot,
       ),

@@ -97,15 +97,15 @@ function pinnedFacts({ pinned }: NodeReport): readonly Fact[] {
 function diskFact({ diskBytes, loadBytes, log }: NodeReport): Fact {
   const garbageBytes = log === undefined ? 0 : log.bytes - log.neededBytes;
   const used = formatSize((diskBytes ?? loadBytes) + garbageBytes);
-  const told = (text: string, role?: Role): Fact => fact('on disk', `${used}, ${text}`, role);
+  const shown = (text: string, role?: Role): Fact => fact('on disk', `${used}, ${text}`, role);
   if (log === undefined) return fact('on disk', used);
   // The important part comes first, because narrow screens truncate the text.
   if (log.stuckSegments > 0)
-    return told(`${formatSize(log.stuckBytes)} cannot be freed: check the disk`, 'warn');
-  if (log.migration === undefined) return told(`${formatSize(garbageBytes)} of it garbage`);
+    return shown(`${formatSize(log.stuckBytes)} cannot be freed: check the disk`, 'warn');
+  if (log.migration === undefined) return shown(`${formatSize(garbageBytes)} of it garbage`);
   const { leftBytes, waitsFor } = log.migration;
   const left = `${formatSize(leftBytes)} to upgrade`;
-  return waitsFor === '' ? told(left) : told(`${left}: needs ${waitsFor}`, 'warn');
+  return waitsFor === '' ? shown(left) : shown(`${left}: needs ${waitsFor}`, 'warn');
 }
 
 function offset({ clockOffsetMs }: NodeReport): string {
@@ -140,7 +140,7 @@ export function peerViewsOf({ status, gossip }: WatchTick, name: string): readon
   const views = status.nodes
     .filter((other) => other.name !== name)
     .map(({ name: from, report, error }): PeerView => {
-      const seen = report?.sightings.find((sighting) => sighting.name === name);
+      const seen = report?.sightings.find((liveness) => liveness.name === name);
       return {
         from,
         liveness: seen?.liveness ?? states.get(from),
@@ -152,10 +152,10 @@ export function peerViewsOf({ status, gossip }: WatchTick, name: string): readon
           (report === undefined ? `no reply${error === undefined ? '' : `: ${error.code}`}` : ''),
       };
     });
-  const [most] = gossip.groups ?? [];
-  if (most === undefined) return views;
-  const usual = livenessAt(most.liveness, at);
+  const [commonest] = gossip.groups ?? [];
+  if (commonest === undefined) return views;
+  const typical = livenessAt(commonest.liveness, at);
   const rank = ({ liveness }: PeerView): number =>
-    liveness === undefined ? 2 : Number(liveness === usual);
+    liveness === undefined ? 2 : Number(liveness === typical);
   return views.sort((a, b) => rank(a) - rank(b));
 }

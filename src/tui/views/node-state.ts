@@ -59,7 +59,7 @@ export function stateRole(state: ShownState): Role {
 }
 
 /** The marker for one node's liveness view of another. */
-export function sightMark(liveness: LivenessState | undefined, up: string): Span {
+export function livenessMark(liveness: LivenessState | undefined, up: string): Span {
   if (liveness === undefined) return span(' ');
   return liveness === 'up' ? span(up, 'ok') : stateMark(liveness);
 }

@@ -3,7 +3,7 @@ import { formatAge, UNKNOWN } from '../../stdx/figures.js';
 import { pasted } from '../advice-line.js';
 import { formatLatency } from '../format.js';
 import { trendOf } from '../history.js';
-import { bodyArea, ROOMY_COLUMNS } from '../layout.js';
+import { bodyArea, MIN_WIDE_COLUMNS } from '../layout.js';
 import { clean, clip, pad, span, type Line } from '../line.js';
 import { matches } from '../rows.js';
 import { elapsedMs, shownFacts, type State } from '../state.js';
@@ -126,7 +126,7 @@ function titleLine(state: State, node: NodeView): Line {
 function factLines(state: State, node: NodeView, { glyphs }: Theme): readonly Line[] {
   const { width } = bodyArea(state);
   const elapsed = elapsedMs(state);
-  const half = Math.min(50, Math.floor((width - 1) * (width < ROOMY_COLUMNS ? 0.44 : 0.42)));
+  const half = Math.min(50, Math.floor((width - 1) * (width < MIN_WIDE_COLUMNS ? 0.44 : 0.42)));
   const left = identityFacts(node, elapsed);
   const right = workFacts(node, elapsed);
   const line = (fact: Fact | undefined): Line => (fact === undefined ? [] : factLine(fact));

@@ -12,7 +12,7 @@ import { nodeWord } from './node-state.js';
 export interface NodeColumnContext {
   readonly nodes: readonly NodeView[];
   readonly elapsedMs: number;
-  readonly roomy: boolean;
+  readonly isWide: boolean;
   /** Hint counts by target node id. */
   readonly hints: ReadonlyMap<string, number>;
   readonly levels: readonly string[];
@@ -20,7 +20,7 @@ export interface NodeColumnContext {
 }
 
 export function nodeColumns(context: NodeColumnContext): readonly Column<NodeView>[] {
-  const { nodes, elapsedMs, roomy } = context;
+  const { nodes, elapsedMs, isWide } = context;
   const named = (value: (node: NodeView) => string, max: number): { min: number; max: number } => {
     const width = widest(
       nodes.map((node) => [span(value(node))]),
@@ -53,10 +53,10 @@ export function nodeColumns(context: NodeColumnContext): readonly Column<NodeVie
       drop: 1,
     });
   }
-  if (roomy && several) {
+  if (isWide && several) {
     columns.push({ ...text('dc', 'DC', ({ dc }) => dc), ...named(({ dc }) => dc, 8), drop: 6 });
   }
-  if (roomy) {
+  if (isWide) {
     const rack = text('rack', 'RACK', (node: NodeView) => node.rack);
     columns.push({ ...rack, ...named((node) => node.rack, 8), drop: 5 });
   }
@@ -119,7 +119,7 @@ function operations({ report }: NodeView): number | undefined {
 }
 
 function operationColumns(context: NodeColumnContext): readonly Column<NodeView>[] {
-  const { roomy } = context;
+  const { isWide } = context;
   const column = (
     id: 'reads' | 'writes',
     title: string,
@@ -127,21 +127,21 @@ function operationColumns(context: NodeColumnContext): readonly Column<NodeView>
   ): Column<NodeView> => ({
     id: `${id}-p99`,
     title,
-    align: roomy ? 'left' : 'right',
-    min: roomy ? 11 : 6,
-    max: roomy ? 24 : 6,
+    align: isWide ? 'left' : 'right',
+    min: isWide ? 11 : 6,
+    max: isWide ? 24 : 6,
     drop: 1,
     cell: (node, width): Line => {
       const p99 = padText(formatLatency(node.report?.[id].p99Ms), 6, 'right');
-      if (!roomy) return [span(p99)];
-      const look = { levels: context.levels };
-      return [span(`${p99} `), ...spark(samples(context.trend(node.name)), width - 7, look)];
+      if (!isWide) return [span(p99)];
+      const options = { levels: context.levels };
+      return [span(`${p99} `), ...spark(samples(context.trend(node.name)), width - 7, options)];
     },
     sort: ({ report }) => report?.[id].p99Ms,
   });
   return [
-    column('reads', roomy ? ' READ p99' : 'R p99', ({ readP99 }) => readP99),
-    column('writes', roomy ? ' WRITE p99' : 'W p99', ({ writeP99 }) => writeP99),
+    column('reads', isWide ? ' READ p99' : 'R p99', ({ readP99 }) => readP99),
+    column('writes', isWide ? ' WRITE p99' : 'W p99', ({ writeP99 }) => writeP99),
   ];
 }
 

@@ -34,11 +34,11 @@ export function trendLines(facts: Facts, width: number, theme: Theme): readonly 
     row('read p99', cluster.readP99, formatLatency),
     row('writes/s', cluster.writes, formatRate),
     row('write p99', cluster.writeP99, formatLatency),
-    ...spreadLines(facts, width, theme),
+    ...distributionLines(facts, width, theme),
   ];
 }
 
-function spreadLines(facts: Facts, width: number, theme: Theme): readonly Line[] {
+function distributionLines(facts: Facts, width: number, theme: Theme): readonly Line[] {
   const reports = (facts.tick?.status.nodes ?? []).map(({ report }) => report);
   const reads = histogram(
     reports.map((report) => report?.reads.p99Ms),
@@ -58,7 +58,7 @@ function spreadLines(facts: Facts, width: number, theme: Theme): readonly Line[]
     ),
   );
   const row = (label: string, buckets: typeof reads): Line => {
-    const most = largest(buckets.map(({ count }) => count));
+    const max = largest(buckets.map(({ count }) => count));
     return [
       span(` ${padText(label, 8)}`),
       ...buckets.flatMap(({ count }) =>
@@ -66,7 +66,7 @@ function spreadLines(facts: Facts, width: number, theme: Theme): readonly Line[]
           ? [span(padText(theme.glyphs.dot, 8, 'right'), 'dim')]
           : [
               span(padText(String(count), 6, 'right')),
-              span(` ${level(count, most, theme.glyphs.levels)}`, 'info'),
+              span(` ${level(count, max, theme.glyphs.levels)}`, 'info'),
             ],
       ),
     ];

@@ -5,7 +5,7 @@ import type { NodeView } from '../../core/views/node-views.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { pasted } from '../advice-line.js';
 import { trendOf } from '../history.js';
-import { bodyArea, ROOMY_COLUMNS, type Area } from '../layout.js';
+import { bodyArea, MIN_WIDE_COLUMNS, type Area } from '../layout.js';
 import { clean, lineWidth, span, type Line } from '../line.js';
 import { isChanging } from '../planned.js';
 import { overviewRows } from '../rows.js';
@@ -55,7 +55,7 @@ function columnContext(state: State, theme?: Theme): Parameters<typeof nodeColum
     nodes,
     hints: new Map(hintsByTarget({ nodes }).map(({ nodeId, count }) => [nodeId, count])),
     elapsedMs: elapsedMs(state),
-    roomy: bodyArea(state).width >= ROOMY_COLUMNS,
+    isWide: bodyArea(state).width >= MIN_WIDE_COLUMNS,
     levels: theme?.glyphs.levels ?? ['.'],
     trend: (name) => trendOf(facts.history, name),
   };
@@ -70,8 +70,8 @@ function sorted(state: State, theme?: Theme): readonly NodeView[] {
 function heights(state: State, area: Area): Heights {
   const facts = shownFacts(state);
   const alerts = rowsFor(facts.tick?.status.alerts ?? []);
-  const most = area.height < 14 ? 1 : area.height < 25 ? 3 : 6;
-  const alertRows = alerts === 0 ? 0 : 1 + Math.min(alerts, most);
+  const max = area.height < 14 ? 1 : area.height < 25 ? 3 : 6;
+  const alertRows = alerts === 0 ? 0 : 1 + Math.min(alerts, max);
   const trends = area.tall;
   const eventRows = area.height < 14 ? 0 : 1 + EVENTS;
   const status = facts.tick?.status;
@@ -171,10 +171,10 @@ function alertLine(
   const bad = severity === 'bad';
   const hint = hints[0];
   const subject = node === undefined || message.startsWith(node) ? '' : `${clean(node)} `;
-  const told: Line = [span(bad ? ' x ' : ' ! ', severity), span(`${subject}${clean(message)}`)];
-  if (hint === undefined) return told;
-  const whole = [...told, span(`   try: ${pasted(hint, state)}`, 'dim')];
-  return lineWidth(whole) <= width ? whole : told;
+  const shown: Line = [span(bad ? ' x ' : ' ! ', severity), span(`${subject}${clean(message)}`)];
+  if (hint === undefined) return shown;
+  const whole = [...shown, span(`   try: ${pasted(hint, state)}`, 'dim')];
+  return lineWidth(whole) <= width ? whole : shown;
 }
 
 function eventLines(state: State, section: Section): readonly Line[] {

@@ -19,12 +19,12 @@ export function planDetail(state: State, plan: PlanView, room: DetailRoom): Deta
   const status = shownFacts(state).tick?.status;
   const nodes = status?.nodes ?? [];
   const topology = topologyOf(state);
-  const told = nodes.map(({ name, report }) => ({ node: name, report: report?.planReport }));
+  const reports = nodes.map(({ name, report }) => ({ node: name, report: report?.planReport }));
   return {
     facts: [
       stepLine(plan, room.area.width),
       progressLine(state, plan, topology),
-      waitsLine(planWaits(plan, told)),
+      waitsLine(planWaits(plan, reports)),
     ],
     table: (rows) => nodeTable(state, { rows, room, topology }),
     command: `kv job watch ${jobOf(plan)}`,
@@ -39,7 +39,7 @@ export function stagedDetail(state: State, room: DetailRoom): Detail {
   const failed = checks.filter(({ passed }) => !passed);
   return {
     facts: [
-      ...(preview === undefined ? [asking()] : [movesLine(preview)]),
+      ...(preview === undefined ? [loadingLine()] : [movesLine(preview)]),
       ...failed.map(({ message }): Line => [span(' ! '), span(clean(message), 'warn')]),
     ],
     table: (rows) => nodeTable(state, { rows, room, topology }),
@@ -48,7 +48,7 @@ export function stagedDetail(state: State, room: DetailRoom): Detail {
   };
 }
 
-function asking(): Line {
+function loadingLine(): Line {
   return [span(' loading the preview', 'dim')];
 }
 

@@ -33,17 +33,17 @@ export function planNodeRows(
   const planned = plannedNodes(status);
   const moves = new Map(topology?.preview?.nodes.map((node) => [node.node, node]));
   const rows = nodes.map(({ name, state, holds, report }): PlanNodeRow => {
-    const said = report?.planReport;
-    const isOfPlan = plan !== undefined && said?.plan === plan.id;
+    const planReport = report?.planReport;
+    const isOfPlan = plan !== undefined && planReport?.plan === plan.id;
     return {
       name,
       state,
       holds,
       planned: planned.get(name),
       moves: moves.get(name),
-      report: isOfPlan ? said : undefined,
+      report: isOfPlan ? planReport : undefined,
       rate:
-        isOfPlan && !plan.paused && said.ranges > 0
+        isOfPlan && !plan.paused && planReport.ranges > 0
           ? rateOf(tracks.get(trackOfNode(jobOf(plan), name)))
           : undefined,
     };

@@ -1,7 +1,7 @@
 import type { PlanNodeView } from '../../core/rebalance/topology-views.js';
 import type { RingNodeView } from '../../core/views/ring-views.js';
 import { formatShare } from '../../stdx/figures.js';
-import { ROOMY_COLUMNS } from '../layout.js';
+import { MIN_WIDE_COLUMNS } from '../layout.js';
 import { clean, padText, span, type Line, type Role } from '../line.js';
 import { largest, level } from '../widgets/spark.js';
 import { widest, type Column } from '../widgets/table.js';
@@ -20,10 +20,10 @@ export interface RingColumnContext {
 }
 
 export function ringColumns(context: RingColumnContext): readonly Column<RingNodeView>[] {
-  const roomy = context.width >= ROOMY_COLUMNS;
+  const isWide = context.width >= MIN_WIDE_COLUMNS;
   return [
-    ...identityColumns(context, roomy),
-    stripColumn(context, roomy),
+    ...identityColumns(context, isWide),
+    stripColumn(context, isWide),
     shareColumn('vnodes', 'VNODES', String),
     shareColumn('primary', 'PRIMARY', formatShare),
     shareColumn('holds', 'HOLDS', formatShare),
@@ -33,7 +33,7 @@ export function ringColumns(context: RingColumnContext): readonly Column<RingNod
 
 function identityColumns(
   { nodes, letter, rank }: RingColumnContext,
-  roomy: boolean,
+  isWide: boolean,
 ): readonly Column<RingNodeView>[] {
   const names = widest(
     nodes.map(({ name }) => [span(name)]),
@@ -79,7 +79,7 @@ function identityColumns(
       sort: ({ state }) => state,
     },
   ];
-  if (!roomy) return columns;
+  if (!isWide) return columns;
   const rack: Column<RingNodeView> = {
     id: 'rack',
     title: 'RACK',
@@ -112,14 +112,14 @@ function afterColumns({ after }: RingColumnContext): readonly Column<RingNodeVie
 
 function stripColumn(
   { nodes, levels, after }: RingColumnContext,
-  roomy: boolean,
+  isWide: boolean,
 ): Column<RingNodeView> {
   const max = largest(nodes.flatMap(({ strip }) => strip));
   return {
     id: 'strip',
     title: 'SHARE OF EACH PART',
     align: 'left',
-    min: roomy ? 30 : 20,
+    min: isWide ? 30 : 20,
     max: 40,
     drop: 0,
     cell: ({ name, state, primary, strip }, width): Line => {

@@ -39,7 +39,7 @@ export function largest(samples: readonly Sample[]): number {
 export function spark(
   samples: readonly Sample[],
   width: number,
-  look: { readonly levels: readonly string[]; readonly role?: Role },
+  options: { readonly levels: readonly string[]; readonly role?: Role },
 ): Line {
-  return width <= 0 ? [] : [span(sparkline(samples, width, look), look.role ?? 'info')];
+  return width <= 0 ? [] : [span(sparkline(samples, width, options), options.role ?? 'info')];
 }

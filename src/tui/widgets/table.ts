@@ -78,8 +78,8 @@ export function drawTable<Row>(table: Table<Row>, width: number, theme: Theme): 
  */
 function withRoomForArrow<Row>(column: Column<Row>, orders: boolean): Column<Row> {
   if (column.sort === undefined) return column;
-  const least = textWidth(column.title) + 1;
-  const [min, max] = [Math.max(column.min, least), Math.max(column.max, least)];
+  const smallest = textWidth(column.title) + 1;
+  const [min, max] = [Math.max(column.min, smallest), Math.max(column.max, smallest)];
   return { ...column, min, max, drop: orders ? 0 : column.drop };
 }
 

@@ -43,12 +43,12 @@ export function tokenCell(token: number, width: number): number {
 function fromStrips({ nodes }: RingView, width: number): (number | undefined)[] {
   const slots = nodes[0]?.strip.length ?? 0;
   const owners = Array.from({ length: slots }, (_, slot) => {
-    let most = 0;
+    let max = 0;
     let owner: number | undefined;
     for (const [i, { strip }] of nodes.entries()) {
       const share = strip[slot] ?? 0;
-      if (share > most) {
-        most = share;
+      if (share > max) {
+        max = share;
         owner = i;
       }
     }

@@ -1,4 +1,4 @@
-import type { RepairQuestion, RepairReply } from '../../../src/core/repair/repair-messages.js';
+import type { RepairRequestBody, RepairReply } from '../../../src/core/repair/repair-messages.js';
 
 const version = { ms: 1_767_225_600_123, logical: 7, writerHi: 0xdead_beef, writerLo: 1 };
 const dataKey = Uint8Array.of(0x64, 0, 0, 0, 1, 0, 0, 0x10, 0, 0x6b);
@@ -16,24 +16,24 @@ const runs = [
 ];
 
 /** Every kind of repair request, each with a reply. */
-export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[] = [
+export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply])[] = [
   [
     { kind: 'begin', runs },
     {
       kind: 'begun',
       boot: 9,
-      floors: [{ from: 0, to: 7, value: version.ms }],
+      watermarks: [{ from: 0, to: 7, value: version.ms }],
       hasLost: true,
       hasSpans: true,
       hasHints: true,
     },
   ],
   [
-    { kind: 'settle', floors: [{ from: 3, to: 7, value: version.ms }], after: undefined },
+    { kind: 'settle', watermarks: [{ from: 3, to: 7, value: version.ms }], after: undefined },
     { kind: 'settled', dropped: 12, until: dataKey },
   ],
   [
-    { kind: 'settle', floors: [{ from: 3, to: 7, value: version.ms }], after: dataKey },
+    { kind: 'settle', watermarks: [{ from: 3, to: 7, value: version.ms }], after: dataKey },
     { kind: 'settled', dropped: 0, until: undefined },
   ],
   [
@@ -54,7 +54,7 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[
   ],
   [
     { kind: 'list', slot: 1, after: undefined, parts: [], range: { gte: dataKey, lt: dataKey } },
-    { kind: 'listed', copies: [], unreadable: [], floorMs: 0, until: undefined },
+    { kind: 'listed', copies: [], unreadable: [], watermarkMs: 0, until: undefined },
   ],
   [
     { kind: 'sums', slots: [0, 1_048_575], seed: { hi: 0xffff_ffff, lo: 0 } },
@@ -71,7 +71,7 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[
   ],
   [
     { kind: 'list', slot: 5, after: undefined, parts: [] },
-    { kind: 'listed', copies: [], unreadable: [], floorMs: 0, until: undefined },
+    { kind: 'listed', copies: [], unreadable: [], watermarkMs: 0, until: undefined },
   ],
   [
     {
@@ -90,7 +90,7 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[
         { dataKey, digest: { ...digest, tombstone: true, expiresAtMs: version.ms, sizeBytes: 0 } },
       ],
       unreadable: [dataKey, dataKey],
-      floorMs: version.ms,
+      watermarkMs: version.ms,
       until: dataKey,
     },
   ],
@@ -119,7 +119,10 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[
     },
     { kind: 'applied', queuedBytes: 2 ** 40, clients: { state: 'late', pressure: 1 } },
   ],
-  [{ kind: 'complete', runs, floorMs: version.ms, boot: 9, agoMs: 1234 }, { kind: 'completed' }],
+  [
+    { kind: 'complete', runs, watermarkMs: version.ms, boot: 9, agoMs: 1234 },
+    { kind: 'completed' },
+  ],
   [
     { kind: 'mend', runs, since: undefined },
     { kind: 'mended', boot: 9, nowMs: 12.5, beganMs: [-1, 3.25] },

@@ -26,7 +26,7 @@ export class ScriptedPeer implements PeerHandler {
     stamp: STAMP,
   });
   controlError: KvError | undefined;
-  readonly questions: RepairRequest[] = [];
+  readonly requests: RepairRequest[] = [];
   repairReply: RepairReply = {
     kind: 'applied',
     queuedBytes: 0,
@@ -73,7 +73,7 @@ export class ScriptedPeer implements PeerHandler {
     ...[, request]: Parameters<PeerHandler['repair']>
   ): ReturnType<PeerHandler['repair']> {
     if (this.controlError !== undefined) throw this.controlError;
-    this.questions.push(request);
+    this.requests.push(request);
     return this.repairReply;
   }
 

@@ -24,22 +24,22 @@ export interface TransportWorld {
 export function transportConformance(name: string, makeWorld: () => Promise<TransportWorld>): void {
   describe(`${name} as a transport`, () => {
     let world: TransportWorld;
-    let asker: ScriptedPeer;
+    let caller: ScriptedPeer;
     let answerer: ScriptedPeer;
     let link: PeerLink;
     let asking: Transport;
-    let answering: Transport;
+    let responding: Transport;
 
     beforeEach(async () => {
       world = await makeWorld();
-      asker = new ScriptedPeer('a');
+      caller = new ScriptedPeer('a');
       answerer = new ScriptedPeer('b');
       const a = await world.open();
       const b = await world.open();
-      a.transport.start(asker, asker.hello);
+      a.transport.start(caller, caller.hello);
       b.transport.start(answerer, answerer.hello);
       asking = a.transport;
-      answering = b.transport;
+      responding = b.transport;
       link = a.transport.link(b.address);
     });
 
@@ -48,7 +48,11 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
     });
 
     /** Sends a request and waits for the reply. */
-    async function ask(request: DataRequest, remainingMs = 2_000, over = link): Promise<DataReply> {
+    async function send(
+      request: DataRequest,
+      remainingMs = 2_000,
+      over = link,
+    ): Promise<DataReply> {
       const replies: DataReply[] = [];
       over.data(request, remainingMs, (reply) => replies.push(reply));
       await world.until(() => replies.length > 0);
@@ -70,11 +74,11 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
     });
 
     it('exchanges hellos, then delivers a request and its reply', async () => {
-      expect(await ask(write())).toEqual({ kind: 'written', stamp: STAMP });
+      expect(await send(write())).toEqual({ kind: 'written', stamp: STAMP });
       expect(link.state()).toBe('ready');
       expect(link.remote()).toEqual(answerer.hello());
       expect(answerer.seen).toHaveLength(1);
-      expect(answerer.seen[0]!.from).toEqual(asker.hello());
+      expect(answerer.seen[0]!.from).toEqual(caller.hello());
       expect(answerer.seen[0]!.request).toEqual(write());
       expect(answerer.seen[0]!.remainingMs).toBeGreaterThan(0);
       expect(answerer.seen[0]!.remainingMs).toBeLessThanOrEqual(2_000);
@@ -83,7 +87,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
     it('carries only control requests to another node than the expected one', async () => {
       const other = asking.link({ ...link.address, nodeId: 'f'.repeat(16) });
       const unreachable = { code: 'KV_UNREACHABLE' };
-      expect(await ask(write(), 2_000, other)).toMatchObject({ kind: 'failed', ...unreachable });
+      expect(await send(write(), 2_000, other)).toMatchObject({ kind: 'failed', ...unreachable });
       expect(answerer.seen).toEqual([]);
       const pull = await settled(other.meta({ kind: 'pull', after: 0 }, 2_000));
       expect(pull).toMatchObject({ reason: unreachable });
@@ -116,7 +120,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       ];
       for (const reply of replies) {
         answerer.reply = () => reply;
-        expect(await ask(read)).toEqual(reply);
+        expect(await send(read)).toEqual(reply);
       }
       expect(answerer.seen[0]!.request).toEqual(read);
     });
@@ -138,9 +142,9 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
 
     it('gives a rejected node the reason and fails its requests with that code', async () => {
       answerer.refuse = new KvError('KV_CLUSTER_MISMATCH', 'another cluster');
-      expect(await ask(write())).toMatchObject({ kind: 'failed', code: 'KV_CLUSTER_MISMATCH' });
-      expect(asker.refusals[0]!.address).toEqual(link.address);
-      expect(asker.refusals[0]!.error).toMatchObject({
+      expect(await send(write())).toMatchObject({ kind: 'failed', code: 'KV_CLUSTER_MISMATCH' });
+      expect(caller.refusals[0]!.address).toEqual(link.address);
+      expect(caller.refusals[0]!.error).toMatchObject({
         code: 'KV_CLUSTER_MISMATCH',
         message: 'another cluster',
       });
@@ -149,20 +153,20 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
     });
 
     it('sends no requests to a peer that this node does not admit', async () => {
-      asker.refuse = new KvError('KV_CLONE', 'seen twice');
-      expect(await ask(write())).toMatchObject({ kind: 'failed', code: 'KV_CLONE' });
+      caller.refuse = new KvError('KV_CLONE', 'seen twice');
+      expect(await send(write())).toMatchObject({ kind: 'failed', code: 'KV_CLONE' });
       expect(link.remote()).toBeUndefined();
       expect(answerer.seen).toEqual([]);
-      expect(asker.refusals).toEqual([]);
+      expect(caller.refusals).toEqual([]);
     });
 
     it('times out a request exactly once, at its deadline', async () => {
       answerer.reply = undefined;
       const replies: DataReply[] = [];
-      await ask({ ...write(), epoch: 1 }, 100).then((reply) => replies.push(reply));
+      await send({ ...write(), epoch: 1 }, 100).then((reply) => replies.push(reply));
       expect(replies).toMatchObject([{ kind: 'failed', code: 'timeout' }]);
       answerer.reply = () => ({ kind: 'corrupt' });
-      expect(await ask(read)).toEqual({ kind: 'corrupt' });
+      expect(await send(read)).toEqual({ kind: 'corrupt' });
       expect(replies).toHaveLength(1);
     });
 
@@ -185,7 +189,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       const replies: DataReply[] = [];
       for (let i = 0; i < 10; i++) link.data(write(), 60_000, (reply) => replies.push(reply));
       await world.until(() => answerer.seen.length === 10);
-      await answering.close();
+      await responding.close();
       await world.until(() => replies.length === 10);
       for (const reply of replies)
         expect(reply).toMatchObject({ kind: 'failed', code: 'KV_UNREACHABLE' });
@@ -195,20 +199,20 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
     });
 
     it('reconnects to a peer that restarts', async () => {
-      await ask(write());
-      await answering.close();
+      await send(write());
+      await responding.close();
       await world.until(() => link.state() === 'broken');
       const again = new ScriptedPeer('b');
       const { transport } = await world.open(link.address);
       transport.start(again, again.hello);
       await world.until(() => link.state() === 'ready');
-      expect(await ask(write())).toEqual({ kind: 'written', stamp: STAMP });
+      expect(await send(write())).toEqual({ kind: 'written', stamp: STAMP });
       expect(again.seen).toHaveLength(1);
     });
 
     it('reports an address with no listener as unreachable', async () => {
-      await answering.close();
-      expect(await ask(write())).toMatchObject({ kind: 'failed', code: 'KV_UNREACHABLE' });
+      await responding.close();
+      expect(await send(write())).toMatchObject({ kind: 'failed', code: 'KV_UNREACHABLE' });
       const result = await settled(link.control({ kind: 'probe' }, 1_000));
       expect(result).toMatchObject({ status: 'rejected', reason: { code: 'KV_UNREACHABLE' } });
     });
@@ -223,7 +227,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
           record: asked.kind === 'write' ? asked.record : undefined,
           stamp: STAMP,
         });
-        const reply = await ask(request, 20_000);
+        const reply = await send(request, 20_000);
         const record = reply.kind === 'value' ? reply.record : undefined;
         assert(record !== undefined, 'the record came back');
         expect(record.length).toBe(size);
@@ -237,14 +241,14 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       const c = await world.open();
       c.transport.start(third, third.hello);
       const a = await world.open();
-      a.transport.start(asker, asker.hello);
+      a.transport.start(caller, caller.hello);
       const [silent, quick] = [a.transport.link(link.address), a.transport.link(c.address)];
       let pending = 0;
       for (let i = 0; i < 100; i++) {
         pending += 1;
         silent.data(write(100 * 1024), 60_000, () => (pending -= 1));
       }
-      expect(await ask(write(), 2_000, quick)).toEqual({ kind: 'written', stamp: STAMP });
+      expect(await send(write(), 2_000, quick)).toEqual({ kind: 'written', stamp: STAMP });
       expect(pending).toBe(100);
     });
 
@@ -281,10 +285,10 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(result).toMatchObject({ value: { kind: 'behind', epoch: 12 } });
       answerer.refuse = new KvError('KV_IDENTITY_REMOVED', 'n9 was removed');
       const a = await world.open();
-      a.transport.start(asker, asker.hello);
+      a.transport.start(caller, caller.hello);
       const refused = await settled(a.transport.link(link.address).meta({ kind: 'report' }, 1_000));
       expect(refused).toMatchObject({ reason: { code: 'KV_IDENTITY_REMOVED' } });
-      expect(asker.refusals[0]!.error.code).toBe('KV_IDENTITY_REMOVED');
+      expect(caller.refusals[0]!.error.code).toBe('KV_IDENTITY_REMOVED');
     });
 
     it('carries the largest record in a repair request and in a reply', async () => {
@@ -292,9 +296,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       const dataKey = new Uint8Array(10 + LIMITS.keyBytes);
       answerer.repairReply = { kind: 'fetched', records: [record] };
       const fetch = { kind: 'fetch', dataKeys: [dataKey] } as const;
-      const fetched = await settled(
-        link.repair({ epoch: 7, namespace: 1, question: fetch }, 10_000),
-      );
+      const fetched = await settled(link.repair({ epoch: 7, namespace: 1, body: fetch }, 10_000));
       expect(fetched).toMatchObject({
         value: { kind: 'fetched', records: [{ length: record.length }] },
       });
@@ -304,23 +306,23 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
         clients: { state: 'late', pressure: 1 },
       };
       const apply = { kind: 'apply', copies: [{ dataKey, record }], drops: [] } as const;
-      const question = { epoch: 7, namespace: 1, question: apply };
-      expect(await settled(link.repair(question, 10_000))).toMatchObject({
+      const request = { epoch: 7, namespace: 1, body: apply };
+      expect(await settled(link.repair(request, 10_000))).toMatchObject({
         value: { kind: 'applied', queuedBytes: 0, clients: { state: 'late', pressure: 1 } },
       });
     });
 
     it('delivers repair requests, replies and errors unchanged', async () => {
-      for (const [question, reply] of REPAIR_EXAMPLES) {
+      for (const [query, reply] of REPAIR_EXAMPLES) {
         answerer.repairReply = reply;
-        const request = { epoch: 7, namespace: 1, question };
-        const answered = await settled(link.repair(request, LEFT_MS));
-        expect(plain(answered)).toEqual(plain({ status: 'fulfilled', value: reply }));
-        expect(plain(answerer.questions.at(-1))).toEqual(plain(request));
+        const request = { epoch: 7, namespace: 1, body: query };
+        const responded = await settled(link.repair(request, LEFT_MS));
+        expect(plain(responded)).toEqual(plain({ status: 'fulfilled', value: reply }));
+        expect(plain(answerer.requests.at(-1))).toEqual(plain(request));
       }
       answerer.controlError = new KvError('KV_EPOCH_CHANGED', 'the owners changed');
-      const question = { kind: 'begin', runs: [{ from: 0, to: 1 }] } as const;
-      const failed = await settled(link.repair({ epoch: 7, namespace: 1, question }, 1_000));
+      const body = { kind: 'begin', runs: [{ from: 0, to: 1 }] } as const;
+      const failed = await settled(link.repair({ epoch: 7, namespace: 1, body }, 1_000));
       expect(failed).toMatchObject({
         reason: { code: 'KV_EPOCH_CHANGED', message: 'the owners changed' },
       });

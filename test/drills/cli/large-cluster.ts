@@ -51,7 +51,7 @@ export async function serve(cluster: StatusCluster): Promise<ServedCluster> {
         try {
           // A peer never answers within the same turn.
           await new Promise(setImmediate);
-          const response = await target.run(member, () => server.answerAdmin(call, ms));
+          const response = await target.run(member, () => server.handleAdmin(call, ms));
           return { kind: 'response', response };
         } finally {
           running -= 1;

@@ -103,11 +103,11 @@ class Path {
   }
 
   /** Like a NAT that lost its state, it answers later data with a reset, or with nothing. */
-  forget(answer: 'reset' | 'silence'): void {
+  forget(response: 'reset' | 'silence'): void {
     for (const [near, far] of this.#pairs) {
       far.unpipe().destroy();
       near.unpipe().resume();
-      if (answer === 'reset') near.once('data', () => near.resetAndDestroy());
+      if (response === 'reset') near.once('data', () => near.resetAndDestroy());
     }
   }
 }
@@ -124,16 +124,19 @@ it('every call outlasts a stall of the process that is longer than its timeout',
   expect(await Promise.all([cold, connected, ready])).toEqual([[], [], undefined]);
 });
 
-it.each(['reset', 'silence'] as const)('every call outlasts a stale socket: %s', async (answer) => {
-  const failures = await failuresOf(async (call) => {
-    const path = await Path.open();
-    const kv = clientOf([path.endpoint], { failFast: true });
-    await Promise.all([kv.get('k'), kv.status()]);
-    path.forget(answer);
-    await call(kv, path.endpoint);
-  });
-  expect(failures).toEqual([]);
-});
+it.each(['reset', 'silence'] as const)(
+  'every call outlasts a stale socket: %s',
+  async (response) => {
+    const failures = await failuresOf(async (call) => {
+      const path = await Path.open();
+      const kv = clientOf([path.endpoint], { failFast: true });
+      await Promise.all([kv.get('k'), kv.status()]);
+      path.forget(response);
+      await call(kv, path.endpoint);
+    });
+    expect(failures).toEqual([]);
+  },
+);
 
 it('a call does not try the stale sockets of many nodes one by one', async () => {
   const paths = await Promise.all(Array.from({ length: 10 }, () => Path.open()));

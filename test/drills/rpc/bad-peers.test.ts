@@ -97,9 +97,9 @@ describe('a node process that receives malformed frames', () => {
   });
 
   it('refuses a peer of another cluster, and says why', async () => {
-    const stranger = { ...HELLO, clusterId: '00000000000000aa', nodeId: '00000000000000fe' };
+    const foreign = { ...HELLO, clusterId: '00000000000000aa', nodeId: '00000000000000fe' };
     const { code, received } = await endedAfter(node.ready.peer, PeerService.data.path, [
-      encodeHello(stranger),
+      encodeHello(foreign),
     ]);
     // The rejection is a message on the stream, which then closes normally.
     expect(code).toBe(0);

@@ -7,7 +7,7 @@ import type { PeerLink } from '../../../src/env/transport.js';
 import { nextTurn } from '../../../src/host/turn.js';
 import { openPeer, READ, type OpenPeer } from '../../support/rpc/grpc-fixtures.js';
 
-function ask(link: PeerLink, remainingMs: number): Promise<DataReply> {
+function call(link: PeerLink, remainingMs: number): Promise<DataReply> {
   return new Promise((resolve) => {
     link.data(READ, remainingMs, resolve);
   });
@@ -16,10 +16,10 @@ function ask(link: PeerLink, remainingMs: number): Promise<DataReply> {
 describe('a peer whose process is paused', () => {
   let child: ChildProcess;
   let port: number;
-  let asker: OpenPeer;
+  let caller: OpenPeer;
 
   beforeEach(async () => {
-    asker = await openPeer('a');
+    caller = await openPeer('a');
     const program = fileURLToPath(new URL('peer-process.ts', import.meta.url));
     child = fork(program, [], { execArgv: ['--import', 'tsx'] });
     port = await new Promise<number>((resolve) => {
@@ -32,34 +32,34 @@ describe('a peer whose process is paused', () => {
   afterEach(async () => {
     child.kill('SIGCONT');
     child.disconnect();
-    await asker.transport.close();
+    await caller.transport.close();
   });
 
   it('times out requests without delaying other peers, then resumes on the same stream', async () => {
     const other = await openPeer('c');
-    const stopped = asker.transport.link({ host: '127.0.0.1', port });
-    const quick = asker.transport.link(other.address);
-    expect((await ask(stopped, 5_000)).kind).toBe('value');
+    const stopped = caller.transport.link({ host: '127.0.0.1', port });
+    const quick = caller.transport.link(other.address);
+    expect((await call(stopped, 5_000)).kind).toBe('value');
     child.kill('SIGSTOP');
-    const late = Array.from({ length: 50 }, () => ask(stopped, 300));
-    for (let i = 0; i < 50; i++) expect((await ask(quick, 5_000)).kind).toBe('value');
+    const late = Array.from({ length: 50 }, () => call(stopped, 300));
+    for (let i = 0; i < 50; i++) expect((await call(quick, 5_000)).kind).toBe('value');
     for (const reply of await Promise.all(late))
       expect(reply).toMatchObject({ kind: 'failed', code: 'timeout' });
     expect(stopped.state()).toBe('ready');
     child.kill('SIGCONT');
-    expect((await ask(stopped, 10_000)).kind).toBe('value');
+    expect((await call(stopped, 10_000)).kind).toBe('value');
     expect(stopped.state()).toBe('ready');
     await other.transport.close();
   });
 
   it('is unreachable for a new link, which connects once the peer resumes', async () => {
     child.kill('SIGSTOP');
-    const link = asker.transport.link({ host: '127.0.0.1', port });
-    const reply = await ask(link, 2 * LIMITS.dialMs);
+    const link = caller.transport.link({ host: '127.0.0.1', port });
+    const reply = await call(link, 2 * LIMITS.dialMs);
     expect(reply).toMatchObject({ kind: 'failed', code: 'KV_UNREACHABLE' });
     expect(link.state()).toBe('broken');
     child.kill('SIGCONT');
     while (link.state() !== 'ready') await nextTurn();
-    expect((await ask(link, 5_000)).kind).toBe('value');
+    expect((await call(link, 5_000)).kind).toBe('value');
   });
 });

@@ -67,9 +67,9 @@ describe('a call that a node admitted before an epoch', () => {
       order: true,
     });
     await call(login, AdminService.forward.path, request.finish());
-    await expect(port.server.answerAdmin(forwarded[0]!, 5_000)).rejects.toThrow(REACHED.message);
+    await expect(port.server.handleAdmin(forwarded[0]!, 5_000)).rejects.toThrow(REACHED.message);
     port.apply(change);
-    await expect(port.server.answerAdmin(forwarded[0]!, 5_000)).rejects.toThrow(why);
+    await expect(port.server.handleAdmin(forwarded[0]!, 5_000)).rejects.toThrow(why);
   });
 
   it.each(LOSSES)('carries its right to the metadata log: %s', async (login, change, why) => {

@@ -47,13 +47,13 @@ describe('a secure cluster', () => {
     expect(saved.endpoints).toEqual(['127.0.0.1:7400', 'n1.example.org:7400']);
 
     const session = onTerminal('user create app --role writer --namespace orders');
-    for (const [prompt, answer] of Object.entries({
+    for (const [prompt, response] of Object.entries({
       '[y/N]': 'y',
       'New password': PASSWORD,
       'Repeat it': PASSWORD,
     })) {
       await session.see(prompt);
-      session.type(`${answer}\r`);
+      session.type(`${response}\r`);
     }
     expect(await session.see('END')).toContain('exit=0');
     expect(session.output).not.toContain(PASSWORD);

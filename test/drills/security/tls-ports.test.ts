@@ -60,8 +60,8 @@ function dial(port: 'listen' | 'peer', files: Files): Connection {
 }
 
 async function askClientPort(files: Files): Promise<string> {
-  const answer = dial('listen', files).unary(AdminService.status, {}, MS);
-  return await answer.then(
+  const response = dial('listen', files).unary(AdminService.status, {}, MS);
+  return await response.then(
     ({ cluster }) => `served ${cluster}`,
     (error: unknown) => asError(error).message,
   );

@@ -152,12 +152,12 @@ describe.each(CONTENTS)('tables with $entries values of $valueBytes bytes', (con
 });
 
 it.each([
-  { entries: 8_000, valueBytes: 100, holeBytes: 1, least: 14 },
-  { entries: 8_000, valueBytes: 100, holeBytes: 20, least: 5 },
-  { entries: 8_000, valueBytes: 100, isEven: true, holeBytes: 2, least: 0 },
-  { entries: 4, valueBytes: 300_000, holeBytes: ZEROS, least: 14 },
+  { entries: 8_000, valueBytes: 100, holeBytes: 1, min: 14 },
+  { entries: 8_000, valueBytes: 100, holeBytes: 20, min: 5 },
+  { entries: 8_000, valueBytes: 100, isEven: true, holeBytes: 2, min: 0 },
+  { entries: 4, valueBytes: 300_000, holeBytes: ZEROS, min: 14 },
 ])('a map can fully iterate a damaged table that is reported as readable: %j', async (row) => {
-  const { holeBytes, least, ...content } = row;
+  const { holeBytes, min, ...content } = row;
   const folder = `readable-${JSON.stringify(row).replace(/\W+/g, '-')}`;
   const entriesIn = async (): Promise<number> => {
     const storage = await disk.openStorage(folder, { ...OPTIONS, usesDamagedBlocks: () => true });
@@ -182,7 +182,7 @@ it.each([
     // A corrupted key may now equal the key of another entry.
     expect(Math.abs((await entriesIn()) - row.entries)).toBeLessThan(3);
   }
-  expect(readable).toBeGreaterThanOrEqual(least);
+  expect(readable).toBeGreaterThanOrEqual(min);
 });
 
 function* range(from: number, to: number): Generator<number> {

@@ -42,8 +42,8 @@ describe('a host that accepts connections but never responds', () => {
   it('is redialled after a delay, over one socket at a time', async () => {
     const connection = new Connection(target, realEnv().clock, BOUNDS);
     while (accepted.length < 4) {
-      const answer = connection.unary(AdminService.status, {}, 1_000);
-      await expect(answer).rejects.toMatchObject({ code: 'KV_UNREACHABLE' });
+      const response = connection.unary(AdminService.status, {}, 1_000);
+      await expect(response).rejects.toMatchObject({ code: 'KV_UNREACHABLE' });
     }
     while (accepted.filter(({ destroyed }) => !destroyed).length > 1) await nextTurn();
     connection.discard();
@@ -58,7 +58,7 @@ describe('a host that accepts connections but never responds', () => {
       {
         path: KvService.session.path,
         opened: () => undefined,
-        answered: () => link.accept(),
+        onHeaders: () => link.accept(),
         frame: () => undefined,
         broken: () => undefined,
         badFrame: () => undefined,

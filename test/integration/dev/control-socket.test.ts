@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { askControl, serveControl } from '../../../src/cli/dev/control-socket.js';
+import { callSupervisor, serveControl } from '../../../src/cli/dev/control-socket.js';
 
 let folder: string;
 
@@ -23,7 +23,7 @@ it('waiting for the local cluster to grow can be aborted', async () => {
     return new Promise(() => undefined);
   });
   const closed = once(server, 'close');
-  expect(await askControl(path, { op: 'grow', nodes: 5 }, waiting.signal)).toBeUndefined();
+  expect(await callSupervisor(path, { op: 'grow', nodes: 5 }, waiting.signal)).toBeUndefined();
   // No connection is left that would keep a process alive.
   server.close();
   await closed;

@@ -2,7 +2,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { askControl, serveControl } from '../../../src/cli/dev/control-socket.js';
+import { callSupervisor, serveControl } from '../../../src/cli/dev/control-socket.js';
 import { nodePaths } from '../../../src/cli/dev/dev-dir.js';
 import { NodeProcess } from '../../../src/cli/dev/node-process.js';
 import { failureOf } from '../../../src/cli/errors/exit-codes.js';
@@ -98,7 +98,7 @@ describe('a node of a local cluster that does not start', () => {
     const socket = join(dir, 'control.sock');
     const server = await serveControl(socket, () => Promise.reject(refusal));
     try {
-      await expect(askControl(socket, { op: 'start', node: 'n2' })).rejects.toMatchObject({
+      await expect(callSupervisor(socket, { op: 'start', node: 'n2' })).rejects.toMatchObject({
         code: 'KV_STORE_FAILED',
         message: refusal.message,
         hints: refusal.hints,

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { askControl } from '../../../src/cli/dev/control-socket.js';
+import { callSupervisor } from '../../../src/cli/dev/control-socket.js';
 import { devPaths } from '../../../src/cli/dev/dev-dir.js';
 import { Supervisor, type ClusterProbe } from '../../../src/cli/dev/supervisor.js';
 import { KvError } from '../../../src/core/errors.js';
@@ -77,7 +77,7 @@ describe('a local cluster', () => {
       hints: [`kv dev status --dir ${dir}`],
     });
     await allRun;
-    const state = await askControl(devPaths(dir).socket, { op: 'status' });
+    const state = await callSupervisor(devPaths(dir).socket, { op: 'status' });
     expect(state?.nodes.map((node) => node.state)).toEqual(['running', 'running']);
 
     await Promise.all(both.map((one) => one.stop()));
@@ -110,10 +110,10 @@ describe('a local cluster', () => {
     const start = one.start().catch((error: unknown) => error);
     await allRun;
     const { socket } = devPaths(dir);
-    await askControl(socket, { op: 'kill', node: 'n2' });
+    await callSupervisor(socket, { op: 'kill', node: 'n2' });
 
     const stopped = one.stop();
-    await expect(askControl(socket, { op: 'start', node: 'n2' })).rejects.toMatchObject({
+    await expect(callSupervisor(socket, { op: 'start', node: 'n2' })).rejects.toMatchObject({
       code: 'KV_NOT_READY',
     });
     await stopped;

@@ -3,7 +3,7 @@ import fs, { type FileHandle } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { orderOf } from '../../../src/cli/backup/backup-flags.js';
+import { specOf } from '../../../src/cli/backup/backup-flags.js';
 import { writeAtomically } from '../../../src/cli/data/atomic-file.js';
 import { Authority } from '../../../src/cli/security/authority.js';
 import { saveFile } from '../../../src/cli/security/save-file.js';
@@ -203,11 +203,11 @@ describe('a path on Windows', () => {
 
   it("names a node's directory as the node does", () => {
     onWindows();
-    expect(orderOf('/var/backups/kv/', flags)).toMatchObject({
+    expect(specOf('/var/backups/kv/', flags)).toMatchObject({
       dir: '/var/backups/kv',
       to: '/mnt/nfs/kv',
     });
     for (const local of ['backups', 'C:/backups'])
-      expect(() => orderOf(local, flags)).toThrow('is not an absolute path on the nodes');
+      expect(() => specOf(local, flags)).toThrow('is not an absolute path on the nodes');
   });
 });

@@ -8,9 +8,9 @@ import { openPeer, realEnv, unasked } from '../../support/rpc/grpc-fixtures.js';
 it('a node can pull the metadata snapshot of a full ring', async () => {
   const snapshot = largeCluster(LIMITS.ringTokens / 256, 256);
   const holder = new GrpcTransport(realEnv());
-  const asker = await openPeer('a');
+  const caller = await openPeer('a');
   onTestFinished(async () => {
-    await Promise.all([holder.close(), asker.transport.close()]);
+    await Promise.all([holder.close(), caller.transport.close()]);
   });
   const nothing = (): undefined => undefined;
   const others = {
@@ -25,7 +25,7 @@ it('a node can pull the metadata snapshot of a full ring', async () => {
   );
   const port = await holder.listen({ host: '127.0.0.1', port: 0 });
 
-  const link = asker.transport.link({ host: '127.0.0.1', port });
+  const link = caller.transport.link({ host: '127.0.0.1', port });
   const reply = await link.meta({ kind: 'pull', after: 0, history: undefined }, 60_000);
   expect(reply.kind === 'log' && reply.snapshot?.members.length).toBe(2_048);
 });

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { RepairAnswer, RepairCall } from '../../../src/core/repair/repair-views.js';
+import type { RepairResult, RepairCall } from '../../../src/core/repair/repair-views.js';
 import { openClientPort, type ClientPort } from '../../support/rpc/grpc-fixtures.js';
 
-const REPAIRS: RepairAnswer = {
+const REPAIRS: RepairResult = {
   node: 'n1',
   plan: {
     ranges: 384,

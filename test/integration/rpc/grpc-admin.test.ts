@@ -47,7 +47,7 @@ describe('admin calls over gRPC', () => {
 
   it('deliver every view unchanged', async () => {
     const asked: unknown[] = [];
-    const keep = (...question: unknown[]): void => void asked.push(question);
+    const keep = (...request: unknown[]): void => void asked.push(request);
     const { connection } = await open({
       admin: {
         describe: async () => DESCRIBE,

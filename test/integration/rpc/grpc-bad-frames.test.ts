@@ -151,16 +151,16 @@ describe('a node that receives malformed frames', () => {
   });
 
   it('disconnects from a peer that replies with garbage, and counts it', async () => {
-    const asker = await openPeer('a');
+    const caller = await openPeer('a');
     const impostor = await openClientPort({ peerNoise: Buffer.alloc(8, 0xff) });
-    const link = asker.transport.link({ host: '127.0.0.1', port: impostor.port });
+    const link = caller.transport.link({ host: '127.0.0.1', port: impostor.port });
     const reply = await new Promise<DataReply>((resolve) => {
       link.data(READ, 5_000, resolve);
     });
     expect(reply).toMatchObject({ kind: 'failed', code: 'KV_UNREACHABLE' });
     expect(link.state()).toBe('broken');
-    expect(badFrames(asker)).toBe(1);
-    await asker.transport.close();
+    expect(badFrames(caller)).toBe(1);
+    await caller.transport.close();
     impostor.close();
   });
 });

@@ -53,7 +53,7 @@ describe('draining a node with a slow client', () => {
     port.close();
   });
 
-  const answers = (): number =>
+  const responses = (): number =>
     stream.received.reduce((sum, frame) => sum + decodeServerFrame(frame).results.length, 0);
 
   it('waits until the client has read all responses', async () => {
@@ -61,7 +61,7 @@ describe('draining a node with a slow client', () => {
     stream.call.resume();
     await drained;
     expect(await stream.ended).toMatchObject({ code: 0 });
-    expect(answers()).toBe(OPERATIONS);
+    expect(responses()).toBe(OPERATIONS);
   });
 
   it('still delivers the responses in transit when it times out', async () => {
@@ -71,7 +71,7 @@ describe('draining a node with a slow client', () => {
     await port.server.drain(0);
     stream.call.resume();
     expect(await stream.ended).toMatchObject({ code: 0 });
-    expect(answers()).toBeGreaterThan(0);
-    expect(answers()).toBeLessThan(OPERATIONS);
+    expect(responses()).toBeGreaterThan(0);
+    expect(responses()).toBeLessThan(OPERATIONS);
   });
 });

@@ -50,7 +50,7 @@ describe('forwarded admin calls', () => {
     const forward = async (_: string, call: AdminCall, ms: number): Promise<Forwarded> => {
       passed.push(call);
       try {
-        return { kind: 'response', response: await far.server.answerAdmin(call, ms) };
+        return { kind: 'response', response: await far.server.handleAdmin(call, ms) };
       } catch (error) {
         if (error instanceof KvError) return { kind: 'failed', error };
         throw error;
@@ -116,7 +116,7 @@ describe('forwarded admin calls', () => {
     const far = await open({});
     for (const method of ['Forward', 'forward', 'Watch', 'constructor', ''])
       await expect(
-        far.server.answerAdmin({ method, request: new Uint8Array(0), order: false }, 5_000),
+        far.server.handleAdmin({ method, request: new Uint8Array(0), order: false }, 5_000),
       ).rejects.toMatchObject({ code: 'KV_USAGE' });
   });
 
@@ -170,9 +170,9 @@ describe('forwarded admin calls', () => {
 
   it('try the next endpoint if one does not know the target', async () => {
     const unknown = new KvError('KV_USAGE', 'node n3 does not exist');
-    const stranger = await open({ forward: () => Promise.reject(unknown) });
+    const foreign = await open({ forward: () => Promise.reject(unknown) });
     const entry = await openEntry(await open({ admin: { storage: async () => STORAGE } }));
-    const client = clientOf(stranger.port, entry.port);
+    const client = clientOf(foreign.port, entry.port);
     // Nothing listens on this port.
     const n3 = { host: LOOPBACK, port: 1, node: 'n3' };
     expect(await client.askNode(n3, (node, ms) => node.storage(ms))).toEqual(STORAGE);

@@ -13,14 +13,14 @@ describe('an admin command in progress', () => {
   let connection: Connection;
   /** Callbacks that fire the dial timeout of each call. */
   let dials: (() => void)[];
-  let answers: ((answer: DrainResponse) => void)[];
+  let responses: ((response: DrainResponse) => void)[];
 
   beforeEach(async () => {
     dials = [];
-    answers = [];
+    responses = [];
     port = await openClientPort({
       admin: {
-        drain: () => new Promise((resolve) => answers.push(resolve)),
+        drain: () => new Promise((resolve) => responses.push(resolve)),
         status: () => Promise.reject(new KvError('KV_NOT_READY', 'the node is starting')),
       },
     });
@@ -42,9 +42,9 @@ describe('an admin command in progress', () => {
   });
 
   async function order(timeoutMs: number): Promise<{ readonly answer: Promise<DrainResponse> }> {
-    const answer = connection.order(AdminService.drain, { drained: true }, timeoutMs);
-    while (answers.length === 0) await nextTurn();
-    return { answer };
+    const response = connection.order(AdminService.drain, { drained: true }, timeoutMs);
+    while (responses.length === 0) await nextTurn();
+    return { answer: response };
   }
 
   it('keeps its connection when the node rejects another call', async () => {
@@ -61,7 +61,7 @@ describe('an admin command in progress', () => {
       }),
     ).toBe(1);
     dials[0]!();
-    answers[0]!(DRAINED);
+    responses[0]!(DRAINED);
     expect(await answer).toEqual(DRAINED);
   });
 
@@ -69,7 +69,7 @@ describe('an admin command in progress', () => {
     const { answer } = await order(60_000);
     connection.discard();
     dials[0]!();
-    answers[0]!(DRAINED);
+    responses[0]!(DRAINED);
     expect(await answer).toEqual(DRAINED);
   });
 

@@ -274,7 +274,7 @@ describe('a session with a node', () => {
 
   it('delivers its pending responses on a drain, which then closes it and the port', async () => {
     const done: ((result: ClientResult) => void)[] = [];
-    const port = await open({ execute: (_, answer) => void done.push(answer) });
+    const port = await open({ execute: (_, response) => void done.push(response) });
     const operation = port.operate(put());
     while (done.length === 0) await nextTurn();
     let drained = false;

@@ -79,7 +79,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
   const info = definition['ServerReflectionInfo']!;
 
   /** Sends the requests on one stream, and returns the replies once the server has ended it. */
-  function ask(...requests: readonly object[]): Promise<Reply[]> {
+  function send(...requests: readonly object[]): Promise<Reply[]> {
     const { path, requestSerialize, responseDeserialize } = info;
     const call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
     for (const request of requests) call.write(request);
@@ -88,12 +88,12 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
   }
 
   async function services(): Promise<string[]> {
-    const [reply] = await ask({ listServices: '' });
+    const [reply] = await send({ listServices: '' });
     return reply?.listServicesResponse?.service.map(({ name }) => name) ?? [];
   }
 
   async function describeService(name: string) {
-    const files = filesIn((await ask({ fileContainingSymbol: name }))[0]);
+    const files = filesIn((await send({ fileContainingSymbol: name }))[0]);
     const find = (path: string) => files.find((file) => file.name === path);
     const service = createFileRegistry(files[0]!, find).getService(name);
     assert(service !== undefined, 'the first file declares the service');
@@ -126,7 +126,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
   });
 
   it('serves descriptors that protoc accepts, and that match the proto files', async () => {
-    const replies = await ask(...(await services()).map((one) => ({ fileContainingSymbol: one })));
+    const replies = await send(...(await services()).map((one) => ({ fileContainingSymbol: one })));
     const served = new Map(replies.flatMap(filesIn).map((file) => [file.name, file]));
     const set = create(FileDescriptorSetSchema, { file: [...served.values()] });
     writeFileSync(join(folder, 'in.pb'), toBinary(FileDescriptorSetSchema, set));
@@ -149,7 +149,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
     [{ fileContainingSymbol: 'grpc.health.v1.HealthCheckResponse.SERVING' }, 'health.proto'],
     [{ fileByFilename: 'kv/v1/backup.proto' }, 'kv/v1/backup.proto'],
   ])('answers %j with that file first', async (request, file) => {
-    const [reply] = await ask(request);
+    const [reply] = await send(request);
     expect(filesIn(reply)[0]?.name).toContain(file);
     expect(reply?.originalRequest).toEqual(request);
   });
@@ -163,7 +163,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
       { fileContainingExtension: { containingType: 'kv.v1.GetRequest', extensionNumber: 99 } },
       { allExtensionNumbersOfType: 'kv.v1.Nothing' },
     ];
-    const replies = await ask(...unknown, {}, { allExtensionNumbersOfType: 'kv.v1.GetRequest' });
+    const replies = await send(...unknown, {}, { allExtensionNumbersOfType: 'kv.v1.GetRequest' });
     expect(replies.map((reply) => reply.errorResponse?.errorCode)).toEqual([
       ...unknown.map(() => codes.NOT_FOUND),
       codes.INVALID_ARGUMENT,
@@ -174,7 +174,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
 
   it('answers every request of a client that asks faster than it reads', async () => {
     const requests = Array.from({ length: 100 }, () => ({ fileByFilename: 'kv/v1/admin.proto' }));
-    const replies = await ask(...requests);
+    const replies = await send(...requests);
     expect(replies.filter((reply) => reply.fileDescriptorResponse)).toHaveLength(100);
   });
 });

@@ -41,19 +41,19 @@ let clock: ShiftedClock;
 let starting: KvError | undefined;
 let port: SecuredPort;
 let forwarded: AdminCall[];
-let answer: Deferred<void>;
+let response: Deferred<void>;
 const connections: ClientConnection[] = [];
 
 beforeEach(async () => {
   forwarded = [];
-  answer = new Deferred();
+  response = new Deferred();
   clock = new ShiftedClock();
   starting = undefined;
   port = await openSecuredPort({
     access: { clock, notStarted: () => starting },
     forward: async (_, call) => {
       forwarded.push(call);
-      await answer.promise;
+      await response.promise;
       return { kind: 'failed', error: new KvError('KV_PLAN_REFUSED', 'refused by the target') };
     },
     admin: {
@@ -212,7 +212,7 @@ describe('a running call', () => {
     await operate(idle, 'get');
     port.apply(app({ disabled: true }));
     await expect.poll(() => port.server.streams(), PATIENT).toBe(0);
-    answer.resolve();
+    response.resolve();
     const error = { code: 'KV_PLAN_REFUSED' };
     expect(await end).toMatchObject(error);
     expect(port.observed.find(({ node }) => node === 'n2')).toMatchObject({

@@ -168,7 +168,7 @@ describe('the access rules', () => {
     expect(await admitted(forward)).toEqual(allowed);
     for (const user of [...USERS, 'disabled']) {
       const end: unknown = await port.server
-        .answerAdmin({ ...inner, order: false, by: { user, address: '' } }, 5_000)
+        .handleAdmin({ ...inner, order: false, by: { user, address: '' } }, 5_000)
         .catch((error: unknown) => error);
       expect(end instanceof KvError && end.code === 'KV_FORBIDDEN', user).toBe(!allowed.has(user));
     }

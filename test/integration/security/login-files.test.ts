@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { loadLogin, loadTls } from '../../../src/cli/security/load-login.js';
-import { askPassword, readPasswordFile } from '../../../src/cli/security/password.js';
+import { promptPassword, readPasswordFile } from '../../../src/cli/security/password.js';
 import { isPrivate } from '../../../src/host/secret-file.js';
 import { testAuthority, writeTlsDir } from '../../support/security/certificates.js';
 import { temporaryDir } from '../../support/temporary-dir.js';
@@ -76,7 +76,7 @@ describe('the files of a login', () => {
 describe('the password prompt', () => {
   const type = (keys: string) => {
     const [input, output] = [new PassThrough(), new PassThrough()];
-    const password = askPassword('Password: ', { input, output });
+    const password = promptPassword('Password: ', { input, output });
     input.write(keys);
     return { password, output };
   };

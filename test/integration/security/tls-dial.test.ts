@@ -36,14 +36,14 @@ const LOGIN = { tls: { ca }, user: 'app', password: 'pä:ss' };
 const REACHED = new KvError('KV_NAMESPACE_UNKNOWN', 'reached');
 
 /** Serves every call with one coded error, and records what arrives. */
-async function serve(server: Server, answer = REACHED) {
+async function serve(server: Server, response = REACHED) {
   const calls: IncomingHttpHeaders[] = [];
   const sockets: Socket[] = [];
   server.on('connection', (socket) => sockets.push(socket));
   server.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     calls.push(headers);
     stream.on('error', () => undefined);
-    const status = { 'grpc-status': 7, [ERROR_TRAILER]: encodeError(answer).toString('base64') };
+    const status = { 'grpc-status': 7, [ERROR_TRAILER]: encodeError(response).toString('base64') };
     stream.respond({ 'content-type': 'application/grpc', ...status }, { endStream: true });
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

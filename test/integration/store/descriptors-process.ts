@@ -34,13 +34,13 @@ function outcome(work: Promise<unknown>): Promise<string> {
 }
 
 async function connection(): Promise<string> {
-  let answer = 'refused';
+  let response = 'refused';
   const acceptor = new Acceptor({
     tls: undefined,
     protocol: 'h2',
     failed: () => undefined,
     serve: (socket) => {
-      answer = 'served';
+      response = 'served';
       socket.destroy();
     },
   });
@@ -48,7 +48,7 @@ async function connection(): Promise<string> {
   await once(server, 'listening');
   await once(connect((server.address() as AddressInfo).port, '127.0.0.1').resume(), 'close');
   server.close();
-  return answer;
+  return response;
 }
 
 const disk = new LevelDisk(process.argv[2] ?? '');

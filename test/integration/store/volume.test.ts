@@ -2,7 +2,7 @@ import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { askFragmentSize, sizesOf, volumeFor } from '../../../src/node/io/files/volume.js';
+import { statFragmentSize, sizesOf, volumeFor } from '../../../src/node/io/files/volume.js';
 
 const MIB = 1024 * 1024;
 const COUNTS = { blocks: 1000, bavail: 10 };
@@ -22,7 +22,7 @@ it.each([
 
 it('the volume of a directory that does not exist yet is that of its parent', async () => {
   const { blocks, bsize } = statfsSync(tmpdir());
-  const unit = (await askFragmentSize(tmpdir())) ?? bsize;
+  const unit = (await statFragmentSize(tmpdir())) ?? bsize;
   expect(await volumeFor(join(tmpdir(), 'kv-none', 'data'))).toMatchObject({
     totalBytes: blocks * unit,
   });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import type { RepairQuestion, RepairReply } from '../../../src/core/repair/repair-messages.js';
+import type { RepairRequestBody, RepairReply } from '../../../src/core/repair/repair-messages.js';
 import { SLOT_PARTS, type PartRun } from '../../../src/core/repair/slot-parts.js';
 import { SLOT_COUNT } from '../../../src/core/ring/token.js';
 import {
@@ -11,7 +11,7 @@ import {
 import type { RangeRepairResult } from '../../../src/node/repair/range-result.js';
 import { BadFrame } from '../../../src/rpc/wire/bad-frame.js';
 import {
-  repairQuestionOf,
+  repairBodyOf,
   repairReplyBody,
   repairReplyOf,
   repairRequestBody,
@@ -27,7 +27,7 @@ const parts: fc.Arbitrary<PartRun> = fc
   .tuple(fc.nat(SLOT_PARTS - 1), fc.integer({ min: 1, max: SLOT_PARTS }))
   .map(([from, length]) => ({ from, to: Math.min(SLOT_PARTS, from + length) }));
 
-const questions: fc.Arbitrary<RepairQuestion> = fc.oneof(
+const requests: fc.Arbitrary<RepairRequestBody> = fc.oneof(
   fc.record({
     kind: fc.constant('sums' as const),
     slots: fc.array(slots, { maxLength: 20 }),
@@ -53,8 +53,8 @@ const replies: fc.Arbitrary<RepairReply> = fc.record({
   slots: fc.array(fc.option(sums, { nil: undefined }), { minLength: 1, maxLength: 10 }),
 });
 
-function travelled(question: RepairQuestion): RequestMessage['body'] {
-  const body = repairRequestBody(question);
+function travelled(request: RepairRequestBody): RequestMessage['body'] {
+  const body = repairRequestBody(request);
   const message = { hello: undefined, remainingMs: 1, epoch: 1, namespace: 1, body };
   return RequestMessage.decode(RequestMessage.encode(message).finish()).body;
 }
@@ -62,8 +62,8 @@ function travelled(question: RepairQuestion): RequestMessage['body'] {
 describe('repair messages about parts of slots', () => {
   it('round-trip', () => {
     fc.assert(
-      fc.property(questions, (question) => {
-        expect(repairQuestionOf(travelled(question))).toEqual(question);
+      fc.property(requests, (request) => {
+        expect(repairBodyOf(travelled(request))).toEqual(request);
       }),
     );
     fc.assert(
@@ -92,7 +92,7 @@ describe('repair messages about parts of slots', () => {
       list(5, 5),
       list(1023, 1025),
     ];
-    for (const body of bad) expect(() => repairQuestionOf(body)).toThrow(BadFrame);
+    for (const body of bad) expect(() => repairBodyOf(body)).toThrow(BadFrame);
     for (const length of [0, 7, 24, 8 * 2 * SLOT_PARTS]) {
       const hashed = {
         hashes: new Uint8Array(0),
@@ -128,23 +128,24 @@ const states = fc.record({
     minLength: 12,
     maxLength: 40,
   }),
-  floors: triples(fc.nat(9)),
+  watermarks: triples(fc.nat(9)),
 });
 
 type State = typeof states extends fc.Arbitrary<infer T> ? T : never;
 
-async function replicasWith({ keys: some, floors }: State): Promise<ThreeReplicas> {
+async function replicasWith({ keys: some, watermarks }: State): Promise<ThreeReplicas> {
   const replicas = await ThreeReplicas.open();
   for (const one of some) {
     const key = `@${one.offset}:`;
     for (const [i, copy] of one.copies.entries()) {
-      if (copy?.tombstone === true) await replicas.bury(key, copy.ms, [i]);
+      if (copy?.tombstone === true) await replicas.putTombstone(key, copy.ms, [i]);
       else if (copy !== undefined) await replicas.put(key, copy, [i]);
     }
     const { rotten } = one;
     if (rotten !== undefined && one.copies[rotten] !== undefined) replicas.rot(key, rotten);
   }
-  for (const [i, floor] of floors.entries()) if (floor > 0) await replicas.raiseFloor(floor, [i]);
+  for (const [i, watermark] of watermarks.entries())
+    if (watermark > 0) await replicas.raiseWatermark(watermark, [i]);
   return replicas;
 }
 
@@ -171,10 +172,10 @@ describe('a repair that lists parts of slots', () => {
         const { listed } = inParts;
         expect(await endOf(whole)).toEqual(done);
         expect(inParts.contents()).toEqual(whole.contents());
-        const floors = [inParts, whole].map((replicas) =>
+        const watermarks = [inParts, whole].map((replicas) =>
           [0, 1, 2].map((i) => replicas.watermarkOf('@0:', i)),
         );
-        expect(floors[0]).toEqual(floors[1]);
+        expect(watermarks[0]).toEqual(watermarks[1]);
         expect(listed).toBeLessThanOrEqual(whole.listed);
       }),
       { numRuns: 25 },

@@ -79,8 +79,8 @@ describe('a cluster that grows node by node', () => {
         if (before === undefined || before.members.length < 3) continue;
         const { copies, moved } = movementBetween(before, after, REPLICATION);
         expect(moved / copies).toBeLessThan(1.05 / after.members.length);
-        const newcomer = ownershipOf(after, REPLICATION).at(-1);
-        expect(moved).toBeCloseTo(newcomer?.replicated ?? 0, 10);
+        const joiner = ownershipOf(after, REPLICATION).at(-1);
+        expect(moved).toBeCloseTo(joiner?.replicated ?? 0, 10);
       }
     }
   });
@@ -106,7 +106,7 @@ describe('JoinShares', () => {
   interface JoinCase {
     readonly places: readonly Place[];
     readonly slots: readonly number[];
-    readonly newcomer: Place;
+    readonly joiner: Place;
     readonly own: readonly number[];
     readonly copies: number;
   }
@@ -125,7 +125,7 @@ describe('JoinShares', () => {
     .record({
       places: fc.array(place, { minLength: 1, maxLength: 7 }),
       slots: fc.uniqueArray(slot, { minLength: 16, maxLength: 45 }),
-      newcomer: place,
+      joiner: place,
       ownCount: fc.integer({ min: 1, max: 8 }),
       copies: fc.integer({ min: 1, max: 4 }),
     })
@@ -136,11 +136,8 @@ describe('JoinShares', () => {
     }));
 
   /** Oracle that recomputes the sum of squares from scratch. */
-  function imbalance(
-    { places, slots, newcomer, copies }: JoinCase,
-    own: readonly number[],
-  ): number {
-    const members = [...places, newcomer].map((where, i) => ({
+  function imbalance({ places, slots, joiner, copies }: JoinCase, own: readonly number[]): number {
+    const members = [...places, joiner].map((where, i) => ({
       nodeId: `n${i}`,
       ...where,
       tokens: (i === places.length ? own : slots.filter((_, at) => at % places.length === i)).map(
@@ -154,7 +151,7 @@ describe('JoinShares', () => {
     return sum;
   }
 
-  function ledgerOf({ places, slots, newcomer, own, copies }: JoinCase): JoinShares {
+  function ledgerOf({ places, slots, joiner, own, copies }: JoinCase): JoinShares {
     const settled = slots
       .map((one, at) => ({ slot: one, node: at % places.length }))
       .sort((a, b) => a.slot - b.slot);
@@ -166,7 +163,7 @@ describe('JoinShares', () => {
       places.length,
       own.length,
     );
-    return new JoinShares(dataCentreOf('dc1', [...places, newcomer]), chain, copies);
+    return new JoinShares(dataCentreOf('dc1', [...places, joiner]), chain, copies);
   }
 
   it('predicts the same change in imbalance as a full recomputation', () => {

@@ -5,7 +5,7 @@ import { checkHistory } from '../../../src/sim/check/check-history.js';
 import {
   byKey,
   settledWrites,
-  type AnsweredRead,
+  type CompletedRead,
   type KeyHistory,
 } from '../../../src/sim/check/key-history.js';
 import { linearize } from '../../../src/sim/check/linearizability/linearize.js';
@@ -47,16 +47,16 @@ function spoiled(
     .tuple(correct, fc.nat(), fc.integer({ min: 1, max: 3 }))
     .map(([history, seed, times]) => {
       const prng = new Prng(seed);
-      const answered = [...history];
+      const responded = [...history];
       const gets = history.filter(({ kind }) => kind === 'get');
       if (gets.length === 0) return history;
       for (let i = 0; i < times; i += 1) {
         const target = gets[prng.int(gets.length)]!;
         const source = gets[prng.int(gets.length)]!;
         if (target.end !== undefined && source.end !== undefined)
-          answered[target.id] = { ...target, end: { ...target.end, result: source.end.result } };
+          responded[target.id] = { ...target, end: { ...target.end, result: source.end.result } };
       }
-      return answered;
+      return responded;
     });
 }
 
@@ -71,21 +71,21 @@ function naiveLostWrites(key: KeyHistory): ReadonlySet<number> {
   return new Set(lost.map(({ operation }) => operation.id));
 }
 
-function missesAWrite(read: AnsweredRead, key: KeyHistory): boolean {
-  const { operation, end, answer } = read;
+function missesAWrite(read: CompletedRead, key: KeyHistory): boolean {
+  const { operation, end, result } = read;
   const explanations = key.writes.filter((write) => {
     // Another rule covers reads of values that have not been written yet.
-    if (operation.kind === 'get' && answer.found) return write.operation.value === answer.value;
+    if (operation.kind === 'get' && result.found) return write.operation.value === result.value;
     if (write.outcome === 'not_applied' || write.operation.startAt >= end.at) return false;
-    if (answer.found) return write.operation.kind === 'put';
+    if (result.found) return write.operation.kind === 'put';
     return write.operation.kind === 'delete' || write.expiresFromMs <= end.highestWallMs;
   });
   return settledWrites(key)
     .filter((write) => write.end.at < operation.startAt)
     .some(
       (write) =>
-        answer.version === undefined ||
-        compareVersions(answer.version, write.version) < 0 ||
+        result.version === undefined ||
+        compareVersions(result.version, write.version) < 0 ||
         explanations.every(({ settledAt }) => settledAt < write.operation.startAt),
     );
 }
@@ -93,11 +93,11 @@ function missesAWrite(read: AnsweredRead, key: KeyHistory): boolean {
 function naiveVersionsBack(key: KeyHistory): ReadonlySet<number> {
   const reads = key.reads
     .filter(({ strong }) => strong)
-    .map(({ operation, end, answer }) => ({
+    .map(({ operation, end, result }) => ({
       operation,
       end,
-      version: answer.version,
-      found: answer.found,
+      version: result.version,
+      found: result.found,
     }));
   const writes = settledWrites(key);
   // A miss without a version inherits the highest version seen before it. No later operation may go
@@ -105,8 +105,8 @@ function naiveVersionsBack(key: KeyHistory): ReadonlySet<number> {
   const shown = reads.map((read) => {
     const before = [...reads, ...writes].filter(({ end }) => end.at < read.operation.startAt);
     const versions = [read, ...before].flatMap(({ version }) => version ?? []);
-    const least = read.version ?? versions.sort(compareVersions).at(-1);
-    return { ...read, version: least };
+    const min = read.version ?? versions.sort(compareVersions).at(-1);
+    return { ...read, version: min };
   });
   const back = [
     ...reads.filter((read) =>

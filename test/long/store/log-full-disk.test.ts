@@ -23,8 +23,8 @@ const HOUR_MS = 3_600_000;
 /** The production ratios, with sizes scaled down. */
 const LIMITS: LogLimits = {
   ...LOG_LIMITS,
-  segmentBytes: { ...LOG_LIMITS.segmentBytes, least: 128 * 1024 },
-  garbage: { ...LOG_LIMITS.garbage, leastBytes: 1024 * 1024 },
+  segmentBytes: { ...LOG_LIMITS.segmentBytes, min: 128 * 1024 },
+  garbage: { ...LOG_LIMITS.garbage, minBytes: 1024 * 1024 },
   moveBytes: 16 * 1024,
 };
 

@@ -10,7 +10,7 @@ const SEEDS = 40;
 const LIVES = 6;
 const BATCHES = 60;
 /** A process dies within this many disk steps. */
-const MOST_STEPS = 250;
+const MAX_STEPS = 250;
 
 type Content = ReadonlyMap<string, number>;
 
@@ -36,7 +36,7 @@ class ManyLives {
 
   async run(): Promise<void> {
     for (let life = 0; life < LIVES; life++) {
-      this.#stepsLeft = 1 + this.#random.int(MOST_STEPS);
+      this.#stepsLeft = 1 + this.#random.int(MAX_STEPS);
       this.#death = new Deferred();
       await Promise.race([this.#live(1_000 * life), this.#death.promise]);
       this.#disk.crash(this.#random.int(2) === 0 ? 'kept' : drawnSurvivors(this.#chance));

@@ -18,8 +18,8 @@ const NEVER = new AbortController().signal;
 /** The production ratios, with sizes scaled down to 8 MB of data. */
 const LIMITS: LogLimits = {
   ...LOG_LIMITS,
-  segmentBytes: { ...LOG_LIMITS.segmentBytes, least: 64 * 1024 },
-  garbage: { ...LOG_LIMITS.garbage, leastBytes: 128 * 1024 },
+  segmentBytes: { ...LOG_LIMITS.segmentBytes, min: 64 * 1024 },
+  garbage: { ...LOG_LIMITS.garbage, minBytes: 128 * 1024 },
   moveBytes: 16 * 1024,
 };
 

@@ -47,9 +47,9 @@ class Run {
   readonly #under: StoreUnderTest;
   readonly sent: Sent[] = [];
   readonly seen: Seen[] = [];
-  #life = 0;
+  #incarnation = 0;
   /** The newest record read for each key, which must be durable. */
-  readonly #floor = new Map<string, StoredRecord | undefined>();
+  readonly #watermark = new Map<string, StoredRecord | undefined>();
 
   constructor(seed: number, under: StoreUnderTest) {
     this.#prng = new Prng(seed);
@@ -72,7 +72,8 @@ class Run {
   async finish(): Promise<void> {
     await this.#under.gate.open();
     await turn();
-    for (const each of this.sent) if (each.life === this.#life) expect(each.outcome).toBeDefined();
+    for (const each of this.sent)
+      if (each.life === this.#incarnation) expect(each.outcome).toBeDefined();
     for (const key of KEYS) await this.#check(key);
   }
 
@@ -88,7 +89,7 @@ class Run {
       key,
       repair,
       record: recordOf(shape),
-      life: this.#life,
+      life: this.#incarnation,
       outcome: undefined,
     };
     this.sent.push(sent);
@@ -109,7 +110,7 @@ class Run {
       const held = heldBy(outcome);
       expect(reconcile(held, seen.acknowledged)).toBe(held);
       // Once a read returns a record, a crash must leave that record or a newer one.
-      this.#floor.set(key, reconcile(this.#floor.get(key), held));
+      this.#watermark.set(key, reconcile(this.#watermark.get(key), held));
     });
   }
 
@@ -133,7 +134,7 @@ class Run {
   }
 
   async #crash(): Promise<void> {
-    this.#life += 1;
+    this.#incarnation += 1;
     this.#under.disk.crash(this.#prng.int(2) === 0 ? 'lost' : 'kept');
     await this.#under.gate.open();
     await this.#under.reopen();
@@ -143,13 +144,13 @@ class Run {
   /** Checks that the key holds a submitted record at least as new as any acknowledged or read. */
   async #check(key: string): Promise<void> {
     const held = heldBy(await this.#under.read(key));
-    for (const least of [this.#acknowledged(key), this.#floor.get(key)])
-      expect(reconcile(held, least)?.encoded).toEqual(held?.encoded);
+    for (const min of [this.#acknowledged(key), this.#watermark.get(key)])
+      expect(reconcile(held, min)?.encoded).toEqual(held?.encoded);
     const sent = this.sent.filter((each) => each.key === key);
     if (held !== undefined)
       expect(sent.some(({ record }) => compareRecords(record, held) === 0)).toBe(true);
     // Without a crash, the key must hold exactly the winner of the acknowledged writes.
-    if (this.#life === 0 && sent.every(({ outcome }) => outcome !== undefined))
+    if (this.#incarnation === 0 && sent.every(({ outcome }) => outcome !== undefined))
       expect(held?.encoded).toEqual(this.#acknowledged(key)?.encoded);
   }
 }

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it, vi } from 'vitest';
-import { PLAIN_LOOK } from '../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../src/cli/output/look.js';
 import { renderCampaign } from '../../../src/cli/sim/render-campaign.js';
 import { runSeeds, type Campaign } from '../../../src/cli/sim/run-seeds.js';
 import { withSimHost } from '../../../src/cli/sim/sim-host.js';
@@ -55,7 +55,7 @@ describe('a seed that breaks a rule', () => {
     expect(told.length).toBe(campaign.totals.found);
     const [found] = campaign.found;
     expect(found?.violations[0]?.rule).toBe('acknowledged-write-lost');
-    const text = renderCampaign(campaign, replay, PLAIN_LOOK);
+    const text = renderCampaign(campaign, replay, PLAIN_OPTIONS);
     expect(text).toContain(`rules broken by ${campaign.totals.found} of 2 seeds`);
     expect(text).toContain(`acknowledged-write-lost at `);
     expect(text).toMatch(/timeline.* for key \S+\n +\d+\.\d{3}s {2}/);
@@ -70,7 +70,7 @@ describe('a seed that breaks a rule', () => {
   it('is summarised by its broken rules if it is the only seed', () => {
     const totals = { ...campaign.totals, seeds: 1, found: 1 };
     const one = { ...campaign, totals, lines: campaign.lines.slice(0, 1) };
-    const text = renderCampaign(one, replay, PLAIN_LOOK);
+    const text = renderCampaign(one, replay, PLAIN_OPTIONS);
     expect(text).toMatch(/^seed 3 {2}broken: acknowledged-write-lost.* {2}trace /);
   });
 
@@ -80,7 +80,7 @@ describe('a seed that breaks a rule', () => {
   });
 
   it('has a timeline of client results, replica writes and faults', () => {
-    const story = campaign.found[0]?.story.map(({ who, what }) => `${who} ${what}`).join('\n');
+    const story = campaign.found[0]?.timeline.map(({ who, what }) => `${who} ${what}`).join('\n');
     expect(story).toMatch(/c\d starts put #\d+ of c\d\.\d+ at /);
     expect(story).toMatch(/c\d finishes #\d+: acknowledged at /);
     expect(story).toMatch(/n\d has stored c\d\.\d+ at /);

@@ -12,8 +12,8 @@ vi.mock('../../../src/node/coordinator/write-back-plan.js', async (importOrigina
   const original = await importOriginal<typeof ReadRepairModule>();
   const planReadRepair: typeof original.planReadRepair = (disagreement) => {
     if (planted.mistake === undefined) return original.planReadRepair(disagreement);
-    const { requirement, answers } = disagreement;
-    const holdings = answers.map((answer) => (answer === undefined ? 'unknown' : 'has'));
+    const { requirement, reads } = disagreement;
+    const holdings = reads.map((response) => (response === undefined ? 'unknown' : 'has'));
     return original.planWriteBack(requirement, holdings);
   };
   return { ...original, planReadRepair };

@@ -25,8 +25,8 @@ vi.mock('../../../src/node/identity/peer-memory.js', async (importOriginal) => {
 vi.mock('../../../src/node/identity/peer-admission.js', async (importOriginal) => {
   const original = await importOriginal<typeof PeerAdmissionModule>();
   class PeerAdmission extends original.PeerAdmission {
-    override hear(claim: PeerMemoryModule.StartClaim): void {
-      if (planted.mistake === undefined) super.hear(claim);
+    override onBootClaim(claim: PeerMemoryModule.StartClaim): void {
+      if (planted.mistake === undefined) super.onBootClaim(claim);
     }
   }
   return { ...original, PeerAdmission };

@@ -21,10 +21,10 @@ vi.mock('../../../src/core/paxos/acceptor.js', async (importOriginal) => {
 
 vi.mock('../../../src/node/metadata/proposer.js', async (importOriginal) => {
   const original = await importOriginal<typeof ProposerModule>();
-  const step: typeof original.step = (proposal, from, answer) =>
-    planted.mistake === 'proposes its own' && answer.kind === 'promised'
+  const step: typeof original.step = (proposal, from, response) =>
+    planted.mistake === 'proposes its own' && response.kind === 'promised'
       ? original.step(proposal, from, { kind: 'promised', accepted: undefined })
-      : original.step(proposal, from, answer);
+      : original.step(proposal, from, response);
   return { ...original, step };
 });
 

@@ -47,7 +47,11 @@ describe('the simulator detects an unexpected exception when', { timeout: 120_00
   it('a promise rejection is unhandled', async () => {
     await expectCaught({
       ...RUN,
-      plant: inMethod(CommitBroadcaster.prototype, 'tell', () => () => Promise.reject(defect())),
+      plant: inMethod(
+        CommitBroadcaster.prototype,
+        'broadcast',
+        () => () => Promise.reject(defect()),
+      ),
     });
   });
 

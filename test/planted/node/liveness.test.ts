@@ -15,11 +15,11 @@ const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: u
 
 vi.mock('../../../src/node/membership/suspicion.js', async (importOriginal) => {
   const original = await importOriginal<typeof SuspicionModule>();
-  const judge: typeof original.judge = (belief, evidence, nowMs) =>
+  const evaluate: typeof original.evaluate = (suspicion, evidence, nowMs) =>
     planted.mistake === 'silence is death' && evidence.kind === 'silence'
-      ? original.judge(belief, { kind: 'left', how: 'stops' }, nowMs)
-      : original.judge(belief, evidence, nowMs);
-  return { ...original, judge };
+      ? original.evaluate(suspicion, { kind: 'left', how: 'stops' }, nowMs)
+      : original.evaluate(suspicion, evidence, nowMs);
+  return { ...original, evaluate };
 });
 
 vi.mock('../../../src/node/membership/phi-accrual.js', async (importOriginal) => {
@@ -27,9 +27,9 @@ vi.mock('../../../src/node/membership/phi-accrual.js', async (importOriginal) =>
   const forgotten = (): number => (planted.mistake === 'silence is death' ? 2.3026 : 1);
   const phiOf: typeof original.phiOf = (window, ageMs) =>
     original.phiOf(window, ageMs) * forgotten();
-  const leastSilenceMs: typeof original.leastSilenceMs = (phi) =>
-    original.leastSilenceMs(phi) / forgotten();
-  return { ...original, phiOf, leastSilenceMs };
+  const minSilenceMs: typeof original.minSilenceMs = (phi) =>
+    original.minSilenceMs(phi) / forgotten();
+  return { ...original, phiOf, minSilenceMs };
 });
 
 vi.mock('../../../src/client/operation.js', async (importOriginal) => {

@@ -3,7 +3,7 @@ import type * as FencingModule from '../../../src/core/rebalance/fencing.js';
 import type { Owners } from '../../../src/core/rebalance/owners.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { GroupRepairs, type GroupRepairOrder } from '../../../src/node/repair/group-repair.js';
+import { GroupRepairs, type GroupRepairOptions } from '../../../src/node/repair/group-repair.js';
 import { RepairCycle } from '../../../src/node/repair/repair-cycle.js';
 import { UnownedRangeCleaner } from '../../../src/node/store/clear/unowned-range-cleaner.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
@@ -27,7 +27,7 @@ vi.mock('../../../src/core/rebalance/fencing.js', async (importOriginal) => {
 });
 
 /** Old and next owners of a group that a plan moves; undefined for any other repair. */
-function movingOwners({ isEnough }: GroupRepairOrder): Owners | undefined {
+function movingOwners({ isEnough }: GroupRepairOptions): Owners | undefined {
   asked.owners = undefined;
   isEnough?.([]);
   return asked.owners;
@@ -79,7 +79,7 @@ describe('a move loses a write that one of three old owners missed when', SLOW, 
     await cluster.until(() => cluster.isSettled(3));
     closest = cluster.at('n3').node.nodeId;
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
     const third = 'n1';
     const left = keys.filter((key) => {
@@ -154,7 +154,7 @@ describe('a move loses a write that one of three old owners missed when', SLOW, 
             return partner;
           return {
             name: partner.name,
-            ask: (question) => (question.kind === 'hashes' ? one : partner).ask(question),
+            call: (request) => (request.kind === 'hashes' ? one : partner).call(request),
           };
         },
     );
@@ -182,7 +182,7 @@ describe('a move resurrects deleted keys when', SLOW, () => {
     await cluster.boot(3);
     for (const key of KEYS) await cluster.put('n1', key, 'v');
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
     for (const key of KEYS) await cluster.execute('n1', { kind: 'delete', key, level: 'all' });
     const isForgotten = (): boolean =>
@@ -191,7 +191,7 @@ describe('a move resurrects deleted keys when', SLOW, () => {
         return keys.every((key) => !cluster.replicas('n1', key).includes(name));
       });
     await cluster.until(isForgotten, FORGOTTEN_MS);
-    await cluster.order('n1', { action: 'leave', node: 'n4' }, { commit: true });
+    await cluster.change('n1', { action: 'leave', node: 'n4' }, { commit: true });
     await cluster.stepped('n1', 'write-both');
     const revived: string[] = [];
     // A quorum read could skip the replica that has the resurrected value.

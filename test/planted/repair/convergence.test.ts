@@ -12,11 +12,11 @@ const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: u
 
 vi.mock('../../../src/node/membership/suspicion.js', async (importOriginal) => {
   const original = await importOriginal<typeof SuspicionModule>();
-  const judge: typeof original.judge = (belief, evidence, nowMs) =>
-    planted.mistake === 'down is for ever' && belief.kind === 'down'
-      ? { next: belief, event: undefined }
-      : original.judge(belief, evidence, nowMs);
-  return { ...original, judge };
+  const evaluate: typeof original.evaluate = (suspicion, evidence, nowMs) =>
+    planted.mistake === 'down is for ever' && suspicion.kind === 'down'
+      ? { next: suspicion, event: undefined }
+      : original.evaluate(suspicion, evidence, nowMs);
+  return { ...original, evaluate };
 });
 
 afterEach(() => {

@@ -22,8 +22,11 @@ vi.mock('../../../src/node/repair/purge-run.js', async (importOriginal) => {
     const purge = original.purgeOf(parts, stopping);
     return async (namespace, request) => {
       if (planted.mistake !== 'purged by age') return await purge(namespace, request);
-      const floors = request.floors.map((run) => ({ ...run, value: clock.wallMs() - GRACE_MS }));
-      return await purge(namespace, { ...request, floors });
+      const watermarks = request.watermarks.map((run) => ({
+        ...run,
+        value: clock.wallMs() - GRACE_MS,
+      }));
+      return await purge(namespace, { ...request, watermarks });
     };
   };
   return { ...original, purgeOf };

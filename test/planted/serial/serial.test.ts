@@ -7,7 +7,7 @@ import { Recovery } from '../../../src/node/repair/recovery.js';
 import { BallotGate } from '../../../src/node/serial/ballot-gate.js';
 import { Handover } from '../../../src/node/serial/handover.js';
 import { Lane } from '../../../src/node/serial/lanes.js';
-import { ballotAt, type Survey } from '../../../src/node/serial/paxos-rules.js';
+import { ballotAt, type QuorumState } from '../../../src/node/serial/paxos-rules.js';
 import { Round } from '../../../src/node/serial/round.js';
 import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.js';
 import { SerialReplica } from '../../../src/node/serial/serial-replica.js';
@@ -17,26 +17,31 @@ import { both, inMethod } from '../../support/sim/find-violation.js';
 
 type Plant = ReturnType<typeof inMethod>;
 
-function inInspect(mistake: Partial<Survey>): Plant {
+function inInspect(mistake: Partial<QuorumState>): Plant {
   return inMethod(
     Round.prototype,
     'inspect',
     (right) =>
       async function (this: Round, keys) {
         const basis = await right.call(this, keys);
-        return basis && { ...basis, survey: { ...basis.survey, ...mistake } };
+        return basis && { ...basis, quorumState: { ...basis.quorumState, ...mistake } };
       },
   );
 }
 
-function inPrepare(mistake: (survey: Survey) => Partial<Survey>): Plant {
+function inPrepare(mistake: (survey: QuorumState) => Partial<QuorumState>): Plant {
   return inMethod(
     Round.prototype,
     'prepare',
     (right) =>
-      async function (this: Round, question) {
-        const basis = await right.call(this, question);
-        return basis && { ...basis, survey: { ...basis.survey, ...mistake(basis.survey) } };
+      async function (this: Round, request) {
+        const basis = await right.call(this, request);
+        return (
+          basis && {
+            ...basis,
+            quorumState: { ...basis.quorumState, ...mistake(basis.quorumState) },
+          }
+        );
       },
   );
 }

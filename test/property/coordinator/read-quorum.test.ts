@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { RecordDigest } from '../../../src/core/messages.js';
 import {
   ReadQuorum,
-  type ReadAsk,
+  type ReadToSend,
   type ReadStep,
 } from '../../../src/node/coordinator/read-quorum.js';
 import { compareDigests, sameDigest } from '../../../src/node/coordinator/record-digest.js';
@@ -66,7 +66,7 @@ const scenes: fc.Arbitrary<Scene> = fc.integer({ min: 1, max: 5 }).chain((replic
 
 interface Run {
   readonly end: ReadStep;
-  readonly asks: readonly ReadAsk[];
+  readonly asks: readonly ReadToSend[];
   /** The last reply of each replica. Omits replicas that failed or never replied. */
   readonly said: ReadonlyMap<number, { digest: RecordDigest | undefined; full: boolean }>;
   readonly lost: ReadonlySet<number>;
@@ -77,8 +77,8 @@ interface Run {
 /** Runs a scene to completion and tracks the replies independently of the state machine. */
 function play(scene: Scene): Run {
   const machine = new ReadQuorum(scene, scene.replicas);
-  const open: ReadAsk[] = [];
-  const asks: ReadAsk[] = [];
+  const open: ReadToSend[] = [];
+  const asks: ReadToSend[] = [];
   const said = new Map<number, { digest: RecordDigest | undefined; full: boolean }>();
   const lost = new Set<number>();
   const owing = new Set<number>();
@@ -86,13 +86,13 @@ function play(scene: Scene): Run {
     const { pick, silence } = scene.choices[turn] ?? { pick: 0, silence: false };
     const step = machine.next();
     if (step.kind === 'ask') {
-      for (const ask of step.asks) {
-        expect(scene.order).toContain(ask.replica);
-        expect(open.map(({ replica }) => replica)).not.toContain(ask.replica);
-        expect(lost).not.toContain(ask.replica);
-        open.push(ask);
+      for (const call of step.toSend) {
+        expect(scene.order).toContain(call.replica);
+        expect(open.map(({ replica }) => replica)).not.toContain(call.replica);
+        expect(lost).not.toContain(call.replica);
+        open.push(call);
       }
-      asks.push(...step.asks);
+      asks.push(...step.toSend);
       continue;
     }
     if (step.kind !== 'wait') return { end: step, asks, said, lost, owing };
@@ -105,11 +105,11 @@ function play(scene: Scene): Run {
       continue;
     }
     expect(open.length, 'a waiting read has a pending request').toBeGreaterThan(0);
-    for (const ask of open.splice(pick % open.length, 1)) deliver(ask);
+    for (const call of open.splice(pick % open.length, 1)) deliver(call);
   }
   return expect.unreachable('a read finishes after a bounded number of replies');
 
-  function deliver({ replica, mode }: ReadAsk): void {
+  function deliver({ replica, mode }: ReadToSend): void {
     const { first, later, losesFirst, losesLater } = scene.scripts[replica]!;
     const again = said.has(replica);
     owing.delete(replica);
@@ -119,9 +119,9 @@ function play(scene: Scene): Run {
       lost.add(replica);
       return;
     }
-    const answer = { digest: again ? later : first, full: mode === 'value' };
-    machine.answer(replica, answer);
-    said.set(replica, answer);
+    const replicaRead = { digest: again ? later : first, full: mode === 'value' };
+    machine.recordReply(replica, replicaRead);
+    said.set(replica, replicaRead);
   }
 }
 
@@ -149,10 +149,10 @@ function check(scene: Scene, run: Run): void {
       expect(equal).toBe(false);
       const newest = digests.reduce((a, b) => (compareDigests(a, b) >= 0 ? a : b));
       const held = end.newest.map((replica) => said.get(replica));
-      for (const answer of held) expect(answer).toMatchObject({ full: true });
+      for (const replicaRead of held) expect(replicaRead).toMatchObject({ full: true });
       const wanted = digests.filter((digest) => compareDigests(digest, newest) === 0);
       for (const digest of wanted)
-        expect(held.some((answer) => sameDigest(answer?.digest, digest))).toBe(true);
+        expect(held.some((replicaRead) => sameDigest(replicaRead?.digest, digest))).toBe(true);
       return;
     }
     case 'impossible': {

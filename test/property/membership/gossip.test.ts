@@ -11,7 +11,7 @@ import {
 } from '../../../src/node/membership/endpoint-state.js';
 import { EndpointTable } from '../../../src/node/membership/endpoint-table.js';
 import {
-  answerDigests,
+  replyToDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
@@ -162,11 +162,11 @@ function meet([a, b]: readonly [EndpointTable, EndpointTable], how: Meeting): nu
   const digests = makeDigests(a, turn);
   sent(digests.digests, []);
   if (how.arrive < 1) return sizes;
-  const answer = answerDigests(b, { ...digests, from: a.selfId }, turn);
-  sent(answer.wanted, answer.deltas);
+  const response = replyToDigests(b, { ...digests, from: a.selfId }, turn);
+  sent(response.wanted, response.deltas);
   if (how.arrive < 2) return sizes;
-  applyDeltas(a, answer.deltas, 0);
-  const deltas = deltasFor(a, answer.wanted, turn);
+  applyDeltas(a, response.deltas, 0);
+  const deltas = deltasFor(a, response.wanted, turn);
   sent([], deltas);
   if (how.arrive === 3) applyDeltas(b, deltas, 0);
   return sizes;

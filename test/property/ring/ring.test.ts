@@ -97,12 +97,12 @@ describe('replicas', () => {
 
   it('move only to the new node after a join', () => {
     check((ring, token) => {
-      for (const newcomer of ring.members) {
-        const before = ring.members.filter((member) => member !== newcomer);
+      for (const joiner of ring.members) {
+        const before = ring.members.filter((member) => member !== joiner);
         if (before.every((member) => member.tokens.length === 0)) continue;
         const old = replicasOf({ ...ring, members: before }, token);
         for (const replica of replicasOf(ring, token)) {
-          expect([...old, newcomer]).toContain(replica);
+          expect([...old, joiner]).toContain(replica);
         }
       }
     });

@@ -205,15 +205,15 @@ describe('a range of leaves', () => {
     const ranges = fc.tuple(slots, slots);
     const sizes = fc.integer({ min: 1, max: 50 });
     fc.assert(
-      fc.property(ranges, sizes, fc.integer({ min: 1, max: 5000 }), ([a, b], parts, most) => {
+      fc.property(ranges, sizes, fc.integer({ min: 1, max: 5000 }), ([a, b], parts, max) => {
         const pieces = splitRuns(leafRunsOf(a * 4096, b * 4096), parts);
-        const together = joinRuns(pieces, most);
+        const together = joinRuns(pieces, max);
         expect(together.flat()).toEqual(pieces.flat());
         for (const [i, runs] of together.entries()) {
           const [leaves, next] = [leavesIn(runs), together[i + 1]];
           const isOne = pieces.some((piece) => leavesIn(piece) === leaves);
-          expect(leaves <= most || isOne).toBe(true);
-          if (next !== undefined) expect(leaves + leavesIn(next)).toBeGreaterThan(most);
+          expect(leaves <= max || isOne).toBe(true);
+          if (next !== undefined) expect(leaves + leavesIn(next)).toBeGreaterThan(max);
         }
       }),
     );

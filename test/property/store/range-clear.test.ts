@@ -135,8 +135,8 @@ class Run {
     this.#clearing = Promise.resolve();
     await this.#under.reopen();
     for (const [slot, whole] of this.#whole) {
-      const [floor] = this.#under.store.watermarks.within(1, { from: slot, to: slot + 1 });
-      if (floor?.value === 0) this.#whole.delete(slot);
+      const [watermark] = this.#under.store.watermarks.within(1, { from: slot, to: slot + 1 });
+      if (watermark?.value === 0) this.#whole.delete(slot);
       else expect(this.#held()).toEqual(expect.arrayContaining([...whole]));
     }
   }
@@ -153,18 +153,18 @@ class Run {
     expect(await hashTree.root(1, [empty])).toEqual({ hi: 0, lo: 0 });
     const verdict = await hashTree.verify();
     // Exactly the leaves with corrupt records are unreadable.
-    const unreadable = this.#rottenSlots().size;
+    const unreadable = this.#corruptSlots().size;
     expect(verdict).toMatchObject({ differing: [], unreadable, unknown: 0 });
   }
 
-  #rottenSlots(): ReadonlySet<number> {
+  #corruptSlots(): ReadonlySet<number> {
     const { disk } = this.#under;
-    const rotten = this.#held().filter((place) => {
+    const corrupt = this.#held().filter((place) => {
       const key = keyAt(place);
       const value = disk.valueOf(SHARD_FOLDER, key);
       return value !== undefined && decodeRecord(key, value) === 'corrupt';
     });
-    return new Set(rotten.map(({ token }) => slotOf(token)));
+    return new Set(corrupt.map(({ token }) => slotOf(token)));
   }
 }
 

@@ -129,7 +129,7 @@ class Run {
     }
     assert(held !== undefined, 'every leaf is eventually known');
     const naive = under.naive();
-    for (const name of this.#rotten()) {
+    for (const name of this.#corrupt()) {
       held.delete(name);
       naive.delete(name);
     }
@@ -140,7 +140,7 @@ class Run {
     this.checks += 1;
   }
 
-  #rotten(): readonly string[] {
+  #corrupt(): readonly string[] {
     return KEYS.flatMap((name) => {
       const key = dataKeyOf(name);
       const value = this.#under.disk.valueOf(SHARD_FOLDER, key);

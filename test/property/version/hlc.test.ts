@@ -45,13 +45,13 @@ it('an issued timestamp is the lowest that exceeds all seen and is not behind th
     fc.property(nearby, wall, (seen, wallMs) => {
       const clock = new Hlc(seen);
       const stamp = clock.issue(wallMs);
-      const least =
+      const min =
         wallMs > seen.ms
           ? { ms: wallMs, logical: 0 }
           : seen.logical === LOGICAL_MAX
             ? { ms: seen.ms + 1, logical: 0 }
             : { ms: seen.ms, logical: seen.logical + 1 };
-      expect(stamp).toEqual(least);
+      expect(stamp).toEqual(min);
     }),
   );
 });

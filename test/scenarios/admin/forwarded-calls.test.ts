@@ -17,7 +17,7 @@ beforeEach(async () => {
 
 /** Adds a node that responds to admin calls with its name. */
 async function join(name: string): Promise<void> {
-  cluster.startOptions = { answerAdmin: async ({ method }) => utf8Encode(`${method} of ${name}`) };
+  cluster.startOptions = { handleAdmin: async ({ method }) => utf8Encode(`${method} of ${name}`) };
   await cluster.join(name);
 }
 
@@ -31,8 +31,8 @@ describe('an admin call for another node', () => {
     const { members } = cluster.view('n1').metadata;
     const { nodeId = '' } = members.find(({ name }) => name === 'n4') ?? {};
     for (const node of ['n4', nodeId]) {
-      const answer = await cluster.run(forward(node));
-      expect(answer.kind === 'response' && utf8Decode(answer.response)).toBe('Storage of n4');
+      const response = await cluster.run(forward(node));
+      expect(response.kind === 'response' && utf8Decode(response.response)).toBe('Storage of n4');
     }
   });
 
@@ -45,9 +45,9 @@ describe('an admin call for another node', () => {
 
   it('reports that the node is down', async () => {
     await cluster.lose('n3');
-    const answer = await cluster.run(forward('n3'));
-    expect(answer).toMatchObject({ kind: 'failed', error: { code: 'KV_UNREACHABLE' } });
-    expect(answer.kind === 'failed' && answer.error.message).toMatch(/^n3 is down \(/);
+    const response = await cluster.run(forward('n3'));
+    expect(response).toMatchObject({ kind: 'failed', error: { code: 'KV_UNREACHABLE' } });
+    expect(response.kind === 'failed' && response.error.message).toMatch(/^n3 is down \(/);
   });
 
   it('is not sent to a node that runs an older version', async () => {
@@ -62,7 +62,7 @@ describe('an admin call for another node', () => {
       end = resolve;
     });
     cluster.startOptions = {
-      answerAdmin: async () => {
+      handleAdmin: async () => {
         await ended;
         throw new KvError('KV_NOT_READY', 'draining');
       },
@@ -71,9 +71,9 @@ describe('an admin call for another node', () => {
     const running = Array.from({ length: LIMITS.adminForwards }, () => forward('n4'));
     expect((await cluster.failure(forward('n4'))).code).toBe('KV_OVERLOADED');
     end();
-    const answers = await cluster.run(Promise.all(running));
-    expect(answers).toHaveLength(LIMITS.adminForwards);
-    for (const answer of answers)
-      expect(answer).toMatchObject({ kind: 'failed', error: { message: 'draining' } });
+    const responses = await cluster.run(Promise.all(running));
+    expect(responses).toHaveLength(LIMITS.adminForwards);
+    for (const response of responses)
+      expect(response).toMatchObject({ kind: 'failed', error: { message: 'draining' } });
   });
 });

@@ -26,9 +26,9 @@ describe('the nodes of one machine', () => {
   it('join in one plan and leave in one plan', async () => {
     const cluster = await boot(3);
     for (const name of ['n7', 'n8']) await cluster.join(name);
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await expectSpread(cluster, ['n7 joins, n8 joins']);
-    await cluster.order('n1', { action: 'leave', host: 'm2' }, NOW);
+    await cluster.change('n1', { action: 'leave', host: 'm2' }, NOW);
     await expectSpread(cluster, ['n7 joins, n8 joins', 'n3 leaves, n4 leaves']);
   });
 
@@ -40,28 +40,28 @@ describe('the nodes of one machine', () => {
     expect(cluster.view('n1').metadata.staged).toBeUndefined();
     await cluster.lose('n8');
     // As after a request that failed halfway.
-    await cluster.order('n1', { action: 'remove', node: 'n7' });
-    await cluster.order('n1', change, NOW);
+    await cluster.change('n1', { action: 'remove', node: 'n7' });
+    await cluster.change('n1', change, NOW);
     await expectSpread(cluster, ['n7 is removed, n8 is removed']);
   });
 
   it('count together for maintenance', async () => {
     // With two machines, one of them has two replicas of each range.
     const cluster = await boot(2);
-    await cluster.order('n1', { action: 'maintain', node: 'n3' }, { dryRun: true });
+    await cluster.change('n1', { action: 'maintain', node: 'n3' }, { dryRun: true });
     expect(await cluster.refusal('n1', { action: 'maintain', host: 'm2' })).toMatch(
       /^without n3 n4, \d+ ranges of default would have no quorum/,
     );
-    await cluster.order('n1', { action: 'maintain', host: 'm2' }, { checks: 'skip' });
+    await cluster.change('n1', { action: 'maintain', host: 'm2' }, { checks: 'skip' });
     expect(cluster.view('n1').metadata.maintenance).toHaveLength(2);
-    await cluster.order('n1', { action: 'serve', host: 'm2' });
+    await cluster.change('n1', { action: 'serve', host: 'm2' });
     expect(cluster.view('n1').metadata.maintenance).toBeUndefined();
   });
 
   it('leave with a warning if replicas would then share a machine', async () => {
     const cluster = await boot(3);
     const how = { ...NOW, dryRun: true };
-    const { preview } = await cluster.order('n1', { action: 'leave', host: 'm3' }, how);
+    const { preview } = await cluster.change('n1', { action: 'leave', host: 'm3' }, how);
     const warning = preview?.checks.find(({ passed }) => !passed);
     expect(warning?.message).toMatch('several replicas on one host');
     expect(await cluster.refusal('n1', { action: 'leave', host: 'm9' }, how)).toBe(

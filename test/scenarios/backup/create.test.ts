@@ -120,7 +120,7 @@ describe('a backup of three nodes', () => {
     const ready = new Deferred<void>();
     mount.prepare = () => ready.promise;
     await cluster.call('n1', { action: 'create', order: ORDER });
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.until(() => cluster.view('n2').metadata.placementEpoch > placementEpoch);
     ready.resolve();
     expect((await endOfBackup(cluster, 'n1')).error?.code).toBe('KV_EPOCH_CHANGED');

@@ -66,7 +66,7 @@ describe('a cluster in two data centres', SLOW, () => {
 
   it('moves data only within the data centre of a joining node', async () => {
     await cluster.join('n7');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
     for (const key of KEYS) expect(copies(cluster, key)).toEqual({ east: 3, west: 3 });
     for (const name of EAST) expect(cluster.keysOn(name)).toEqual([...KEYS].sort());

@@ -18,7 +18,7 @@ describe('a leaving node that holds the only copy of a write', () => {
     cluster.at('n2').node.hints.pause(undefined);
     for (const name of OTHERS) await cluster.start(name);
     await cluster.until(() => cluster.isSettled(4));
-    await cluster.order('n1', { action: 'leave', node: 'n2' }, { commit: true });
+    await cluster.change('n1', { action: 'leave', node: 'n2' }, { commit: true });
     await cluster.stepped('n1', 'read-new');
 
     // n2 can compare clocks with only one peer, so it waits three seconds before it loads its

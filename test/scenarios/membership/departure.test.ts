@@ -82,7 +82,7 @@ describe('a node that leaves', () => {
     await cluster.scheduler.advance(120_000);
     for (const name of ['n1', 'n2', 'n3']) {
       expect(cluster.sees(name, 'n4')).toBe('down');
-      expect(cluster.node(name).membership.sightingOf(idOf('n4'))).toBeUndefined();
+      expect(cluster.node(name).membership.livenessOf(idOf('n4'))).toBeUndefined();
     }
     expect(cluster.eventsWith('n4 up')).toHaveLength(4);
   });
@@ -96,7 +96,7 @@ describe('a node that leaves', () => {
     );
     membership.setMembers({ ...rest, members: renamed });
     await cluster.scheduler.advance(10_500);
-    const phi = membership.sightingOf(idOf('n5'))?.phi ?? 0;
+    const phi = membership.livenessOf(idOf('n5'))?.phi ?? 0;
     expect(phi).toBeGreaterThan(0);
     expect(metrics.value('kv_gossip_phi', { node: 'n4' })).toBeCloseTo(phi, 5);
     expect(metrics.value('kv_gossip_phi', { node: 'n5' })).toBe(0);

@@ -24,7 +24,7 @@ async function moved(seed: number): Promise<BootedCluster> {
   // This is what --join does.
   const n1 = cluster.at('n1').node.nodeId;
   for (const name of ['n2', 'n3'])
-    cluster.at(name).node.peers.tellAddress(n1, { host: 'box', port: 1 });
+    cluster.at(name).node.peers.setAddress(n1, { host: 'box', port: 1 });
   await cluster.until(() => NAMES.every((a) => NAMES.every((b) => hasAddress(cluster, a, b))));
   return cluster;
 }

@@ -16,12 +16,12 @@ describe('an update', () => {
 
   it('from an unknown node is not stored but reveals a newer epoch', async () => {
     const cluster = await GossipCluster.started(3);
-    const stranger = new GossipCluster(9, 1);
-    cluster.start('n9', { metadata: { ...stranger.metadata(), epoch: 12 } });
+    const foreign = new GossipCluster(9, 1);
+    cluster.start('n9', { metadata: { ...foreign.metadata(), epoch: 12 } });
     await cluster.until(() => cluster.node('n1').epochsSeen.includes(12), 5_000);
-    expect(cluster.node('n1').membership.sightings()).toHaveLength(3);
+    expect(cluster.node('n1').membership.peerLiveness()).toHaveLength(3);
     for (const node of cluster.others('n9'))
-      node.membership.setMembers({ ...stranger.metadata(), epoch: 12 });
+      node.membership.setMembers({ ...foreign.metadata(), epoch: 12 });
     await cluster.until(() => cluster.sees('n1', 'n9') === 'up', 3_000);
   });
 });

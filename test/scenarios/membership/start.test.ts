@@ -7,7 +7,7 @@ describe('a node that starts', () => {
     const cluster = new GossipCluster(3);
     for (const name of ['n1', 'n2', 'n3']) cluster.start(name);
     expect(cluster.allSee('suspect')).toBe(true);
-    expect(cluster.node('n1').membership.sightingOf(idOf('n2'))).toMatchObject({
+    expect(cluster.node('n1').membership.livenessOf(idOf('n2'))).toMatchObject({
       liveness: 'suspect',
       reason: 'not seen yet',
       phi: undefined,
@@ -86,7 +86,7 @@ describe('a node that starts', () => {
       epoch: 1,
       direct: false,
     });
-    expect(cluster.node('n1').membership.sightingOf(idOf('n2'))?.boot).toBe(7);
+    expect(cluster.node('n1').membership.livenessOf(idOf('n2'))?.boot).toBe(7);
   });
 
   it('reports the liveness of itself and its peers', async () => {
@@ -96,7 +96,7 @@ describe('a node that starts', () => {
     cluster.node('n2').process.jumpClock(410);
     await cluster.scheduler.advance(40_000);
     const { membership, metrics, peersSeen } = cluster.node('n1');
-    const [own, n2, n3] = membership.sightings();
+    const [own, n2, n3] = membership.peerLiveness();
     expect(own).toMatchObject({ name: 'n1', liveness: 'up', phi: undefined, boot: 1 });
     expect(n2).toMatchObject({ name: 'n2', liveness: 'up', release: '0.2.0' });
     expect(n2?.heartbeat).toBeGreaterThan(35);

@@ -34,11 +34,11 @@ describe('gossip in small messages', () => {
           .living()
           .every(
             ({ membership }) =>
-              membership.sightings().find(({ name }) => name === 'n1')?.release === '9.9.9',
+              membership.peerLiveness().find(({ name }) => name === 'n1')?.release === '9.9.9',
           );
-      const spreadMs = await cluster.until(told, 60_000);
+      const propagationMs = await cluster.until(told, 60_000);
       expect(cluster.unlikely.taken('gossip.small-message') > 0).toBe(small);
-      return spreadMs;
+      return propagationMs;
     };
     expect(await tookMs(true)).toBeGreaterThan(0);
     expect(await tookMs(false)).toBeLessThan(10_000);

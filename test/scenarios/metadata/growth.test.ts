@@ -56,14 +56,14 @@ describe('a cluster that grows', () => {
     const { members } = cluster.view('n1').metadata;
     const { tokens: _tokens, state: _state, joinedEpoch: _joined, ...n2 } = members[1]!;
     const link = cluster.node('n2').membership.linkTo(cluster.node('n1').nodeId);
-    const ask = async (member: NodeDescriptor, vnodes: number): Promise<string> => {
+    const call = async (member: NodeDescriptor, vnodes: number): Promise<string> => {
       const joined = async (): Promise<unknown> =>
         await link?.meta({ kind: 'join', member, vnodes }, 2_000);
       return (await failureOf(cluster.run(joined()))).code;
     };
-    expect(await ask({ ...n2, nodeId: 'e'.repeat(16) }, 4)).toBe('KV_JOIN_REFUSED');
+    expect(await call({ ...n2, nodeId: 'e'.repeat(16) }, 4)).toBe('KV_JOIN_REFUSED');
     for (const vnodes of [0, 257, 1.5])
-      expect(await ask({ ...n2, nodeId: 'e'.repeat(16), name: 'n3' }, vnodes)).toBe(
+      expect(await call({ ...n2, nodeId: 'e'.repeat(16), name: 'n3' }, vnodes)).toBe(
         'KV_CONFIG_INVALID',
       );
   });

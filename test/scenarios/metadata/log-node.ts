@@ -113,7 +113,7 @@ export async function startLogNode(start: NodeStart): Promise<LogNode> {
       service.observeEpoch(epoch, holder);
     },
     onPeerSeen: (seen) => {
-      admission.hear(seen);
+      admission.onBootClaim(seen);
     },
   });
   const service: LogService = new LogService({

@@ -28,10 +28,10 @@ describe('the first write', () => {
     await cluster.run(cluster.node('n2').service.open(2_000));
     await cluster.join('n4', 'n1');
     const { members, staged, placementEpoch } = cluster.view('n1').metadata;
-    const newcomer = members.find(({ name }) => name === 'n4');
-    expect(newcomer).toMatchObject({ state: 'joining', tokens: [] });
-    expect(staged).toMatchObject([{ kind: 'join', nodeId: newcomer?.nodeId }]);
-    expect(placementEpoch).toBeLessThan(newcomer?.joinedEpoch ?? 0);
+    const joiner = members.find(({ name }) => name === 'n4');
+    expect(joiner).toMatchObject({ state: 'joining', tokens: [] });
+    expect(staged).toMatchObject([{ kind: 'join', nodeId: joiner?.nodeId }]);
+    expect(placementEpoch).toBeLessThan(joiner?.joinedEpoch ?? 0);
   });
 
   it('still allows a member to repeat its join, with no effect', async () => {

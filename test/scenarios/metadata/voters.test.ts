@@ -36,11 +36,9 @@ describe('a new node', () => {
     const living = await loseMajority(cluster);
     const clusterId = cluster.at(living[0]!).node.clusterId();
     const seeds = ['n1', 'n2', 'n3', 'n4'].map(peerAddressOf);
-    const newcomer = cluster.launch('n5', { kind: 'join', clusterId, seeds });
+    const joiner = cluster.launch('n5', { kind: 'join', clusterId, seeds });
     const warnings = (): readonly string[] =>
-      newcomer.machine.log.lines.flatMap(({ message }) =>
-        /^waiting/.test(message) ? message : [],
-      );
+      joiner.machine.log.lines.flatMap(({ message }) => (/^waiting/.test(message) ? message : []));
 
     await cluster.scheduler.advance(25_000);
     expect(warnings()).toEqual([
@@ -51,7 +49,7 @@ describe('a new node', () => {
 
     for (const name of ['n1', 'n2', 'n3', 'n4'])
       if (!living.includes(name)) await cluster.start(name);
-    await cluster.until(() => newcomer.isUp());
+    await cluster.until(() => joiner.isUp());
   });
 
   it('gives a member time to answer, however many members there are', async () => {

@@ -9,7 +9,7 @@ import {
   requestOf,
   step,
   type Proposal,
-  type VoterAnswer,
+  type VoterReply,
 } from '../../../src/node/metadata/proposer.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { descriptorOf, logOfMembers } from '../../support/metadata/paxos-schedule.js';
@@ -107,11 +107,11 @@ class TranscriptPlayer {
     if (fate === 'in vain') return [`${asked}: lost`];
     const { state, reply } = vote(voter.state, voter.id, request);
     voter.state = state;
-    // The reply to a prepare or an accept is always a VoterAnswer.
-    const answer = reply as VoterAnswer;
-    const heard = `${asked}: ${this.#answer(answer)}`;
+    // The reply to a prepare or an accept is always a VoterReply.
+    const response = reply as VoterReply;
+    const heard = `${asked}: ${this.#respond(response)}`;
     if (fate !== '') return [`${heard} (${fate})`];
-    actor.proposal = step(proposal, voter.id, answer);
+    actor.proposal = step(proposal, voter.id, response);
     const { phase } = actor.proposal;
     if (phase === proposal.phase) return [heard];
     if (phase.kind === 'decided') actor.state = learn(actor.state, phase.entry);
@@ -131,20 +131,20 @@ class TranscriptPlayer {
     return { kind: 'update', member: { ...descriptorOf(1), release: words.join(' ') } };
   }
 
-  #answer(answer: VoterAnswer): string {
-    switch (answer.kind) {
+  #respond(response: VoterReply): string {
+    switch (response.kind) {
       case 'promised':
-        if (answer.accepted === undefined) return 'promised';
-        return `promised, has accepted ${this.#ballot(answer.accepted.ballot)} ${this.#entry(answer.accepted.entry)}`;
+        if (response.accepted === undefined) return 'promised';
+        return `promised, has accepted ${this.#ballot(response.accepted.ballot)} ${this.#entry(response.accepted.entry)}`;
       case 'rejected':
-        return `rejected, has promised ${this.#ballot(answer.ballot)}`;
+        return `rejected, has promised ${this.#ballot(response.ballot)}`;
       case 'behind':
-        return `at epoch ${answer.epoch}`;
+        return `at epoch ${response.epoch}`;
       case 'decided':
-        return `decided ${this.#entry(answer.entry)}`;
+        return `decided ${this.#entry(response.entry)}`;
       case 'accepted':
       case 'silent':
-        return answer.kind;
+        return response.kind;
     }
   }
 

@@ -24,18 +24,18 @@ function about(action: 'cancel' | 'pause' | 'resume'): TopologyChange {
 
 async function beginForgetting(lost = LOST): Promise<void> {
   for (const node of lost) await cluster.lose(node);
-  for (const node of lost) await cluster.order('n1', { action: 'forget', node });
-  await cluster.order('n1', { action: 'commit' }, { checks: 'enabled' });
+  for (const node of lost) await cluster.change('n1', { action: 'forget', node });
+  await cluster.change('n1', { action: 'commit' }, { checks: 'enabled' });
 }
 
 async function pauseInWriteBoth(): Promise<void> {
   await cluster.stepped('n1', 'write-both');
-  await cluster.order('n1', about('pause'));
+  await cluster.change('n1', about('pause'));
   await cluster.scheduler.advance(5_000);
 }
 
 async function finish(): Promise<void> {
-  await cluster.order('n1', about('resume'));
+  await cluster.change('n1', about('resume'));
   await cluster.planEnds();
 }
 
@@ -115,7 +115,7 @@ describe('a plan that forgets two owners', () => {
   it('can be cancelled before it takes writes, and the nodes can then return', async () => {
     await boot();
     await beginForgetting();
-    await cluster.order('n1', about('cancel'));
+    await cluster.change('n1', about('cancel'));
     for (const name of LOST) await cluster.start(name);
     await cluster.until(() => cluster.isSettled(5));
     for (const key of KEYS) expect(await cluster.get('n2', key, 'all')).toBe(`v ${key}`);
@@ -124,10 +124,10 @@ describe('a plan that forgets two owners', () => {
   it('waits if one of them returns before it takes writes', async () => {
     await boot();
     await beginForgetting();
-    await cluster.order('n1', about('pause'));
+    await cluster.change('n1', about('pause'));
     await cluster.start('n2');
     await cluster.scheduler.advance(5_000);
-    await cluster.order('n1', about('resume'));
+    await cluster.change('n1', about('resume'));
     await cluster.scheduler.advance(10_000);
     const { plan } = await cluster.run(cluster.at('n1').node.admin.topology.view());
     expect(plan).toMatchObject({
@@ -168,7 +168,7 @@ describe('a further node that dies while a plan forgets', () => {
     );
     await cluster.lose('n4');
     expect(await cluster.refusal('n1', { action: 'forget', node: 'n4' })).toMatch(/omit --stage/);
-    for (let i = 0; i < 2; i++) await cluster.order('n1', { action: 'forget', node: 'n4' }, NOW);
+    for (let i = 0; i < 2; i++) await cluster.change('n1', { action: 'forget', node: 'n4' }, NOW);
     await check();
     await finish();
     expect(present()).toEqual(['n1 normal', 'n5 normal', 'n6 normal']);
@@ -181,9 +181,9 @@ describe('a further node that dies while a plan forgets', () => {
     const key = keyOn('n2', 'n3', 'n4');
     await beginForgetting();
     await cluster.stepped('n1', 'read-new');
-    await cluster.order('n1', about('pause'));
+    await cluster.change('n1', about('pause'));
     await cluster.lose('n4');
-    await cluster.order('n1', { action: 'forget', node: 'n4' }, NOW);
+    await cluster.change('n1', { action: 'forget', node: 'n4' }, NOW);
     const check = await writeInEachMode(key);
     await finish();
     expect(present()).toEqual(['n1 normal', 'n5 normal']);
@@ -204,11 +204,11 @@ describe('a further node that dies while a plan forgets', () => {
     await beginForgetting();
     await pauseInWriteBoth();
     const check = await writeInEachMode(key);
-    await cluster.order('n1', about('resume'));
+    await cluster.change('n1', about('resume'));
     for (const name of joiners) cluster.kill(name);
     await cluster.scheduler.advance(30_000);
     expect(cluster.view('n1').metadata.plan?.pausedFor).toBeDefined();
-    for (const node of joiners) await cluster.order('n1', { action: 'forget', node }, NOW);
+    for (const node of joiners) await cluster.change('n1', { action: 'forget', node }, NOW);
     await cluster.planEnds();
     expect(present()).toEqual(['n1 normal', 'n4 normal', 'n5 normal']);
     await check();

@@ -34,10 +34,10 @@ async function boot(size: number, keys: readonly string[] = []): Promise<void> {
 /** Starts a plan, and pauses it once `isFarEnough`. Returns its id. */
 async function begin(change: TopologyChange, isFarEnough = () => true): Promise<number> {
   await limit(cluster, 256 * 1024);
-  const id = (await cluster.order('n1', change, NOW)).plan?.id ?? 0;
+  const id = (await cluster.change('n1', change, NOW)).plan?.id ?? 0;
   await cluster.stepped('n1', 'write-both');
   await cluster.until(isFarEnough, MOVE_MS);
-  await cluster.order('n1', { action: 'pause', plan: id });
+  await cluster.change('n1', { action: 'pause', plan: id });
   await limit(cluster);
   return id;
 }
@@ -49,7 +49,7 @@ async function beginJoin(bytes = 0): Promise<number> {
 
 async function resume(id: number): Promise<void> {
   await cluster.until(() => plan()?.id === id, MOVE_MS);
-  await cluster.order('n1', { action: 'resume', plan: id });
+  await cluster.change('n1', { action: 'resume', plan: id });
   await cluster.planEnds();
 }
 
@@ -62,14 +62,14 @@ describe('a node that dies during a join', () => {
     await boot(5, LARGE);
     const id = await beginJoin(5_000_000);
     await cluster.lose('n3');
-    const { plan: urgent, preview } = await cluster.order(
+    const { plan: urgent, preview } = await cluster.change(
       'n1',
       { action: 'remove', node: 'n3' },
       { ...NOW, dryRun: true },
     );
     expect(urgent?.interrupted).toMatchObject({ id, changes: [{ text: 'new joins' }] });
     expect(preview?.checks[0]?.message).toMatch(`interrupts plan p-${id}`);
-    await cluster.order('n1', { action: 'remove', node: 'n3' }, NOW);
+    await cluster.change('n1', { action: 'remove', node: 'n3' }, NOW);
     const written = Array.from({ length: 24 }, (_, slot) => `{t${slot}}live`);
     for (const key of written) await cluster.put('n1', key, 'x');
     cluster.kill('new');
@@ -86,15 +86,16 @@ describe('a node that dies during a join', () => {
     const id = await beginJoin(800_000);
     const copied = cluster.keysOn('new');
     await cluster.lose('n3');
-    const urgent = (await cluster.order('n1', { action: 'remove', node: 'n3' }, NOW)).plan?.id ?? 0;
-    await cluster.order('n1', { action: 'pause', plan: urgent });
+    const urgent =
+      (await cluster.change('n1', { action: 'remove', node: 'n3' }, NOW)).plan?.id ?? 0;
+    await cluster.change('n1', { action: 'pause', plan: urgent });
     for (const key of copied) await cluster.execute('n1', { kind: 'delete', key });
     await cluster.scheduler.advance(6 * GRACE_MS);
     // Every owner keeps the tombstones, as it would for an owner that is down.
     for (const key of copied)
       for (const name of cluster.replicas('n1', key).filter((one) => one !== 'n3'))
         expect(cluster.keysOn(name)).toContain(key);
-    await cluster.order('n1', { action: 'resume', plan: urgent });
+    await cluster.change('n1', { action: 'resume', plan: urgent });
     await resume(id);
     for (const key of copied) expect(await cluster.get('n1', key, 'all')).toBeUndefined();
   });
@@ -107,9 +108,9 @@ describe('a node that dies during a join', () => {
     expect(await cluster.refusal('n1', { action: 'replace', node: 'n3', by: 'new' }, NOW)).toMatch(
       `new is already joining in plan p-${id}`,
     );
-    await cluster.order('n1', { action: 'replace', node: 'n3', by: 'spare' }, NOW);
+    await cluster.change('n1', { action: 'replace', node: 'n3', by: 'spare' }, NOW);
     await resume(id);
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
     expect(ended()).toEqual(['done: spare replaces n3', 'done: new joins', 'done: later joins']);
     await expectInPlace();
@@ -117,7 +118,7 @@ describe('a node that dies during a join', () => {
 
   it('is followed by a second one, which the removal takes on', async () => {
     await boot(6);
-    await cluster.order(
+    await cluster.change(
       'n1',
       { action: 'replicate', namespace: 'default', replication: { dc1: 4 } },
       NOW,
@@ -127,7 +128,7 @@ describe('a node that dies during a join', () => {
     await cluster.lose('n3');
     const urgent = await begin({ action: 'remove', node: 'n3' });
     await cluster.lose('n4');
-    const { plan: both } = await cluster.order('n1', { action: 'remove', node: 'n4' }, NOW);
+    const { plan: both } = await cluster.change('n1', { action: 'remove', node: 'n4' }, NOW);
     expect(both).toMatchObject({ id: urgent, paused: false, interrupted: { id } });
     await resume(id);
     expect(ended().slice(1)).toEqual(['done: n3 is removed, n4 is removed', 'done: new joins']);
@@ -160,7 +161,7 @@ describe('an interrupted plan', () => {
     const id = await begin(change, () => total() > 1_500_000);
     await cluster.lose('n3');
     const held = new Map(['n1', 'n2', 'n4', 'n6'].map((name) => [name, cluster.keysOn(name)]));
-    await cluster.order('n1', { action: 'remove', node: 'n3' }, NOW);
+    await cluster.change('n1', { action: 'remove', node: 'n3' }, NOW);
     await cluster.stepped('n1', 'write-both');
     for (const [name, keys] of held)
       expect(keys.filter((key) => !cluster.keysOn(name).includes(key)).slice(0, 1)).toEqual([]);
@@ -172,7 +173,7 @@ describe('an interrupted plan', () => {
     await boot(5);
     await begin({ action: 'leave', node: 'n5' });
     await cluster.lose('n5');
-    await cluster.order('n1', { action: 'remove', node: 'n5' }, NOW);
+    await cluster.change('n1', { action: 'remove', node: 'n5' }, NOW);
     await cluster.planEnds();
     expect(ended()).toEqual(['done: n5 is removed', 'done: n5 leaves']);
     await expectInPlace();
@@ -182,9 +183,9 @@ describe('an interrupted plan', () => {
     await boot(5);
     const id = await beginJoin();
     await cluster.lose('n3');
-    await cluster.order('n1', { action: 'remove', node: 'n3' }, NOW);
+    await cluster.change('n1', { action: 'remove', node: 'n3' }, NOW);
     expect(await cluster.refusal('n1', { action: 'pause', plan: id })).toMatch('is interrupted');
-    await cluster.order('n1', { action: 'cancel', plan: id });
+    await cluster.change('n1', { action: 'cancel', plan: id });
     await cluster.planEnds();
     expect(ended()).toEqual(['cancelled: new joins', 'done: n3 is removed']);
   });
@@ -194,7 +195,7 @@ describe('an interrupted plan', () => {
     const id = await beginJoin();
     await cluster.lose('n3');
     const urgent = await begin({ action: 'remove', node: 'n3' });
-    await cluster.order('n1', { action: 'cancel', plan: urgent });
+    await cluster.change('n1', { action: 'cancel', plan: urgent });
     await cluster.start('n3');
     await resume(id);
     expect(ended()).toEqual(['cancelled: n3 is removed', 'done: new joins']);
@@ -211,7 +212,7 @@ describe('a replacement', () => {
     await cluster.lose('n3');
     await cluster.join('spare');
     const change = { action: 'replace', node: 'n3', by: 'spare' } as const;
-    const { preview } = await cluster.order('n1', change, { ...NOW, dryRun: true });
+    const { preview } = await cluster.change('n1', change, { ...NOW, dryRun: true });
     const warnings = preview?.checks.filter(({ message }) => message.includes('faster'));
     expect(warnings?.map(({ message }) => message)).toEqual(advice);
   });

@@ -48,7 +48,7 @@ async function expectAll(...names: readonly string[]): Promise<void> {
 async function pauseIn(step: string): Promise<number> {
   await cluster.stepped('n1', step);
   const plan = cluster.view('n1').metadata.plan?.id ?? 0;
-  await cluster.order('n1', { action: 'pause', plan });
+  await cluster.change('n1', { action: 'pause', plan });
   return plan;
 }
 
@@ -69,13 +69,13 @@ function keyAfterwardsOn(...names: readonly string[]): string {
 describe('requests during a rebalance', () => {
   it('succeed and see the latest write on every node in every step of a join and a leave', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     expect(await work('n1', 'n2', 'n3', 'n4')).toBeGreaterThan(KEYS.length);
     expect([...steps]).toEqual(['prepare', 'write-both', 'read-new', 'none']);
     await expectAll('n1', 'n4');
 
     steps.clear();
-    await cluster.order('n1', { action: 'leave', node: 'n2' }, { commit: true });
+    await cluster.change('n1', { action: 'leave', node: 'n2' }, { commit: true });
     // Skip the leaving node, because its last requests fail when it exits. Clients retry elsewhere.
     await work('n1', 'n3', 'n4');
     expect([...steps]).toContain('read-new');
@@ -84,7 +84,7 @@ describe('requests during a rebalance', () => {
 
   it('succeed while the joining node is down, and it has their writes once it owns its ranges', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     const plan = await pauseIn('write-both');
     await cluster.lose('n4');
     for (const [i, key] of KEYS.entries()) {
@@ -94,7 +94,7 @@ describe('requests during a rebalance', () => {
       written.set(key, `alone ${i}`);
     }
     await cluster.start('n4');
-    await cluster.order('n1', { action: 'resume', plan });
+    await cluster.change('n1', { action: 'resume', plan });
     await cluster.planEnds();
     await cluster.until(() => cluster.isInPlace(), MOVE_MS);
     await expectAll('n2', 'n4');
@@ -102,7 +102,7 @@ describe('requests during a rebalance', () => {
 
   it('fail and report the missing owners if too many new owners are down', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await pauseIn('write-both');
     const key = keyAfterwardsOn('n3', 'n4');
     await cluster.lose('n4');
@@ -115,7 +115,7 @@ describe('requests during a rebalance', () => {
 
   it('move no data while the plan is paused', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await pauseIn('write-both');
     await cluster.scheduler.advance(5_000);
     expect(cluster.keysOn('n4')).toEqual([]);

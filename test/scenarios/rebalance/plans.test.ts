@@ -16,7 +16,7 @@ beforeEach(async () => {
  */
 async function plannedWithoutJoiner(): Promise<number> {
   await cluster.join('n4');
-  await cluster.order('n1', { action: 'commit' });
+  await cluster.change('n1', { action: 'commit' });
   await cluster.stepped('n1', 'write-both');
   cluster.kill('n4');
   await cluster.until(() => cluster.view('n2').metadata.plan?.pausedFor !== undefined, MOVE_MS);
@@ -30,11 +30,15 @@ async function expectAll(name: string, level = 'all'): Promise<void> {
 describe('a plan', () => {
   it('is recorded with its outcome after it finishes', async () => {
     await cluster.join('n4');
-    const { plan } = await cluster.order('n1', { action: 'commit' });
+    const { plan } = await cluster.change('n1', { action: 'commit' });
     const id = plan?.id ?? 0;
-    await cluster.order('n2', { action: 'cancel', plan: id });
+    await cluster.change('n2', { action: 'cancel', plan: id });
     await cluster.planEnds();
-    await cluster.order('n1', { action: 'leave', node: 'n3' }, { commit: true, checks: 'enabled' });
+    await cluster.change(
+      'n1',
+      { action: 'leave', node: 'n3' },
+      { commit: true, checks: 'enabled' },
+    );
     await cluster.planEnds();
     const { ended } = await cluster.run(cluster.at('n2').node.admin.topology.view());
     expect(ended).toMatchObject([
@@ -45,32 +49,32 @@ describe('a plan', () => {
 
   it('waits while it is paused', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     const id = cluster.view('n1').metadata.plan?.id ?? 0;
-    await cluster.order('n1', { action: 'pause', plan: id });
+    await cluster.change('n1', { action: 'pause', plan: id });
     await cluster.scheduler.advance(30_000);
     expect(cluster.view('n2').metadata.plan).toMatchObject({ id, step: 'prepare', paused: true });
-    await cluster.order('n2', { action: 'resume', plan: id });
+    await cluster.change('n2', { action: 'resume', plan: id });
     await cluster.planEnds();
     await expectAll('n2');
   });
 
   it('obeys the stream limit and speeds up when it is lifted', async () => {
     for (const key of KEYS) await cluster.put('n1', `large ${key}`, 'v'.repeat(16_384));
-    const least = LIMITS.planLeastBytesPerSecond;
-    const told = await cluster.order('n2', { action: 'limit', bytesPerSecond: least });
-    expect(told.streamBytesPerSecond).toBe(least);
+    const min = LIMITS.planMinBytesPerSecond;
+    const told = await cluster.change('n2', { action: 'limit', bytesPerSecond: min });
+    expect(told.streamBytesPerSecond).toBe(min);
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.stepped('n4', 'write-both');
     await cluster.scheduler.advance(5_000);
     const { nodes, plan } = await cluster.run(cluster.at('n1').node.admin.status());
     const report = nodes.find(({ name }) => name === 'n4')?.report?.planReport;
     expect(plan?.step).toBe('write-both');
-    expect(report?.movedBytes).toBeLessThan(10 * least);
+    expect(report?.movedBytes).toBeLessThan(10 * min);
     expect(report?.streams.length).toBeGreaterThan(0);
     expect(report?.streams[0]).toMatchObject({ namespace: 'default', to: ['n4'] });
-    await cluster.order('n1', { action: 'limit', bytesPerSecond: undefined });
+    await cluster.change('n1', { action: 'limit', bytesPerSecond: undefined });
     await cluster.planEnds();
     await expectAll('n4');
     expect(await cluster.refusal('n1', { action: 'limit', bytesPerSecond: 1_000 })).toBe(
@@ -100,7 +104,7 @@ describe('a plan', () => {
 
   it('can be cancelled while the joining node is down', async () => {
     const id = await plannedWithoutJoiner();
-    await cluster.order('n2', { action: 'cancel', plan: id });
+    await cluster.change('n2', { action: 'cancel', plan: id });
     await cluster.planEnds();
     expect(cluster.members('n3')).toEqual(['n1 normal', 'n2 normal', 'n3 normal', 'n4 removed']);
     await expectAll('n1');
@@ -108,20 +112,20 @@ describe('a plan', () => {
 
   it('stays paused when the joining node returns if an operator also paused it', async () => {
     const id = await plannedWithoutJoiner();
-    await cluster.order('n1', { action: 'pause', plan: id });
-    await cluster.order('n2', { action: 'pause', plan: id });
+    await cluster.change('n1', { action: 'pause', plan: id });
+    await cluster.change('n2', { action: 'pause', plan: id });
     await cluster.start('n4');
     await cluster.scheduler.advance(60_000);
     const { plan } = cluster.view('n2').metadata;
     expect(plan).toMatchObject({ id, paused: true });
     expect(plan?.pausedFor).toBeUndefined();
-    await cluster.order('n3', { action: 'resume', plan: id });
+    await cluster.change('n3', { action: 'resume', plan: id });
     await cluster.planEnds();
   });
 
   it('raises an alert that names the cause when it stalls', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.stepped('n1', 'write-both');
     for (const name of ['n2', 'n3']) cluster.kill(name);
     await cluster.scheduler.advance(LIMITS.planStalledMs + 30_000);
@@ -142,7 +146,7 @@ describe('a plan', () => {
 
   it('blocks other plans while it runs', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     expect(await cluster.refusal('n2', { action: 'leave', node: 'n1' })).toMatch(
       /^plan p-\d+ is running, and only one can run at a time$/,
     );
@@ -150,7 +154,7 @@ describe('a plan', () => {
 
   it('is previewed but not started by a dry run', async () => {
     await cluster.join('n4');
-    const seen = await cluster.order('n1', { action: 'commit' }, { dryRun: true });
+    const seen = await cluster.change('n1', { action: 'commit' }, { dryRun: true });
     // An in-memory disk does not report its free space.
     expect(seen.preview?.checks.filter(({ passed }) => !passed)).toMatchObject([
       { message: 'n4 did not report free disk space' },
@@ -161,7 +165,7 @@ describe('a plan', () => {
 
   it('continues after its driver and the joining node crash', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.stepped('n1', 'write-both');
     const { voters, members } = cluster.view('n1').metadata;
     const driver = members.find(({ nodeId }) => nodeId === voters[0])?.name ?? '';
@@ -185,14 +189,14 @@ describe('plan checks', () => {
     readonly found: readonly PlanCheck[];
     readonly warned: readonly string[];
   }> {
-    const { preview } = await cluster.order('n1', change, { commit: true, dryRun: true });
+    const { preview } = await cluster.change('n1', change, { commit: true, dryRun: true });
     const found = preview?.checks ?? [];
     expect(blockersOf(found, 'enabled')).toEqual([]);
     return { found, warned: found.flatMap(({ passed, message }) => (passed ? [] : [message])) };
   }
 
   it('warn that a dead node is in maintenance, and confirm that the others are up', async () => {
-    await cluster.order('n1', { action: 'maintain', node: 'n2' });
+    await cluster.change('n1', { action: 'maintain', node: 'n2' });
     await cluster.lose('n2');
     const { found, warned } = await told({ action: 'remove', node: 'n2' });
     expect(warned).toContain('n2 is in maintenance: an operator may intend to bring it back');

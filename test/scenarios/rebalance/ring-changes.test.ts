@@ -15,7 +15,7 @@ describe('a node that joins a cluster with data', () => {
   it('is staged, and owns its ranges and their data after the plan', async () => {
     await cluster.join('n4');
     expect(cluster.members('n2')).toContain('n4 joining');
-    const { plan, preview } = await cluster.order('n2', { action: 'commit' });
+    const { plan, preview } = await cluster.change('n2', { action: 'commit' });
     expect(plan?.changes.map((one) => one.text)).toEqual(['n4 joins']);
     expect(preview?.nodes.find(({ node }) => node === 'n4')?.holdsAfter).toBeCloseTo(0.75, 1);
     await cluster.planEnds();
@@ -26,7 +26,7 @@ describe('a node that joins a cluster with data', () => {
 
   it('causes the previous owners to delete the moved data', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
     await cluster.until(() => cluster.isInPlace(), MOVE_MS);
     expect(cluster.keysOn('n1').length).toBeLessThan(KEYS.length);
@@ -34,10 +34,10 @@ describe('a node that joins a cluster with data', () => {
 
   it('is removed without data loss if the plan is cancelled', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.stepped('n1', 'write-both');
     const { plan } = cluster.view('n1').metadata;
-    await cluster.order('n1', { action: 'cancel', plan: plan?.id ?? 0 });
+    await cluster.change('n1', { action: 'cancel', plan: plan?.id ?? 0 });
     await cluster.until(() => cluster.find('n4') === undefined, MOVE_MS);
     expect(cluster.members('n1')).toEqual(['n1 normal', 'n2 normal', 'n3 normal', 'n4 removed']);
     await expectAll('n1');
@@ -46,7 +46,7 @@ describe('a node that joins a cluster with data', () => {
   it('exits if its join is discarded, and can join again', async () => {
     await cluster.join('n4');
     const run = cluster.at('n4');
-    await cluster.order('n1', { action: 'discard', node: 'n4' });
+    await cluster.change('n1', { action: 'discard', node: 'n4' });
     await cluster.until(() => run.ended() !== undefined);
     expect(cluster.reasonOf(run).code).toBe('KV_JOIN_REFUSED');
     await cluster.join('n4');
@@ -62,20 +62,20 @@ it('commit and discard fail if the staged changes differ from the preview', asyn
     expect(await cluster.refusal('n1', change, { expected: ['n4 joins'] })).toBe(
       'the plan has changed: "n5 joins" was staged',
     );
-  await cluster.order('n1', { action: 'discard', node: 'n5' }, { expected: ['n5 joins'] });
+  await cluster.change('n1', { action: 'discard', node: 'n5' }, { expected: ['n5 joins'] });
   expect(await cluster.refusal('n2', commit, { expected: ['n4 joins', 'n5 joins'] })).toBe(
     'the plan has changed: "n5 joins" was discarded',
   );
-  const { plan } = await cluster.order('n2', commit, { expected: ['n4 joins'] });
+  const { plan } = await cluster.change('n2', commit, { expected: ['n4 joins'] });
   expect(plan?.changes.map(({ text }) => text)).toEqual(['n4 joins']);
 });
 
 describe('a node that leaves', () => {
   it('hands over all its data first', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
-    await cluster.order('n1', { action: 'leave', node: 'n2' }, { commit: true });
+    await cluster.change('n1', { action: 'leave', node: 'n2' }, { commit: true });
     await cluster.planEnds();
     expect(cluster.members('n1')).toEqual(['n1 normal', 'n2 removed', 'n3 normal', 'n4 normal']);
     await expectAll('n1');
@@ -83,11 +83,11 @@ describe('a node that leaves', () => {
 
   it('causes no warnings and reports its own success', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
     const nodes = cluster.running().map(({ node }) => ({ node, from: node.events.sequence() }));
     const n2 = cluster.at('n2');
-    await cluster.order('n1', { action: 'leave', node: 'n2' }, { commit: true });
+    await cluster.change('n1', { action: 'leave', node: 'n2' }, { commit: true });
     await cluster.until(() => n2.ended() !== undefined, MOVE_MS);
     await cluster.scheduler.advance(5_000);
     const told = nodes.flatMap(({ node, from }) => node.events.after(from));
@@ -100,8 +100,8 @@ describe('a node that leaves', () => {
   it('can share a plan with joining nodes', async () => {
     await cluster.join('n4');
     await cluster.join('n5');
-    await cluster.order('n1', { action: 'leave', node: 'n2' });
-    await cluster.order('n3', { action: 'commit' });
+    await cluster.change('n1', { action: 'leave', node: 'n2' });
+    await cluster.change('n3', { action: 'commit' });
     await cluster.planEnds();
     expect(cluster.members('n4')).toEqual([
       'n1 normal',
@@ -118,7 +118,11 @@ describe('a node that leaves', () => {
     expect(await cluster.refusal('n1', { action: 'leave', node: 'n2' }, { commit: true })).toBe(
       'the plan was not started: default would have 2 replicas, not 3',
     );
-    await cluster.order('n1', { action: 'leave', node: 'n2' }, { commit: true, checks: 'enabled' });
+    await cluster.change(
+      'n1',
+      { action: 'leave', node: 'n2' },
+      { commit: true, checks: 'enabled' },
+    );
     await cluster.planEnds();
     await expectAll('n1');
   });
@@ -127,10 +131,10 @@ describe('a node that leaves', () => {
 describe('a dead node', () => {
   it('can be removed, and its data is re-replicated from live nodes', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
     await cluster.lose('n2');
-    await cluster.order('n1', { action: 'remove', node: 'n2' }, { commit: true });
+    await cluster.change('n1', { action: 'remove', node: 'n2' }, { commit: true });
     await cluster.planEnds();
     expect(cluster.members('n1')).toEqual(['n1 normal', 'n2 removed', 'n3 normal', 'n4 normal']);
     await expectAll('n1');
@@ -138,18 +142,18 @@ describe('a dead node', () => {
 
   it('can be restaged from leave to remove, and from remove to forget', async () => {
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
-    await cluster.order('n1', { action: 'leave', node: 'n2' });
+    await cluster.change('n1', { action: 'leave', node: 'n2' });
     await cluster.lose('n2');
-    const { staged } = await cluster.order('n3', { action: 'remove', node: 'n2' });
+    const { staged } = await cluster.change('n3', { action: 'remove', node: 'n2' });
     expect(staged.map(({ text }) => text)).toEqual(['n2 is removed']);
     expect(await cluster.refusal('n3', { action: 'leave', node: 'n2' })).toBe(
       'n2 is already staged to leave or be replaced',
     );
-    const forgotten = await cluster.order('n3', { action: 'forget', node: 'n2' });
+    const forgotten = await cluster.change('n3', { action: 'forget', node: 'n2' });
     expect(forgotten.staged.map(({ text }) => text)).toEqual(['n2 is forgotten']);
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
     await expectAll('n3');
   });
@@ -164,8 +168,8 @@ describe('a dead node', () => {
     await cluster.lose('n2');
     const dead = cluster.view('n1').metadata.members.find(({ name }) => name === 'n2');
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'replace', node: 'n2', by: 'n4' }, { commit: false });
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'replace', node: 'n2', by: 'n4' }, { commit: false });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
     expect(cluster.members('n3')).toEqual(['n1 normal', 'n2 removed', 'n3 normal', 'n4 normal']);
     const { members } = cluster.view('n3').metadata;
@@ -176,7 +180,7 @@ describe('a dead node', () => {
 
   it('is refused with KV_IDENTITY_REMOVED if it returns after removal', async () => {
     await cluster.lose('n2');
-    await cluster.order(
+    await cluster.change(
       'n1',
       { action: 'remove', node: 'n2' },
       { commit: true, checks: 'enabled' },
@@ -188,8 +192,8 @@ describe('a dead node', () => {
   it('does not report a complete handover if it returns during its replacement', async () => {
     await cluster.lose('n2');
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'replace', node: 'n2', by: 'n4' });
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'replace', node: 'n2', by: 'n4' });
+    await cluster.change('n1', { action: 'commit' });
     const dead = await cluster.run(cluster.start('n2'));
     await cluster.until(() => dead.ended() !== undefined, MOVE_MS);
     expect(cluster.reasonOf(dead).code).toBe('KV_IDENTITY_REMOVED');
@@ -214,15 +218,15 @@ describe('dead nodes that leave some ranges with one owner', () => {
   });
 
   it('cannot be removed, because that owner may lack writes', async () => {
-    for (const node of lost) await cluster.order('n1', { action: 'remove', node });
+    for (const node of lost) await cluster.change('n1', { action: 'remove', node });
     expect(await cluster.refusal('n1', { action: 'commit' })).toMatch(
       /^the plan was not started: \d+ of \d+ moving ranges have too few live owners: start n\d( n\d)*, or remove them with --forget --stage if permanently lost$/,
     );
   });
 
   it('can be forgotten, and the remaining data is re-replicated', async () => {
-    for (const node of lost) await cluster.order('n1', { action: 'forget', node });
-    const { preview, plan } = await cluster.order('n4', { action: 'commit' });
+    for (const node of lost) await cluster.change('n1', { action: 'forget', node });
+    const { preview, plan } = await cluster.change('n4', { action: 'commit' });
     expect(plan?.changes.map(({ text }) => text)).toEqual(['n2 is forgotten', 'n3 is forgotten']);
     expect(preview?.nodes).toHaveLength(5);
     await cluster.planEnds();
@@ -233,8 +237,8 @@ describe('dead nodes that leave some ranges with one owner', () => {
   });
 
   it('cause a data loss warning before they are forgotten', async () => {
-    for (const node of lost) await cluster.order('n1', { action: 'forget', node });
-    const { preview } = await cluster.order('n4', { action: 'commit' }, { dryRun: true });
+    for (const node of lost) await cluster.change('n1', { action: 'forget', node });
+    const { preview } = await cluster.change('n4', { action: 'commit' }, { dryRun: true });
     const quorum = preview?.checks.find(({ name }) => name === 'quorum');
     expect(quorum?.message).toMatch(
       /^\d+ of \d+ moving ranges have too few owners left: data held only by forgotten nodes is lost$/,
@@ -260,7 +264,7 @@ describe('vnodes', () => {
     const moves = tokensOf('n1')
       .slice(0, 4)
       .map((token) => ({ token, to: 'n2' }));
-    const { plan, preview } = await cluster.order(
+    const { plan, preview } = await cluster.change(
       'n3',
       { action: 'rebalance', moves },
       { commit: true },
@@ -299,7 +303,7 @@ describe('the replication factor of a namespace', () => {
     const none = { ...about, replication: { dc1: 0 } };
     expect(await cluster.refusal('n1', none)).toContain('asks for 0 replicas in dc1');
     const fewer = { ...about, replication: { dc1: 1 } };
-    const { preview } = await cluster.order('n1', fewer, { commit: true, dryRun: true });
+    const { preview } = await cluster.change('n1', fewer, { commit: true, dryRun: true });
     expect(preview?.checks).toContainEqual({
       name: 'copies',
       passed: true,
@@ -309,13 +313,13 @@ describe('the replication factor of a namespace', () => {
 
   it('can be lowered and raised by a plan', async () => {
     const fewer = { action: 'replicate', namespace: 'default', replication: { dc1: 2 } } as const;
-    await cluster.order('n1', fewer, { commit: true });
+    await cluster.change('n1', fewer, { commit: true });
     await cluster.planEnds();
     await expectAll('n1');
     await cluster.until(() => cluster.isInPlace(), MOVE_MS);
     expect(KEYS.every((key) => cluster.replicas('n1', key).length === 2)).toBe(true);
     const more = { ...fewer, replication: { dc1: 3 } };
-    await cluster.order('n2', more, { commit: true });
+    await cluster.change('n2', more, { commit: true });
     await cluster.planEnds();
     await expectAll('n3');
     expect(KEYS.every((key) => cluster.replicas('n1', key).length === 3)).toBe(true);

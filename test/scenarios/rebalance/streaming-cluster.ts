@@ -66,9 +66,9 @@ export class StreamCounter implements ClusterObserver {
       },
       repair: async (from, request, remainingMs) => {
         const reply = await handler.repair(from, request, remainingMs);
-        const { question } = request;
+        const { body } = request;
         this.#add(from.name, name, recordBytesIn(reply));
-        if (question.kind === 'apply') this.#add(name, from.name, bytesOf(question.copies));
+        if (body.kind === 'apply') this.#add(name, from.name, bytesOf(body.copies));
         return reply;
       },
     };
@@ -115,5 +115,5 @@ export function heldBytes(cluster: ChangingCluster, name: string): number {
 
 /** Sets the stream limit; undefined for the default. */
 export async function limit(cluster: ChangingCluster, bytesPerSecond?: number): Promise<void> {
-  await cluster.order('n1', { action: 'limit', bytesPerSecond });
+  await cluster.change('n1', { action: 'limit', bytesPerSecond });
 }

@@ -25,7 +25,7 @@ describe('a join that is killed ten times', () => {
       const keys = slotKeys(slots, count);
       const { cluster, counter } = await joining(3, keys);
       await limit(cluster, 256 * KIB);
-      await cluster.order('n1', { action: 'commit' });
+      await cluster.change('n1', { action: 'commit' });
       const written: string[] = [];
       for (let round = 0; round < 10; round++) {
         const before = counter.bytesTo('new');
@@ -54,7 +54,7 @@ describe('a join that is killed ten times', () => {
 describe('a join', () => {
   it('reads one large slot from all of its owners', async () => {
     const { cluster, counter } = await joining(3, slotKeys(1, 1_000));
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.planEnds();
     const sources = [...counter.sourcesOf('new').values()];
     expect(sources.filter((bytes) => bytes > counter.bytesTo('new') / 6)).toHaveLength(3);
@@ -63,7 +63,7 @@ describe('a join', () => {
   it('gives the whole stream limit to a single range', async () => {
     const { cluster, counter } = await joining(3, slotKeys(1, 600));
     await limit(cluster, 512 * KIB);
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.until(() => counter.bytesTo('new') > 100 * KIB);
     const before = counter.bytesTo('new');
     await cluster.scheduler.advance(8_000);
@@ -73,7 +73,7 @@ describe('a join', () => {
   it('asks only the gaining node for progress', async () => {
     const { cluster, counter } = await joining(6, slotKeys(12, 20));
     await limit(cluster, 64 * KIB);
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     counter.reports.clear();
     await cluster.planEnds();
     expect([...counter.reports.keys()]).toEqual(['new']);

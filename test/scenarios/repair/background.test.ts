@@ -53,12 +53,12 @@ describe('three nodes without hints', () => {
   it.each([
     ['has a full disk', (disk: MemoryDisk) => disk.setFreeBytes(1_000)],
     ['fails all writes', (disk: MemoryDisk) => disk.failWrites(SHARD_FOLDER)],
-  ])('repair two replicas while the third is up but %s', async (_, hurt) => {
+  ])('repair two replicas while the third is up but %s', async (_, damaged) => {
     keepNoHints();
     const cluster = await BootedCluster.of(3, 42);
     await cluster.execute('n1', { kind: 'put', key: 'before', value: 'v', level: 'all' });
-    hurt(cluster.machine('n3').disk);
-    await cluster.scheduler.advance(STORE_LIMITS.diskLookMs + 1);
+    damaged(cluster.machine('n3').disk);
+    await cluster.scheduler.advance(STORE_LIMITS.diskPollMs + 1);
     cluster.kill('n2');
     for (let i = 0; i < 100; i++)
       await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: 'v', level: 'one' });

@@ -35,18 +35,18 @@ export class HeldRepairs {
     return held;
   }
 
-  async ask(call: RepairCall): Promise<readonly RepairJobView[]> {
+  async call(call: RepairCall): Promise<readonly RepairJobView[]> {
     return (await this.cluster.run(this.cluster.at('n1').node.admin.repair(call))).jobs;
   }
 
   async begin(scope: RepairScope = {}): Promise<RepairJobView> {
-    const [job] = await this.ask({ action: 'start', scope });
+    const [job] = await this.call({ action: 'start', scope });
     if (job === undefined) throw new Error('no job started');
     return job;
   }
 
   async jobs(): Promise<readonly RepairJobView[]> {
-    return await this.ask({ action: 'jobs', job: undefined });
+    return await this.call({ action: 'jobs', job: undefined });
   }
 
   async only(): Promise<RepairJobView> {

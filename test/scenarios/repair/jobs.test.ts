@@ -25,7 +25,7 @@ async function put(key: string): Promise<void> {
   await cluster.execute('n1', { kind: 'put', key, value: `v ${key}` });
 }
 
-async function ask(name: string, call: RepairCall): ReturnType<typeof askNode> {
+async function send(name: string, call: RepairCall): ReturnType<typeof askNode> {
   return await cluster.run(askNode(name, call));
 }
 
@@ -44,7 +44,7 @@ async function job(name: string, id: string): Promise<RepairJobView> {
 
 /** Starts a repair and waits for it to finish. */
 async function repaired(name: string, scope: RepairScope = {}): Promise<RepairJobView> {
-  const [begun] = (await ask(name, { action: 'start', scope })).jobs;
+  const [begun] = (await send(name, { action: 'start', scope })).jobs;
   if (begun === undefined) throw new Error('no job started');
   let last = begun;
   for (let i = 0; i < 600 && last.state === 'running'; i++) {
@@ -67,7 +67,7 @@ async function heldBy(name: string, key: string): Promise<string | undefined> {
 
 describe('a repair job', () => {
   it('covers every range, including those that its driver does not own', async () => {
-    const { plan } = await ask('n1', { action: 'plan', scope: {} });
+    const { plan } = await send('n1', { action: 'plan', scope: {} });
     expect(plan).toMatchObject({ ranges: 64, slots: 2 ** 20, partial: 0, blocked: 0 });
     expect(plan?.owners.map(({ node }) => node)).toEqual(['n1', 'n2', 'n3', 'n4']);
 
@@ -83,19 +83,19 @@ describe('a repair job', () => {
 
   it('stays within its scope', async () => {
     const key = utf8Encode('k');
-    const slot = await ask('n2', { action: 'plan', scope: { key } });
+    const slot = await send('n2', { action: 'plan', scope: { key } });
     expect(slot.plan).toMatchObject({ ranges: 1, slots: 1, owners: [{}, {}, {}] });
     const half = { start: 0, end: 0x8000_0000 };
-    const range = await ask('n2', { action: 'plan', scope: { range: half } });
+    const range = await send('n2', { action: 'plan', scope: { range: half } });
     expect(range.plan?.slots).toBe(2 ** 19);
-    const around = await ask('n2', { action: 'plan', scope: { range: { start: 1, end: 0 } } });
+    const around = await send('n2', { action: 'plan', scope: { range: { start: 1, end: 0 } } });
     expect(around.plan?.slots).toBe(2 ** 20);
-    const almost = await ask('n2', { action: 'plan', scope: { range: { start: 20, end: 10 } } });
+    const almost = await send('n2', { action: 'plan', scope: { range: { start: 20, end: 10 } } });
     expect(almost.plan?.slots).toBe(2 ** 20);
-    const node = await ask('n2', { action: 'plan', scope: { node: 'n4' } });
+    const node = await send('n2', { action: 'plan', scope: { node: 'n4' } });
     const { owners = [], ranges } = node.plan ?? {};
     expect(owners.find((one) => one.node === 'n4')?.ranges).toBe(ranges);
-    const named = await ask('n2', { action: 'plan', scope: { namespace: 'default' } });
+    const named = await send('n2', { action: 'plan', scope: { namespace: 'default' } });
     expect(named.plan?.ranges).toBe(64);
     for (const [scope, code] of [
       [{ node: 'n9' }, 'KV_USAGE'],
@@ -132,7 +132,7 @@ describe('a repair job', () => {
     });
     try {
       const scope = { key: utf8Encode('before') };
-      const [begun] = (await ask('n1', { action: 'start', scope })).jobs;
+      const [begun] = (await send('n1', { action: 'start', scope })).jobs;
       const id = begun?.id ?? '';
       expect(await job('n1', id)).toMatchObject({ state: 'running', done: 0, ...moved });
       fail();
@@ -145,7 +145,7 @@ describe('a repair job', () => {
 
   it('reports partial ranges and the missing owner', async () => {
     await lose('n4');
-    const { plan } = await ask('n1', { action: 'plan', scope: {} });
+    const { plan } = await send('n1', { action: 'plan', scope: {} });
     expect(plan?.partial).toBeGreaterThan(0);
     expect(plan?.blocked).toBe(0);
     expect(plan?.owners.find(({ node }) => node === 'n4')?.alive).toBe(false);
@@ -170,7 +170,7 @@ describe('a repair job', () => {
   it('fails for ranges with only one live owner', async () => {
     await lose('n3');
     await lose('n4');
-    const { plan } = await ask('n1', { action: 'plan', scope: {} });
+    const { plan } = await send('n1', { action: 'plan', scope: {} });
     const end = await repaired('n1');
     expect(plan?.blocked).toBeGreaterThan(0);
     expect(end).toMatchObject({ state: 'failed', done: 64, failed: plan?.blocked });
@@ -184,7 +184,7 @@ describe('a repair job', () => {
     await cluster.run(namespaces.change({ action: 'create', namespace }, 5_000));
     const noted = vi.spyOn(RepairTimes.prototype, 'note');
     await lose('n3');
-    const { plan } = await ask('n1', { action: 'plan', scope: { namespace: 'r1' } });
+    const { plan } = await send('n1', { action: 'plan', scope: { namespace: 'r1' } });
     const blocked = plan?.owners.find(({ node }) => node === 'n3')?.ranges ?? 0;
     expect(blocked).toBeGreaterThan(0);
     expect(plan).toMatchObject({ ranges: 64, partial: blocked, blocked });
@@ -212,21 +212,21 @@ describe('a repair job', () => {
   });
 
   it('can be cancelled, and an unknown id matches no job', async () => {
-    const [begun] = (await ask('n1', { action: 'start', scope: {} })).jobs;
-    const { jobs } = await ask('n1', { action: 'cancel', job: begun?.id ?? '' });
+    const [begun] = (await send('n1', { action: 'start', scope: {} })).jobs;
+    const { jobs } = await send('n1', { action: 'cancel', job: begun?.id ?? '' });
     expect(jobs).toMatchObject([{ state: 'cancelled' }]);
-    expect((await ask('n1', { action: 'cancel', job: 'r-none' })).jobs).toEqual([]);
-    expect((await ask('n2', { action: 'jobs', job: undefined })).jobs).toEqual([]);
+    expect((await send('n1', { action: 'cancel', job: 'r-none' })).jobs).toEqual([]);
+    expect((await send('n2', { action: 'jobs', job: undefined })).jobs).toEqual([]);
   });
 
   it('is subject to limits on concurrent and retained jobs', async () => {
     const start = { action: 'start', scope: {} } as const;
-    for (let i = 0; i < REPAIR_LIMITS.jobs; i++) await ask('n1', start);
+    for (let i = 0; i < REPAIR_LIMITS.jobs; i++) await send('n1', start);
     expect(await cluster.failure(askNode('n1', start))).toMatchObject({ code: 'KV_OVERLOADED' });
     await cluster.scheduler.advance(30_000);
     const scope = { key: utf8Encode('k') };
     for (let i = 0; i < REPAIR_LIMITS.jobsKept; i++) await repaired('n1', scope);
-    const { jobs } = await ask('n1', { action: 'jobs', job: undefined });
+    const { jobs } = await send('n1', { action: 'jobs', job: undefined });
     expect(jobs).toHaveLength(REPAIR_LIMITS.jobsKept);
     expect(new Set(jobs.map((one) => one.scope)).size).toBe(1);
   });

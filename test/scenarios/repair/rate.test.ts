@@ -5,7 +5,7 @@ import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 
-const MOST = REPAIR_LIMITS.bytesPerSecond;
+const MAX = REPAIR_LIMITS.bytesPerSecond;
 const SLOW_MS = REPAIR_LIMITS.slowestMs + 200;
 
 /** Returns the lowest repair rate limit of any node. */
@@ -27,15 +27,15 @@ it('repair slows down but completes for a node that serves clients from a slow d
   for (let i = 0; i < 60; i++)
     await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: 'v' });
   await cluster.start('n3');
-  expect(rateOf(cluster)).toBe(MOST);
+  expect(rateOf(cluster)).toBe(MAX);
   cluster.diskDelayMs = (machine, step) => (machine === 'n3' && step === 'sync' ? SLOW_MS : 0);
-  const isSlowed = (): boolean => rateOf(cluster) < MOST;
+  const isSlowed = (): boolean => rateOf(cluster) < MAX;
   for (let reads = 0; reads < 6_000 && !isSlowed(); reads++) {
     await cluster.execute('n3', { kind: 'get', key: 'other', level: 'one' });
     await cluster.scheduler.advance(20);
   }
   expect(isSlowed()).toBe(true);
   await cluster.until(() => recordsOf(cluster, 'n3') === 60, 600_000);
-  expect(rateOf(cluster)).toBeGreaterThanOrEqual(REPAIR_LIMITS.leastBytesPerSecond);
+  expect(rateOf(cluster)).toBeGreaterThanOrEqual(REPAIR_LIMITS.minBytesPerSecond);
   keep.mockRestore();
 });

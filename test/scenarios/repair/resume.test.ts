@@ -62,7 +62,7 @@ describe('a repair whose driver crashes', () => {
 
   it('stays cancelled if it was cancelled before', async () => {
     const { id } = await held.cutOff(1);
-    const cancelled = held.ask({ action: 'cancel', job: id });
+    const cancelled = held.call({ action: 'cancel', job: id });
     held.letGo();
     expect(await cancelled).toMatchObject([{ state: 'cancelled' }]);
     await held.killed();
@@ -74,10 +74,10 @@ describe('a repair whose driver crashes', () => {
   it('does not start if the job was not yet durable', async () => {
     held.cluster.diskDelayMs = (machine, step) => (machine === 'n1' && step === 'sync' ? 1_000 : 0);
     const started = held.cluster.at('n1').node.admin.repair({ action: 'start', scope: {} });
-    let isAnswered = false;
-    void started.then(() => (isAnswered = true));
+    let hasReplied = false;
+    void started.then(() => (hasReplied = true));
     await held.cluster.scheduler.advance(100);
-    expect(isAnswered).toBe(false);
+    expect(hasReplied).toBe(false);
     expect(held.waiting).toEqual([]);
     await held.killed();
     expect(await held.jobs()).toEqual([]);

@@ -71,7 +71,7 @@ describe('a deleted key whose tombstone was purged', () => {
     // Its watermark then vouches for the stale copy.
     await cluster.scheduler.advance(4 * GRACE_MS);
     backups.sealEarly('n2');
-    await cluster.order(
+    await cluster.change(
       'n1',
       { action: 'replicate', namespace: 'default', replication: { dc1: 1 } },
       { commit: true, checks: 'skip' },
@@ -211,7 +211,7 @@ describe('an earlier moment', () => {
     await cluster.join('n2');
     await cluster.scheduler.advance(5_000);
     const atMs = await moment(cluster);
-    await cluster.order('n1', { action: 'commit' }, { checks: 'skip' });
+    await cluster.change('n1', { action: 'commit' }, { checks: 'skip' });
     await cluster.planEnds();
     backups.take();
     await expect(backups.content({ atMs })).rejects.toThrow('does not hold the full history');

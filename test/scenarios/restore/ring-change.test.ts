@@ -57,14 +57,14 @@ it.each([1, 3])(
       );
     await changeAll(KEYS, 'before');
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'leave', node: 'n2' });
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'leave', node: 'n2' });
+    await cluster.change('n1', { action: 'commit' });
     const plan = cluster.view('n1').metadata.plan?.id;
     assert(plan !== undefined);
 
     for (const [at, step] of STEPS.entries()) {
       await cluster.stepped('n1', step);
-      await cluster.order('n1', { action: 'pause', plan });
+      await cluster.change('n1', { action: 'pause', plan });
       await changeAll(share(2 * at), step);
       await changeAll(share(2 * at + 1));
       expect(await backUp(cluster, 'n1')).toMatchObject({ state: 'done', absent: [] });
@@ -74,7 +74,7 @@ it.each([1, 3])(
       await target.scheduler.advance(cluster.scheduler.nowMs());
       await restore(target, { source: await backups.open(), replication: 1 });
       expect(await contentOf(target), step).toEqual(Object.fromEntries(expected));
-      await cluster.order('n1', { action: 'resume', plan });
+      await cluster.change('n1', { action: 'resume', plan });
     }
   },
 );

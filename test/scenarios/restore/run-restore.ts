@@ -1,11 +1,11 @@
 import {
   RestoreRun,
-  type RestoreOrder,
+  type RestoreOptions,
   type RestoreReport,
 } from '../../../src/cli/restore/restore-run.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 
-export type Order = Pick<RestoreOrder, 'source'> & Partial<RestoreOrder>;
+export type Order = Pick<RestoreOptions, 'source'> & Partial<RestoreOptions>;
 
 export function restore(cluster: ChangingCluster, order: Order): Promise<RestoreReport> {
   return cluster.run(startRestore(cluster, order));

@@ -99,10 +99,10 @@ it('a scan shows every acknowledged write while voters ignore ranges, as release
   const older = (link: PeerLink): PeerLink => {
     const data = link.data.bind(link);
     link.data = (request, remainingMs, done) => {
-      const isRead = request.kind === 'serial' && 'range' in request.question;
+      const isRead = request.kind === 'serial' && 'range' in request.body;
       data(
         isRead
-          ? { ...request, question: Object.assign({}, request.question, { range: undefined }) }
+          ? { ...request, body: Object.assign({}, request.body, { range: undefined }) }
           : request,
         remainingMs,
         done,

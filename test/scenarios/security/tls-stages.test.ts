@@ -214,7 +214,7 @@ describe('a cluster that is created with certificates', () => {
     await cluster.put('n1', 'k', 'v');
     const leaving = cluster.at('n4');
 
-    await cluster.order('n1', { action: 'leave', node: 'n4' }, { commit: true });
+    await cluster.change('n1', { action: 'leave', node: 'n4' }, { commit: true });
     await cluster.until(() => leaving.ended() !== undefined, 120_000);
 
     expect(leaving.ended()).toBeInstanceOf(LeftCluster);

@@ -5,13 +5,13 @@ import { authorize, userChangeNeed } from '../../../src/core/security/authorize.
 import { Caller } from '../../../src/core/security/caller.js';
 import { admittedCaller } from '../../../src/core/security/requester.js';
 import { certsSinceOf } from '../../../src/core/security/security-state.js';
-import type { UserOrder } from '../../../src/core/security/user-entry.js';
+import type { HashedUserChange } from '../../../src/core/security/user-entry.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { cheapHash, createNamespace, putUser } from '../../support/security/users.js';
 
 const NODES = ['n1', 'n2', 'n3'];
 const password = await cheapHash('correct horse');
-const CREATE: UserOrder = { action: 'create', name: 'app', roles: ['writer'], password };
+const CREATE: HashedUserChange = { action: 'create', name: 'app', roles: ['writer'], password };
 
 let cluster: BootedCluster;
 
@@ -28,7 +28,7 @@ function callerOn(node: string, name: string): Caller {
 
 const mayWrite = (node: string): boolean => authorize(callerOn(node, 'app'), 'write') === undefined;
 
-const propose = (order: UserOrder, node = 'n1', by = 'admin') =>
+const propose = (order: HashedUserChange, node = 'n1', by = 'admin') =>
   cluster
     .at(node)
     .node.admin.users.change(
@@ -37,7 +37,7 @@ const propose = (order: UserOrder, node = 'n1', by = 'admin') =>
       admittedCaller(callerOn(node, by), userChangeNeed(order)),
     );
 
-const change = (order: UserOrder) => cluster.run(propose(order));
+const change = (order: HashedUserChange) => cluster.run(propose(order));
 
 const events = (node: string): string =>
   JSON.stringify(cluster.at(node).node.admin.events({ limit: 100 }));
@@ -119,7 +119,7 @@ describe('a change of a user', () => {
   it('is refused with the reason if it makes no sense', async () => {
     const { epoch } = await change(CREATE);
     const scoped = { name: 'app', namespaces: ['default'] };
-    const cases: readonly (readonly [UserOrder, string])[] = [
+    const cases: readonly (readonly [HashedUserChange, string])[] = [
       [CREATE, 'already exists'],
       [{ action: 'create', name: 'a:b' }, 'a user name must have'],
       [{ action: 'disable', name: 'bob' }, 'there is no user bob'],

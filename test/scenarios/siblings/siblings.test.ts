@@ -242,7 +242,7 @@ describe('diverged sets are merged by', () => {
 
 async function replicate(copies: number): Promise<void> {
   const change = { action: 'replicate', namespace: 'carts', replication: { dc1: copies } } as const;
-  await cluster.order('n1', change, { commit: true, checks: 'skip' });
+  await cluster.change('n1', change, { commit: true, checks: 'skip' });
   await cluster.planEnds();
 }
 
@@ -308,7 +308,7 @@ it('an owner that is still receiving the range assigns no dots', async () => {
   await put(owner, 'a');
   await replicate(1);
   const change = { action: 'replicate', namespace: 'carts', replication: { dc1: 2 } } as const;
-  await cluster.order('n1', change, { commit: true });
+  await cluster.change('n1', change, { commit: true });
   await cluster.stepped(gainer, 'write-both');
   cluster.isolate(owner);
   await expect(put(gainer, 'b')).rejects.toHaveProperty('code', 'KV_WRITE_TIMEOUT');

@@ -15,7 +15,7 @@ async function fill(
   freeBytes = 100 * MIB,
 ): Promise<void> {
   for (const name of names) cluster.machine(name).disk.setFreeBytes(freeBytes);
-  await cluster.scheduler.advance(STORE_LIMITS.diskLookMs + 1);
+  await cluster.scheduler.advance(STORE_LIMITS.diskPollMs + 1);
 }
 
 async function withNamespace(
@@ -133,7 +133,7 @@ describe('below the disk reserve', () => {
     }
     await fill(cluster, ['n3']);
     await cluster.join('n4');
-    await cluster.order('n1', { action: 'commit' }, { checks: 'skip' });
+    await cluster.change('n1', { action: 'commit' }, { checks: 'skip' });
     await cluster.planEnds();
     const gained = keys.filter((key) => cluster.replicas('n1', key).includes('n4'));
     expect(cluster.keysOn('n4')).toEqual(gained.sort());

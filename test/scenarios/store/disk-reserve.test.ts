@@ -9,12 +9,12 @@ const KEY = utf8Encode('k');
 
 async function fill(cluster: BootedCluster, names: readonly string[]): Promise<void> {
   for (const name of names) cluster.machine(name).disk.setFreeBytes(1_000);
-  await cluster.scheduler.advance(STORE_LIMITS.diskLookMs + 1);
+  await cluster.scheduler.advance(STORE_LIMITS.diskPollMs + 1);
 }
 
 async function clear(cluster: BootedCluster, names: readonly string[]): Promise<void> {
   for (const name of names) cluster.machine(name).disk.setFreeBytes(undefined);
-  await cluster.scheduler.advance(STORE_LIMITS.diskLookMs + 1);
+  await cluster.scheduler.advance(STORE_LIMITS.diskPollMs + 1);
 }
 
 /** Reads the key with the named node as coordinator. */
@@ -123,7 +123,7 @@ describe('a node whose disk is nearly full', () => {
     await cluster.boot(1);
     const alertsAt = async (freeBytes: number) => {
       cluster.machine('n1').disk.setFreeBytes(freeBytes);
-      await cluster.scheduler.advance(STORE_LIMITS.diskLookMs + 1);
+      await cluster.scheduler.advance(STORE_LIMITS.diskPollMs + 1);
       const { alerts } = await cluster.run(cluster.at('n1').node.admin.status());
       return alerts.filter(({ code }) => code.startsWith('KV_DISK'));
     };
@@ -148,7 +148,7 @@ describe('a node whose disk is nearly full', () => {
     await cluster.run(cluster.client('c1').client.put(KEY, new Uint8Array(1_000_000)));
     const statusAt = async (freeBytes: number) => {
       cluster.machine('n1').disk.setFreeBytes(freeBytes);
-      await cluster.scheduler.advance(STORE_LIMITS.diskLookMs + 1);
+      await cluster.scheduler.advance(STORE_LIMITS.diskPollMs + 1);
       const { alerts, health } = await cluster.run(cluster.at('n1').node.admin.status());
       return { health, alerts: alerts.filter(({ code }) => code.startsWith('KV_DISK')) };
     };

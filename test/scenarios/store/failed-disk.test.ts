@@ -58,7 +58,7 @@ it.each(['meta', SHARD])(
     const { voters, members } = cluster.view('n1').metadata;
     const driver = members.find(({ nodeId }) => nodeId === voters[0])?.name ?? '';
     const other = driver === 'n1' ? 'n2' : 'n1';
-    await cluster.order(other, { action: 'commit' });
+    await cluster.change(other, { action: 'commit' });
     await cluster.stepped(other, 'write-both');
     cluster.machine(driver).disk.failWrites(folder);
     await cluster.until(() => cluster.view(other).metadata.plan === undefined, MOVE_MS);

@@ -286,8 +286,8 @@ describe('a corrupt record', () => {
     await cluster.start('n3');
     await cluster.scheduler.advance(30_000);
     const { disk } = cluster.machine('n3');
-    const rotten = disk.keys(SHARD_FOLDER, DATA_KEYS).filter((_, i) => i % 5 === 0);
-    for (const key of rotten)
+    const corrupt = disk.keys(SHARD_FOLDER, DATA_KEYS).filter((_, i) => i % 5 === 0);
+    for (const key of corrupt)
       disk.damage(SHARD_FOLDER, key, (record) => {
         record[record.length - 5]! ^= 1;
         return record;
@@ -295,11 +295,11 @@ describe('a corrupt record', () => {
     expect(new Set(disks(cluster)).size).toBe(2);
     await cluster.until(() => new Set(disks(cluster)).size === 1, 200_000);
     const { shards } = await cluster.run(cluster.at('n3').node.admin.upkeep.view());
-    expect(shards[0]?.scrub.rotten).toBe(rotten.length);
+    expect(shards[0]?.scrub.rotten).toBe(corrupt.length);
 
     const { health, alerts } = await cluster.run(cluster.at('n1').node.admin.status());
     expect(alerts).toMatchObject([{ severity: 'warn', code: 'KV_ROTTEN_COPIES', node: 'n3' }]);
-    expect(alerts[0]?.message).toContain(`found ${rotten.length} corrupt records`);
+    expect(alerts[0]?.message).toContain(`found ${corrupt.length} corrupt records`);
     expect(health).toBe('HEALTHY');
   });
 
@@ -318,9 +318,9 @@ describe('a corrupt record', () => {
     await cluster.start('n1');
     await cluster.until(() => cluster.sees('n3', 'n1') === 'up');
     const { health, alerts } = await cluster.run(cluster.at('n3').node.admin.status());
-    const rotten = alerts.find(({ code }) => code === 'KV_ROTTEN_COPIES');
-    expect(rotten).toMatchObject({ severity: 'bad', node: 'n3' });
-    expect(rotten?.message).toContain('found 1 corrupt record in the last day, 1 not healed');
+    const corrupt = alerts.find(({ code }) => code === 'KV_ROTTEN_COPIES');
+    expect(corrupt).toMatchObject({ severity: 'bad', node: 'n3' });
+    expect(corrupt?.message).toContain('found 1 corrupt record in the last day, 1 not healed');
     expect(health).toBe('DEGRADED');
   });
 });

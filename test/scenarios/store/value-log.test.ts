@@ -168,7 +168,7 @@ it('a node that lost its store is refilled without pausing between ranges', asyn
   for (const folder of [SHARD_FOLDER, LOG_FOLDER]) disk.loseFolder(folder);
   cluster.startOptions = { acceptLoss: true };
   await cluster.start('n2');
-  await cluster.scheduler.advance(REPAIR_LIMITS.lookMs + 1_000);
+  await cluster.scheduler.advance(REPAIR_LIMITS.pollMs + 1_000);
   expect(disk.keys(SHARD_FOLDER, DATA_KEYS)).toEqual(held);
   expect(disk.valueOf(SHARD_FOLDER, LOSS_KEY)).toBeUndefined();
 });

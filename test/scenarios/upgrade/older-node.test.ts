@@ -18,7 +18,7 @@ beforeEach(async () => {
 
 async function letIn(name: string): Promise<void> {
   await cluster.join(name);
-  await cluster.order('n1', { action: 'commit' });
+  await cluster.change('n1', { action: 'commit' });
   await cluster.planEnds();
 }
 
@@ -32,7 +32,7 @@ describe('a node that runs the previous version', () => {
     expect(await cluster.get('n4', own, 'all')).toBe('by a newer one');
     for (const key of KEYS) expect(await cluster.get('n4', key)).toMatch(/^v |^by /);
 
-    await cluster.order('n1', { action: 'leave', node: 'n4' }, { commit: true });
+    await cluster.change('n1', { action: 'leave', node: 'n4' }, { commit: true });
     await cluster.planEnds();
     expect(cluster.members('n1')).toContain('n4 removed');
   });
@@ -57,14 +57,14 @@ describe('a node that runs the previous version', () => {
     versions.clear();
     await cluster.start('n4');
     await cluster.until(() => cluster.isSettled(4));
-    await cluster.order('n1', { action: 'maintain', node: 'n2' });
+    await cluster.change('n1', { action: 'maintain', node: 'n2' });
     await cluster.until(() => cluster.epoch('n4') === epoch + 1);
   });
 
   it('makes a plan wait for a dead joining node without a pause entry that it cannot read', async () => {
     await letIn('n4');
     await cluster.join('n5');
-    await cluster.order('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'commit' });
     await cluster.lose('n5');
     await cluster.scheduler.advance(10_000);
     expect(cluster.view('n4').metadata.plan).toMatchObject({ step: 'prepare', paused: false });
@@ -84,7 +84,7 @@ describe('a node that runs the previous version', () => {
   });
 
   it('cannot join if the log has entries in a newer format', async () => {
-    await cluster.order('n1', { action: 'maintain', node: 'n2' });
+    await cluster.change('n1', { action: 'maintain', node: 'n2' });
     const clusterId = cluster.at('n1').node.clusterId();
     const join = { kind: 'join', clusterId, seeds: [peerAddressOf('n1')] } as const;
     const refusal = await cluster.failure(cluster.start('n4', join));
@@ -101,16 +101,16 @@ describe('a member too old to support plans', () => {
     await cluster.start(old);
     await cluster.until(() => cluster.isSettled(3));
     const join = { kind: 'join', clusterId, seeds: [peerAddressOf('n1')] } as const;
-    const newcomer = cluster.launch('n5', join);
+    const joiner = cluster.launch('n5', join);
     await cluster.scheduler.advance(20_000);
-    expect(newcomer.isUp()).toBe(false);
-    const told = newcomer.machine.log.lines.filter(({ message }) => message.startsWith('waiting'));
+    expect(joiner.isUp()).toBe(false);
+    const told = joiner.machine.log.lines.filter(({ message }) => message.startsWith('waiting'));
     expect(told.map(({ message }) => message)).toEqual([
       'waiting to join: n3 runs an older version of kv that does not support this change: upgrade it first',
     ]);
     cluster.kill(old);
     versions.delete(old);
     await cluster.start(old);
-    await cluster.until(() => newcomer.isUp());
+    await cluster.until(() => joiner.isUp());
   });
 });

@@ -24,7 +24,7 @@ async function sweeping(
     return { key, value };
   });
   for (let at = 0; at < entries.length; at += 500)
-    expect(await stage.adopt(A, entries.slice(at, at + 500))).toHaveProperty('answer.kind', 'done');
+    expect(await stage.adopt(A, entries.slice(at, at + 500))).toHaveProperty('body.kind', 'done');
   const isGone = (at: number): boolean =>
     stage.machine(A).disk.valueOf(SHARD_FOLDER, entries[at]!.key) === undefined;
   expect(isGone(0)).toBe(false);

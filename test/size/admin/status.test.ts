@@ -203,15 +203,15 @@ describe('the liveness views of a large cluster', () => {
     const { admin, view } = clusterOf({ members: 60, sees: deadRack() });
     const { report } = (await admin.node('n2')).node;
     assert(report !== undefined, 'n2 is up');
-    const sightingOf = new Map(report.sightings.map((one) => [one.nodeId, one]));
-    expect(sightingOf.size).toBe(60);
+    const livenessOf = new Map(report.sightings.map((one) => [one.nodeId, one]));
+    expect(livenessOf.size).toBe(60);
     const reply = reportReply(
       {
         metadata: { current: () => view },
-        liveness: { stateOf: (id) => sightingOf.get(id)?.liveness ?? 'down' },
+        liveness: { stateOf: (id) => livenessOf.get(id)?.liveness ?? 'down' },
         report: (ids = []) => ({
           ...report,
-          sightings: ids.flatMap((id) => sightingOf.get(id) ?? []),
+          sightings: ids.flatMap((id) => livenessOf.get(id) ?? []),
         }),
       },
       { membersHash: 0, about: [] },

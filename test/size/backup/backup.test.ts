@@ -57,7 +57,7 @@ it('the driver sends no tokens, and polls no faster in a larger cluster', async 
 it.each([
   [{ state: 'none', pressure: 0 }, 0.97, 1.01],
   [{ state: 'late', pressure: 1 }, 0.05, 0.13],
-] as const)('with clients %j, a copy runs at %f to %f of its rate', async (load, least, most) => {
+] as const)('with clients %j, a copy runs at %f to %f of its rate', async (load, min, max) => {
   const scheduler = new Scheduler(eachTurn);
   const clock = new SimProcess('n1', scheduler);
   const { signal } = new AbortController();
@@ -72,8 +72,8 @@ it.each([
   };
   await Promise.all([copyAndReadBack(), scheduler.advance(200_000)]);
   const share = ((2 * chunks * chunkBytes) / tookMs / bytesPerSecond) * 1000;
-  expect(share).toBeGreaterThan(least);
-  expect(share).toBeLessThan(most);
+  expect(share).toBeGreaterThan(min);
+  expect(share).toBeLessThan(max);
 });
 
 it('a manifest is encoded and decoded in steps of a few thousand segments', () => {

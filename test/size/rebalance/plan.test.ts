@@ -58,15 +58,15 @@ describe('token allocation', () => {
       draws += 1;
       return nextFloat();
     };
-    const newcomer = { state, settings, member: descriptorOf(0), vnodes: VNODES };
-    checkTokens(chooseTokens(newcomer, random), state.members);
+    const joiner = { state, settings, member: descriptorOf(0), vnodes: VNODES };
+    checkTokens(chooseTokens(joiner, random), state.members);
     expect(draws).toBeLessThan(2 * VNODES);
   });
 
   it('refuses a node for which the ring has no room', () => {
     const state = largeCluster(LIMITS.ringTokens / 256, 256);
-    const newcomer = { state, settings: state.settings, member: descriptorOf(5_000), vnodes: 1 };
-    expect(() => chooseTokens(newcomer, new SeededRandom(1))).toThrow(
+    const joiner = { state, settings: state.settings, member: descriptorOf(5_000), vnodes: 1 };
+    expect(() => chooseTokens(joiner, new SeededRandom(1))).toThrow(
       expect.objectContaining({ code: 'KV_JOIN_REFUSED' }),
     );
   });

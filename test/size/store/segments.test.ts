@@ -27,8 +27,8 @@ class CountingTable extends SegmentTable {
 
 function fill<T extends SegmentTable>(table: T, segments: number): T {
   for (let number = 1; number <= segments; number++) {
-    table.add({ number, seed: 0 }, limits.segmentBytes.most);
-    table.count(number, 'liveBytes', 0.9 * limits.segmentBytes.most);
+    table.add({ number, seed: 0 }, limits.segmentBytes.max);
+    table.count(number, 'liveBytes', 0.9 * limits.segmentBytes.max);
   }
   return table;
 }

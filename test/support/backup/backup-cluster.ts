@@ -1,6 +1,6 @@
-import type { BackupOrder } from '../../../src/core/backup/backup-order.js';
+import type { BackupSpec } from '../../../src/core/backup/backup-order.js';
 import type {
-  BackupAnswer,
+  BackupResult,
   BackupCall,
   BackupJobView,
 } from '../../../src/core/backup/backup-views.js';
@@ -21,7 +21,7 @@ import { onAbort } from '../../../src/stdx/on-abort.js';
 import type { BootedCluster } from '../cluster/booted-cluster.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';
 
-export const ORDER: BackupOrder = { dir: '/backups', namespaces: [], bytesPerSecond: 1 << 20 };
+export const ORDER: BackupSpec = { dir: '/backups', namespaces: [], bytesPerSecond: 1 << 20 };
 
 /** A shared mount in memory, which holds manifests but no segments. */
 export class MemoryMount implements BackupFiles {
@@ -138,7 +138,7 @@ export class BackupCluster extends ChangingCluster {
     throw new Error('the backup did not end');
   }
 
-  call(name: string, call: BackupCall): Promise<BackupAnswer> {
+  call(name: string, call: BackupCall): Promise<BackupResult> {
     return this.run(this.at(name).node.backups.call(call, 5_000));
   }
 }

@@ -1,6 +1,6 @@
 import type {
   TopologyChange,
-  TopologyOrder,
+  TopologyChangeRequest,
   TopologyView,
 } from '../../../src/core/rebalance/topology-views.js';
 import { decodeDataKey, DATA_KEYS } from '../../../src/core/version/data-key.js';
@@ -51,10 +51,10 @@ export class ChangingCluster extends BootedCluster {
     return this.running().every(({ machine }) => this.sees(machine.name, name) === state);
   }
 
-  async order(
+  async change(
     name: string,
     change: TopologyChange,
-    how: Partial<Omit<TopologyOrder, 'change'>> = {},
+    how: Partial<Omit<TopologyChangeRequest, 'change'>> = {},
   ): Promise<TopologyView> {
     const { topology } = this.at(name).node.admin;
     const order = { change, checks: 'strict', commit: false, dryRun: false, ...how } as const;
@@ -65,7 +65,7 @@ export class ChangingCluster extends BootedCluster {
   async refusal(
     name: string,
     change: TopologyChange,
-    how: Partial<Omit<TopologyOrder, 'change'>> = {},
+    how: Partial<Omit<TopologyChangeRequest, 'change'>> = {},
   ): Promise<string> {
     const { topology } = this.at(name).node.admin;
     const order = { change, checks: 'strict', commit: false, dryRun: false, ...how } as const;

@@ -18,7 +18,7 @@ import {
   requestOf,
   step,
   type Proposal,
-  type VoterAnswer,
+  type VoterReply,
 } from '../../../src/node/metadata/proposer.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { Prng } from '../../../src/stdx/prng.js';
@@ -39,7 +39,7 @@ type Message =
       readonly from: string;
       readonly to: string;
       readonly about: Proposal;
-      readonly answer: VoterAnswer;
+      readonly answer: VoterReply;
     }
   | { readonly kind: 'learn'; readonly to: string; readonly entries: readonly MetadataEntry[] };
 
@@ -194,7 +194,7 @@ export class PaxosSchedule {
       change: this.#change(state.voters),
     };
     const proposal = propose(state.voters, { round: node.round, nodeId: node.id }, entry);
-    this.#askAll(node, proposal);
+    this.#sendToAll(node, proposal);
     return proposal;
   }
 
@@ -210,7 +210,7 @@ export class PaxosSchedule {
     return { kind: 'update', member: { ...descriptorOf(1), release: String(this.#entries) } };
   }
 
-  #askAll(node: ModelNode, about: Proposal): void {
+  #sendToAll(node: ModelNode, about: Proposal): void {
     for (const to of about.voters) this.#bag.push({ kind: 'ask', from: node.id, to, about });
   }
 
@@ -235,7 +235,7 @@ export class PaxosSchedule {
 
   #receive(node: ModelNode, message: Message): void {
     if (message.kind === 'learn') this.#learnAll(node, message.entries);
-    else if (message.kind === 'ask') this.#answer(node, message);
+    else if (message.kind === 'ask') this.#respond(node, message);
     else this.#hear(node, message);
   }
 
@@ -248,14 +248,14 @@ export class PaxosSchedule {
     }
   }
 
-  #answer(node: ModelNode, { from, about }: Extract<Message, { kind: 'ask' }>): void {
+  #respond(node: ModelNode, { from, about }: Extract<Message, { kind: 'ask' }>): void {
     const request = requestOf(about);
     if (request?.kind !== 'prepare' && request?.kind !== 'accept') return;
     const { state, reply } = vote(node.durable, node.id, request);
     node.durable = state;
-    // The reply to a prepare or an accept is always a VoterAnswer.
-    const answer = reply as VoterAnswer;
-    this.#bag.push({ kind: 'answer', from: node.id, to: from, about, answer });
+    // The reply to a prepare or an accept is always a VoterReply.
+    const response = reply as VoterReply;
+    this.#bag.push({ kind: 'answer', from: node.id, to: from, about, answer: response });
   }
 
   #hear(node: ModelNode, { from, about, answer }: Extract<Message, { kind: 'answer' }>): void {
@@ -265,7 +265,7 @@ export class PaxosSchedule {
     const next = step(proposal, from, answer);
     node.proposal = next;
     if (next.phase === proposal.phase) return;
-    if (next.phase.kind === 'accepting') this.#askAll(node, next);
+    if (next.phase.kind === 'accepting') this.#sendToAll(node, next);
     if (next.phase.kind === 'outbid') node.round = Math.max(node.round, next.phase.ballot.round);
     if (next.phase.kind === 'decided') this.#tell(node, next.phase.entry);
     if (next.phase.kind !== 'accepting') node.proposal = undefined;

@@ -11,7 +11,7 @@ const IN_FLIGHT = 16;
 const BEFORE = 300;
 const AFTER = 40;
 /** The minimum number of rounds for a meaningful test. */
-const LEAST = 3;
+const MIN = 3;
 
 /** The number of kill rounds, and the time after which no new round starts. */
 export interface KillPlan {
@@ -33,7 +33,7 @@ export async function killRounds({ rounds, seed, withinMs }: KillPlan): Promise<
   const prng = new Prng(seed);
   const loads: TolerantLoad[] = [];
   try {
-    while (loads.length < rounds && (loads.length < LEAST || performance.now() < untilMs)) {
+    while (loads.length < rounds && (loads.length < MIN || performance.now() < untilMs)) {
       const name = `round-${loads.length}`;
       const load = await withClient(cluster, async (client) => {
         const running = new TolerantLoad(client, { name, inFlight: IN_FLIGHT });

@@ -13,12 +13,12 @@ export const movingHistories = arbitraryMove.chain((move) => {
   const reached = fc.shuffledSubarray(nodes);
   // Steps and repairs often reach all nodes. Otherwise histories would rarely get to the later
   // steps.
-  const most = fc.oneof(fc.constant(nodes), reached);
+  const max = fc.oneof(fc.constant(nodes), reached);
   const event = fc.oneof(
     { weight: 4, arbitrary: fc.record({ kind: fc.constant('write' as const), by, reached }) },
     { weight: 4, arbitrary: fc.record({ kind: fc.constant('read' as const), by, reached }) },
-    { weight: 2, arbitrary: fc.record({ kind: fc.constant('apply' as const), reached: most }) },
-    { weight: 2, arbitrary: fc.record({ kind: fc.constant('repair' as const), reached: most }) },
+    { weight: 2, arbitrary: fc.record({ kind: fc.constant('apply' as const), reached: max }) },
+    { weight: 2, arbitrary: fc.record({ kind: fc.constant('repair' as const), reached: max }) },
     { weight: 2, arbitrary: fc.constant<MoveEvent>({ kind: 'step' }) },
   );
   // Half of the histories start with the data already moved, to cover the window after the

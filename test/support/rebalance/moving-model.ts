@@ -107,20 +107,20 @@ export class MovingModel {
       const next = quorum.next();
       if (next.kind === 'impossible' || next.kind === 'wait') return undefined;
       if (next.kind === 'ask') {
-        for (const { replica, mode } of next.asks)
-          quorum.answer(replica, {
+        for (const { replica, mode } of next.toSend)
+          quorum.recordReply(replica, {
             digest: digestOf(this.#held[nodeOf(replica)]!),
             full: mode === 'value',
           });
         continue;
       }
-      const answers = replicas.map((_, replica) => quorum.answerOf(replica));
-      const found = Math.max(...answers.map((answer) => answer?.digest?.version.ms ?? 0));
+      const reads = replicas.map((_, replica) => quorum.readOf(replica));
+      const found = Math.max(...reads.map((response) => response?.digest?.version.ms ?? 0));
       if (next.kind === 'differ') {
         const spread = this.#asked(by, 'repair');
         const winner = digestOf(found);
         assert(winner !== undefined, 'a mismatch includes at least one record');
-        const repair = planReadRepair({ requirement: spread, answers, winner });
+        const repair = planReadRepair({ requirement: spread, reads, winner });
         if (!this.#writeBack(found, { ...repair, order, nodeOf })) return undefined;
       }
       if (found < this.#due)

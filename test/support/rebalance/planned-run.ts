@@ -32,7 +32,7 @@ const DOWN_MS = 5_000;
  */
 const DISK_MS = { read: 0, write: 0.1, sync: 0.1, file: 0.1 };
 /** The polling interval for expensive conditions. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 const prepared = new Map<CrashedPlan, Promise<ReadonlyMap<string, MemoryDisk>>>();
 
@@ -183,7 +183,7 @@ export class PlannedRun {
     const endMs = cluster.scheduler.nowMs() + MOVE_MS;
     while (cluster.running().length !== staying || !this.isClean()) {
       if (cluster.scheduler.nowMs() >= endMs) return 'a node still has unowned data';
-      await cluster.scheduler.advance(LOOK_MS);
+      await cluster.scheduler.advance(POLL_MS);
     }
     return undefined;
   }
@@ -198,7 +198,7 @@ export class PlannedRun {
     await cluster.until(() => this.#order !== 'under way');
     while (this.#order === 'failed' && !this.#hasBegun()) {
       assert(cluster.scheduler.nowMs() < endMs, 'the change is accepted once all nodes are up');
-      await cluster.scheduler.advance(LOOK_MS);
+      await cluster.scheduler.advance(POLL_MS);
       this.#giveOrder();
       await cluster.until(() => this.#order !== 'under way');
     }

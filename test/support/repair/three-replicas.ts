@@ -1,5 +1,5 @@
 import { LEAF_COUNT, leafOf } from '../../../src/core/hash-tree/leaf.js';
-import type { RepairQuestion, RepairReply } from '../../../src/core/repair/repair-messages.js';
+import type { RepairRequestBody, RepairReply } from '../../../src/core/repair/repair-messages.js';
 import type { SlotRun } from '../../../src/core/repair/slot-map.js';
 import { SLOT_SIZE, tokenOf } from '../../../src/core/ring/token.js';
 import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../src/core/version/data-key.js';
@@ -42,7 +42,7 @@ export class ThreeReplicas {
   readonly asked: string[] = [];
   /** Page size for a moving range. */
   pageBytes: number = REPAIR_LIMITS.batchBytes;
-  leastRecordBytes = 0;
+  minRecordBytes = 0;
   /** Bytes that the repair charged to its throttle. Each charge awaits `onPace`. */
   paced = 0;
   onPace = async (): Promise<void> => undefined;
@@ -70,7 +70,7 @@ export class ThreeReplicas {
   /** Stands in for the coordinator. By default it heals nothing. */
   heal: (replica: number, dataKey: Uint8Array) => Promise<void> = async () => undefined;
   /** Sees each request before the replica does. */
-  before: (replica: number, question: RepairQuestion) => Promise<void> = async () => undefined;
+  before: (replica: number, request: RepairRequestBody) => Promise<void> = async () => undefined;
 
   private constructor(stores: readonly TreeUnderTest[]) {
     this.stores = stores;
@@ -101,7 +101,7 @@ export class ThreeReplicas {
   }
 
   /** Puts a tombstone into some of the stores. */
-  async bury(key: string, ms: number, where: readonly number[]): Promise<void> {
+  async putTombstone(key: string, ms: number, where: readonly number[]): Promise<void> {
     await this.#write(key, { ms, value: new Uint8Array(0), tombstone: true }, where);
   }
 
@@ -142,9 +142,9 @@ export class ThreeReplicas {
     });
   }
 
-  async raiseFloor(floorMs: number, where: readonly number[]): Promise<void> {
+  async raiseWatermark(watermarkMs: number, where: readonly number[]): Promise<void> {
     for (const store of where)
-      await this.stores[store]!.store.watermarks.raise(NAMESPACE, WHOLE_RING, floorMs);
+      await this.stores[store]!.store.watermarks.raise(NAMESPACE, WHOLE_RING, watermarkMs);
   }
 
   watermarkOf(key: string, replica: number): number {
@@ -156,7 +156,7 @@ export class ThreeReplicas {
     const partners = this.stores.map((_, replica) => this.partner(replica));
     const { clock, scheduler } = this.stores[0]!;
     const repair = new RangeRepair(
-      { runs: WHOLE_RING, partners, isWhole: true, floorMs: 0, ...plan },
+      { runs: WHOLE_RING, partners, isWhole: true, watermarkMs: 0, ...plan },
       {
         pause: (delayMs) => pause(clock, delayMs, new AbortController().signal),
         pace: async (bytes) => {
@@ -168,7 +168,7 @@ export class ThreeReplicas {
           await this.onPace();
         },
         pageBytes: () => this.pageBytes,
-        leastRecordBytes: () => this.leastRecordBytes,
+        minRecordBytes: () => this.minRecordBytes,
         nowMs: () => clock.monotonicMs(),
         random: this.#random,
         onDone: (soFar) => this.told.push(soFar),
@@ -184,7 +184,7 @@ export class ThreeReplicas {
     return {
       name: `n${replica + 1}`,
       scans: this.distances[replica],
-      ask: (question) => this.#ask(replica, question),
+      call: (request) => this.#ask(replica, request),
     };
   }
 
@@ -234,9 +234,9 @@ export class ThreeReplicas {
       });
   }
 
-  async #ask(replica: number, question: RepairQuestion): Promise<RepairReply> {
-    this.asked.push(`${replica + 1} ${question.kind}`);
-    await this.before(replica, question);
+  async #ask(replica: number, query: RepairRequestBody): Promise<RepairReply> {
+    this.asked.push(`${replica + 1} ${query.kind}`);
+    await this.before(replica, query);
     const under = this.stores[replica]!;
     const { view } = this;
     const own = new RepairReplica({
@@ -261,24 +261,24 @@ export class ThreeReplicas {
         change: async () => view,
         subscribe: () => () => undefined,
       },
-      purge: async (_, { floors }) => {
+      purge: async (_, { watermarks }) => {
         let dropped = 0;
-        for (const run of floors) dropped += await this.#purge(under, run, run.value);
+        for (const run of watermarks) dropped += await this.#purge(under, run, run.value);
         return { dropped, until: undefined };
       },
       times: this.#timesOf(replica),
       clients: () => ({ state: 'none', pressure: 0 }),
       hasHints: () => this.hasHints(replica),
       hasLost: () => this.lost.includes(replica),
-      mend: () => ({ nowMs: 0, beganMs: [] }),
+      requestRepair: () => ({ nowMs: 0, beganMs: [] }),
       heal: (copy) => {
         this.healing.push(this.heal(replica, encodeDataKey(copy)));
       },
     });
     const { epoch } = view.metadata;
-    const understood = this.old.includes(replica) ? asOldRelease(question) : question;
-    const request = { epoch, namespace: NAMESPACE, question: understood };
-    const reply = await own.answer(request, 10_000);
+    const understood = this.old.includes(replica) ? asOldRelease(query) : query;
+    const request = { epoch, namespace: NAMESPACE, body: understood };
+    const reply = await own.handle(request, 10_000);
     if (reply.kind === 'listed') this.listed += reply.copies.length;
     return reply.kind === 'begun' && this.old.includes(replica)
       ? { ...reply, hasSpans: false }
@@ -291,13 +291,13 @@ export class ThreeReplicas {
     return this.times[replica];
   }
 
-  async #purge(under: TreeUnderTest, { from, to }: SlotRun, floorMs: number): Promise<number> {
+  async #purge(under: TreeUnderTest, { from, to }: SlotRun, watermarkMs: number): Promise<number> {
     let purged = 0;
     for await (const { key, value } of under.store.scan(DATA_KEYS)) {
       const record = decodeRecord(key, value);
       const leaf = leafOf(decodeDataKey(key).token);
       if (typeof record === 'string' || leaf < from || leaf >= to) continue;
-      if (!record.tombstone || record.version.ms > floorMs) continue;
+      if (!record.tombstone || record.version.ms > watermarkMs) continue;
       await new Promise<ApplyOutcome>((done) => {
         under.store.swap({ ...decodeDataKey(key), expected: record, by: undefined }, done);
       });
@@ -319,9 +319,9 @@ function keyOf(name: string): Uint8Array {
 }
 
 /** Returns the request as a release without sums decodes it. */
-function asOldRelease(question: RepairQuestion): RepairQuestion {
-  if (question.kind === 'list') return { ...question, parts: [], range: undefined };
-  if (question.kind !== 'sums') return question;
-  const runs = question.slots.map((slot) => ({ from: slot, to: slot + 1 }));
+function asOldRelease(request: RepairRequestBody): RepairRequestBody {
+  if (request.kind === 'list') return { ...request, parts: [], range: undefined };
+  if (request.kind !== 'sums') return request;
+  const runs = request.slots.map((slot) => ({ from: slot, to: slot + 1 }));
   return { kind: 'hashes', runs, pieces: runs.length };
 }

@@ -18,7 +18,7 @@ import {
 import type {
   NamespaceSnapshot,
   Piece,
-  ReadOrder,
+  SnapshotReadOptions,
   RestoreSource,
   Share,
   Snapshot,
@@ -49,7 +49,7 @@ import { ChangingCluster } from '../cluster/changing-cluster.js';
 
 const ALONE: Share = { worker: 1, workers: 1, job: 0, jobs: 1 };
 const RING: Piece = { index: 0, fromToken: 0, toToken: RING_SIZE, keysBefore: 0 };
-export const READ: ReadOrder = {
+export const READ: SnapshotReadOptions = {
   nowMs: 0,
   onProgress: () => undefined,
   wait: async () => undefined,

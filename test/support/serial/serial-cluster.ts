@@ -21,7 +21,7 @@ import {
   NAMESPACE,
   outcomeOf,
   transactionOf,
-  type SerialOrder,
+  type TargetedIntent,
 } from '../../../src/sim/serial/serial-calls.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
@@ -39,7 +39,7 @@ type Reach = Partial<Record<(typeof STEERED)[number], readonly string[]>> & {
   readonly holds?: readonly string[];
 };
 
-export type Order = Omit<SerialOrder, 'partition'> & { readonly timeoutMs?: number };
+export type Order = Omit<TargetedIntent, 'partition'> & { readonly timeoutMs?: number };
 
 /** Reaches these replicas with everything but commits and hints. */
 export function via(...nodes: readonly string[]): Reach {
@@ -192,8 +192,8 @@ export class SerialCluster extends BootedCluster {
     const { epoch } = this.view(D).metadata;
     const link = this.#links.get(name);
     assert(link !== undefined, `D has a link to ${name}`);
-    const question = { kind: 'adopt', entries } as const;
-    const request = { epoch, namespace: this.namespaceId, key: new Uint8Array(0), question };
+    const body = { kind: 'adopt', entries } as const;
+    const request = { epoch, namespace: this.namespaceId, key: new Uint8Array(0), body };
     return this.run(
       new Promise((done) => {
         link.data({ kind: 'serial', ...request }, 60_000, done);
@@ -233,5 +233,5 @@ export class SerialCluster extends BootedCluster {
 }
 
 function kindOf(request: DataRequest): string {
-  return request.kind === 'serial' ? request.question.kind : request.kind;
+  return request.kind === 'serial' ? request.body.kind : request.kind;
 }

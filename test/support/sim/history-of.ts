@@ -56,12 +56,12 @@ export function del(span: Span, details: Details): Operation {
 /** A read that found a value, or nothing. */
 export function get(span: Span, value: string | undefined, details: Details): Operation {
   const found = value !== undefined;
-  return operationOf('get', span, { ...details, result: answerOf({ found, value }, details) });
+  return operationOf('get', span, { ...details, result: responseOf({ found, value }, details) });
 }
 
 /** An existence check with the given result. */
 export function exists(span: Span, found: boolean, details: Details): Operation {
-  const result = answerOf({ found, value: undefined }, details);
+  const result = responseOf({ found, value: undefined }, details);
   return operationOf('exists', span, { ...details, result });
 }
 
@@ -76,12 +76,12 @@ function write(kind: 'put' | 'delete', span: Span, details: Details): Operation 
   return { ...operation, stamped: versionAt(stamped), lastStamped: last };
 }
 
-function answerOf(
-  answer: { readonly found: boolean; readonly value: string | undefined },
+function responseOf(
+  response: { readonly found: boolean; readonly value: string | undefined },
   { version, expiresAtMs }: Details,
 ): HistoryResult {
   const at = version === undefined ? undefined : versionAt(version);
-  return { kind: 'read', ...answer, version: at, expiresAtMs };
+  return { kind: 'read', ...response, version: at, expiresAtMs };
 }
 
 function operationOf(

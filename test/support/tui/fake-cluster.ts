@@ -8,7 +8,7 @@ import type {
   NodeReport,
   NodeView,
   ShownState,
-  SightingView,
+  PeerLivenessView,
 } from '../../../src/core/views/node-views.js';
 import type { RingNodeView } from '../../../src/core/views/ring-views.js';
 import type { AlertView, StatusView } from '../../../src/core/views/status-views.js';
@@ -70,7 +70,7 @@ function livenessOf(state: ShownState): LivenessState {
 const rackOf = (cluster: FakeCluster, i: number): string =>
   cluster.racks === false ? 'r1' : 'abc'[i % 3]!;
 
-function sighting(cluster: FakeCluster, i: number, by: number): SightingView {
+function peerLiveness(cluster: FakeCluster, i: number, by: number): PeerLivenessView {
   const [state, forS] = stateOf(cluster, i);
   const liveness = livenessOf(state);
   const ageMs = liveness === 'up' ? 80 + 900 * noise(i, by, cluster.second) : forS * 1000 + 3000;
@@ -139,7 +139,7 @@ function report(cluster: FakeCluster, i: number): NodeReport | undefined {
     planReport: fakePlanReport(cluster.plan, nameOf(i), cluster.second),
     // Computed lazily: 300 nodes have 90,000 entries.
     get sightings() {
-      return Array.from({ length: cluster.nodes }, (_, other) => sighting(cluster, other, i));
+      return Array.from({ length: cluster.nodes }, (_, other) => peerLiveness(cluster, other, i));
     },
   };
 }
@@ -170,7 +170,7 @@ function viewingIndex({ viewedFrom }: FakeCluster): number {
 
 function nodeView(cluster: FakeCluster, i: number): NodeView {
   const [state, forS] = stateOf(cluster, i);
-  const seen = sighting(cluster, i, viewingIndex(cluster));
+  const seen = peerLiveness(cluster, i, viewingIndex(cluster));
   const membership =
     state === 'joining' || state === 'leaving' || state === 'removed' ? state : 'normal';
   const said = report(cluster, i);
@@ -272,7 +272,7 @@ function gossipNode(cluster: FakeCluster, node: NodeView, i: number): GossipNode
   const asked =
     cluster.nodes - Object.values(cluster.states ?? {}).filter(([s]) => s === 'down').length;
   return {
-    ...sighting(cluster, i, viewingIndex(cluster)),
+    ...peerLiveness(cluster, i, viewingIndex(cluster)),
     state: node.state,
     self: node.viewing,
     upIn: node.liveness === 'up' ? asked : node.liveness === 'suspect' ? asked - 1 : 0,

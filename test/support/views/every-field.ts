@@ -5,7 +5,7 @@ import type {
   NodeDetailView,
   NodeReport,
   NodeView,
-  SightingView,
+  PeerLivenessView,
 } from '../../../src/core/views/node-views.js';
 import type { OwnersView, RingView } from '../../../src/core/views/ring-views.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
@@ -15,7 +15,7 @@ import { TOPOLOGY } from './example-topology.js';
 // Every field differs from its default, and every optional field is present once and absent once,
 // so the tests detect a field that is lost in transit.
 
-const sighting: SightingView = {
+const liveness: PeerLivenessView = {
   nodeId: '0000000000000002',
   name: 'n2',
   liveness: 'suspect',
@@ -30,8 +30,8 @@ const sighting: SightingView = {
   release: '0.1.0',
 };
 
-const unseen: SightingView = {
-  ...sighting,
+const unseen: PeerLivenessView = {
+  ...liveness,
   liveness: 'down',
   phi: undefined,
   roundTripMs: undefined,
@@ -90,7 +90,7 @@ const report: NodeReport = {
     ...{ migration: { leftBytes: 5_000_000, waitsFor: 'space' }, rebuilt: 'a table was missing' },
   },
   gossipRound: 99,
-  sightings: [sighting, unseen],
+  sightings: [liveness, unseen],
 };
 
 const node: NodeView = {
@@ -239,7 +239,7 @@ export const GOSSIP: GossipView = {
   suspectPhi: 1.5,
   ring: { hash: '7f3a09bc', agreed: 2, asked: 3 },
   nodes: [
-    { ...sighting, state: 'leaving', self: true, upIn: 2, askedIn: 3 },
+    { ...liveness, state: 'leaving', self: true, upIn: 2, askedIn: 3 },
     { ...unseen, state: 'down', self: false, upIn: 0, askedIn: 3 },
   ],
   observers: [

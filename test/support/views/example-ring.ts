@@ -1,4 +1,4 @@
-import type { RingAnswers } from '../../../src/cli/ring/ring-picture.js';
+import type { RingResponses } from '../../../src/cli/ring/ring-picture.js';
 import type { PlannedChangeView, PlanView } from '../../../src/core/rebalance/topology-views.js';
 import { growingRing } from '../../../src/core/ring/ring-growth.js';
 import { allocateTokens } from '../../../src/core/ring/token-allocation.js';
@@ -62,7 +62,7 @@ function described(): readonly DescribedNode[] {
 const nodes = described();
 
 /** A node's responses when nothing is planned. */
-export const ringAnswers: RingAnswers = {
+export const ringResponses: RingResponses = {
   described: { ...DESCRIBE, epoch: EPOCH, nodes },
   namespaces: {
     ...{ viewedFrom: 'n1', cluster: 'orders-prod', epoch: EPOCH },
@@ -80,15 +80,15 @@ export const ringAnswers: RingAnswers = {
 };
 
 /** A node's responses with staged changes. */
-export function stagedAnswers(...staged: readonly PlannedChangeView[]): RingAnswers {
-  return { ...ringAnswers, status: { ...ringAnswers.status, staged } };
+export function stagedResponses(...staged: readonly PlannedChangeView[]): RingResponses {
+  return { ...ringResponses, status: { ...ringResponses.status, staged } };
 }
 
 /** A node's responses with a running plan. */
-export function plannedAnswers(...changes: readonly PlannedChangeView[]): RingAnswers {
+export function plannedResponses(...changes: readonly PlannedChangeView[]): RingResponses {
   const plan: PlanView = {
     ...{ id: 43, step: 'write-both', paused: false, changes },
     ...{ waitsFor: '', driver: 'n1', pausedFor: '', stalledMs: 0 },
   };
-  return { ...ringAnswers, status: { ...ringAnswers.status, plan } };
+  return { ...ringResponses, status: { ...ringResponses.status, plan } };
 }

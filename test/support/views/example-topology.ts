@@ -2,7 +2,7 @@ import type {
   PlannedChangeView,
   PlanNodeView,
   TopologyChange,
-  TopologyOrder,
+  TopologyChangeRequest,
   TopologyView,
 } from '../../../src/core/rebalance/topology-views.js';
 
@@ -88,7 +88,7 @@ export const TOPOLOGY: TopologyView = {
 };
 
 /** Topology requests that vary in check level and in whether they commit immediately. */
-export const TOPOLOGY_ORDERS: readonly TopologyOrder[] = (
+export const TOPOLOGY_ORDERS: readonly TopologyChangeRequest[] = (
   [
     { action: 'leave', node: 'n2' },
     { action: 'remove', node: 'n2' },

@@ -7,16 +7,16 @@ describe('the rate search', () => {
   const searched = (capacity: (window: number) => number, windows: number): RateSearch => {
     const search = new RateSearch();
     for (let window = 0; window < windows; window++)
-      search.judge({ p99Ms: search.rate <= capacity(window) ? 5 : 15, behind: false });
+      search.evaluate({ p99Ms: search.rate <= capacity(window) ? 5 : 15, behind: false });
     return search;
   };
 
-  it.each([12, 60, 100, 430, 2_000])('settles just below a capacity of %i', (most) => {
-    const search = searched(() => most, 60);
+  it.each([12, 60, 100, 430, 2_000])('settles just below a capacity of %i', (max) => {
+    const search = searched(() => max, 60);
     expect(search.holding).toBe(true);
     expect(search.found).toBe(search.rate);
-    expect(search.rate).toBeLessThanOrEqual(most);
-    expect(search.rate).toBeGreaterThan(most / 1.06);
+    expect(search.rate).toBeLessThanOrEqual(max);
+    expect(search.rate).toBeGreaterThan(max / 1.06);
   });
 
   it('finds no rate if the minimum fails', () => {
@@ -37,8 +37,8 @@ describe('the rate search', () => {
 
   it('rejects a rate at which the load falls behind, even with low latency', () => {
     const search = new RateSearch();
-    search.judge({ p99Ms: 1, behind: true });
-    search.judge({ p99Ms: 1, behind: true });
+    search.evaluate({ p99Ms: 1, behind: true });
+    search.evaluate({ p99Ms: 1, behind: true });
     expect(search.rate).toBe(50);
   });
 });

@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { askOnTerminal, confirmByName, confirmYes } from '../../../src/cli/confirm.js';
+import { promptOnTerminal, confirmByName, confirmYes } from '../../../src/cli/confirm.js';
 import { Interrupted } from '../../../src/cli/errors/exit-codes.js';
 
 const base = { name: 'n4', what: 'This deletes 3 hints.', given: undefined, interactive: true };
@@ -8,10 +8,10 @@ const base = { name: 'n4', what: 'This deletes 3 hints.', given: undefined, inte
 describe('confirmation by name', () => {
   it('accepts a typed name, and skips the prompt when --confirm gives it', async () => {
     const asked: string[] = [];
-    const ask = async (question: string): Promise<string> => (asked.push(question), ' n4\n');
-    await confirmByName(base, ask);
+    const prompt = async (text: string): Promise<string> => (asked.push(text), ' n4\n');
+    await confirmByName(base, prompt);
     expect(asked).toEqual(['This deletes 3 hints. To proceed, type n4: ']);
-    await confirmByName({ ...base, given: 'n4' }, ask);
+    await confirmByName({ ...base, given: 'n4' }, prompt);
     expect(asked).toHaveLength(1);
   });
 
@@ -41,7 +41,7 @@ describe('a terminal prompt', () => {
   async function typed(keys: string) {
     const input = new PassThrough();
     const output = Object.assign(new PassThrough(), { isTTY: true });
-    const refusal = confirmByName(base, (question) => askOnTerminal(question, { input, output }));
+    const refusal = confirmByName(base, (prompt) => promptOnTerminal(prompt, { input, output }));
     input.write(keys);
     const thrown: unknown = await refusal.catch((error: unknown) => error);
     // The stream returns the written text as a Buffer.
@@ -76,10 +76,10 @@ describe('yes/no confirmation', () => {
 
   it('accepts yes, and skips the prompt with --yes', async () => {
     const asked: string[] = [];
-    const ask = async (question: string): Promise<string> => (asked.push(question), ' Yes');
-    await confirmYes(mild, ask);
+    const prompt = async (text: string): Promise<string> => (asked.push(text), ' Yes');
+    await confirmYes(mild, prompt);
     expect(asked).toEqual(['Start this plan? [y/N] ']);
-    await confirmYes({ ...mild, given: true, interactive: false }, ask);
+    await confirmYes({ ...mild, given: true, interactive: false }, prompt);
     expect(asked).toHaveLength(1);
   });
 

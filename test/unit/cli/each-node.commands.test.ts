@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { renderWritten } from '../../../src/cli/keys/render-written.js';
-import { PLAIN_LOOK } from '../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../src/cli/output/look.js';
 import type { WriteResult } from '../../../src/client/client.js';
 import Compact from '../../../src/commands/compact/index.js';
 import HintsPause from '../../../src/commands/hints/pause.js';
@@ -8,7 +8,7 @@ import HintsPurge from '../../../src/commands/hints/purge.js';
 import RepairStatus from '../../../src/commands/repair/status.js';
 import StorageFlush from '../../../src/commands/storage/flush.js';
 import { KvError, type ErrorCode } from '../../../src/core/errors.js';
-import type { RepairAnswer } from '../../../src/core/repair/repair-views.js';
+import type { RepairResult } from '../../../src/core/repair/repair-views.js';
 import type { HintsDone } from '../../../src/core/views/hint-views.js';
 import type { StorageJobView } from '../../../src/core/views/storage-views.js';
 import { NO_JOB } from '../../../src/node/store/upkeep/storage-job.js';
@@ -86,7 +86,7 @@ it('kv hints pause explains its effect when there are no hints yet', async () =>
 });
 
 it('kv repair status names unreachable nodes, which may have a newer repair', async () => {
-  const repair = async (): Promise<RepairAnswer> => ({
+  const repair = async (): Promise<RepairResult> => ({
     node: 'n1',
     plan: undefined,
     jobs: [repairJob('r-1', 'done')],
@@ -103,7 +103,7 @@ it('a write stored only as a hint lists no replicas', () => {
   const told = { coordinator: 'n1', warnings: [], trace: undefined };
   const result: WriteResult = { kind: 'written', acks: [], tookMs: 3, version, ...told };
   const key = utf8Encode('k');
-  const text = renderWritten('written', [{ key, result }], PLAIN_LOOK);
+  const text = renderWritten('written', [{ key, result }], PLAIN_OPTIONS);
   expect(text).toMatch(/^k written only as a hint in 3/);
 });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { askEach, askNodes } from '../../../src/cli/each-node.js';
+import { queryEach, queryNodes } from '../../../src/cli/each-node.js';
 import { unreachableError } from '../../../src/cli/errors/unreachable-error.js';
 import { ERRORS, KvError } from '../../../src/core/errors.js';
 import { eachTurn } from '../../../src/host/turn.js';
@@ -14,10 +14,10 @@ describe('a named node that does not respond', () => {
     await cluster.boot(3);
     const endpoints = [{ host: 'n1', port: 7400 }];
     const { client } = cluster.client('c1', { endpoints, routing: 'any' });
-    const ask = async (): Promise<never> => {
+    const query = async (): Promise<never> => {
       throw new KvError('KV_UNREACHABLE', '10.0.0.2:7400: connection refused');
     };
-    const asked = askNodes(client, 'n2', ask).catch((error: unknown) => error);
+    const asked = queryNodes(client, 'n2', query).catch((error: unknown) => error);
     const error = await scheduler.settle(asked, 60_000);
     expect(error).toMatchObject({
       code: 'KV_UNREACHABLE',
@@ -56,7 +56,7 @@ describe('an unknown node name', () => {
     const nobody = async (): Promise<never> => {
       throw new Error('no node should be queried');
     };
-    expect(await refusal(askNodes(client, 'n9', nobody))).toMatchObject(refused);
+    expect(await refusal(queryNodes(client, 'n9', nobody))).toMatchObject(refused);
     expect(await refusal(admin.node('n9'))).toMatchObject(refused);
     expect(await refusal(admin.hints('pause', 'n9'))).toMatchObject(refused);
     const call = { action: 'plan', scope: { node: 'n9' } } as const;
@@ -64,7 +64,7 @@ describe('an unknown node name', () => {
   });
 });
 
-describe('askEach', () => {
+describe('queryEach', () => {
   it('queries nodes in order and reports those that do not respond', async () => {
     const scheduler = new Scheduler(eachTurn);
     const cluster = new SimCluster(scheduler, 5);
@@ -75,26 +75,29 @@ describe('askEach', () => {
     });
     const { nodes } = await scheduler.settle(client.status(), 60_000);
     const asked: string[] = [];
-    const ends = await askEach({ among: nodes.slice(0, 2), name: undefined }, async ({ name }) => {
-      asked.push(name);
-      if (name === 'n2') throw new KvError('KV_UNREACHABLE', 'refused');
-      return name;
-    });
+    const ends = await queryEach(
+      { among: nodes.slice(0, 2), name: undefined },
+      async ({ name }) => {
+        asked.push(name);
+        if (name === 'n2') throw new KvError('KV_UNREACHABLE', 'refused');
+        return name;
+      },
+    );
     expect(asked).toEqual(['n1', 'n2']);
     expect(ends).toEqual({
-      answers: ['n1'],
+      responses: ['n1'],
       missing: [{ node: 'n2', error: { code: 'KV_UNREACHABLE', message: 'refused' } }],
     });
   });
 
   it('continues with the next node after a lost response, which is not retryable', async () => {
-    const ask = async ({ name }: { readonly name: string }): Promise<string> => {
+    const query = async ({ name }: { readonly name: string }): Promise<string> => {
       if (name === 'n1') throw new KvError('KV_ANSWER_LOST', 'lost', { outcome: 'unknown' });
       return name;
     };
     expect(ERRORS.KV_ANSWER_LOST.retryable).toBe(false);
-    expect(await askEach({ among: healthyStatus.nodes, name: undefined }, ask)).toEqual({
-      answers: ['n2', 'n3'],
+    expect(await queryEach({ among: healthyStatus.nodes, name: undefined }, query)).toEqual({
+      responses: ['n2', 'n3'],
       missing: [{ node: 'n1', error: { code: 'KV_ANSWER_LOST', message: 'lost' } }],
     });
   });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DashboardSource } from '../../../src/cli/cluster/dashboard-source.js';
-import { RoamingClient } from '../../../src/cli/roaming-client.js';
+import { FailoverClient } from '../../../src/cli/roaming-client.js';
 import type { Endpoint } from '../../../src/client/transport.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import { eachTurn } from '../../../src/host/turn.js';
@@ -30,7 +30,7 @@ async function threeNodes(seed: number) {
 describe('a client that polls the status', () => {
   it('switches to a discovered node when its endpoint is killed', async () => {
     const { cluster, connect, settle } = await threeNodes(11);
-    const client = new RoamingClient([endpoint('n1')], async (endpoints) => connect(endpoints));
+    const client = new FailoverClient([endpoint('n1')], async (endpoints) => connect(endpoints));
 
     expect((await settle(client.status())).viewedFrom).toBe('n1');
     cluster.kill('n1');

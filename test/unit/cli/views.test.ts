@@ -19,7 +19,7 @@ import {
 import { renderNodeDetail } from '../../../src/cli/node/render-node-detail.js';
 import { renderNodeList } from '../../../src/cli/node/render-node-list.js';
 import { colourPaint } from '../../../src/cli/output/colour.js';
-import { PLAIN_LOOK, type Look } from '../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS, type RenderOptions } from '../../../src/cli/output/look.js';
 import { textWidth } from '../../../src/cli/output/text-width.js';
 import { renderOwners } from '../../../src/cli/ring/render-owners.js';
 import { renderRing } from '../../../src/cli/ring/render-ring.js';
@@ -84,42 +84,42 @@ const expiringOwners = {
   })),
 };
 
-const views: Readonly<Record<string, (look: Look) => string>> = {
-  status: (look) => renderStatus(exampleStatus, look),
-  'status-healthy': (look) => renderStatus(healthyStatus, look),
-  'status-read-only': (look) => renderStatus(readOnlyStatus, look),
-  'node-list': (look) => renderNodeList(exampleStatus, look),
-  'node-show': (look) => renderNodeDetail(exampleDetail, look),
-  'ring-show': (look) => renderRing(exampleRing, look),
-  'ring-show-all': (look) => renderRing({ ...exampleRing, ranges }, look),
-  'ring-owners': (look) => renderOwners(exampleOwners, { offline: false }, look),
-  'ring-owners-offline': (look) => renderOwners(exampleOwners, { offline: true }, look),
-  gossip: (look) => renderGossip(exampleGossip, look),
-  'gossip-matrix': (look) => renderGossipMatrix(exampleGossip, look),
-  hints: (look) => renderHints(exampleStatus, look),
-  'hints-replaying': (look) => renderHints(replaying, look),
-  'hints-none': (look) => renderHints(healthyStatus, look),
-  storage: (look) => renderStorage(exampleStorage, look, STORAGE_AT_MS),
-  'storage-node': (look) => renderStorage(exampleStorage.slice(0, 1), look, STORAGE_AT_MS),
-  tombstones: (look) => renderTombstones(exampleTombstones, look),
-  'tombstones-node': (look) => renderTombstones(exampleTombstones.slice(0, 1), look),
-  'tombstones-many': (look) => renderTombstones(manyTombstones, look),
-  'storage-jobs': (look) => renderJobs(exampleJobs, look),
-  namespaces: (look) => renderNamespaces(NAMESPACES, look),
-  namespace: (look) => renderNamespace(NAMESPACES.namespaces[0]!, look),
-  'namespace-created': (look) => renderNamespaceChanged(NAMESPACE_CHANGED, 'created', look),
-  'namespace-dropped': (look) => renderNamespaceChanged(NAMESPACE_CHANGED, 'dropped', look),
-  'ring-owners-expiring': (look) => renderOwners(expiringOwners, { offline: false }, look),
-  'ring-owners-namespace': (look) =>
-    renderOwners({ ...exampleOwners, namespace: 'orders' }, { offline: true }, look),
-  trace: (look) => renderTrace(exampleTrace, key, look),
-  'trace-summary': (look) => summariseTrace(exampleTrace, key, look),
-  explain: (look) => renderErrorRow('KV_UNAVAILABLE', ERRORS.KV_UNAVAILABLE, look),
-  'explain-alert': (look) => renderAlertRow('KV_RECOVERING', ALERTS.KV_RECOVERING, look),
-  'explain-all': (look) =>
+const views: Readonly<Record<string, (options: RenderOptions) => string>> = {
+  status: (options) => renderStatus(exampleStatus, options),
+  'status-healthy': (options) => renderStatus(healthyStatus, options),
+  'status-read-only': (options) => renderStatus(readOnlyStatus, options),
+  'node-list': (options) => renderNodeList(exampleStatus, options),
+  'node-show': (options) => renderNodeDetail(exampleDetail, options),
+  'ring-show': (options) => renderRing(exampleRing, options),
+  'ring-show-all': (options) => renderRing({ ...exampleRing, ranges }, options),
+  'ring-owners': (options) => renderOwners(exampleOwners, { offline: false }, options),
+  'ring-owners-offline': (options) => renderOwners(exampleOwners, { offline: true }, options),
+  gossip: (options) => renderGossip(exampleGossip, options),
+  'gossip-matrix': (options) => renderGossipMatrix(exampleGossip, options),
+  hints: (options) => renderHints(exampleStatus, options),
+  'hints-replaying': (options) => renderHints(replaying, options),
+  'hints-none': (options) => renderHints(healthyStatus, options),
+  storage: (options) => renderStorage(exampleStorage, options, STORAGE_AT_MS),
+  'storage-node': (options) => renderStorage(exampleStorage.slice(0, 1), options, STORAGE_AT_MS),
+  tombstones: (options) => renderTombstones(exampleTombstones, options),
+  'tombstones-node': (options) => renderTombstones(exampleTombstones.slice(0, 1), options),
+  'tombstones-many': (options) => renderTombstones(manyTombstones, options),
+  'storage-jobs': (options) => renderJobs(exampleJobs, options),
+  namespaces: (options) => renderNamespaces(NAMESPACES, options),
+  namespace: (options) => renderNamespace(NAMESPACES.namespaces[0]!, options),
+  'namespace-created': (options) => renderNamespaceChanged(NAMESPACE_CHANGED, 'created', options),
+  'namespace-dropped': (options) => renderNamespaceChanged(NAMESPACE_CHANGED, 'dropped', options),
+  'ring-owners-expiring': (options) => renderOwners(expiringOwners, { offline: false }, options),
+  'ring-owners-namespace': (options) =>
+    renderOwners({ ...exampleOwners, namespace: 'orders' }, { offline: true }, options),
+  trace: (options) => renderTrace(exampleTrace, key, options),
+  'trace-summary': (options) => summariseTrace(exampleTrace, key, options),
+  explain: (options) => renderErrorRow('KV_UNAVAILABLE', ERRORS.KV_UNAVAILABLE, options),
+  'explain-alert': (options) => renderAlertRow('KV_RECOVERING', ALERTS.KV_RECOVERING, options),
+  'explain-all': (options) =>
     renderCodes(
       allCodes().filter(({ code }) => /HINTS_HELD|HINTED_ONLY|NODES_BEHIND/.test(code)),
-      look,
+      options,
     ),
 };
 
@@ -131,11 +131,11 @@ function golden(name: string): string {
 
 describe('the view', () => {
   it.each(names)('%s matches its golden file', (name) => {
-    expect(views[name]!(PLAIN_LOOK)).toBe(golden(name));
+    expect(views[name]!(PLAIN_OPTIONS)).toBe(golden(name));
   });
 
   it.each(names)('%s has the same text in colour', (name) => {
-    const coloured = views[name]!({ ...PLAIN_LOOK, paint: colourPaint });
+    const coloured = views[name]!({ ...PLAIN_OPTIONS, paint: colourPaint });
 
     expect(stripVTControlCharacters(coloured)).toBe(golden(name));
   });
@@ -143,14 +143,14 @@ describe('the view', () => {
   it.each(names.flatMap((name) => [60, 80, 100, 132].map((width) => [name, width] as const)))(
     '%s fits %i columns',
     (name, width) => {
-      const lines = views[name]!({ ...PLAIN_LOOK, width }).split('\n');
+      const lines = views[name]!({ ...PLAIN_OPTIONS, width }).split('\n');
 
       expect(lines.filter((line) => textWidth(line) > width)).toEqual([]);
     },
   );
 
   it.each(names)('%s has no trailing spaces', (name) => {
-    const lines = views[name]!(PLAIN_LOOK).split('\n');
+    const lines = views[name]!(PLAIN_OPTIONS).split('\n');
 
     expect(lines.filter((line) => /\s$/.test(line))).toEqual([]);
   });
@@ -158,22 +158,22 @@ describe('the view', () => {
 
 describe('a wide view', () => {
   it('shows the fields that do not fit in 80 columns', () => {
-    const wide = renderStatus(exampleStatus, { ...PLAIN_LOOK, wide: true });
+    const wide = renderStatus(exampleStatus, { ...PLAIN_OPTIONS, wide: true });
 
     expect(wide).toContain('10.0.0.13:9400');
     expect(wide).toContain('10.0.0.14:8400: no response');
-    expect(renderStatus(exampleStatus, PLAIN_LOOK)).not.toContain('10.0.0.13:9400');
+    expect(renderStatus(exampleStatus, PLAIN_OPTIONS)).not.toContain('10.0.0.13:9400');
   });
 
   it('includes namespaces without tombstones', () => {
-    const wide = renderTombstones(manyTombstones, { ...PLAIN_LOOK, wide: true });
+    const wide = renderTombstones(manyTombstones, { ...PLAIN_OPTIONS, wide: true });
 
     expect(wide.match(/^n\d +(default|orders|sessions-of-visitors) /gm)).toHaveLength(8);
     expect(wide).not.toContain('hidden');
   });
 
   it('shows full versions', () => {
-    const wide = renderOwners(exampleOwners, { offline: false }, { ...PLAIN_LOOK, wide: true });
+    const wide = renderOwners(exampleOwners, { offline: false }, { ...PLAIN_OPTIONS, wide: true });
 
     expect(wide).toContain('01a2044a7bba0003-7a26c5eac7adda10');
   });
@@ -181,7 +181,7 @@ describe('a wide view', () => {
 
 describe('a view without its header', () => {
   it('has only the rows', () => {
-    const text = renderNodeList(exampleStatus, { ...PLAIN_LOOK, header: false });
+    const text = renderNodeList(exampleStatus, { ...PLAIN_OPTIONS, header: false });
 
     expect(text.split('\n').map((line) => line.slice(0, 4))).toEqual([
       ...['* n1', '  n2', '  n3', 'x n4', '  n5', '+ n6'],
@@ -196,7 +196,9 @@ describe('the owners of a key with siblings', () => {
       const owner = exampleOwners.replicas[0]!;
       const replicas = checksums.map((setChecksum) => ({ ...owner, setChecksum }));
       const view = { ...exampleOwners, mode: 'siblings', replicas } as const;
-      return renderOwners(view, { offline: false }, PLAIN_LOOK).match(/same set|differs \S+ \S+/g);
+      return renderOwners(view, { offline: false }, PLAIN_OPTIONS).match(
+        /same set|differs \S+ \S+/g,
+      );
     };
     expect(sets(7, 7)).toEqual(['same set', 'same set']);
     expect(sets(7, 9, 7)).toEqual(['differs (set 1)', 'differs (set 2)', 'differs (set 1)']);
@@ -205,7 +207,7 @@ describe('the owners of a key with siblings', () => {
 
 describe('a ring', () => {
   it('is drawn with block characters on a Unicode terminal', () => {
-    expect(renderRing(exampleRing, { ...PLAIN_LOOK, unicode: true })).toContain('▇▄▁█▅▂█▆▃');
+    expect(renderRing(exampleRing, { ...PLAIN_OPTIONS, unicode: true })).toContain('▇▄▁█▅▂█▆▃');
   });
 });
 
@@ -215,7 +217,7 @@ describe('a gossip matrix of many nodes', () => {
       ...exampleGossip.nodes[0]!,
       name: `node-${i}`,
     }));
-    const text = renderGossipMatrix({ ...exampleGossip, nodes }, PLAIN_LOOK);
+    const text = renderGossipMatrix({ ...exampleGossip, nodes }, PLAIN_OPTIONS);
 
     expect(text.match(/from\\sees/g)?.length).toBe(5);
     for (const { name } of nodes) expect(text).toContain(` ${name}`);
@@ -224,7 +226,7 @@ describe('a gossip matrix of many nodes', () => {
 });
 
 describe('a view in a pipe', () => {
-  const pipe: Look = { ...PLAIN_LOOK, bounded: false };
+  const pipe: RenderOptions = { ...PLAIN_OPTIONS, bounded: false };
   const name = '製品カタログ-'.repeat(12);
 
   it('never truncates names', () => {
@@ -261,6 +263,6 @@ describe('untrusted text', () => {
       alerts: exampleStatus.alerts.map((alert) => ({ ...alert, message: evil, hints: [evil] })),
     };
 
-    expect(renderStatus(status, PLAIN_LOOK)).not.toMatch(/[\u001B\u202E]/);
+    expect(renderStatus(status, PLAIN_OPTIONS)).not.toMatch(/[\u001B\u202E]/);
   });
 });

@@ -5,7 +5,7 @@ import { KvClient } from '../../../src/client/client.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import {
   acknowledged,
-  answerAsStore,
+  responseAsStore,
   ScriptedNodes,
   versionOf,
   type ScriptedOptions,
@@ -16,7 +16,7 @@ const untyped = (value: unknown): never => value as never;
 
 /** Nodes that act as an in-memory store. */
 const store = (options?: ScriptedOptions): ScriptedNodes =>
-  new ScriptedNodes(answerAsStore(new Map()), options);
+  new ScriptedNodes(responseAsStore(new Map()), options);
 
 const problemOf = async (call: Promise<unknown>): Promise<unknown> =>
   await call.then(

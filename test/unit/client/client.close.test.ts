@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
 import { expected, KvError } from '../../../src/core/errors.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { acknowledged, answerAsStore, ScriptedNodes } from './scripted-nodes.js';
+import { acknowledged, responseAsStore, ScriptedNodes } from './scripted-nodes.js';
 
 const KEY = utf8Encode('k');
 
@@ -38,12 +38,12 @@ describe('a client whose close is not awaited', () => {
   it('opens no connections and tries no other node', async () => {
     const nodes = new ScriptedNodes(() => undefined);
     let asked = 0;
-    const question = nodes.client.askAny(() => {
+    const request = nodes.client.askAny(() => {
       asked += 1;
       nodes.client.close();
       return Promise.reject(new KvError('KV_UNREACHABLE', 'the link was closed'));
     });
-    await expect(question).rejects.toMatchObject({ message: 'the link was closed' });
+    await expect(request).rejects.toMatchObject({ message: 'the link was closed' });
     expect(asked).toBe(1);
     await expect(nodes.client.describe()).rejects.toMatchObject({
       code: 'KV_UNREACHABLE',
@@ -62,7 +62,7 @@ describe('an awaited close', () => {
     ['await using', async (client) => await client[Symbol.asyncDispose]()],
   ])('finishes the writes that were not awaited: %s', async (_how, close) => {
     const values = new Map<string, Uint8Array>();
-    const nodes = new ScriptedNodes(answerAsStore(values));
+    const nodes = new ScriptedNodes(responseAsStore(values));
     let stored = 0;
     for (const [key, value] of entries(100)) void nodes.client.put(key, value).then(() => stored++);
     const storedByThen = close(nodes.client).then(() => stored);
@@ -73,7 +73,7 @@ describe('an awaited close', () => {
 
   it('finishes a batch and a transaction, whose later steps start after it', async () => {
     const values = new Map<string, Uint8Array>();
-    const store = answerAsStore(values);
+    const store = responseAsStore(values);
     const nodes = new ScriptedNodes((asked) =>
       asked.request.kind === 'transact'
         ? acknowledged({ ...asked, request: { ...asked.request, kind: 'delete', key: KEY } })
@@ -98,7 +98,7 @@ describe('an awaited close', () => {
   });
 
   it('ends although a transaction awaits it', async () => {
-    const nodes = new ScriptedNodes(answerAsStore(new Map()));
+    const nodes = new ScriptedNodes(responseAsStore(new Map()));
     const transaction = nodes.client.transaction('t', async (t) => {
       t.put('{t}a', 'v');
       await nodes.client.close();

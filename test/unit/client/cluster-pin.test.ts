@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { DescribeView } from '../../../src/core/views/describe-views.js';
 import { DESCRIBE } from '../../support/views/every-field.js';
-import { answerAsStore, ScriptedNodes } from './scripted-nodes.js';
+import { responseAsStore, ScriptedNodes } from './scripted-nodes.js';
 
 /** Two nodes that omit the cluster id from responses, as the first release does. */
 function nodesOf(clusters: Readonly<Record<string, string>>): ScriptedNodes {
   const view = (node: string): DescribeView => ({ ...DESCRIBE, clusterId: clusters[node]! });
-  return new ScriptedNodes(answerAsStore(new Map()), { describe: view });
+  return new ScriptedNodes(responseAsStore(new Map()), { describe: view });
 }
 
 describe('reading a missing key from first-release nodes', () => {
@@ -17,7 +17,7 @@ describe('reading a missing key from first-release nodes', () => {
 
   it('fails if they belong to different clusters', async () => {
     const nodes = nodesOf({ n1: 'a'.repeat(16), n2: 'b'.repeat(16) });
-    const answer = await nodes.end(nodes.client.get('k'));
-    expect(answer).toMatchObject({ code: 'KV_CLUSTER_MISMATCH' });
+    const response = await nodes.end(nodes.client.get('k'));
+    expect(response).toMatchObject({ code: 'KV_CLUSTER_MISMATCH' });
   });
 });

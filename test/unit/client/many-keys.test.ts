@@ -2,19 +2,19 @@ import { describe, expect, it } from 'vitest';
 import { KvManyError } from '../../../src/client/many-keys.js';
 import { KvError } from '../../../src/core/errors.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
-import { answerAsStore, ScriptedNodes } from './scripted-nodes.js';
+import { responseAsStore, ScriptedNodes } from './scripted-nodes.js';
 
 /** Bypasses type checks, like a plain JavaScript caller. */
 const untyped = (value: unknown): never => value as never;
 
 /** Nodes that act as an in-memory store but reject keys starting with `bad`. */
 function storeIn(values: Map<string, Uint8Array>): ScriptedNodes {
-  const answer = answerAsStore(values);
+  const response = responseAsStore(values);
   return new ScriptedNodes((asked) => {
     const key = utf8Decode(asked.request.key);
     return key.startsWith('bad')
       ? new KvError('KV_KEY_INVALID', `${key} is refused`)
-      : answer(asked);
+      : response(asked);
   });
 }
 

@@ -20,10 +20,10 @@ const endOf = (operation: Promise<unknown>): Promise<KvError | undefined> =>
 describe('a client with many concurrent operations', () => {
   it('sends them in order, bounds those in flight and times each separately', async () => {
     const count = 20_000;
-    let [ended, most] = [0, 0];
+    let [ended, max] = [0, 0];
     const nodes = new ScriptedNodes(
       (asked, number) => {
-        most = Math.max(most, number + 1 - ended);
+        max = Math.max(max, number + 1 - ended);
         return acknowledged(asked);
       },
       // Together they take 20 s, four times the operation timeout.
@@ -38,7 +38,7 @@ describe('a client with many concurrent operations', () => {
     expect(errors).toEqual(Array(count).fill(undefined));
     const order = nodes.asked.map(({ request }) => utf8Decode(request.key));
     expect(order).toEqual(Array.from({ length: count }, (_, i) => `key ${i}`));
-    expect(most).toBeLessThanOrEqual(1_024);
+    expect(max).toBeLessThanOrEqual(1_024);
   });
 
   it('loses none of them while the nodes restart', async () => {

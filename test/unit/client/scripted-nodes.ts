@@ -20,7 +20,7 @@ export interface Asked {
 /** Returns a node's response to a request, or undefined to never respond. */
 export type Script = (asked: Asked, number: number) => ClientResult | KvError | undefined;
 
-const ANSWER_MS = 1;
+const RESPONSE_MS = 1;
 
 export interface ScriptedOptions extends Partial<
   Pick<ClientOptions, 'endpoints' | 'routing' | 'dc' | 'strict' | 'hedge'>
@@ -35,9 +35,9 @@ export interface ScriptedOptions extends Partial<
    */
   readonly serveMs?: number;
   /** Overrides the time that a response takes. */
-  readonly answerMs?: (asked: Asked) => number | undefined;
+  readonly responseMs?: (asked: Asked) => number | undefined;
   /** When a node last sent part of a response. */
-  readonly heardMs?: () => number;
+  readonly lastFrameMs?: () => number;
   /** If set, the requests sent to a node at one moment count as one message. */
   readonly gathers?: boolean;
 }
@@ -54,7 +54,7 @@ export class ScriptedNodes {
   readonly #serveMs: number | undefined;
   readonly #state: NonNullable<ScriptedOptions['state']>;
   readonly #gathered: Map<string, number> | undefined;
-  readonly #timing: Pick<ScriptedOptions, 'answerMs' | 'heardMs'>;
+  readonly #timing: Pick<ScriptedOptions, 'responseMs' | 'lastFrameMs'>;
   #servedMs = 0;
 
   constructor(
@@ -101,14 +101,14 @@ export class ScriptedNodes {
         endpoint,
         state: () => this.#state(endpoint.host),
         gathered: () => this.#gathered?.get(`${endpoint.host} ${this.scheduler.nowMs()}`) ?? 0,
-        heardMs: () => this.#timing.heardMs?.() ?? -Infinity,
+        heardMs: () => this.#timing.lastFrameMs?.() ?? -Infinity,
         close: () => undefined,
         operate: (request, remainingMs, done) => {
           this.#operate(endpoint, { request, remainingMs, done });
         },
         describe: async () => {
           this.described.push(endpoint.host);
-          await new Promise<void>((resolve) => this.process.after(ANSWER_MS, resolve));
+          await new Promise<void>((resolve) => this.process.after(RESPONSE_MS, resolve));
           return describe(endpoint.host) ?? (await silent());
         },
         status: silent,
@@ -141,19 +141,20 @@ export class ScriptedNodes {
     },
   ): void {
     const asked = { node: host, request: call.request };
-    const answer = this.#script(asked, this.asked.length);
+    const response = this.#script(asked, this.asked.length);
     this.asked.push(asked);
     const message = `${host} ${this.scheduler.nowMs()}`;
     this.#gathered?.set(message, (this.#gathered.get(message) ?? 0) + 1);
-    const answerMs =
-      this.#timing.answerMs?.(asked) ?? (answer instanceof KvError ? ANSWER_MS : this.#answerMs());
-    if (answer !== undefined && answerMs <= call.remainingMs)
-      this.process.after(answerMs, () => call.done(answer));
+    const responseMs =
+      this.#timing.responseMs?.(asked) ??
+      (response instanceof KvError ? RESPONSE_MS : this.#responseMs());
+    if (response !== undefined && responseMs <= call.remainingMs)
+      this.process.after(responseMs, () => call.done(response));
     else this.process.after(call.remainingMs, () => call.done(silence()));
   }
 
-  #answerMs(): number {
-    if (this.#serveMs === undefined) return ANSWER_MS;
+  #responseMs(): number {
+    if (this.#serveMs === undefined) return RESPONSE_MS;
     const nowMs = this.scheduler.nowMs();
     this.#servedMs = Math.max(nowMs, this.#servedMs) + this.#serveMs;
     return this.#servedMs - nowMs;
@@ -209,7 +210,7 @@ export function versionOf(request: ClientRequest): Version {
 }
 
 /** Responds like a store backed by `values`, which is indexed by key text. */
-export function answerAsStore(values: Map<string, Uint8Array>): (asked: Asked) => ClientResult {
+export function responseAsStore(values: Map<string, Uint8Array>): (asked: Asked) => ClientResult {
   return (asked) => {
     const { request } = asked;
     const key = utf8Decode(request.key);

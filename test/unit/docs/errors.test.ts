@@ -54,7 +54,7 @@ describe('docs/errors.md', () => {
 
     expect(row(EXIT.cancelled)).toContain('a plan that was followed was cancelled');
     expect(row(EXIT.ruleBroken)).toContain('`sim run` broke a rule');
-    expect(row(EXIT.unsound)).toContain('`storage verify`: something differs');
+    expect(row(EXIT.damaged)).toContain('`storage verify`: something differs');
   });
 
   it('has a row that matches the table for every alert and warning', () => {

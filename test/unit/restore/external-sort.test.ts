@@ -6,11 +6,11 @@ import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { concatBytes, toHex } from '../../../src/stdx/bytes.js';
 
 it.each([0, 1, 4_000])('sorts %i items through a few files, and deletes them', async (count) => {
-  const files = { open: 0, most: 0, created: 0 };
+  const files = { open: 0, max: 0, created: 0 };
   const scratch: Scratch = async () => {
     let content: Uint8Array = new Uint8Array(0);
     files.created += 1;
-    files.most = Math.max(files.most, ++files.open);
+    files.max = Math.max(files.max, ++files.open);
     return {
       append: async (bytes) => {
         content = concatBytes(content, bytes);
@@ -22,8 +22,8 @@ it.each([0, 1, 4_000])('sorts %i items through a few files, and deletes them', a
     };
   };
   const random = new SeededRandom(count);
-  const bytes = (most: number): Uint8Array =>
-    random.bytes(random.nextU32() % most).map((byte) => byte & 0x81);
+  const bytes = (max: number): Uint8Array =>
+    random.bytes(random.nextU32() % max).map((byte) => byte & 0x81);
   const items = Array.from({ length: count }, () => ({ key: bytes(5), value: bytes(120) }));
   const sort = new ExternalSort(scratch, { runBytes: 2_000, fanIn: 3 });
   for (const item of items) {
@@ -35,6 +35,6 @@ it.each([0, 1, 4_000])('sorts %i items through a few files, and deletes them', a
   for await (const page of sort.sorted()) sorted.push(...page.map(text));
   expect(sorted).toEqual(items.map(text).sort());
   expect(files.created).toBeGreaterThanOrEqual(count / 40);
-  expect(files.most).toBeLessThan(12);
+  expect(files.max).toBeLessThan(12);
   expect(files.open).toBe(0);
 });

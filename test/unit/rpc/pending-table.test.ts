@@ -101,12 +101,12 @@ describe('the pending request table', () => {
         return { cancel: () => undefined };
       },
     });
-    const answered = stalling.add(entry('answered', 100)) ?? -1;
+    const responded = stalling.add(entry('answered', 100)) ?? -1;
     stalling.add(entry('silent', 100));
     nowMs = 5_000;
     timers.shift()?.();
     expect(expired).toEqual([]);
-    expect(stalling.take(answered)).toBeDefined();
+    expect(stalling.take(responded)).toBeDefined();
     timers.shift()?.();
     expect(expired.map(({ name }) => name)).toEqual(['silent']);
   });

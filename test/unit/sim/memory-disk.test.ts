@@ -82,15 +82,15 @@ describe('a crash', () => {
     const session = other.session(() => undefined);
     await session.replaceFile('f', utf8Encode('1'));
     other.crash();
-    let answered = false;
+    let responded = false;
     const mark = (): void => {
-      answered = true;
+      responded = true;
     };
     void session.replaceFile('f', utf8Encode('2')).then(mark, mark);
     void session.openStorage('map', OPTIONS).then(mark, mark);
     void session.lock().then(mark, mark);
     await turn();
-    expect(answered).toBe(false);
+    expect(responded).toBe(false);
     expect(await other.readFile('f')).toEqual(utf8Encode('1'));
   });
 
@@ -109,23 +109,23 @@ describe('a crash', () => {
 
   it('leaves pending and later calls unsettled and releases the lock', async () => {
     gate.shut('sync', 'read', 'file');
-    let answers = 0;
-    const count = (): void => void (answers += 1);
-    const ask = (): void => {
+    let responses = 0;
+    const count = (): void => void (responses += 1);
+    const call = (): void => {
       put(map, 'a').then(count, count);
       Promise.resolve(map.get(utf8Encode('a'))).then(count, count);
       map.approximateSize(ALL).then(count, count);
       disk.replaceFile('boot', utf8Encode('2')).then(count, count);
     };
-    ask();
+    call();
     await turn();
-    const before = answers;
+    const before = responses;
     disk.crash();
     await gate.open();
     put(map, 'a').then(count, count);
     Promise.resolve(map.get(utf8Encode('a'))).then(count, count);
     await turn();
-    expect(answers).toBe(before);
+    expect(responses).toBe(before);
     expect(await disk.readFile('boot')).toBeUndefined();
     await disk.lock();
     await map.close();

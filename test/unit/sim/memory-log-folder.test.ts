@@ -54,7 +54,7 @@ async function crashDuring(change: () => Promise<void>, survives: Survivors): Pr
 }
 
 /** Returns the given decisions in order, then repeats the last. */
-function answers(...given: boolean[]): Survivors {
+function responses(...given: boolean[]): Survivors {
   return () => (given.length > 1 ? given.shift() : given[0]) ?? false;
 }
 
@@ -74,8 +74,8 @@ describe('a crash during a write to a log file', () => {
     ['all of it', () => true, 'abcde'],
     ['the length without the data', only('length'), 'ab...'],
     ['the data without the length', only('page'), 'ab'],
-    ['any of its pages', answers(true, false, true), 'abc.e'],
-    ['its first pages', answers(true, true, true, false, true, false), 'abc'],
+    ['any of its pages', responses(true, false, true), 'abc.e'],
+    ['its first pages', responses(true, true, true, false, true, false), 'abc'],
   ] as const)('may leave %s', async (_, survives, left) => {
     await crashDuring(append, survives);
     expect(await pagesAfterReopen()).toBe(left);
@@ -83,7 +83,7 @@ describe('a crash during a write to a log file', () => {
 
   it('keeps the old content of pages whose overwrite is lost', async () => {
     await log.write('a', 2 * PAGE, pages('c'));
-    await crashDuring(() => log.write('a', 0, pages('xyz')), answers(false, true, false));
+    await crashDuring(() => log.write('a', 0, pages('xyz')), responses(false, true, false));
     expect(await pagesAfterReopen()).toBe('ayc');
   });
 

@@ -29,15 +29,15 @@ const ADDRESS = { host: 'n2', port: 7001 };
 
 function transportOf(process: SimProcess, address: PeerAddress): Transport {
   const transport = network.transportOf(process, address);
-  const answer = (): Promise<never> =>
+  const response = (): Promise<never> =>
     Promise.reject(new KvError('KV_NOT_READY', 'unexpected request'));
   transport.start(
     {
       admit: () => undefined,
       data: () => undefined,
-      control: answer,
-      meta: answer,
-      repair: answer,
+      control: response,
+      meta: response,
+      repair: response,
       refused: () => undefined,
     },
     () => HELLO,

@@ -6,16 +6,16 @@ describe('eachAtOnce', () => {
   it('starts all items in order, within the concurrency limit', async () => {
     const begun: number[] = [];
     let underWay = 0;
-    let most = 0;
+    let max = 0;
     await eachAtOnce([1, 2, 3, 4, 5, 6, 7], 3, async (item) => {
       begun.push(item);
       underWay += 1;
-      most = Math.max(most, underWay);
+      max = Math.max(max, underWay);
       await Promise.resolve();
       underWay -= 1;
     });
     expect(begun).toEqual([1, 2, 3, 4, 5, 6, 7]);
-    expect(most).toBe(3);
+    expect(max).toBe(3);
   });
 
   it('starts nothing after a failure and rejects once running items finish', async () => {

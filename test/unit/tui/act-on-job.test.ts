@@ -16,11 +16,11 @@ describe('job polling', () => {
   it('queries every responding node, and only while a view needs it', async () => {
     const { tty, source, see } = open({}, [80, 24], changing());
     await see('plan p-12: n6 joins');
-    expect(source.jobsAsked).toEqual([]);
+    expect(source.jobRequests).toEqual([]);
     tty.type('6');
     await see('r-7c1e');
     await see('+ n6   joining');
-    expect([...source.jobsAsked].sort()).toEqual([
+    expect([...source.jobRequests].sort()).toEqual([
       'n1 repairs',
       'n1 topology',
       'n2 repairs',
@@ -33,47 +33,47 @@ describe('job polling', () => {
     // The last poll is recent, so neither a tick nor a key triggers another.
     source.send(planned('n1'));
     tty.type('jk');
-    expect(source.jobsAsked).toHaveLength(6);
+    expect(source.jobRequests).toHaveLength(6);
   });
 
   it('fetches only the topology in the ring view, and nothing if the ring is stable', async () => {
     const { tty, source, see } = open({ initialView: 'ring' }, [80, 24], changing());
     await see('joining, gets 49.8%');
-    expect(source.jobsAsked).toEqual(['n1 topology']);
+    expect(source.jobRequests).toEqual(['n1 topology']);
     source.send(fakeTick({ ...SIX_NODES, second: 1 }));
     await tty.waitFor((screen) => !screen.includes('AFTER'), 'a stable ring');
     source.send(fakeTick({ ...SIX_NODES, second: 2 }));
     tty.type('jk');
-    expect(source.jobsAsked).toEqual(['n1 topology']);
+    expect(source.jobRequests).toEqual(['n1 topology']);
   });
 
   it('reports a failure once and fetches a new plan immediately', async () => {
     const source = changing();
-    source.topologyAnswer = () => Promise.reject(new Error('KV_UNREACHABLE: no response'));
+    source.topologyResponse = () => Promise.reject(new Error('KV_UNREACHABLE: no response'));
     const { see } = open({ initialView: 'ring' }, [80, 24], source);
     await see('cannot load the plan: KV_UNREACHABLE: no response');
-    source.topologyAnswer = async () => fakeTopology({ id: 20 });
+    source.topologyResponse = async () => fakeTopology({ id: 20 });
     source.send(fakeTick({ ...SIX_NODES, second: 1, plan: { id: 20 } }));
     await see('joining, gets 49.8%');
-    expect(source.jobsAsked).toEqual(['n1 topology', 'n1 topology']);
+    expect(source.jobRequests).toEqual(['n1 topology', 'n1 topology']);
   });
 
   it('never overlaps requests and stops while the display is frozen', async () => {
     const source = changing();
     const late = new Deferred<TopologyView>();
-    source.topologyAnswer = () => late.promise;
+    source.topologyResponse = () => late.promise;
     const { tty, see } = open({ initialView: 'ring' }, [80, 24], source);
     await see('plan p-12');
     source.send(fakeTick({ ...SIX_NODES, second: 1, plan: { step: 'read-new' } }));
     await see('read-new');
-    expect(source.jobsAsked).toEqual(['n1 topology']);
+    expect(source.jobRequests).toEqual(['n1 topology']);
     tty.type('p');
     await see('frozen');
     late.resolve(fakeTopology({}));
     source.send(planned('n1'));
     tty.type('6');
     await see('a plan is running');
-    expect(source.jobsAsked).toEqual(['n1 topology']);
+    expect(source.jobRequests).toEqual(['n1 topology']);
     tty.type('p');
     await see('r-7c1e');
   });
@@ -84,7 +84,7 @@ describe('job polling', () => {
     );
     const { see } = open({ initialView: 'jobs' }, [80, 24], source);
     await see('r-7c1e');
-    expect(source.jobsAsked).toHaveLength(12);
+    expect(source.jobRequests).toHaveLength(12);
   });
 });
 
@@ -95,17 +95,17 @@ describe('a plan action', () => {
     tty.type('z');
     await see('kv job pause p-12  y confirm');
     await see('no data moves until you resume');
-    const before = source.jobsAsked.length;
+    const before = source.jobRequests.length;
     answer('y');
     await see('p-12 paused: no data moves until you press z again');
-    expect(source.jobsAsked[before]).toBe('n1 pause 12');
-    await tty.waitFor(() => source.jobsAsked.slice(before).includes('n1 topology'), 'a refresh');
+    expect(source.jobRequests[before]).toBe('n1 pause 12');
+    await tty.waitFor(() => source.jobRequests.slice(before).includes('n1 topology'), 'a refresh');
     // Only one new stream was opened, so the action caused the refresh, not a timeout.
     expect(source.asked).toHaveLength(2);
     tty.type('C');
     answer('y');
     await see('p-12 cancelled: the ring is unchanged');
-    expect(source.jobsAsked).toContain('n1 cancel 12');
+    expect(source.jobRequests).toContain('n1 cancel 12');
   });
 
   it('cannot be confirmed by pasted text', async () => {
@@ -115,17 +115,17 @@ describe('a plan action', () => {
     tty.type('Copy');
     tty.type('y');
     await see('kv job cancel p-12  y confirm');
-    expect(source.jobsAsked).not.toContain('n1 cancel 12');
+    expect(source.jobRequests).not.toContain('n1 cancel 12');
     answer('y');
     await see('p-12 cancelled: the ring is unchanged');
-    expect(source.jobsAsked).toContain('n1 cancel 12');
+    expect(source.jobRequests).toContain('n1 cancel 12');
   });
 
   it('shows why it was refused', async () => {
     const source = changing();
     const { tty, see, answer } = open({ initialView: 'jobs' }, [80, 24], source);
     await see('+ n6   joining');
-    source.topologyAnswer = () => Promise.reject(new Error('KV_PLAN_REFUSED: it has ended'));
+    source.topologyResponse = () => Promise.reject(new Error('KV_PLAN_REFUSED: it has ended'));
     tty.type('z');
     answer('y');
     await see('KV_PLAN_REFUSED: it has ended');
@@ -139,12 +139,12 @@ describe('a repair action', () => {
     tty.type('jC');
     answer('y');
     await see('r-7c1e cancelled: completed work is kept');
-    expect(source.jobsAsked).toContain('n2 cancel r-7c1e');
-    source.cancelAnswer = async () => fakeRepair({ state: 'done' });
+    expect(source.jobRequests).toContain('n2 cancel r-7c1e');
+    source.cancelResponse = async () => fakeRepair({ state: 'done' });
     tty.type('C');
     answer('y');
     await see('r-7c1e has already ended (done)');
-    source.cancelAnswer = async () => undefined;
+    source.cancelResponse = async () => undefined;
     tty.type('C');
     answer('y');
     await see('n2 no longer has a record of r-7c1e');

@@ -36,7 +36,7 @@ describe('the dashboard', () => {
     await see('kv hints pause n4  y confirm');
     expect(source.acted).toEqual([]);
     const one = new Deferred<HintsDone>();
-    source.answerHints = async ({ name }) =>
+    source.hintsResponse = async ({ name }) =>
       name === 'n1' ? await one.promise : { node: name, hints: 10 };
     answer('y');
     await see('kv hints pause n4 ...');
@@ -49,7 +49,7 @@ describe('the dashboard', () => {
     expect(source.acted).toHaveLength(5);
     one.resolve({ node: 'n1', hints: 5 });
     await see('45 hints for n4 paused');
-    source.answerHints = async ({ name }) => {
+    source.hintsResponse = async ({ name }) => {
       if (name === 'n3') throw new Error('KV_UNREACHABLE: connection refused');
       return { node: name, hints: 1 };
     };

@@ -38,9 +38,9 @@ describe('the dashboard of a large cluster', () => {
   });
 
   it('sends a hint command to a few nodes at a time', async () => {
-    let [running, most] = [0, 0];
+    let [running, max] = [0, 0];
     const hints = async (): Promise<{ node: string; hints: number }> => {
-      most = Math.max(most, ++running);
+      max = Math.max(max, ++running);
       await Promise.resolve();
       running -= 1;
       return { node: '', hints: 1 };
@@ -50,6 +50,6 @@ describe('the dashboard of a large cluster', () => {
       { hints },
       tick.status.nodes,
     );
-    expect([end.text, most]).toEqual(['596 hints for n600 paused', 16]);
+    expect([end.text, max]).toEqual(['596 hints for n600 paused', 16]);
   });
 });

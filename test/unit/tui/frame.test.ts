@@ -5,7 +5,7 @@ import { lineWidth, plain } from '../../../src/tui/line.js';
 import type { ViewName } from '../../../src/tui/state.js';
 import { fakeTick, type FakeCluster } from '../../support/tui/fake-cluster.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
-import { LOOKS, picture, SIZES } from './looks.js';
+import { LOOKS, snapshot, SIZES } from './looks.js';
 import { A_PLAN, atJobs, Bench, MANY_NODES, MISSED_WRITES, seasoned, STAGED } from './states.js';
 
 const VIEWS: readonly ViewName[] = [
@@ -28,11 +28,11 @@ function text({ state }: Bench): string {
 describe('golden frames', () => {
   for (const view of VIEWS) {
     for (const [columns, rows] of SIZES) {
-      for (const look of ['colour', 'mono', 'ascii'] as const) {
-        it(`${view} at ${columns}x${rows}, ${look}`, async () => {
+      for (const options of ['colour', 'mono', 'ascii'] as const) {
+        it(`${view} at ${columns}x${rows}, ${options}`, async () => {
           const { state } = seasoned([columns, rows], view);
-          const golden = `frames/${view}-${columns}x${rows}-${look}.txt`;
-          await expect(picture(frame(state, LOOKS[look]), look)).toMatchFileSnapshot(golden);
+          const golden = `frames/${view}-${columns}x${rows}-${options}.txt`;
+          await expect(snapshot(frame(state, LOOKS[options]), options)).toMatchFileSnapshot(golden);
         });
       }
     }
@@ -41,7 +41,7 @@ describe('golden frames', () => {
   it('the matrix', async () => {
     const bench = seasoned([80, 24], 'gossip');
     bench.press('M');
-    await expect(picture(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
       'frames/matrix-80x24-mono.txt',
     );
   });
@@ -50,14 +50,14 @@ describe('golden frames', () => {
     const bench = seasoned([80, 24], 'ring');
     const owners = fakeOwners(new Uint8Array());
     bench.do({ type: 'lookup', lookup: { key: 'user:1042', owners, error: undefined } });
-    await expect(picture(frame(bench.state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
       'frames/owners-80x24-colour.txt',
     );
   });
 
   it('hints for several nodes, and slots that need repair', async () => {
     const { state } = seasoned([80, 24], 'hints', MISSED_WRITES);
-    await expect(picture(frame(state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
       'frames/missed-80x24-colour.txt',
     );
   });
@@ -65,7 +65,7 @@ describe('golden frames', () => {
   it('a confirmation prompt', async () => {
     const bench = seasoned([80, 24], 'hints');
     bench.press('P');
-    await expect(picture(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
       'frames/question-80x24-mono.txt',
     );
   });
@@ -76,7 +76,7 @@ describe('golden frames', () => {
     const reason = 'connection reset';
     bench.do({ type: 'link', link: { kind: 'lost', node: 'n1', sinceMs, reason, trying: 'n2' } });
     bench.wait(4);
-    await expect(picture(frame(bench.state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
       'frames/lost-80x24-colour.txt',
     );
   });
@@ -87,7 +87,7 @@ describe('golden frames', () => {
     const { status } = tick;
     const ranges = { ...status.ranges, readOnly: status.ranges.total };
     bench.tick({ ...tick, status: { ...status, health: 'CRITICAL', ranges } });
-    await expect(picture(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
       'frames/full-disks-60x15-mono.txt',
     );
   });
@@ -95,7 +95,7 @@ describe('golden frames', () => {
   it('many nodes', async () => {
     const bench = seasoned([80, 24], 'overview', MANY_NODES);
     bench.press('G', 's', 's');
-    await expect(picture(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
       'frames/many-80x24-mono.txt',
     );
   });
@@ -166,10 +166,10 @@ describe('every frame', () => {
         sizes,
         fc.array(keys, { maxLength: 12 }),
         fc.constantFrom(six, many, changing, staged),
-        (...[size, strokes, seen]) => {
+        (...[size, keystrokes, seen]) => {
           const bench = new Bench(size.columns, size.rows);
           bench.state = { ...seen.state, size };
-          bench.press(...strokes);
+          bench.press(...keystrokes);
           const lines = frame(bench.state, LOOKS.colour);
           expect(lines).toHaveLength(size.rows);
           for (const line of lines) {

@@ -2,7 +2,7 @@ import type { Key } from 'ink';
 import { describe, expect, it } from 'vitest';
 import { frame } from '../../../src/tui/frame.js';
 import { globalBindings } from '../../../src/tui/global-bindings.js';
-import { strokesOf } from '../../../src/tui/keys.js';
+import { keystrokesOf } from '../../../src/tui/keys.js';
 import { plain } from '../../../src/tui/line.js';
 import { completions } from '../../../src/tui/prompt.js';
 import { makeTheme } from '../../../src/tui/theme.js';
@@ -15,23 +15,23 @@ const lastLine = ({ state }: Bench): string => plain(frame(state, theme).at(-1) 
 
 describe('keystrokes', () => {
   it('are split when several arrive in one chunk', () => {
-    expect(strokesOf('/n1\r', NO_KEY)).toEqual(['/', 'n', '1', 'enter']);
-    expect(strokesOf('a b\x7f\x13', NO_KEY)).toEqual(['a', 'space', 'b', 'backspace', 'ctrl-s']);
-    expect(strokesOf('数é', NO_KEY)).toEqual(['数', 'é']);
+    expect(keystrokesOf('/n1\r', NO_KEY)).toEqual(['/', 'n', '1', 'enter']);
+    expect(keystrokesOf('a b\x7f\x13', NO_KEY)).toEqual(['a', 'space', 'b', 'backspace', 'ctrl-s']);
+    expect(keystrokesOf('数é', NO_KEY)).toEqual(['数', 'é']);
   });
 
   it('have names for special keys', () => {
-    expect(strokesOf('', { ...NO_KEY, upArrow: true })).toEqual(['up']);
-    expect(strokesOf('', { ...NO_KEY, escape: true, meta: true })).toEqual(['esc']);
-    expect(strokesOf('', { ...NO_KEY, tab: true, shift: true })).toEqual(['shift-tab']);
-    expect(strokesOf('', { ...NO_KEY, delete: true })).toEqual(['backspace']);
-    expect(strokesOf('d', { ...NO_KEY, ctrl: true })).toEqual(['ctrl-d']);
-    expect(strokesOf('[', NO_KEY)).toEqual(['[']);
+    expect(keystrokesOf('', { ...NO_KEY, upArrow: true })).toEqual(['up']);
+    expect(keystrokesOf('', { ...NO_KEY, escape: true, meta: true })).toEqual(['esc']);
+    expect(keystrokesOf('', { ...NO_KEY, tab: true, shift: true })).toEqual(['shift-tab']);
+    expect(keystrokesOf('', { ...NO_KEY, delete: true })).toEqual(['backspace']);
+    expect(keystrokesOf('d', { ...NO_KEY, ctrl: true })).toEqual(['ctrl-d']);
+    expect(keystrokesOf('[', NO_KEY)).toEqual(['[']);
   });
 
   it('exclude mouse, alt and unknown sequences', () => {
-    expect(strokesOf('[<0;12;5M', NO_KEY)).toEqual([]);
-    expect(strokesOf('x', { ...NO_KEY, meta: true })).toEqual([]);
+    expect(keystrokesOf('[<0;12;5M', NO_KEY)).toEqual([]);
+    expect(keystrokesOf('x', { ...NO_KEY, meta: true })).toEqual([]);
   });
 });
 
@@ -39,14 +39,14 @@ describe('bindings', () => {
   it('give each stroke one meaning in a view', () => {
     const { state } = new Bench(80, 24);
     for (const bindings of [...Object.values(VIEW_BINDINGS), globalBindings(state)]) {
-      const strokes = bindings.flatMap((binding) => binding.strokes);
-      expect(new Set(strokes).size).toBe(strokes.length);
+      const keystrokes = bindings.flatMap((binding) => binding.keystrokes);
+      expect(new Set(keystrokes).size).toBe(keystrokes.length);
     }
   });
 
   it('do nothing destructive', () => {
     const bench = seasoned([80, 24], 'overview');
-    const effects = Array.from('dDRrPxLm').flatMap((stroke) => bench.press(stroke));
+    const effects = Array.from('dDRrPxLm').flatMap((keystroke) => bench.press(keystroke));
     expect(effects).toEqual([]);
   });
 
@@ -78,7 +78,7 @@ describe('the prompt', () => {
   it('runs full and abbreviated commands', () => {
     const bench = seasoned([80, 24], 'overview');
     const run = (line: string): readonly unknown[] =>
-      bench.press(':', ...strokesOf(line, NO_KEY), 'enter');
+      bench.press(':', ...keystrokesOf(line, NO_KEY), 'enter');
     run('ring');
     expect(bench.state.view).toBe('ring');
     run('node n3');
@@ -97,7 +97,7 @@ describe('the prompt', () => {
   it('explains an invalid command', () => {
     const bench = seasoned([80, 24], 'overview');
     const says = (line: string): string => {
-      bench.press(':', ...strokesOf(line, NO_KEY), 'enter');
+      bench.press(':', ...keystrokesOf(line, NO_KEY), 'enter');
       return lastLine(bench).trim();
     };
     expect(says('bogus')).toBe('unknown command bogus: ? lists commands');

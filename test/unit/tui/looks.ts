@@ -15,7 +15,7 @@ export const SIZES = [
 ] as const;
 
 /** Formats a frame as a golden file. Trims trailing spaces, as an editor would. */
-export function picture(lines: readonly Line[], look: keyof typeof LOOKS): string {
-  const painted = lines.map((line) => LOOKS[look].paint(line));
+export function snapshot(lines: readonly Line[], options: keyof typeof LOOKS): string {
+  const painted = lines.map((line) => LOOKS[options].paint(line));
   return `${painted.map((line) => line.trimEnd()).join('\n')}\n`;
 }

@@ -96,18 +96,18 @@ export function makeTty(columns: number, rows: number): Tty {
   const waitFor: Tty['waitFor'] = (wanted, what) =>
     new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        output.off('drawn', look);
+        output.off('drawn', options);
         reject(new Error(`never saw ${what}:\n${screen().join('\n')}`));
       }, PATIENCE_MS);
-      const look = (): void => {
+      const options = (): void => {
         const text = screen().join('\n');
         if (!wanted(text)) return;
         clearTimeout(timer);
-        output.off('drawn', look);
+        output.off('drawn', options);
         resolve(text);
       };
-      output.on('drawn', look);
-      look();
+      output.on('drawn', options);
+      options();
     });
   return {
     // These implement only the stream members that Ink and the dashboard use.

@@ -59,9 +59,9 @@ export function open(
       (screen) => (typeof text === 'string' ? screen.includes(text) : text.test(screen)),
       String(text),
     );
-  const answer: Running['answer'] = (key) => {
+  const response: Running['answer'] = (key) => {
     readMs += READING_MS;
     tty.type(key);
   };
-  return { tty, source, done, see, answer };
+  return { tty, source, done, see, answer: response };
 }

@@ -45,13 +45,13 @@ describe('q', () => {
 
   it.each([[['q']], [[':', 'q', 'enter']]])(
     'asks first if clients are connected: %j',
-    (strokes) => {
+    (keystrokes) => {
       const bench = owner(true);
-      expect(bench.press(...strokes)).toEqual([]);
+      expect(bench.press(...keystrokes)).toEqual([]);
       expect(footer(bench)).toContain('clients are connected, and this stops the cluster');
       expect(bench.press('esc')).toEqual([]);
       expect(footer(bench)).toMatch(/q stop cluster$/);
-      bench.press(...strokes);
+      bench.press(...keystrokes);
       expect(bench.press('y')).toEqual(QUIT);
     },
   );

@@ -107,8 +107,8 @@ describe('a table', () => {
 describe('views', () => {
   it('are switched with digits, tab and -', () => {
     const bench = seasoned([80, 24], 'overview');
-    const after = (...strokes: string[]): string => {
-      bench.press(...strokes);
+    const after = (...keystrokes: string[]): string => {
+      bench.press(...keystrokes);
       return bench.state.view;
     };
     expect(after('3')).toBe('gossip');

@@ -79,43 +79,44 @@ export class ScriptedSource implements TickSource {
   /** The hint commands received. */
   readonly acted: string[] = [];
   /** Produces a node's reply to a hint command. */
-  answerHints = async (node: SourceNode): Promise<HintsDone> => ({ node: node.name, hints: 10 });
+  hintsResponse = async (node: SourceNode): Promise<HintsDone> => ({ node: node.name, hints: 10 });
 
   async hints(action: HintsAction, target: string, node: SourceNode): Promise<HintsDone> {
     this.acted.push(`${node.name} ${action} ${target}`);
-    return await this.answerHints(node);
+    return await this.hintsResponse(node);
   }
 
   /**
    * The plan and repair requests received, such as `n1 topology`, `n2 repairs` or `n1 pause 12`.
    */
-  readonly jobsAsked: string[] = [];
-  topologyAnswer = async (): Promise<TopologyView> => fakeTopology({});
-  repairsAnswer = async (node: SourceNode): Promise<readonly RepairJobView[]> =>
+  readonly jobRequests: string[] = [];
+  topologyResponse = async (): Promise<TopologyView> => fakeTopology({});
+  repairsResponse = async (node: SourceNode): Promise<readonly RepairJobView[]> =>
     node.name === 'n2' ? [fakeRepair()] : [];
-  cancelAnswer = async (): Promise<RepairJobView | undefined> => fakeRepair({ state: 'cancelled' });
+  cancelResponse = async (): Promise<RepairJobView | undefined> =>
+    fakeRepair({ state: 'cancelled' });
 
   async topology(node: SourceNode | undefined): Promise<TopologyView> {
-    this.jobsAsked.push(`${node?.name ?? 'any'} topology`);
-    return await this.topologyAnswer();
+    this.jobRequests.push(`${node?.name ?? 'any'} topology`);
+    return await this.topologyResponse();
   }
 
   async changePlan(
     { action, plan }: PlanChange,
     node: SourceNode | undefined,
   ): Promise<TopologyView> {
-    this.jobsAsked.push(`${node?.name ?? 'any'} ${action} ${plan}`);
-    return await this.topologyAnswer();
+    this.jobRequests.push(`${node?.name ?? 'any'} ${action} ${plan}`);
+    return await this.topologyResponse();
   }
 
   async repairs(node: SourceNode): Promise<readonly RepairJobView[]> {
-    this.jobsAsked.push(`${node.name} repairs`);
-    return await this.repairsAnswer(node);
+    this.jobRequests.push(`${node.name} repairs`);
+    return await this.repairsResponse(node);
   }
 
   async cancelRepair(job: string, node: SourceNode): Promise<RepairJobView | undefined> {
-    this.jobsAsked.push(`${node.name} cancel ${job}`);
-    return await this.cancelAnswer();
+    this.jobRequests.push(`${node.name} cancel ${job}`);
+    return await this.cancelResponse();
   }
 
   async events(): Promise<readonly EventView[]> {

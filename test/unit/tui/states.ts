@@ -1,7 +1,7 @@
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import type { Action } from '../../../src/tui/actions.js';
 import { commandsFor } from '../../../src/tui/keymap.js';
-import type { Stroke } from '../../../src/tui/keys.js';
+import type { Keystroke } from '../../../src/tui/keys.js';
 import { reduce } from '../../../src/tui/reducer.js';
 import { initialState, type State, type ViewName } from '../../../src/tui/state.js';
 import { fakeTick, SIX_NODES, START_MS, type FakeCluster } from '../../support/tui/fake-cluster.js';
@@ -40,11 +40,11 @@ export class Bench {
    * Applies the keystrokes and returns their effects. Allows reading time before answering a
    * prompt.
    */
-  press(...strokes: readonly Stroke[]): readonly unknown[] {
+  press(...keystrokes: readonly Keystroke[]): readonly unknown[] {
     const effects: unknown[] = [];
-    for (const stroke of strokes) {
-      if (this.state.question !== undefined) this.wait(0.5);
-      for (const command of commandsFor(this.state, stroke)) {
+    for (const keystroke of keystrokes) {
+      if (this.state.confirmation !== undefined) this.wait(0.5);
+      for (const command of commandsFor(this.state, keystroke)) {
         if ('action' in command) this.do(command.action);
         else effects.push(command.effect);
       }
@@ -117,11 +117,11 @@ export function atJobs(
   });
   for (const [i, sentBytes] of [32, 38].entries()) {
     const running = fakeRepair({ sentBytes: sentBytes * 1024 ** 2, done: 398 + 4 * i });
-    const answers = [
+    const results = [
       { node: 'n2', jobs: [running], problem: '' },
       { node: 'n1', jobs: [ended], problem: '' },
     ];
-    bench.do({ type: 'repairs', answers }).wait(i === 0 ? 2 : 0);
+    bench.do({ type: 'repairs', results }).wait(i === 0 ? 2 : 0);
   }
   const second = 32;
   bench.tick(fakeTick({ ...cluster, second, events: [] }));

@@ -74,20 +74,20 @@ describe('plan progress tracking', () => {
 
   it("uses a silent node's last report and shows no spike when the node returns", () => {
     let tracks = NO_TRACKS;
-    const look = (second: number, silent?: string): void => {
+    const options = (second: number, silent?: string): void => {
       tracks = trackPlan(tracks, twoGaining(second, silent), 1000 * second);
     };
-    for (let second = 0; second <= 20; second++) look(second);
+    for (let second = 0; second <= 20; second++) options(second);
     const leftMs = leftMsOf(tracks.get('p-12')) ?? 0;
-    look(21, 'n6');
+    options(21, 'n6');
     expect(ratesOf(tracks.get('p-12')).at(-1)).toBe(12 * MIB);
     expect(rateOf(tracks.get('p-12/n6'))).toBe(12 * MIB);
-    look(22);
+    options(22);
     expect(rateOf(tracks.get('p-12'))).toBe(24 * MIB);
     expect(rateOf(tracks.get('p-12/n6'))).toBe(12 * MIB);
     expect(leftMsOf(tracks.get('p-12'))).toBeCloseTo(leftMs - 2000, 6);
     // A node that stays silent does not hide the progress of the others.
-    for (let second = 23; second <= 40; second++) look(second, 'n6');
+    for (let second = 23; second <= 40; second++) options(second, 'n6');
     expect(rateOf(tracks.get('p-12'))).toBe(12 * MIB);
   });
 

@@ -48,7 +48,7 @@ const NOT_LINKABLE = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS', 'EEXIST']
 const STORE_FOLDER = /^(LOCK|meta|(log|shard)-\d+)$/;
 /** A deletion that has removed nothing for this long is taken to have crashed. */
 const DELETION_MS = 60_000;
-const DELETION_LOOK_MS = 100;
+const DELETION_POLL_MS = 100;
 const SEGMENTS_PER_TURN = 1024;
 
 interface DiskParts extends Pick<NodeEnv, 'clock' | 'random'> {
@@ -202,7 +202,7 @@ export class DiskBackupFiles implements BackupFiles {
         return;
       }
       transfer.count('reusedBytes', 0);
-      await pause(clock, DELETION_LOOK_MS, transfer.signal);
+      await pause(clock, DELETION_POLL_MS, transfer.signal);
       transfer.signal.throwIfAborted();
     }
   }
@@ -228,7 +228,7 @@ export class DiskBackupFiles implements BackupFiles {
   async #isWorthKeeping(folder: string, id: string, mayLink: boolean): Promise<boolean> {
     if (await this.#isOnDataDisk(folder)) {
       const spareBytes = (await volumeOf(folder)).freeBytes - this.#parts.diskReserveBytes;
-      if (mayLink || spareBytes < LOG_LIMITS.segmentBytes.most) return false;
+      if (mayLink || spareBytes < LOG_LIMITS.segmentBytes.max) return false;
     }
     const own = await unlistedFiles(folder, id);
     return !(own instanceof KvError) && own.length > 0;

@@ -4,7 +4,7 @@ import { unlessMissing } from '../../../host/backup/file-errors.js';
 
 /** Lists the backup directories on the data disk, one on each line. Only figures depend on it. */
 const FILE = 'BACKUP-DIRS';
-const MOST_DIRS = 1000;
+const MAX_DIRS = 1000;
 
 export async function knownBackupDirs(dataDir: string): Promise<readonly string[]> {
   const text = (await unlessMissing(readFile(join(dataDir, FILE), 'utf8'))) ?? '';
@@ -17,7 +17,7 @@ export async function noteBackupDir(dataDir: string, dir: string): Promise<void>
   const known = await knownBackupDirs(dataDir);
   if (known.includes(dir)) return;
   const dirs: string[] = [];
-  for (const one of [...known, dir].slice(-MOST_DIRS))
+  for (const one of [...known, dir].slice(-MAX_DIRS))
     if (await stat(one).then(Boolean, () => false)) dirs.push(one);
   const path = join(dataDir, FILE);
   await writeFile(`${path}.new`, `${dirs.join('\n')}\n`);

@@ -83,8 +83,8 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
     machine.descriptors,
     indexBytes / tableBytes,
   );
-  const usualBytes = Math.max(STORE_LIMITS.diskReserveBytes, RESERVE_TABLES * tableBytes);
-  const defaultBytes = Math.ceil(usualBytes * volumeScale);
+  const typicalBytes = Math.max(STORE_LIMITS.diskReserveBytes, RESERVE_TABLES * tableBytes);
+  const defaultBytes = Math.ceil(typicalBytes * volumeScale);
   return {
     memoryBytes,
     diskReserveBytes: settings.isDiskReserveSet ? settings.diskReserveBytes : defaultBytes,
@@ -140,9 +140,9 @@ function shareDescriptors(
 
 /** Returns the share of the usual reserve that a volume gets. */
 function volumeScaleOf(volumeBytes: number): number {
-  const leastBytes = Math.min(RESERVE_MIN.bytes, volumeBytes * RESERVE_MIN.share);
-  const mostBytes = Math.max(leastBytes, volumeBytes * RESERVE_SHARE);
-  return Math.min(1, mostBytes / STORE_LIMITS.diskReserveBytes) || 1;
+  const minBytes = Math.min(RESERVE_MIN.bytes, volumeBytes * RESERVE_MIN.share);
+  const maxBytes = Math.max(minBytes, volumeBytes * RESERVE_SHARE);
+  return Math.min(1, maxBytes / STORE_LIMITS.diskReserveBytes) || 1;
 }
 
 function tableBytesFor(indexBytes: number): number {

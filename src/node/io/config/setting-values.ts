@@ -141,21 +141,21 @@ function parseMemory(text: string): number | { readonly share: number } | Wrong 
   const bytes = parseSize(text);
   if (bytes === undefined) return { wanted: 'use a size such as 8GiB, or a share such as 25%' };
   if (bytes >= memoryBytesMin) return bytes;
-  const least = `at least ${memoryBytesMin / 2 ** 20}MiB`;
-  return { wanted: /^[\d.]+$/.test(text) ? `add a unit or %, for ${least}` : `use ${least}` };
+  const min = `at least ${memoryBytesMin / 2 ** 20}MiB`;
+  return { wanted: /^[\d.]+$/.test(text) ? `add a unit or %, for ${min}` : `use ${min}` };
 }
 
 function parseCacheSize(text: string): ReturnType<typeof parseBytes> {
-  const { recordCacheBytesMax: mostBytes } = STORE_LIMITS;
-  if ((parseSize(text) ?? 0) > mostBytes) return { wanted: `use at most ${formatSize(mostBytes)}` };
+  const { recordCacheBytesMax: maxBytes } = STORE_LIMITS;
+  if ((parseSize(text) ?? 0) > maxBytes) return { wanted: `use at most ${formatSize(maxBytes)}` };
   return parseBytes(text);
 }
 
 function parseScrubInterval(text: string): number | Wrong {
-  const { scrubCycleMinMs: leastMs, scrubCycleMaxMs: mostMs } = STORE_LIMITS;
+  const { scrubCycleMinMs: minMs, scrubCycleMaxMs: maxMs } = STORE_LIMITS;
   const ms = parseDuration(text) ?? 0;
-  if (ms >= leastMs && ms <= mostMs) return Math.round(ms);
-  return { wanted: `use a duration from ${formatDuration(leastMs)} to ${formatDuration(mostMs)}` };
+  if (ms >= minMs && ms <= maxMs) return Math.round(ms);
+  return { wanted: `use a duration from ${formatDuration(minMs)} to ${formatDuration(maxMs)}` };
 }
 
 function parseGossipInterval(text: string): number | Wrong {

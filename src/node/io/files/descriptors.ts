@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { descriptorLimit } from '../../../host/machine-limits.js';
 
 /** How long to wait for a descriptor. Another replica can serve a read; a failed change stops the store. */
-const PATIENCE_MS = { read: 100, change: 10 * 60_000 };
+const MAX_WAIT_MS = { read: 100, change: 10 * 60_000 };
 const RETRY_MS = { first: 1, max: 100 };
 /** The descriptors that only short-lived files and LevelDB may use. It stops if it gets none. */
 const SPARE = { share: 1 / 8, max: 1024 };
@@ -20,7 +20,7 @@ const caches = new Set<DescriptorCache>();
 let shortages = 0;
 
 /** Lets a shortage of descriptors shrink the cache, until the returned function is called. */
-export function lendDescriptors(cache: DescriptorCache): () => void {
+export function registerDescriptorCache(cache: DescriptorCache): () => void {
   caches.add(cache);
   return () => void caches.delete(cache);
 }
@@ -36,16 +36,16 @@ export function descriptorShortages(): number {
  * @throws the last error of `open`
  */
 export async function withDescriptor<T>(
-  use: keyof typeof PATIENCE_MS,
+  use: keyof typeof MAX_WAIT_MS,
   open: () => Promise<T>,
 ): Promise<T> {
   for (let waitedMs = 0; ;) {
     try {
       return await open();
     } catch (error) {
-      if (!isOutOfDescriptors(error) || waitedMs >= PATIENCE_MS[use]) throw error;
+      if (!isOutOfDescriptors(error) || waitedMs >= MAX_WAIT_MS[use]) throw error;
     }
-    relieve();
+    shrinkCaches();
     const delayMs = Math.min(RETRY_MS.max, waitedMs + RETRY_MS.first);
     await sleep(delayMs);
     waitedMs += delayMs;
@@ -70,11 +70,11 @@ export function hasRoomForConnection(): boolean {
   } catch (error) {
     if (!isOutOfDescriptors(error)) return true;
   }
-  relieve();
+  shrinkCaches();
   return false;
 }
 
-function relieve(): void {
+function shrinkCaches(): void {
   shortages += 1;
   for (const cache of caches) cache.shrink();
 }

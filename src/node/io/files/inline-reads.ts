@@ -3,7 +3,7 @@ import { performance } from 'node:perf_hooks';
 /** A read that takes longer has probably waited for the disk. */
 const CACHED_MS = 0.15;
 /** After a slow read, the thread pool is used for this multiple of its duration. */
-const REST_TIMES = { least: 16, most: 4096 };
+const REST_TIMES = { min: 16, max: 4096 };
 const REST_MS_MAX = 60_000;
 /** The multiple doubles if fewer fast reads than this came between two slow ones. */
 const FAST_READS = 32;
@@ -17,8 +17,8 @@ export class InlineReads {
   readonly #nowMs: () => number;
   readonly #diskBlocks: () => number;
   #blocksAtSlowRead = NaN;
-  #restsUntilMs = 0;
-  #restTimes = REST_TIMES.least;
+  #pausedUntilMs = 0;
+  #restTimes = REST_TIMES.min;
   #fastReads = FAST_READS;
   #beganMs = 0;
 
@@ -30,7 +30,7 @@ export class InlineReads {
   /** Returns whether to read inline. If so, call `end` after the read. */
   begin(): boolean {
     this.#beganMs = this.#nowMs();
-    return this.#beganMs >= this.#restsUntilMs;
+    return this.#beganMs >= this.#pausedUntilMs;
   }
 
   end(): void {
@@ -45,8 +45,8 @@ export class InlineReads {
     if (blocks === this.#blocksAtSlowRead) return;
     this.#blocksAtSlowRead = blocks;
     const isCold = this.#fastReads < FAST_READS;
-    this.#restTimes = isCold ? Math.min(REST_TIMES.most, 2 * this.#restTimes) : REST_TIMES.least;
-    this.#restsUntilMs = nowMs + Math.min(REST_MS_MAX, tookMs * this.#restTimes);
+    this.#restTimes = isCold ? Math.min(REST_TIMES.max, 2 * this.#restTimes) : REST_TIMES.min;
+    this.#pausedUntilMs = nowMs + Math.min(REST_MS_MAX, tookMs * this.#restTimes);
     this.#fastReads = 0;
   }
 }

@@ -1,7 +1,7 @@
 import { close, constants, open } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { isSpare, lendDescriptors, withDescriptor } from './descriptors.js';
+import { isSpare, registerDescriptorCache, withDescriptor } from './descriptors.js';
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
@@ -38,7 +38,7 @@ interface OpenFile {
 /** An LRU cache of file descriptors for one folder. */
 export class OpenFiles {
   readonly #folder: string;
-  readonly #most: Readonly<Record<Use, number>>;
+  readonly #limits: Readonly<Record<Use, number>>;
   /** Least recently used first. */
   readonly #kept: Readonly<Record<Use, Map<string, OpenFile>>> = {
     read: new Map(),
@@ -46,12 +46,12 @@ export class OpenFiles {
   };
 
   readonly #latest: Partial<Record<Use, OpenFile>> = {};
-  readonly #stopLending = lendDescriptors(this);
+  readonly #unregister = registerDescriptorCache(this);
 
   /** At most `read` files are kept open for reading. */
   constructor(folder: string, read: number) {
     this.#folder = folder;
-    this.#most = { read, write: WRITTEN };
+    this.#limits = { read, write: WRITTEN };
   }
 
   /** Runs `work` with a descriptor that stays open until it finishes. */
@@ -76,7 +76,7 @@ export class OpenFiles {
     file.users -= 1;
     if (file.closed !== undefined) closeUnused(file);
     else if (use === 'read' && isSpare(file.opened ?? 0)) void retire(this.#kept.read, file);
-    else this.#trim(use, this.#most[use]);
+    else this.#trim(use, this.#limits[use]);
   }
 
   /** Returns the descriptor of a file that is open for reading. It is valid until the next await. */
@@ -103,7 +103,7 @@ export class OpenFiles {
 
   /** Closes all files and resolves when their last users have finished. */
   async close(): Promise<void> {
-    this.#stopLending();
+    this.#unregister();
     const all = Object.values(this.#kept).flatMap((kept) =>
       [...kept.values()].map((file) => retire(kept, file)),
     );

@@ -19,7 +19,7 @@ interface Blocks {
 
 /** No file system uses a transfer size this small with another unit. */
 const PAGE_BYTES = 4096;
-const ASK_MS = 5_000;
+const STAT_TIMEOUT_MS = 5_000;
 
 /** The unit of each device that needed asking. It never changes while the device is mounted. */
 const units = new Map<number, Promise<number | undefined>>();
@@ -28,7 +28,7 @@ const units = new Map<number, Promise<number | undefined>>();
 export async function volumeOf(path: string): Promise<Volume> {
   return await sizesOf(await statfs(path), async () => {
     const { dev } = await stat(path);
-    const unit = units.get(dev) ?? askFragmentSize(path);
+    const unit = units.get(dev) ?? statFragmentSize(path);
     units.set(dev, unit);
     return await unit;
   });
@@ -50,18 +50,20 @@ export async function volumeFor(path: string): Promise<Volume | undefined> {
  */
 export async function sizesOf(
   { bsize, frsize, blocks, bavail }: Blocks,
-  askUnit: () => Promise<number | undefined>,
+  fetchUnit: () => Promise<number | undefined>,
 ): Promise<Volume> {
-  const isInDoubt = !frsize && bsize > PAGE_BYTES;
-  const unit = (isInDoubt ? await askUnit() : frsize) || bsize;
+  const isUncertain = !frsize && bsize > PAGE_BYTES;
+  const unit = (isUncertain ? await fetchUnit() : frsize) || bsize;
   return { totalBytes: blocks * unit, freeBytes: bavail * unit };
 }
 
 /** Asks `stat` of coreutils or BusyBox. Undefined if neither is there. */
-export async function askFragmentSize(path: string): Promise<number | undefined> {
+export async function statFragmentSize(path: string): Promise<number | undefined> {
   if (process.platform !== 'linux') return undefined;
-  const asked = promisify(execFile)('stat', ['-f', '-c', '%S', resolve(path)], { timeout: ASK_MS });
-  return await asked.then(
+  const pending = promisify(execFile)('stat', ['-f', '-c', '%S', resolve(path)], {
+    timeout: STAT_TIMEOUT_MS,
+  });
+  return await pending.then(
     ({ stdout }) => (/^[1-9]\d*\n$/.test(stdout) ? Number(stdout) : undefined),
     () => undefined,
   );

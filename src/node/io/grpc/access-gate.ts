@@ -17,7 +17,7 @@ import type { Inbound } from '../../security/io/tls-inbound.js';
 import { ACCESS_RULES, needOf, type Rule } from './access-rules.js';
 import type { CallObserver, ObservedCall } from './call-observer.js';
 import { failure, toKvError } from './failure.js';
-import { askedIn, methodName, outcomeIn, type Asked } from './forwarded-call.js';
+import { forwardedCallOf, methodName, outcomeIn, type RequestedCall } from './forwarded-call.js';
 import type { Call, GrpcListener } from './grpc-listener.js';
 import { StreamQuota } from './stream-quota.js';
 
@@ -102,14 +102,14 @@ export class AccessGate {
     const proof: Proof =
       user === undefined ? { kind: 'none', tls: true } : { kind: 'peer', user, login: call.login };
     const caller = new Caller(proof, address, this.#parts.metadata);
-    const { need } = askedIn(call);
+    const { need } = forwardedCallOf(call);
     const refusal = authorizeNeed(caller, need);
     if (refusal !== undefined) throw refusal;
     return admittedCaller(caller, need);
   }
 
   /** Counts and reports a refusal. */
-  refused(caller: Caller, { method, node, need }: Asked, error: KvError): void {
+  refused(caller: Caller, { method, node, need }: RequestedCall, error: KvError): void {
     if (error.code !== 'KV_FORBIDDEN') return;
     const action = caller.isAccepted() ? need.action : 'login';
     this.#refusals[action === 'login' ? 'login' : 'role'].inc();
@@ -157,28 +157,28 @@ export class AccessGate {
 
   #decide(arrival: Arrival, connection: Inbound, caller: Caller): void {
     try {
-      const asked = askedBy(caller, arrival);
-      const refusal = authorizeNeed(caller, asked.need);
+      const requested = requestedBy(caller, arrival);
+      const refusal = authorizeNeed(caller, requested.need);
       if (refusal !== undefined) {
-        this.refused(caller, asked, refusal);
+        this.refused(caller, requested, refusal);
         fail(arrival, refusal);
         return;
       }
       // The client may have left during the password check, and the handler would never learn it.
       if (arrival.call.cancelled) return;
-      this.#callers.set(arrival.call, admittedCaller(caller, asked.need));
+      this.#callers.set(arrival.call, admittedCaller(caller, requested.need));
       const admitted = this.admitted.admit(connection, caller);
-      if (arrival.respond === undefined) this.#stream(arrival, asked, admitted);
-      else this.#unary(arrival, asked, admitted);
+      if (arrival.respond === undefined) this.#stream(arrival, requested, admitted);
+      else this.#unary(arrival, requested, admitted);
     } catch (error) {
       fail(arrival, toKvError(error));
     }
   }
 
-  #stream(arrival: Arrival, asked: Asked, { caller, streams }: Admitted): void {
+  #stream(arrival: Arrival, requested: RequestedCall, { caller, streams }: Admitted): void {
     const { call, rule, handler } = arrival;
     const review = (): void => {
-      const refusal = authorizeNeed(caller, asked.need);
+      const refusal = authorizeNeed(caller, requested.need);
       // A session refuses each new operation, and still owes the replies to earlier ones.
       if (refusal === undefined || rule === 'per-operation') return;
       streams.delete(stream);
@@ -187,46 +187,50 @@ export class AccessGate {
     const stream = { caller, review };
     streams.add(stream);
     call.once('close', () => streams.delete(stream));
-    if (rule !== 'per-operation') void this.#parts.observer?.call(observed(caller, asked));
+    if (rule !== 'per-operation') void this.#parts.observer?.call(observed(caller, requested));
     handler(call);
   }
 
-  #unary({ call, rule, handler, respond }: Arrival, asked: Asked, admitted: Admitted): void {
+  #unary(
+    { call, rule, handler, respond }: Arrival,
+    requested: RequestedCall,
+    admitted: Admitted,
+  ): void {
     const { caller } = admitted;
     const observer = rule === 'per-operation' ? undefined : this.#parts.observer;
     handler(call, (error, response) => {
-      const answer = (): void => {
-        admitted.unanswered -= 1;
+      const onResponse = (): void => {
+        admitted.pendingCalls -= 1;
         respond?.(error, response);
       };
       const recorded = observer?.call({
-        ...observed(caller, asked),
+        ...observed(caller, requested),
         ...(error === null
-          ? outcomeOf(asked, response)
+          ? outcomeOf(requested, response)
           : { error: toKvError(error.cause ?? error) }),
       });
-      if (recorded instanceof Promise) void recorded.finally(answer);
-      else answer();
+      if (recorded instanceof Promise) void recorded.finally(onResponse);
+      else onResponse();
     });
     // Counted last, because a handler that throws never answers.
-    admitted.unanswered += 1;
+    admitted.pendingCalls += 1;
   }
 }
 
 /** @throws KvError KV_USAGE for a malformed forwarded call */
-function askedBy(caller: Caller, { method, rule, call: { request } }: Arrival): Asked {
+function requestedBy(caller: Caller, { method, rule, call: { request } }: Arrival): RequestedCall {
   if (rule !== 'forwarded' || authorize(caller, 'view-cluster') !== undefined)
     return { method, request, need: needOf(rule, request) };
   // Only `Forward` has this rule.
   const forward = request as ForwardRequest;
-  return { node: forward.node, ...askedIn(forward) };
+  return { node: forward.node, ...forwardedCallOf(forward) };
 }
 
-function outcomeOf({ node, method }: Asked, response: unknown): Partial<ObservedCall> {
+function outcomeOf({ node, method }: RequestedCall, response: unknown): Partial<ObservedCall> {
   return node === undefined ? { response } : outcomeIn(response as ForwardResponse, method);
 }
 
-function observed(caller: Caller, { method, node, request, need }: Asked): ObservedCall {
+function observed(caller: Caller, { method, node, request, need }: RequestedCall): ObservedCall {
   const { action, namespace } = need;
   return { caller, method, node, action, namespace, request: withoutPassword(request) };
 }

@@ -28,10 +28,10 @@ import { backupCallFromMessage } from '../../../rpc/wire/backup-message.js';
 import { gossipToMessage, tickToMessage } from '../../../rpc/wire/gossip-message.js';
 import { changeFromMessage } from '../../../rpc/wire/namespace-message.js';
 import {
-  repairAnswerToMessage,
+  repairResultToMessage,
   repairCallFromMessage,
 } from '../../../rpc/wire/repair-job-message.js';
-import { orderFromMessage, topologyToMessage } from '../../../rpc/wire/topology-message.js';
+import { changeRequestFromMessage, topologyToMessage } from '../../../rpc/wire/topology-message.js';
 import type { AuditCalls } from '../../security/io/audit-calls.js';
 import { remainingOf } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
@@ -111,7 +111,7 @@ function otherMethods({ admin, audit }: ClientFacade): Omit<AdminMethods, ViewNa
       topologyToMessage(await admin.topology(ms)),
     ),
     repair: method(AdminService.repair, async (request, ms) =>
-      repairAnswerToMessage(await admin.repair(repairCallFromMessage(request), ms)),
+      repairResultToMessage(await admin.repair(repairCallFromMessage(request), ms)),
     ),
     hints: method(AdminService.hints, async ({ action, target }, ms) =>
       admin.hints(hintsActionOf(action), target, ms),
@@ -123,7 +123,7 @@ function otherMethods({ admin, audit }: ClientFacade): Omit<AdminMethods, ViewNa
       namespaceChangedToMessage(await admin.changeNamespace(changeFromMessage(request), ms, by)),
     ),
     changeTopology: method(AdminService.changeTopology, async (request, ms, by) =>
-      topologyToMessage(await admin.changeTopology(orderFromMessage(request), ms, by)),
+      topologyToMessage(await admin.changeTopology(changeRequestFromMessage(request), ms, by)),
     ),
     audit: method(AdminService.audit, async (query) => served(audit).read(query)),
     changeAudit: method(AdminService.changeAudit, async (change, ms, by) =>

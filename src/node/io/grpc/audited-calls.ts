@@ -8,7 +8,7 @@ import type { ObservedCall } from './call-observer.js';
 import { methodName } from './forwarded-call.js';
 
 /** What a request does. Describers pick single fields, so new fields never reach the log. */
-interface Deed {
+interface AuditedAction {
   readonly verb: string;
   readonly target: readonly (string | undefined)[];
 }
@@ -17,19 +17,19 @@ interface Describer {
   /** The part of the action before the dot. */
   readonly subject: string;
   /** Returns undefined if the request changes nothing. */
-  readonly deedOf: (request: unknown) => Deed | undefined;
+  readonly actionOf: (request: unknown) => AuditedAction | undefined;
 }
 
 function describer<Request>(
   { path }: { readonly path: string; readonly requestDeserialize: (bytes: Buffer) => Request },
   subject: string,
-  deedOf: (request: Request) => Deed | undefined,
+  actionOf: (request: Request) => AuditedAction | undefined,
 ): readonly [string, Describer] {
   // A describer is only given requests that its own method has decoded.
-  return [methodName(path), { subject, deedOf: deedOf as Describer['deedOf'] }];
+  return [methodName(path), { subject, actionOf: actionOf as Describer['actionOf'] }];
 }
 
-function deed(verb: string, ...target: Deed['target']): Deed {
+function auditedAction(verb: string, ...target: AuditedAction['target']): AuditedAction {
   return { verb, target };
 }
 
@@ -43,23 +43,28 @@ function replicas(replication: Readonly<Record<string, number>>): string | undef
   return option('replication', parts.join());
 }
 
-function topologyDeed(order: ChangeTopologyRequest): Deed | undefined {
-  if (order.dryRun) return undefined;
-  return deed(
-    order.action,
-    order.node,
-    option('host', order.host),
-    order.namespace,
-    option('with', order.by),
-    replicas(order.replication),
-    order.plan === 0 ? undefined : `p-${order.plan}`,
-    option('bytes-per-second', order.bytesPerSecond),
-    order.checks === 'skip' ? 'checks=skip' : undefined,
+function topologyAction(request: ChangeTopologyRequest): AuditedAction | undefined {
+  if (request.dryRun) return undefined;
+  return auditedAction(
+    request.action,
+    request.node,
+    option('host', request.host),
+    request.namespace,
+    option('with', request.by),
+    replicas(request.replication),
+    request.plan === 0 ? undefined : `p-${request.plan}`,
+    option('bytes-per-second', request.bytesPerSecond),
+    request.checks === 'skip' ? 'checks=skip' : undefined,
   );
 }
 
-function backupDeed({ action, id, schedule, order = schedule?.order }: BackupRequest): Deed {
-  return deed(
+function backupAction({
+  action,
+  id,
+  schedule,
+  order = schedule?.order,
+}: BackupRequest): AuditedAction {
+  return auditedAction(
     action,
     id,
     order?.dir,
@@ -76,9 +81,9 @@ export const RESTORE_BATCH = 'restore.load';
 const NO_CHANGE = (): undefined => undefined;
 
 const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
-  describer(AdminService.changeTopology, 'cluster', topologyDeed),
+  describer(AdminService.changeTopology, 'cluster', topologyAction),
   describer(AdminService.changeNamespace, 'namespace', (change) =>
-    deed(
+    auditedAction(
       change.action,
       change.name,
       replicas(change.replication),
@@ -86,35 +91,47 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
       option('level', change.defaultLevel),
     ),
   ),
-  describer(AdminService.drain, 'node', ({ drained }) => deed(drained ? 'drain' : 'resume')),
-  describer(AdminService.hints, 'hints', ({ action, target }) => deed(action, target)),
-  describer(AdminService.repair, 'repair', ({ action, job, node, namespace }) =>
-    deed(action, job, node, option('namespace', namespace)),
+  describer(AdminService.drain, 'node', ({ drained }) =>
+    auditedAction(drained ? 'drain' : 'resume'),
   ),
-  describer(AdminService.storageJob, 'storage', ({ kind, action }) => deed(action, kind)),
-  describer(AdminService.backup, 'backup', backupDeed),
+  describer(AdminService.hints, 'hints', ({ action, target }) => auditedAction(action, target)),
+  describer(AdminService.repair, 'repair', ({ action, job, node, namespace }) =>
+    auditedAction(action, job, node, option('namespace', namespace)),
+  ),
+  describer(AdminService.storageJob, 'storage', ({ kind, action }) => auditedAction(action, kind)),
+  describer(AdminService.backup, 'backup', backupAction),
   describer(AdminService.audit, 'audit', NO_CHANGE),
   describer(AdminService.changeAudit, 'audit', ({ data, keys }) =>
-    deed('set', option('data', data), option('keys', keys)),
+    auditedAction('set', option('data', data), option('keys', keys)),
   ),
   describer(UsersService.listUsers, 'user', NO_CHANGE),
   describer(UsersService.changeUser, 'user', ({ action, name, roles, namespaces }) =>
-    deed(action, name, option('roles', roles.join()), option('namespaces', namespaces.join())),
+    auditedAction(
+      action,
+      name,
+      option('roles', roles.join()),
+      option('namespaces', namespaces.join()),
+    ),
   ),
   describer(SecurityService.setStage, 'security', ({ stage, skipDown, dryRun }) =>
-    dryRun ? undefined : deed('stage', stage, skipDown ? 'skip-down' : undefined),
+    dryRun ? undefined : auditedAction('stage', stage, skipDown ? 'skip-down' : undefined),
   ),
-  describer(SecurityService.revokeNode, 'security', ({ name }) => deed('revoke', name)),
+  describer(SecurityService.revokeNode, 'security', ({ name }) => auditedAction('revoke', name)),
   describer(RestoreService.markRestore, 'restore', ({ step, backup, namespaces }) =>
-    deed(step, backup, option('namespaces', namespaces.join())),
+    auditedAction(step, backup, option('namespaces', namespaces.join())),
   ),
   describer(RestoreService.changeRestore, 'restore', ({ step, backup, worker, workers }) =>
     step === 'check'
       ? undefined
-      : deed('record', backup, option('step', step), option('worker', `${worker}/${workers}`)),
+      : auditedAction(
+          'record',
+          backup,
+          option('step', step),
+          option('worker', `${worker}/${workers}`),
+        ),
   ),
   describer(RestoreService.loadRecords, 'restore', ({ namespaceId }) =>
-    deed('load', option('namespace-id', namespaceId)),
+    auditedAction('load', option('namespace-id', namespaceId)),
   ),
 ]);
 
@@ -142,10 +159,10 @@ export function callName({ action, method }: Pick<ObservedCall, 'action' | 'meth
  */
 export function describeChange(
   call: Pick<ObservedCall, 'action' | 'method' | 'request'>,
-): { readonly action: string; readonly target: Deed['target'] } | undefined {
+): { readonly action: string; readonly target: AuditedAction['target'] } | undefined {
   if (call.action === 'login' || !MAY_CHANGE[call.action]) return undefined;
   const found = DESCRIBERS.get(call.method);
   if (found === undefined) return { action: callName(call), target: [] };
-  const done = found.deedOf(call.request);
+  const done = found.actionOf(call.request);
   return done && { action: `${found.subject}.${done.verb}`, target: done.target };
 }

@@ -1,9 +1,12 @@
 import type { AdminCalls } from '../../../core/admin-calls.js';
-import type { BackupAnswer, BackupCall } from '../../../core/backup/backup-views.js';
+import type { BackupResult, BackupCall } from '../../../core/backup/backup-views.js';
 import type { KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
-import type { TopologyOrder, TopologyView } from '../../../core/rebalance/topology-views.js';
+import type {
+  TopologyChangeRequest,
+  TopologyView,
+} from '../../../core/rebalance/topology-views.js';
 import type { ScanRequest, ScanResult } from '../../../core/scan/scan-messages.js';
 import type { Caller } from '../../../core/security/caller.js';
 import type { Requester } from '../../../core/security/requester.js';
@@ -31,8 +34,12 @@ export interface ServedAdminCalls extends AdminCalls {
     timeoutMs: number,
     by?: Requester,
   ): Promise<NamespaceChanged>;
-  changeTopology(order: TopologyOrder, timeoutMs: number, by?: Requester): Promise<TopologyView>;
-  backup?(call: BackupCall, timeoutMs: number, by?: Requester): Promise<BackupAnswer>;
+  changeTopology(
+    order: TopologyChangeRequest,
+    timeoutMs: number,
+    by?: Requester,
+  ): Promise<TopologyView>;
+  backup?(call: BackupCall, timeoutMs: number, by?: Requester): Promise<BackupResult>;
 }
 
 /** The node's interface to its client port: the coordinator and the admin API. */

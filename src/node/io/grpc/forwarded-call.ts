@@ -7,7 +7,7 @@ import { ACCESS_RULES, needOf } from './access-rules.js';
 import type { ObservedCall } from './call-observer.js';
 
 /** What a call asks for. */
-export interface Asked extends Pick<ObservedCall, 'method' | 'node' | 'request'> {
+export interface RequestedCall extends Pick<ObservedCall, 'method' | 'node' | 'request'> {
   readonly need: Need;
 }
 
@@ -24,7 +24,7 @@ export function methodName(path: string): string {
 }
 
 /** Returns what the call inside a `Forward` asks for. @throws KvError KV_USAGE if it is malformed */
-export function askedIn(call: Pick<AdminCall, 'method' | 'request'>): Asked {
+export function forwardedCallOf(call: Pick<AdminCall, 'method' | 'request'>): RequestedCall {
   const definition = METHODS.get(methodKey(call.method));
   const rule = definition && ACCESS_RULES.get(definition.path);
   // The target may run a later release that knows the method, and it checks the call again.

@@ -3,7 +3,7 @@ import type { MetadataSource } from '../../../core/security/caller.js';
 import type { Clock } from '../../../env/clock.js';
 import { Passwords } from '../../security/io/passwords.js';
 import type { Inbound } from '../../security/io/tls-inbound.js';
-import type { AnswerAdminCall } from '../../services.js';
+import type { HandleAdminCall } from '../../services.js';
 import { AccessGate } from './access-gate.js';
 import { adminMethods, methodCalled } from './admin-methods.js';
 import { addAdminService, type Watches } from './admin-service.js';
@@ -40,7 +40,7 @@ export class GrpcClientServer {
   readonly #sessions: Sessions;
   readonly #watches: Watches;
   /** Handles an admin call forwarded by another node. */
-  readonly answerAdmin: AnswerAdminCall;
+  readonly handleAdmin: HandleAdminCall;
   /** Sets the readiness reported to health checks. Initially not serving. */
   readonly setServing: (serving: boolean) => void;
 
@@ -57,7 +57,7 @@ export class GrpcClientServer {
     this.#sessions = addKvService(services);
     const methods = adminMethods(facade);
     this.#watches = addAdminService(services, methods);
-    this.answerAdmin = async (call, remainingMs) => {
+    this.handleAdmin = async (call, remainingMs) => {
       const { answer } = methodCalled(methods, call.method);
       return await answer(call.request, remainingMs, gate.admitForwarded(call));
     };

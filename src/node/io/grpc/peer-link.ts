@@ -46,8 +46,8 @@ export interface PeerLinkEnv extends PeerStreamEnv {
 }
 
 /** A local failure, as opposed to an error that the peer sent. */
-interface Unanswered {
-  readonly unanswered: KvError;
+interface LocalFailure {
+  readonly localError: KvError;
 }
 
 const DATA: PeerStreamKind<DataRequest, DataReply, DataReply> = {
@@ -56,11 +56,11 @@ const DATA: PeerStreamKind<DataRequest, DataReply, DataReply> = {
   failed: (code, message) => ({ kind: 'failed', code, message }),
 };
 
-const CONTROL: PeerStreamKind<ControlRequest, ControlReply | KvError, Unanswered> = {
+const CONTROL: PeerStreamKind<ControlRequest, ControlReply | KvError, LocalFailure> = {
   path: PeerService.control.path,
   codec: controlCodec,
   failed: (code, message) => ({
-    unanswered: new KvError(code === 'timeout' ? 'KV_READ_TIMEOUT' : code, message),
+    localError: new KvError(code === 'timeout' ? 'KV_READ_TIMEOUT' : code, message),
   }),
 };
 
@@ -77,7 +77,7 @@ export class GrpcPeerLink implements ReplaceableLink {
   /** Dialled by the first forwarded call. */
   readonly #adminConnection: Connection;
   readonly #data: PeerStream<DataRequest, DataReply, DataReply>;
-  readonly #control: PeerStream<ControlRequest, ControlReply | KvError, Unanswered>;
+  readonly #control: PeerStream<ControlRequest, ControlReply | KvError, LocalFailure>;
   readonly #closed: () => void;
   #roundTripMs: number | undefined;
   #unaryCalls = 0;
@@ -123,15 +123,15 @@ export class GrpcPeerLink implements ReplaceableLink {
   }
 
   data(request: DataRequest, remainingMs: number, done: (reply: DataReply) => void): void {
-    this.#data.ask(request, remainingMs, done);
+    this.#data.send(request, remainingMs, done);
   }
 
   control(request: ControlRequest, remainingMs: number): Promise<ControlReply> {
     const startMs = this.#env.clock.monotonicMs();
     return new Promise((resolve, reject) => {
-      this.#control.ask(request, remainingMs, (reply) => {
-        if ('unanswered' in reply) {
-          reject(reply.unanswered);
+      this.#control.send(request, remainingMs, (reply) => {
+        if ('localError' in reply) {
+          reject(reply.localError);
           return;
         }
         this.#roundTripMs = this.#env.clock.monotonicMs() - startMs;
@@ -163,8 +163,8 @@ export class GrpcPeerLink implements ReplaceableLink {
   }
 
   async repair(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
-    const { epoch, namespace, question } = request;
-    const body = repairRequestBody(question);
+    const { epoch, namespace, body: query } = request;
+    const body = repairRequestBody(query);
     const message = { ...this.#about(remainingMs), epoch, namespace, body };
     const connection = this.#repairConnection;
     const response = await this.#counted(
@@ -237,7 +237,7 @@ export class GrpcPeerLink implements ReplaceableLink {
   /** Returns the body of a unary response, after checking that each side admits the other. */
   #bodyOf<B extends { readonly $case: string }>(
     connection: Connection,
-    { hello, body }: UnaryAnswer<B>,
+    { hello, body }: UnaryReply<B>,
   ): Exclude<B, Refused> | undefined {
     if (isRefused(body)) {
       const error = errorFromMessage(body.value);
@@ -254,7 +254,7 @@ export class GrpcPeerLink implements ReplaceableLink {
 
 type Refused = Extract<NonNullable<MetaResponse['body']>, { $case: 'refused' }>;
 
-interface UnaryAnswer<B> {
+interface UnaryReply<B> {
   readonly hello?: MetaResponse['hello'];
   readonly body?: B | Refused | undefined;
 }
@@ -287,7 +287,7 @@ interface PeerStreamKind<Q, R, F> {
 }
 
 /** A request awaiting its reply. A class avoids allocating closures on this hot path. */
-class Asked<Q, R, F> implements Awaited {
+class PendingRequest<Q, R, F> implements Awaited {
   id = 0;
   /** Cleared on timeout, so that an expired request is not sent. */
   request: Q | undefined;
@@ -322,8 +322,8 @@ class PeerStream<Q, R, F> {
   readonly #kind: PeerStreamKind<Q, R, F>;
   readonly #env: PeerStreamEnv;
   readonly #link: StreamLink;
-  readonly #pending: PendingTable<Asked<Q, R, F>>;
-  readonly #sender: FrameSender<Asked<Q, R, F>>;
+  readonly #pending: PendingTable<PendingRequest<Q, R, F>>;
+  readonly #sender: FrameSender<PendingRequest<Q, R, F>>;
   #chunks = new ChunkAssembly();
   #remote: Hello | undefined;
 
@@ -334,9 +334,9 @@ class PeerStream<Q, R, F> {
     this.#sender = new FrameSender({
       chunkField: PEER_CHUNK_FIELD,
       messageBytes: () => LIMITS.streamMessageBytes,
-      bytesOf: (asked) => asked.bytes,
-      write: (writer, asked) => {
-        this.#write(writer, asked);
+      bytesOf: (pending) => pending.bytes,
+      write: (writer, pending) => {
+        this.#write(writer, pending);
       },
     });
     this.#link = new StreamLink(connection, this.#owner(), env);
@@ -363,7 +363,7 @@ class PeerStream<Q, R, F> {
   }
 
   /** Sends a request, dialling if necessary. `done` is called once, possibly before this returns. */
-  ask(request: Q, remainingMs: number, done: (reply: R | F) => void): void {
+  send(request: Q, remainingMs: number, done: (reply: R | F) => void): void {
     const kind = this.#kind;
     if (this.#link.state() === 'broken') {
       const { code, message } = this.#link.lastError();
@@ -378,14 +378,14 @@ class PeerStream<Q, R, F> {
       return;
     }
     const deadlineMs = this.#env.clock.monotonicMs() + remainingMs;
-    const asked = new Asked(request, done, { kind, bytes, deadlineMs });
-    const id = this.#pending.add(asked);
+    const pending = new PendingRequest(request, done, { kind, bytes, deadlineMs });
+    const id = this.#pending.add(pending);
     if (id === undefined) {
       done(kind.failed('KV_OVERLOADED', 'too many pending requests to the peer'));
       return;
     }
-    asked.id = id;
-    this.#sender.push(asked);
+    pending.id = id;
+    this.#sender.push(pending);
     this.#link.connect();
   }
 
@@ -393,7 +393,7 @@ class PeerStream<Q, R, F> {
     this.#link.close();
   }
 
-  #write(writer: ProtoWriter, { id, request, deadlineMs }: Asked<Q, R, F>): void {
+  #write(writer: ProtoWriter, { id, request, deadlineMs }: PendingRequest<Q, R, F>): void {
     if (request === undefined) return;
     const remainingMs = Math.max(1, Math.floor(deadlineMs - this.#env.clock.monotonicMs()));
     this.#kind.codec.writeRequest(writer, { id, remainingMs, request });
@@ -407,14 +407,14 @@ class PeerStream<Q, R, F> {
         this.#chunks = new ChunkAssembly();
         call.write(encodeHello(this.#env.hello()));
       },
-      answered: () => undefined,
+      onHeaders: () => undefined,
       frame: (bytes) => {
         this.#frame(bytes);
       },
       broken: (error) => {
         this.#sender.reset();
-        for (const asked of this.#pending.drain())
-          asked.done(this.#kind.failed(error.code, error.message));
+        for (const pending of this.#pending.drain())
+          pending.done(this.#kind.failed(error.code, error.message));
         this.#env.broken?.(error);
       },
       badFrame: () => {

@@ -33,7 +33,7 @@ import {
   type NumberedRequest,
   type PeerCodec,
 } from '../../../rpc/wire/peer-frame.js';
-import { repairQuestionOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
+import { repairBodyOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
 import { required } from '../../../rpc/wire/required.js';
 import { assert } from '../../../stdx/assert.js';
 import type { Sender } from '../../security/io/peer-gate.js';
@@ -68,12 +68,12 @@ export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined
       else new PeerServing(present, protocol(present), { ...env, call }).start();
     };
   const unary =
-    <Q, R>(answer: (request: Q, node: PeerNode, call: Call) => Promise<R>): handleUnaryCall<Q, R> =>
+    <Q, R>(serve: (request: Q, node: PeerNode, call: Call) => Promise<R>): handleUnaryCall<Q, R> =>
     (call, callback) => {
       const present = node();
-      const answered =
-        present === undefined ? Promise.reject(notReady()) : answer(call.request, present, call);
-      answered.then(
+      const replied =
+        present === undefined ? Promise.reject(notReady()) : serve(call.request, present, call);
+      replied.then(
         (response) => {
           callback(null, response);
         },
@@ -92,8 +92,8 @@ export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined
     {
       data: stream(dataProtocol),
       control: stream(controlProtocol),
-      meta: unary(answerMeta),
-      repair: unary(answerRepair),
+      meta: unary(serveMeta),
+      repair: unary(serveRepair),
     },
   );
 }
@@ -120,7 +120,7 @@ function controlProtocol({
   };
 }
 
-async function answerMeta(
+async function serveMeta(
   { hello, remainingMs, body }: MetaRequestMessage,
   node: PeerNode,
   call: Call,
@@ -132,19 +132,19 @@ async function answerMeta(
       hello: refusal.hello,
       body: { $case: 'refused', value: errorToMessage(refusal.error) },
     };
-  const asked = metaRequestOf(body);
+  const requested = metaRequestOf(body);
   // A node may only ask to join under the name in its certificate.
   const request =
-    asked.kind === 'join'
-      ? { ...asked, authenticate: () => node.authenticate(call, asked.member) }
-      : asked;
+    requested.kind === 'join'
+      ? { ...requested, authenticate: () => node.authenticate(call, requested.member) }
+      : requested;
   const unproven = request.kind === 'join' ? request.authenticate() : undefined;
   if (unproven !== undefined) throw unproven;
   const reply = await node.handler.meta(remote, request, remainingMs);
   return { hello: node.hello(), body: metaReplyBody(reply) };
 }
 
-async function answerRepair(
+async function serveRepair(
   { hello, remainingMs, epoch, namespace, body }: RepairRequestMessage,
   node: PeerNode,
   call: Call,
@@ -156,7 +156,7 @@ async function answerRepair(
       hello: refusal.hello,
       body: { $case: 'refused', value: errorToMessage(refusal.error) },
     };
-  const request = { epoch, namespace, question: repairQuestionOf(body) };
+  const request = { epoch, namespace, body: repairBodyOf(body) };
   const reply = await node.handler.repair(remote, request, remainingMs);
   return { hello: node.hello(), body: repairReplyBody(reply) };
 }
@@ -244,7 +244,7 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
   serve(
     { id, request }: NumberedRequest<Q>,
     remainingMs: number,
-    done: (answer: NumberedReply<R>) => void,
+    done: (respond: NumberedReply<R>) => void,
   ): void {
     assert(this.#from !== undefined, 'a request follows a hello');
     this.#protocol.serve(this.#from, { id, request, remainingMs }, (reply) => {

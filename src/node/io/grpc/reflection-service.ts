@@ -19,17 +19,17 @@ import {
 import { ServerReflectionService as AlphaService } from '../../../generated/grpc/reflection/v1alpha/reflection.js';
 import { unreachable } from '../../../stdx/unreachable.js';
 
-type Answer = ServerReflectionResponse['messageResponse'];
+type MessageResponse = ServerReflectionResponse['messageResponse'];
 
 /** The answers to all requests that can succeed. */
-interface Answers {
-  readonly services: Answer;
-  readonly byFile: ReadonlyMap<string, Answer>;
-  readonly bySymbol: ReadonlyMap<string, Answer>;
+interface Responses {
+  readonly services: MessageResponse;
+  readonly byFile: ReadonlyMap<string, MessageResponse>;
+  readonly bySymbol: ReadonlyMap<string, MessageResponse>;
 }
 
 /** Built for the first request, because most nodes never get one. */
-let built: Answers | undefined;
+let built: Responses | undefined;
 
 /** Adds both versions of gRPC server reflection, which differ only in their package name. */
 export function addReflectionService(server: Server): void {
@@ -41,7 +41,7 @@ function serve(call: ServerDuplexStream<ServerReflectionRequest, ServerReflectio
   call.on('data', (request: ServerReflectionRequest) => {
     // The access gate ends the stream of a caller who has lost the right to it.
     if (call.writableEnded) return;
-    const messageResponse = answer(request, (built ??= buildAnswers()));
+    const messageResponse = respond(request, (built ??= buildResponses()));
     // A response is far larger than its request, so a client that does not read must wait.
     if (!call.write({ validHost: request.host, originalRequest: request, messageResponse }))
       call.pause();
@@ -50,39 +50,42 @@ function serve(call: ServerDuplexStream<ServerReflectionRequest, ServerReflectio
   call.on('end', () => call.end());
 }
 
-function answer({ messageRequest: asked }: ServerReflectionRequest, answers: Answers): Answer {
-  if (asked === undefined) return refusal(codes.INVALID_ARGUMENT, 'the request is empty');
-  switch (asked.$case) {
+function respond(
+  { messageRequest: request }: ServerReflectionRequest,
+  responses: Responses,
+): MessageResponse {
+  if (request === undefined) return refusal(codes.INVALID_ARGUMENT, 'the request is empty');
+  switch (request.$case) {
     case 'listServices':
-      return answers.services;
+      return responses.services;
     case 'fileByFilename':
-      return answers.byFile.get(asked.value) ?? refusal(codes.NOT_FOUND, 'unknown file');
+      return responses.byFile.get(request.value) ?? refusal(codes.NOT_FOUND, 'unknown file');
     case 'fileContainingSymbol':
-      return answers.bySymbol.get(asked.value) ?? refusal(codes.NOT_FOUND, 'unknown symbol');
+      return responses.bySymbol.get(request.value) ?? refusal(codes.NOT_FOUND, 'unknown symbol');
     // The client services declare no extensions.
     case 'fileContainingExtension':
       return refusal(codes.NOT_FOUND, 'unknown extension');
     case 'allExtensionNumbersOfType': {
-      if (!answers.bySymbol.has(asked.value)) return refusal(codes.NOT_FOUND, 'unknown type');
-      const value = { baseTypeName: asked.value, extensionNumber: [] };
+      if (!responses.bySymbol.has(request.value)) return refusal(codes.NOT_FOUND, 'unknown type');
+      const value = { baseTypeName: request.value, extensionNumber: [] };
       return { $case: 'allExtensionNumbersResponse', value };
     }
     default:
-      return unreachable(asked);
+      return unreachable(request);
   }
 }
 
-function refusal(errorCode: codes, errorMessage: string): Answer {
+function refusal(errorCode: codes, errorMessage: string): MessageResponse {
   return { $case: 'errorResponse', value: { errorCode, errorMessage } };
 }
 
-function buildAnswers(): Answers {
+function buildResponses(): Responses {
   const registry = createFileRegistry(fromJson(FileDescriptorSetSchema, CLIENT_DESCRIPTORS));
   const files = [...registry.files];
   const encoded = new Map(
     files.map((file) => [file, toBinary(FileDescriptorProtoSchema, file.proto)]),
   );
-  const byFile = new Map<string, Answer>();
+  const byFile = new Map<string, MessageResponse>();
   for (const file of files) {
     const fileDescriptorProto = withImports(file).flatMap((one) => encoded.get(one) ?? []);
     byFile.set(file.proto.name, {
@@ -90,7 +93,7 @@ function buildAnswers(): Answers {
       value: { fileDescriptorProto },
     });
   }
-  const bySymbol = new Map<string, Answer>();
+  const bySymbol = new Map<string, MessageResponse>();
   for (const type of registry)
     for (const symbol of [type.typeName, ...membersOf(type)])
       bySymbol.set(symbol, byFile.get(type.file.proto.name));

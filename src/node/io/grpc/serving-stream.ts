@@ -16,20 +16,20 @@ export interface Served {
 }
 
 /** The protocol-specific part of a server stream. */
-export interface StreamService<Request extends Served, Answer> {
-  readonly format: FrameFormat<Answer>;
+export interface StreamService<Request extends Served, Reply> {
+  readonly format: FrameFormat<Reply>;
   /** The stream stops reading when in-progress requests and their replies reach this size. */
   readonly limitBytes: number;
   /** Decodes the requests in a message. @throws BadFrame to close the connection */
   requestsIn(bytes: Buffer): readonly Request[];
   requestBytes(request: Request): number;
   /** `done` is called exactly once, possibly before this returns. */
-  serve(request: Request, remainingMs: number, done: (answer: Answer) => void): void;
+  serve(request: Request, remainingMs: number, done: (reply: Reply) => void): void;
   /**
    * Builds the reply for a request that expired in the queue. If absent, such requests get no
    * reply.
    */
-  expired?(request: Request): Answer;
+  expired?(request: Request): Reply;
   /** Called once, when the stream closes. */
   ended(): void;
 }
@@ -52,27 +52,27 @@ const GUESS_DECAY = 1 / 64;
  * limit, it queues new requests and stops reading. A request that expires in the queue is never
  * started.
  */
-export class ServingStream<Request extends Served, Answer> {
+export class ServingStream<Request extends Served, Reply> {
   readonly #call: FrameServerCall;
   readonly #channel: FrameChannel;
-  readonly #service: StreamService<Request, Answer>;
+  readonly #service: StreamService<Request, Reply>;
   readonly #env: ServingEnv;
-  readonly #sender: FrameSender<Answer>;
+  readonly #sender: FrameSender<Reply>;
   readonly #waiting = new FifoQueue<{ readonly request: Request; readonly sinceMs: number }>();
   #workingBytes = 0;
   #working = 0;
-  #answerGuess = 0;
-  #relieving = false;
+  #replyBytesEstimate = 0;
+  #isStartingQueued = false;
   #halfClosed = false;
   #ending = false;
   #ended = false;
 
-  constructor(call: FrameServerCall, service: StreamService<Request, Answer>, env: ServingEnv) {
+  constructor(call: FrameServerCall, service: StreamService<Request, Reply>, env: ServingEnv) {
     this.#call = call;
     this.#service = service;
     this.#env = env;
     this.#sender = new FrameSender(service.format, () => {
-      this.#relieve();
+      this.#startQueued();
     });
     this.#channel = new FrameChannel(call, (bytes) => {
       this.#receive(bytes);
@@ -97,7 +97,7 @@ export class ServingStream<Request extends Served, Answer> {
     this.#channel.start();
     call.on('end', () => {
       this.#halfClosed = true;
-      this.#relieve();
+      this.#startQueued();
     });
     // The remote side sees the reason. Here the error only means that the stream has closed.
     call.on('error', () => {
@@ -146,27 +146,27 @@ export class ServingStream<Request extends Served, Answer> {
   }
 
   #hasRoom(): boolean {
-    const answers = this.#working * this.#answerGuess + this.#sender.queuedBytes();
-    return this.#workingBytes + answers < this.#service.limitBytes;
+    const replyBytes = this.#working * this.#replyBytesEstimate + this.#sender.queuedBytes();
+    return this.#workingBytes + replyBytes < this.#service.limitBytes;
   }
 
   #serve(request: Request, remainingMs: number): void {
     const bytes = this.#service.requestBytes(request);
     this.#working += 1;
     this.#workingBytes += bytes;
-    this.#service.serve(request, remainingMs, (answer) => {
+    this.#service.serve(request, remainingMs, (reply) => {
       this.#working -= 1;
       this.#workingBytes -= bytes;
-      if (!this.#ended && !this.#ending) this.#answer(answer);
+      if (!this.#ended && !this.#ending) this.#respond(reply);
     });
   }
 
-  #answer(answer: Answer): void {
-    const bytes = this.#service.format.bytesOf(answer);
-    const smaller = this.#answerGuess + (bytes - this.#answerGuess) * GUESS_DECAY;
-    this.#answerGuess = Math.max(bytes, smaller);
-    this.#sender.push(answer);
-    this.#relieve();
+  #respond(reply: Reply): void {
+    const bytes = this.#service.format.bytesOf(reply);
+    const smaller = this.#replyBytesEstimate + (bytes - this.#replyBytesEstimate) * GUESS_DECAY;
+    this.#replyBytesEstimate = Math.max(bytes, smaller);
+    this.#sender.push(reply);
+    this.#startQueued();
   }
 
   /**
@@ -174,12 +174,12 @@ export class ServingStream<Request extends Served, Answer> {
    * Re-entrant calls from synchronous replies return early, so that thousands of queued requests
    * cannot overflow the stack.
    */
-  #relieve(): void {
-    if (this.#ended || this.#relieving) return;
+  #startQueued(): void {
+    if (this.#ended || this.#isStartingQueued) return;
     if (this.#waiting.size > 0) {
-      this.#relieving = true;
+      this.#isStartingQueued = true;
       this.#serveWaiting();
-      this.#relieving = false;
+      this.#isStartingQueued = false;
       if (this.#waiting.size === 0) this.#channel.resume();
     }
     if (this.#halfClosed && !this.isBusy()) this.end();
@@ -195,8 +195,8 @@ export class ServingStream<Request extends Served, Answer> {
         this.#serve(next.request, leftMs);
         continue;
       }
-      const answer = this.#service.expired?.(next.request);
-      if (answer !== undefined) this.#sender.push(answer);
+      const reply = this.#service.expired?.(next.request);
+      if (reply !== undefined) this.#sender.push(reply);
     }
   }
 

@@ -98,7 +98,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     };
   }
 
-  serve({ id, request }: ClientOp, remainingMs: number, done: (answer: OpResult) => void): void {
+  serve({ id, request }: ClientOp, remainingMs: number, done: (respond: OpResult) => void): void {
     const context = { caller: this.#caller, remainingMs };
     executeAuthorized(this.#env, { request, context }, (result) => {
       done({ id, result });

@@ -6,9 +6,9 @@ import { failure, toKvError } from './failure.js';
 import { preparedTick } from './large-responses.js';
 
 const DEFAULT_INTERVAL_MS = 1_000;
-const LEAST_INTERVAL_MS = 100;
+const MIN_INTERVAL_MS = 100;
 /** Keeps the interval well below 2^31 - 1 ms, above which a timer fires immediately. */
-const MOST_INTERVAL_MS = 3_600_000;
+const MAX_INTERVAL_MS = 3_600_000;
 
 type WatchCall = ServerWritableStream<WatchRequest, WatchTick>;
 
@@ -61,8 +61,8 @@ export class WatchServing {
 
   async #run(): Promise<void> {
     const { signal } = this.#abort;
-    const asked = this.#call.request.intervalMs || DEFAULT_INTERVAL_MS;
-    const intervalMs = Math.min(Math.max(LEAST_INTERVAL_MS, asked), MOST_INTERVAL_MS);
+    const requested = this.#call.request.intervalMs || DEFAULT_INTERVAL_MS;
+    const intervalMs = Math.min(Math.max(MIN_INTERVAL_MS, requested), MAX_INTERVAL_MS);
     const query =
       this.#call.request.brief === true ? { intervalMs } : { intervalMs, complete: true };
     for await (const tick of this.#admin.watch(query, signal)) {

@@ -41,7 +41,7 @@ export async function listenHttp(
   https: HttpTls,
 ): Promise<HttpListener> {
   const server = createServer((request, response) => {
-    answer({ facade, acceptor }, request, response).catch((error: unknown) => {
+    respond({ facade, acceptor }, request, response).catch((error: unknown) => {
       reply(response, 500, `${String(error)}\n`);
     });
   });
@@ -109,7 +109,7 @@ function bindError(
   });
 }
 
-async function answer(
+async function respond(
   { facade, acceptor }: { readonly facade: HttpFacade; readonly acceptor: Acceptor },
   request: IncomingMessage,
   response: ServerResponse,

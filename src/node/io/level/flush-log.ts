@@ -17,14 +17,14 @@ const LOG_FILE = /^\d+\.log$/;
 /** Maximum flush attempts. */
 const TRIES = 4;
 /** Poll interval and maximum poll count while waiting for a flush in progress. */
-const FLUSH_LOOK_MS = 20;
-const FLUSH_LOOKS = 100;
+const FLUSH_POLL_MS = 20;
+const MAX_FLUSH_POLLS = 100;
 /**
  * Poll interval and maximum poll count while waiting for the new log. These bound how long writes
  * are blocked.
  */
-const SWITCH_LOOK_MS = 1;
-const SWITCH_LOOKS = 20;
+const SWITCH_POLL_MS = 1;
+const MAX_SWITCH_POLLS = 20;
 
 /**
  * Flushes an open LevelDB, and resolves once everything in its log at the time of the call is in
@@ -39,11 +39,11 @@ export async function flushLog(path: string, steps: FlushSteps): Promise<void> {
   const before = await logsIn(path);
   // An open LevelDB always has a log. If another process removed it, its absence proves nothing.
   if (before.length === 0) throw unproven(path, 'its log is missing');
-  let looks = FLUSH_LOOKS;
+  let polls = MAX_FLUSH_POLLS;
   for (let tries = 0; tries < TRIES; tries++) {
     // Two logs mean that a background flush is running. Switching now would block all writes until
     // it finishes.
-    while ((await logsIn(path)).length > 1 && looks-- > 0) await sleep(FLUSH_LOOK_MS);
+    while ((await logsIn(path)).length > 1 && polls-- > 0) await sleep(FLUSH_POLL_MS);
     await switchBetweenWrites(path, steps);
     const left = await logsIn(path);
     if (!before.some((name) => left.includes(name))) return;
@@ -66,9 +66,9 @@ async function switchBetweenWrites(path: string, steps: FlushSteps): Promise<voi
 }
 
 async function newLog(path: string, known: readonly string[]): Promise<void> {
-  for (let looks = 0; looks < SWITCH_LOOKS; looks++) {
+  for (let polls = 0; polls < MAX_SWITCH_POLLS; polls++) {
     if ((await logsIn(path)).some((name) => !known.includes(name))) return;
-    await sleep(SWITCH_LOOK_MS);
+    await sleep(SWITCH_POLL_MS);
   }
 }
 

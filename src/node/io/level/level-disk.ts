@@ -20,7 +20,7 @@ import { planCut } from './cut-damage.js';
 import { clearDamageNote } from './damage-note.js';
 import { isHeadless } from './headless.js';
 import { LevelStorage } from './level-storage.js';
-import { checkTables, mendTables } from './tables/check-tables.js';
+import { checkTables, repairTables } from './tables/check-tables.js';
 
 /** The folder of a separate, empty LevelDB that serves as the lock. */
 const LOCK = 'LOCK';
@@ -114,7 +114,7 @@ export class LevelDisk implements Disk {
     const path = join(this.#path, folder);
     try {
       // LevelDB's repair reads damaged blocks unchecked, which can abort the process.
-      await mendTables(path);
+      await repairTables(path);
       await ClassicLevel.repair(path);
       await clearDamageNote(path);
     } catch (cause) {

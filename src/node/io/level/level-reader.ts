@@ -6,7 +6,7 @@ import type { Eventually } from '../../../stdx/eventually.js';
 import type { Found } from './cursor.js';
 import type { Memtable, Visible } from './memtable.js';
 import { mergeCursors, type OnDeletions } from './merge-cursors.js';
-import { bloomHash, type SoughtKey } from './tables/bloom-filter.js';
+import { bloomHash, type BloomKey } from './tables/bloom-filter.js';
 import type { HeldTables, LiveTables } from './tables/live-tables.js';
 import { RunCursor } from './tables/run-cursor.js';
 import type { TableCache } from './tables/table-cache.js';
@@ -54,12 +54,12 @@ export class LevelReader {
   }
 
   get(key: Uint8Array): Eventually<Uint8Array | undefined> {
-    const sought = { key, hash: bloomHash(key) };
+    const bloomKey = { key, hash: bloomHash(key) };
     for (const memtable of this.#parts.memtables()) {
-      const found = memtable.find(sought, memtable.visible);
+      const found = memtable.find(bloomKey, memtable.visible);
       if (found !== undefined) return found.value;
     }
-    if (this.#blocks < WORK_AT_ONCE.blocks) return this.#getFromTables(sought);
+    if (this.#blocks < WORK_AT_ONCE.blocks) return this.#getFromTables(bloomKey);
     this.#yielding ??= nextTurn().then(() => {
       this.#blocks = 0;
       this.#yielding = undefined;
@@ -70,11 +70,11 @@ export class LevelReader {
     });
   }
 
-  #getFromTables(sought: SoughtKey): Eventually<Uint8Array | undefined> {
+  #getFromTables(bloomKey: BloomKey): Eventually<Uint8Array | undefined> {
     const { tables, cache } = this.#parts;
     const { blocks } = cache.counts;
     try {
-      const found = tables.current.find(sought);
+      const found = tables.current.find(bloomKey);
       this.#blocks += cache.counts.blocks - blocks;
       if (!(found instanceof Promise)) return found?.value;
       const held = tables.hold();
@@ -101,8 +101,8 @@ export class LevelReader {
           waiting = [];
           since = { keys: at, blocks: counts.blocks };
         }
-        const sought = { key: keys[at]!, hash: bloomHash(keys[at]!) };
-        const found = findIn(views, sought) ?? held.set.find(sought);
+        const bloomKey = { key: keys[at]!, hash: bloomHash(keys[at]!) };
+        const found = findIn(views, bloomKey) ?? held.set.find(bloomKey);
         values.push(found instanceof Promise ? undefined : found?.value);
         if (found instanceof Promise)
           waiting.push(found.then((later) => void (values[at] = later?.value)));
@@ -178,9 +178,9 @@ export class LevelReader {
   }
 }
 
-function findIn(views: readonly MemtableView[], sought: SoughtKey): Found | undefined {
+function findIn(views: readonly MemtableView[], bloomKey: BloomKey): Found | undefined {
   for (const { memtable, visible } of views) {
-    const found = memtable.find(sought, visible);
+    const found = memtable.find(bloomKey, visible);
     if (found !== undefined) return found;
   }
   return undefined;

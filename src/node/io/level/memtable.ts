@@ -1,6 +1,6 @@
 import type { BatchOperation } from '../../../env/storage.js';
 import { copyOf, type Cursor, type Found } from './cursor.js';
-import { bloomHash, type SoughtKey } from './tables/bloom-filter.js';
+import { bloomHash, type BloomKey } from './tables/bloom-filter.js';
 
 /** An address is a chunk number and an offset in 4-byte words. */
 const OFFSET_BITS = 16;
@@ -100,7 +100,7 @@ export class Memtable {
     this.#visible = { last, hidden: hidden.filter((other) => other !== batch) };
   }
 
-  find({ key, hash }: SoughtKey, visible: Visible): Found | undefined {
+  find({ key, hash }: BloomKey, visible: Visible): Found | undefined {
     const node = this.#table[this.#pairOf(key, hash) + 1]!;
     if (node === HEAD) return undefined;
     const version = this.#versionOf(node, visible);

@@ -63,7 +63,7 @@ class Merge {
     // Wait for all of them even if one fails, because the caller then closes their files.
     const started = await Promise.allSettled(cursors.map(async (cursor) => cursor.start(bound)));
     for (const result of started) if (result.status === 'rejected') throw result.reason;
-    this.#cursors = cursors.filter(({ isDone }) => !isDone).sort((a, b) => this.#order(a, b));
+    this.#cursors = cursors.filter(({ isDone }) => !isDone).sort((a, b) => this.#compare(a, b));
   }
 
   async fill(page: StorageEntry[], entries: number): Promise<void> {
@@ -121,12 +121,12 @@ class Merge {
       return;
     }
     let at = 0;
-    for (; at + 1 < cursors.length && this.#order(cursors[at + 1]!, moved) < 0; at++)
+    for (; at + 1 < cursors.length && this.#compare(cursors[at + 1]!, moved) < 0; at++)
       cursors[at] = cursors[at + 1]!;
     cursors[at] = moved;
   }
 
-  #order(a: Cursor, b: Cursor): number {
+  #compare(a: Cursor, b: Cursor): number {
     const { key: keyA, keyAt: atA } = a;
     const { key: keyB, keyAt: atB } = b;
     const longer = a.keyEnd - atA - (b.keyEnd - atB);

@@ -4,7 +4,7 @@ import type { ProcessFacts } from '../../../env/process-facts.js';
 const WINDOW_MS = 60_000;
 const NANOSECONDS_PER_MS = 1e6;
 /** Event loop sampling interval. */
-const LOOK_MS = 10;
+const SAMPLE_MS = 10;
 
 /** Runtime statistics of the Node.js process. */
 export class NodeProcessFacts implements ProcessFacts {
@@ -56,7 +56,7 @@ export class NodeProcessFacts implements ProcessFacts {
 }
 
 function delayOfLoop(): IntervalHistogram {
-  const delay = monitorEventLoopDelay({ resolution: LOOK_MS });
+  const delay = monitorEventLoopDelay({ resolution: SAMPLE_MS });
   delay.enable();
   return delay;
 }
@@ -67,5 +67,5 @@ function delayOfLoop(): IntervalHistogram {
  */
 function lateBy(delay: IntervalHistogram, percent: number): number | undefined {
   if (delay.count === 0) return undefined;
-  return Math.max(0, delay.percentile(percent) / NANOSECONDS_PER_MS - LOOK_MS);
+  return Math.max(0, delay.percentile(percent) / NANOSECONDS_PER_MS - SAMPLE_MS);
 }

@@ -19,7 +19,7 @@ export interface Admitted {
   /** The caller of the latest call. */
   caller: Caller;
   /** Unary calls that have not been answered. One of them may be what locked its caller out. */
-  unanswered: number;
+  pendingCalls: number;
   readonly streams: Set<Stream>;
 }
 
@@ -43,7 +43,7 @@ export class AdmittedCalls {
   admit(connection: Inbound, caller: Caller): Admitted {
     let admitted = this.#admitted.get(connection);
     if (admitted === undefined) {
-      admitted = { caller, unanswered: 0, streams: new Set() };
+      admitted = { caller, pendingCalls: 0, streams: new Set() };
       this.#admitted.set(connection, admitted);
       if (connection.certificate !== undefined) this.#watchExpiry();
     }
@@ -71,10 +71,10 @@ export class AdmittedCalls {
   }
 
   #closeSoon(connection: Inbound, admitted: Admitted): void {
-    const isAnswered = admitted.unanswered === 0;
+    const isIdle = admitted.pendingCalls === 0;
     const timer = this.#parts.clock.after(GRACE_MS, () => {
       this.#closing.delete(connection);
-      if (isAnswered) connection.end();
+      if (isIdle) connection.end();
       else this.#closeSoon(connection, admitted);
     });
     this.#closing.set(connection, timer);

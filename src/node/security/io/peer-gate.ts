@@ -55,7 +55,7 @@ export class PeerGate {
   /** Checks the sender of a hello on an inbound connection. */
   refuse(inbound: Inbound | undefined, sender: Sender): KvError | undefined {
     if (inbound === undefined) return new KvError('KV_UNREACHABLE', 'the connection has closed');
-    const refusal = this.#judge(sender, inbound.certificate);
+    const refusal = this.#evaluate(sender, inbound.certificate);
     if (refusal?.code === 'KV_FORBIDDEN')
       this.#parts.refusals.add('peer', inbound.host, refusal.message);
     if (refusal === undefined && !inbound.tls)
@@ -92,7 +92,7 @@ export class PeerGate {
         const files = tls ? this.#parts.directory.current() : undefined;
         return files && { tls: { checkServer, ...files } };
       },
-      refuse: (sender) => this.#judge(sender, server),
+      refuse: (sender) => this.#evaluate(sender, server),
       isTrusted: () => (tls && server === undefined) || this.trusts(server),
     };
   }
@@ -110,7 +110,7 @@ export class PeerGate {
     }
   }
 
-  #judge(sender: Sender, certificate: VerifiedCertificate | undefined): KvError | undefined {
+  #evaluate(sender: Sender, certificate: VerifiedCertificate | undefined): KvError | undefined {
     const rules = this.#parts.rules();
     if (rules === undefined) return new KvError('KV_NOT_READY', 'the node is starting');
     return rules.refuse(sender, certificate);

@@ -38,7 +38,7 @@ type SecurityEnv = Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'audit'>;
 
 const RELOAD_MS = 10_000;
 /** Bounds the size of a report. */
-const MOST_LISTED = 32;
+const MAX_LISTED = 32;
 
 /** TLS on a node's three ports: its files, their reload, and the connections that rely on them. */
 export class PortSecurity implements NodeTls {
@@ -139,7 +139,7 @@ export class PortSecurity implements NodeTls {
     return {
       directory: this.directory.path,
       certificate: files && { authority: files.own.authority, expiresAtMs: files.own.expiresMs },
-      authorities: (files?.authorities ?? []).slice(0, MOST_LISTED).map((one) => ({
+      authorities: (files?.authorities ?? []).slice(0, MAX_LISTED).map((one) => ({
         ...one,
         connections: all.filter((each) => each.certificate?.authority === one.fingerprint).length,
       })),
@@ -147,8 +147,8 @@ export class PortSecurity implements NodeTls {
       exposed: bound.filter(({ host }) => !isLoopback(host)).map(formatAddress),
       clientConnections: clients.length,
       anonymousConnections: anonymous.length,
-      anonymousClients: hosts.slice(0, MOST_LISTED),
-      plainPeers: this.gate.plainPeers(peers.connections()).slice(0, MOST_LISTED),
+      anonymousClients: hosts.slice(0, MAX_LISTED),
+      plainPeers: this.gate.plainPeers(peers.connections()).slice(0, MAX_LISTED),
     };
   }
 

@@ -8,7 +8,7 @@ type Listener = 'client' | 'peer' | 'http';
 /** A refusal is reported again after it has not occurred for this long. */
 const QUIET_MS = 10 * 60_000;
 /** Further refusals are only counted, so that strangers cannot flood the event log. */
-const MOST_REPORTED = 64;
+const MAX_REPORTED = 64;
 
 /** Counts refused connections. A refused node redials every second, but causes only one event. */
 export class Refusals {
@@ -49,7 +49,7 @@ export class Refusals {
     for (const [known, atMs] of this.#lastMs)
       if (nowMs - atMs > QUIET_MS) this.#lastMs.delete(known);
     if (!this.#lastMs.has(message)) {
-      if (this.#lastMs.size >= MOST_REPORTED) return;
+      if (this.#lastMs.size >= MAX_REPORTED) return;
       this.#events.emit({ kind: 'transport', severity: 'warn', message });
     }
     this.#lastMs.set(message, nowMs);

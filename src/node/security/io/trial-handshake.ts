@@ -27,6 +27,6 @@ export async function trialHandshake(
   // Neither end holds anything of the system, so neither needs to be closed.
   const [[accepted]] = await ends;
   const verifiers = kind === 'node' ? [accepted, client] : [accepted];
-  const objection = verifiers.find(({ authorized }) => !authorized)?.authorizationError;
-  return objection === undefined ? undefined : String(objection);
+  const rejection = verifiers.find(({ authorized }) => !authorized)?.authorizationError;
+  return rejection === undefined ? undefined : String(rejection);
 }

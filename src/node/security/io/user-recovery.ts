@@ -20,9 +20,9 @@ import type { UserAdmin } from '../user-admin.js';
  */
 
 const REQUEST_FILE = 'recover-user.json';
-const ANSWER_FILE = 'recover-user.answer.json';
+const RESPONSE_FILE = 'recover-user.answer.json';
 const NODE_POLL_MS = 1_000;
-const ANSWER_POLL_MS = 100;
+const RESPONSE_POLL_MS = 100;
 
 interface Recovery {
   readonly name: string;
@@ -69,7 +69,7 @@ async function serveRequest({ dataDir, users, log }: RecoveryParts): Promise<voi
   });
   // A command that was killed must not reset a password when the node starts, days later.
   if (untilMs < Date.now()) throw new KvError('KV_USAGE', 'it has expired');
-  const answer = await users.change({ action: 'recover', ...recovery }, LIMITS.requestMs).then(
+  const reply = await users.change({ action: 'recover', ...recovery }, LIMITS.requestMs).then(
     ({ epoch }) => {
       log.warn(`the password of user ${recovery.name} was reset through the data directory`);
       return { epoch };
@@ -79,7 +79,7 @@ async function serveRequest({ dataDir, users, log }: RecoveryParts): Promise<voi
       return { code, message, outcome };
     },
   );
-  await publish(dataDir, ANSWER_FILE, { id, ...answer });
+  await publish(dataDir, RESPONSE_FILE, { id, ...reply });
 }
 
 /** @throws KvError KV_DATA_DIR_UNUSABLE unless this is a node's data directory */
@@ -105,12 +105,12 @@ export async function requestRecovery(
   try {
     await publish(dataDir, REQUEST_FILE, { id, untilMs, ...recovery });
     while (Date.now() < untilMs && !signal.aborted) {
-      await sleep(ANSWER_POLL_MS);
-      const bytes = await readIfPresent(join(dataDir, ANSWER_FILE));
-      const answer = bytes && JsonReader.parse(bytes, ANSWER_FILE);
-      if (answer?.field('id').text() !== id) continue;
-      await rm(join(dataDir, ANSWER_FILE), { force: true });
-      return epochIn(answer);
+      await sleep(RESPONSE_POLL_MS);
+      const bytes = await readIfPresent(join(dataDir, RESPONSE_FILE));
+      const reply = bytes && JsonReader.parse(bytes, RESPONSE_FILE);
+      if (reply?.field('id').text() !== id) continue;
+      await rm(join(dataDir, RESPONSE_FILE), { force: true });
+      return epochIn(reply);
     }
     throw await withdraw(dataDir);
   } catch (cause) {
@@ -121,11 +121,11 @@ export async function requestRecovery(
 }
 
 /** @throws KvError the node's refusal */
-function epochIn(answer: JsonReader): number {
-  const code = answer.field('code').optional(text);
-  if (code === undefined) return answer.field('epoch').count();
-  throw new KvError(isErrorCode(code) ? code : 'KV_INTERNAL', answer.field('message').text(), {
-    outcome: answer.field('outcome').oneOf(['applied', 'not_applied', 'unknown'] as const),
+function epochIn(reply: JsonReader): number {
+  const code = reply.field('code').optional(text);
+  if (code === undefined) return reply.field('epoch').count();
+  throw new KvError(isErrorCode(code) ? code : 'KV_INTERNAL', reply.field('message').text(), {
+    outcome: reply.field('outcome').oneOf(['applied', 'not_applied', 'unknown'] as const),
   });
 }
 

@@ -40,7 +40,7 @@ export class DroppedCleaner {
     const { clock, metrics } = parts.env;
     this.#parts = parts;
     this.#pace = new Pace(clock, {
-      restsPerWork: STORE_LIMITS.sweepRestsPerWork,
+      idleRatio: STORE_LIMITS.sweepIdleRatio,
       bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
       clients: parts.clients,
     });
@@ -64,9 +64,9 @@ export class DroppedCleaner {
     const { clock, log } = this.#parts.env;
     const { signal } = this.#abort;
     while (!signal.aborted) {
-      let lookMs = 0;
+      let searchMs = 0;
       try {
-        lookMs = await this.#look();
+        searchMs = await this.#search();
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
         if (!this.#abort.signal.aborted)
@@ -74,21 +74,21 @@ export class DroppedCleaner {
             error,
           });
       }
-      const { droppedEveryMs, droppedRestsPerLook } = STORE_LIMITS;
-      await pause(clock, Math.max(droppedEveryMs, lookMs * droppedRestsPerLook), signal);
+      const { droppedEveryMs, droppedIdleRatio } = STORE_LIMITS;
+      await pause(clock, Math.max(droppedEveryMs, searchMs * droppedIdleRatio), signal);
     }
   }
 
   /** Returns how long the search took, in ms. */
-  async #look(): Promise<number> {
+  async #search(): Promise<number> {
     const { store, env } = this.#parts;
     const startMs = env.clock.monotonicMs();
     // Scan before reading the metadata, so that a namespace created in between is not mistaken for
     // a dropped one.
     const found = await namespacesOnDisk(store);
-    const lookMs = env.clock.monotonicMs() - startMs;
+    const searchMs = env.clock.monotonicMs() - startMs;
     for (const namespace of found) if (this.#isDropped(namespace)) await this.#remove(namespace);
-    return lookMs;
+    return searchMs;
   }
 
   #isDropped(id: number): boolean {

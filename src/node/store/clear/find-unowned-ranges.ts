@@ -8,7 +8,7 @@ import { dataBound } from '../data-range.js';
 import type { Pace } from '../pace.js';
 
 /** Disk lookups per throttled step. */
-const PAGE_LOOKS = 16;
+const LOOKUPS_PER_STEP = 16;
 
 export interface UnownedRangeSearch {
   readonly store: Pick<BackgroundStore, 'scan'>;
@@ -40,20 +40,20 @@ export async function findUnownedRanges(
   let token = foreignFrom(search, namespace, 0);
   while (token !== undefined && !signal.aborted) {
     const from = token;
-    const page = await search.pace.work(signal, () => lookFrom(search, { namespace, from }, found));
+    const page = await search.pace.work(signal, () => scanFrom(search, { namespace, from }, found));
     token = page.next;
   }
   return found;
 }
 
-async function lookFrom(
+async function scanFrom(
   search: UnownedRangeSearch,
   { namespace, from }: { readonly namespace: Namespace; readonly from: Token },
   found: SlotRun[],
 ): Promise<Searched> {
   let token: Token | undefined = from;
   let sizeBytes = 0;
-  for (let looks = 0; looks < PAGE_LOOKS && token !== undefined; looks++) {
+  for (let lookups = 0; lookups < LOOKUPS_PER_STEP && token !== undefined; lookups++) {
     const range = { gte: dataBound(namespace.id, token), lt: dataBound(namespace.id, RING_SIZE) };
     const [entry] = await takeEntries(search.store, { ...range, limit: 1 });
     if (entry === undefined) return { next: undefined, sizeBytes };

@@ -33,7 +33,7 @@ export interface RemovalParts {
 }
 
 /** A request to empty some slots of one namespace. */
-export interface RemovalOrder {
+export interface RemovalRequest {
   readonly namespace: number;
   readonly runs: readonly SlotRun[];
   /** Whether to remove the Paxos state of a serial namespace too. */
@@ -64,18 +64,19 @@ interface Removal {
  */
 export async function removeData(
   parts: RemovalParts,
-  order: RemovalOrder,
+  request: RemovalRequest,
   signal: AbortSignal,
 ): Promise<number> {
-  if (order.isSerial === true) await removeEach(parts, await paxosStateOf(parts, order), signal);
-  const records = order.runs.map((run) => recordsOf(parts, order, run));
+  if (request.isSerial === true)
+    await removeEach(parts, await paxosStateOf(parts, request), signal);
+  const records = request.runs.map((run) => recordsOf(parts, request, run));
   let total = 0;
   for (;;) {
     const removed = await removeEach(parts, records, signal);
     total += removed;
     if (removed === 0) break;
   }
-  const entries = order.runs.map((run) => tombstoneEntriesOf(parts, order, run));
+  const entries = request.runs.map((run) => tombstoneEntriesOf(parts, request, run));
   await removeEach(parts, entries, signal);
   return total;
 }
@@ -83,7 +84,7 @@ export async function removeData(
 /** Waits for the commits in flight, which would leave a head that claims the removed records. */
 async function paxosStateOf(
   { store }: RemovalParts,
-  { namespace, runs, refuses }: RemovalOrder,
+  { namespace, runs, refuses }: RemovalRequest,
 ): Promise<readonly Removal[]> {
   if (!isDone(await writeBeside(store, { operations: [], priority: 'live' })))
     throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
@@ -101,7 +102,7 @@ async function paxosStateOf(
 
 function recordsOf(
   { store, onRemoved }: RemovalParts,
-  { namespace, refuses }: RemovalOrder,
+  { namespace, refuses }: RemovalRequest,
   run: SlotRun,
 ): Removal {
   return {
@@ -121,7 +122,7 @@ function recordsOf(
  */
 function tombstoneEntriesOf(
   { store }: RemovalParts,
-  { namespace, refuses }: RemovalOrder,
+  { namespace, refuses }: RemovalRequest,
   run: SlotRun,
 ): Removal {
   const { gte, lt } = dataOfSlots(namespace, run);

@@ -14,7 +14,7 @@ import { Pace, type PaceBounds } from '../pace.js';
 import type { PurgeWatermarks } from '../purge-watermarks.js';
 import { endWhenCutOff } from './cut-off.js';
 import { findUnownedRanges } from './find-unowned-ranges.js';
-import { removeData, type RemovalOrder, type RemovalParts } from './remove-data.js';
+import { removeData, type RemovalRequest, type RemovalParts } from './remove-data.js';
 
 export interface UnownedRangeCleanerParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
@@ -59,14 +59,14 @@ interface Leftovers {
 export class UnownedRangeCleaner {
   readonly #parts: UnownedRangeCleanerParts;
   /** Dependencies for requested cleanups and for automatic ones. They differ only in throttling. */
-  readonly #asked: RangeClearParts;
-  readonly #unasked: RangeClearParts;
+  readonly #requested: RangeClearParts;
+  readonly #automatic: RangeClearParts;
   readonly #turn = new Semaphore({ permits: 1, maxWaiting: WAITING });
   readonly #stopping = new AbortController();
   /** Interrupts the pause between automatic cleanups. */
   #rest = new AbortController();
   /** Interrupts the automatic cleanup in progress. */
-  #look = new AbortController();
+  #automaticAbort = new AbortController();
   #placementEpoch: number | undefined;
   /** Number of unowned ranges known to hold records. */
   #left = 0;
@@ -79,15 +79,15 @@ export class UnownedRangeCleaner {
     this.#parts = parts;
     const { removed } = leftoverMetrics(metrics, () => this.#left);
     const bounds = {
-      restsPerWork: STORE_LIMITS.sweepRestsPerWork,
+      idleRatio: STORE_LIMITS.sweepIdleRatio,
       bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
     };
     const onRemoved = (records: number): void => {
       removed.inc(records);
     };
-    this.#asked = { store, clock, pace: new Pace(clock, bounds), onRemoved, forgetTimes };
-    this.#unasked = {
-      ...this.#asked,
+    this.#requested = { store, clock, pace: new Pace(clock, bounds), onRemoved, forgetTimes };
+    this.#automatic = {
+      ...this.#requested,
       pace: new Pace(clock, { ...bounds, clients: parts.clients }),
     };
   }
@@ -101,7 +101,7 @@ export class UnownedRangeCleaner {
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#rest.abort();
-    this.#look.abort();
+    this.#automaticAbort.abort();
     await this.#running;
     // Wait for the aborted cleanup to release the permit, then keep it.
     this.#idle ??= this.#turn.acquire();
@@ -115,10 +115,10 @@ export class UnownedRangeCleaner {
    * signal is aborted or the node stops, KV_STORE_FAILED, KV_OVERLOADED
    */
   async clear(namespace: number, runs: readonly SlotRun[], signal: AbortSignal): Promise<number> {
-    this.#look.abort();
+    this.#automaticAbort.abort();
     const either = AbortSignal.any([signal, this.#stopping.signal]);
     return await this.#inTurn(either, () =>
-      clearRanges(this.#asked, this.#orderOf(namespace, runs), either),
+      clearRanges(this.#requested, this.#requestOf(namespace, runs), either),
     );
   }
 
@@ -141,7 +141,7 @@ export class UnownedRangeCleaner {
       this.#rest = new AbortController();
       const { signal } = this.#rest;
       await pause(env.clock, restMs, signal);
-      restMs = signal.aborted ? STORE_LIMITS.leftoverAfterMs : await this.#lookAround();
+      restMs = signal.aborted ? STORE_LIMITS.leftoverAfterMs : await this.#runAutomatic();
     }
     unsubscribe();
   }
@@ -154,13 +154,13 @@ export class UnownedRangeCleaner {
     const isMoved = placementEpoch !== this.#placementEpoch;
     this.#placementEpoch = placementEpoch;
     if (isMoved) this.#rest.abort();
-    if (isMoved || plan !== undefined) this.#look.abort();
+    if (isMoved || plan !== undefined) this.#automaticAbort.abort();
   }
 
   /** Runs one automatic cleanup and returns the delay until the next, in ms. */
-  async #lookAround(): Promise<number> {
-    this.#look = new AbortController();
-    const { signal } = this.#look;
+  async #runAutomatic(): Promise<number> {
+    this.#automaticAbort = new AbortController();
+    const { signal } = this.#automaticAbort;
     try {
       await this.#inTurn(signal, () => this.#clearLeftovers(signal));
       return STORE_LIMITS.leftoverEveryMs;
@@ -182,14 +182,14 @@ export class UnownedRangeCleaner {
     for (const { namespace, runs } of found) {
       const about = { namespace: namespace.name, ranges: runs.length };
       this.#parts.env.log.info('removing the records of unowned ranges', about);
-      await clearRanges(this.#unasked, this.#orderOf(namespace.id, runs), signal);
+      await clearRanges(this.#automatic, this.#requestOf(namespace.id, runs), signal);
       this.#left -= runs.length;
     }
   }
 
   async #find(view: ClusterView, signal: AbortSignal): Promise<readonly Leftovers[]> {
     const { ownId, store } = this.#parts;
-    const search = { store, ownId, view, pace: this.#unasked.pace };
+    const search = { store, ownId, view, pace: this.#automatic.pace };
     const found: Leftovers[] = [];
     for (const namespace of view.metadata.namespaces) {
       const runs = await findUnownedRanges(search, namespace, signal);
@@ -211,7 +211,7 @@ export class UnownedRangeCleaner {
     return opened && plan === undefined && isKeeping ? view : undefined;
   }
 
-  #orderOf(namespace: number, runs: readonly SlotRun[]): RemovalOrder {
+  #requestOf(namespace: number, runs: readonly SlotRun[]): RemovalRequest {
     const namespaces = this.#parts.metadata.current()?.metadata.namespaces ?? [];
     const isSerial = namespaces.some(({ id, mode }) => id === namespace && mode === 'serial');
     return { namespace, runs, isSerial, refuses: (token) => this.#refusal(namespace, token) };
@@ -282,16 +282,16 @@ interface RangeClearParts extends RemovalParts {
  */
 export async function clearRanges(
   parts: RangeClearParts,
-  order: RemovalOrder,
+  request: RemovalRequest,
   signal: AbortSignal,
 ): Promise<number> {
-  const { namespace, runs } = order;
+  const { namespace, runs } = request;
   endWhenCutOff(signal);
   await parts.store.watermarks.forget(namespace, runs);
   endWhenCutOff(signal);
   await parts.forgetTimes(namespace, runs);
   parts.store.siblings?.forget(runs);
-  return await removeData(parts, order, signal);
+  return await removeData(parts, request, signal);
 }
 
 /**

@@ -9,11 +9,11 @@ import type { Hash64 } from '../../../stdx/hash64.js';
 import { ReadLimit } from '../read-limit.js';
 import type { Derivation, RecordChange } from '../record-change.js';
 import { PageScanner, type TreeStore } from './page-scanner.js';
-import { SpanKeeper, SpanSearch } from './span-keeper.js';
+import { BackgroundSplitter, SpanSearch } from './span-keeper.js';
 import { SpanReader } from './span-reader.js';
 import { SpanSplitter } from './span-splitter.js';
 import { SpanTable, type SpanLimits } from './span-table.js';
-import { TreeKeeper } from './tree-keeper.js';
+import { TreeBuilder } from './tree-keeper.js';
 import type { PageId } from './tree-keys.js';
 import type { TreePages } from './tree-pages.js';
 import { TreeReader } from './tree-reader.js';
@@ -40,7 +40,7 @@ interface OpenedTree {
 interface StartedTree {
   readonly scanner: PageScanner;
   readonly splitter: SpanSplitter;
-  readonly keeper: SpanKeeper;
+  readonly backgroundSplitter: BackgroundSplitter;
   readonly reader: SpanReader;
 }
 
@@ -97,9 +97,23 @@ export class HashTree implements Derivation {
     const scanner = new PageScanner({ clock, storage, store, pages, signal });
     const shared = { clock, pages, scanner, store, table: this.#table, limit: this.readLimit };
     const splitter = new SpanSplitter(shared);
-    const keeper = new SpanKeeper({ splitter, search: this.#search, log, signal, ...shared });
-    this.#started = { scanner, splitter, keeper, reader: new SpanReader({ splitter, ...shared }) };
-    this.#running = Promise.all([new TreeKeeper({ log, signal, ...shared }).run(), keeper.run()]);
+    const backgroundSplitter = new BackgroundSplitter({
+      splitter,
+      search: this.#search,
+      log,
+      signal,
+      ...shared,
+    });
+    this.#started = {
+      scanner,
+      splitter,
+      backgroundSplitter,
+      reader: new SpanReader({ splitter, ...shared }),
+    };
+    this.#running = Promise.all([
+      new TreeBuilder({ log, signal, ...shared }).run(),
+      backgroundSplitter.run(),
+    ]);
   }
 
   /** Stops background work. The storage can be closed afterwards. */
@@ -121,8 +135,8 @@ export class HashTree implements Derivation {
 
   /** Whether any slot is being split or waits for it. */
   isSplitting(): boolean {
-    const { keeper, splitter } = this.#require();
-    return keeper.hasWork || splitter.isBusy;
+    const { backgroundSplitter, splitter } = this.#require();
+    return backgroundSplitter.hasWork || splitter.isBusy;
   }
 
   /** Whether all leaves are known. */
@@ -175,9 +189,9 @@ export class HashTree implements Derivation {
     return this.#pages.derive(changes, sequence);
   }
 
-  ride(sequence: number): readonly BatchOperation[] {
+  extraOperations(sequence: number): readonly BatchOperation[] {
     return this.#pages
-      .ride(sequence)
+      .extraOperations(sequence)
       .concat(this.#table.takeOperations(), this.#search.takeOperations());
   }
 

@@ -73,7 +73,7 @@ export class PageLoader {
         this.#wanted.delete(id);
         this.#take(id, copies[i]);
       }
-      for (const tell of this.#listeners.splice(0)) tell();
+      for (const listener of this.#listeners.splice(0)) listener();
     }
     this.#isReading = false;
   }

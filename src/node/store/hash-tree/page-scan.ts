@@ -19,15 +19,15 @@ export class PageScan {
   readonly watch: PageWatch;
   readonly #found = emptyLeaves(PAGE_LEAVES);
   /** Leaves that have unreadable records. */
-  readonly #blind = new Set<number>();
+  readonly #unreadableLeaves = new Set<number>();
 
   constructor(watch: PageWatch) {
     this.watch = watch;
   }
 
   /** Whether the leaf has an unreadable record. */
-  isBlind(place: number): boolean {
-    return this.#blind.has(place);
+  isUnreadable(place: number): boolean {
+    return this.#unreadableLeaves.has(place);
   }
 
   /** Adds a record from the snapshot. */
@@ -35,7 +35,7 @@ export class PageScan {
     const place = leafOf(decodeDataKey(key).token) % PAGE_LEAVES;
     const record = decodeHead(key, head);
     const isRecord = typeof record === 'object';
-    if (!isRecord) this.#blind.add(place);
+    if (!isRecord) this.#unreadableLeaves.add(place);
     xorAt(this.#found, place, isRecord ? itemHash(key, record) : unreadableHash(head.bytes));
   }
 
@@ -52,7 +52,7 @@ export class PageScan {
     if (isBroken) return undefined;
     // A batch may have read and replaced a record just before it became unreadable. That removes a
     // hash which the scan never added.
-    for (const place of this.#blind) if (touched.has(place)) return undefined;
+    for (const place of this.#unreadableLeaves) if (touched.has(place)) return undefined;
     return this.now();
   }
 }

@@ -48,7 +48,7 @@ interface ScanScope {
    */
   readonly readsValues?: boolean;
   /** Rests for as long as it works. A page can cover millions of records. */
-  readonly rests?: boolean;
+  readonly pauses?: boolean;
   /** Asked after each rest. True ends the scan, which is then incomplete. */
   readonly isStopped?: (() => boolean) | undefined;
 }
@@ -67,7 +67,7 @@ export class PageScanner {
    * @throws KvError when the storage fails or the tree stops
    */
   async scan<T>(
-    { id, range = dataOf(id), readsValues = false, rests = false, isStopped }: ScanScope,
+    { id, range = dataOf(id), readsValues = false, pauses = false, isStopped }: ScanScope,
     use: (scan: PageScan) => Promise<T>,
   ): Promise<T> {
     const scan = new PageScan(new PageWatch(id));
@@ -75,14 +75,14 @@ export class PageScanner {
     const snapshot = (): AsyncIterable<HeadEntry> =>
       readsValues ? wholeHeads(storage.iterate(range)) : storage.iterateHeads(range);
     return await this.#watching(scan.watch, snapshot, async (entries) => {
-      let restedMs = clock.monotonicMs();
+      let pausedMs = clock.monotonicMs();
       for await (const entry of entries) {
         this.#refuseStop();
         scan.add(entry);
-        const workMs = rests ? clock.monotonicMs() - restedMs : 0;
+        const workMs = pauses ? clock.monotonicMs() - pausedMs : 0;
         if (workMs < STORE_LIMITS.treeWorkMs) continue;
         await pause(clock, workMs, signal);
-        restedMs = clock.monotonicMs();
+        pausedMs = clock.monotonicMs();
         if (isStopped?.() === true) break;
       }
       return await use(scan);

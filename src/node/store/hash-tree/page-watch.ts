@@ -14,7 +14,7 @@ export interface LeafChange {
   /** 1 for a new record, -1 for a removed one, otherwise 0. */
   readonly records: number;
   /** The replaced record was unreadable, so `hash` does not remove it. */
-  readonly isBlind: boolean;
+  readonly isUnreadable: boolean;
 }
 
 /** Observes the changes of all batches after it is registered. */
@@ -37,9 +37,9 @@ export class PageWatch implements Watch {
     this.id = id;
   }
 
-  see({ id, place, hash, isBlind }: LeafChange): void {
+  see({ id, place, hash, isUnreadable }: LeafChange): void {
     if (id !== this.id) return;
-    this.isBroken ||= isBlind;
+    this.isBroken ||= isUnreadable;
     this.touched.add(place);
     xorAt(this.changes, place, hash);
   }

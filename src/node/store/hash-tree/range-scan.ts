@@ -41,7 +41,7 @@ export class RangeScan implements Watch {
   /** The current state of the records below the cursor. */
   readonly spans = new SlotSpans();
   /** A record was unreadable, or an unreadable one was replaced. The hashes are then wrong. */
-  doubt: 'corrupt' | 'unknown' | undefined;
+  unreliable: 'corrupt' | 'unknown' | undefined;
   readonly #range: KeyBounds;
   readonly #limits: SpanLimits;
   #cursor: Uint8Array;
@@ -55,14 +55,14 @@ export class RangeScan implements Watch {
   }
 
   get isDone(): boolean {
-    return this.doubt !== undefined || this.#cursor === this.#range.lt;
+    return this.unreliable !== undefined || this.#cursor === this.#range.lt;
   }
 
   see(change: LeafChange): void {
     const { dataKey } = change;
     const { gte, lt } = this.#range;
     if (compareBytes(dataKey, gte) < 0 || compareBytes(dataKey, lt) >= 0) return;
-    if (change.isBlind) this.doubt = 'unknown';
+    if (change.isUnreadable) this.unreliable = 'unknown';
     if (compareBytes(dataKey, this.#cursor) >= 0) this.#missed?.push(change);
     else this.spans.change(this.spans.indexOf(dataKey), change.hash, change.records);
   }
@@ -74,7 +74,7 @@ export class RangeScan implements Watch {
     const missed: LeafChange[] = [];
     const entries = await scanner.snapshot(range, () => (this.#missed = missed));
     const heads = await hashHeads(entries, cost);
-    if (heads.some(({ record }) => typeof record === 'string')) this.doubt ??= 'corrupt';
+    if (heads.some(({ record }) => typeof record === 'string')) this.unreliable ??= 'corrupt';
     const spans = [...cutSpans(this.#cursor, heads, spanRecords)];
     // The last span of a full page may continue, so the next step reads it again.
     const unfinished = heads.length > slotRecords ? spans.pop() : undefined;

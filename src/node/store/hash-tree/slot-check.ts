@@ -27,7 +27,7 @@ export async function compareSlot(
   const state = await scanner.scan({ id: pageIdOf(namespace, slot), range }, (scan) =>
     withLeaf(pages, slotIdOf(namespace, slot), (leaf): SlotState => {
       if (scan.watch.isBroken) return 'unknown';
-      if (scan.isBlind(place)) return 'corrupt';
+      if (scan.isUnreadable(place)) return 'corrupt';
       return sameHash(leaf, hashAt(scan.now(), place)) ? 'intact' : 'differs';
     }),
   );

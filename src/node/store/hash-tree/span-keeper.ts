@@ -63,7 +63,7 @@ export class SpanSearch {
   }
 }
 
-export interface SpanKeeperParts extends SpanParts {
+export interface BackgroundSplitterParts extends SpanParts {
   readonly splitter: SpanSplitter;
   readonly search: SpanSearch;
   readonly log: Logger;
@@ -74,13 +74,13 @@ export interface SpanKeeperParts extends SpanParts {
  * Splits slots in the background, before a repair needs their spans: those that writes have grown,
  * those that had spans at startup, and those that the search finds.
  */
-export class SpanKeeper {
-  readonly #parts: SpanKeeperParts;
+export class BackgroundSplitter {
+  readonly #parts: BackgroundSplitterParts;
   readonly #waiting: Set<SlotId>;
   #woken = new Deferred<void>();
   #steps = 0;
 
-  constructor(parts: SpanKeeperParts) {
+  constructor(parts: BackgroundSplitterParts) {
     this.#parts = parts;
     this.#waiting = new Set(parts.table.slots());
     parts.table.onGrown = (slot) => {

@@ -121,7 +121,7 @@ export class SpanReader {
       const result = await this.#withCover(cover.gte, (now) => {
         const isSame = equalBytes(now.gte, cover.gte) && equalBytes(now.lt, cover.lt);
         if (!isSame || heads.length > table.limits.slotRecords) return 'split';
-        if (scan.doubt !== undefined) return { heads, end: cover.lt, state: scan.doubt };
+        if (scan.unreliable !== undefined) return { heads, end: cover.lt, state: scan.unreliable };
         if (sameHash(scan.spans.total().hash, now.hash))
           return { heads, end: cover.lt, state: 'intact' as const };
         if (table.of(slot) === undefined) {

@@ -110,7 +110,7 @@ export class SpanSplitter {
     const hadSpans = table.of(slot) !== undefined;
     const state = await this.#scan(dataOfSlot(slot), (scan) =>
       withLeaf(pages, slot, (leaf): SlotState => {
-        if (scan.doubt !== undefined) return scan.doubt;
+        if (scan.unreliable !== undefined) return scan.unreliable;
         if (!sameHash(scan.spans.total().hash, leaf)) return 'differs';
         table.set(slot, scan.spans);
         return 'intact';
@@ -132,7 +132,7 @@ export class SpanSplitter {
     pages.watch(scan);
     try {
       while (!scan.isDone) await limit.read(Infinity, (cost) => scan.step(scanner, cost));
-      return scan.doubt ?? (await use(scan)) ?? 'unknown';
+      return scan.unreliable ?? (await use(scan)) ?? 'unknown';
     } finally {
       pages.unwatch(scan);
     }

@@ -90,7 +90,7 @@ export class SpanTable implements Watch {
     return records;
   }
 
-  see({ dataKey, hash, records, isBlind }: LeafChange): void {
+  see({ dataKey, hash, records, isUnreadable }: LeafChange): void {
     const slot = slotIdOfData(dataKey);
     const spans = this.#slots.get(slot);
     if (spans === undefined) {
@@ -100,7 +100,7 @@ export class SpanTable implements Watch {
     const index = spans.indexOf(dataKey);
     spans.change(index, hash, records);
     this.#note(spans.at(index));
-    if (isBlind || spans.recordsAt(index) > this.limits.spanRecords) this.onGrown(slot);
+    if (isUnreadable || spans.recordsAt(index) > this.limits.spanRecords) this.onGrown(slot);
     else if (records < 0) this.#mergeAround(slot, spans, index);
   }
 

@@ -8,7 +8,7 @@ import { requestBatch, type PageScanner, type TreeStore } from './page-scanner.j
 import type { PageId } from './tree-keys.js';
 import type { TreePages } from './tree-pages.js';
 
-export interface TreeKeeperParts {
+export interface TreeBuilderParts {
   readonly pages: TreePages;
   readonly scanner: PageScanner;
   readonly store: TreeStore;
@@ -22,13 +22,13 @@ export interface TreeKeeperParts {
  * failed page is retried only after all the others, because its records may be on a permanently
  * damaged part of the disk.
  */
-export class TreeKeeper {
-  readonly #parts: TreeKeeperParts;
+export class TreeBuilder {
+  readonly #parts: TreeBuilderParts;
   /** Pages that failed in the current round. */
   readonly #putOff = new Set<PageId>();
   #woken = new Deferred<void>();
 
-  constructor(parts: TreeKeeperParts) {
+  constructor(parts: TreeBuilderParts) {
     this.#parts = parts;
   }
 
@@ -111,7 +111,7 @@ export class TreeKeeper {
   /** Computes a page, which becomes known with the batch that writes it. */
   async #compute(id: PageId): Promise<void> {
     const { pages, scanner } = this.#parts;
-    await scanner.scan({ id, rests: true }, async (scan) => {
+    await scanner.scan({ id, pauses: true }, async (scan) => {
       pages.offer(scan);
       try {
         await requestBatch(this.#parts.store);

@@ -51,7 +51,7 @@ export class TreePages implements Derivation {
   readonly #unknown: Set<PageId>;
   readonly #watches = new Set<Watch>();
   #next: PageId;
-  #tellsState: boolean;
+  #reportsState: boolean;
   /** Unknown pages whose flag is not in a batch yet. */
   #unmarked: PageId[] = [];
   #offer: PageScan | undefined;
@@ -61,7 +61,7 @@ export class TreePages implements Derivation {
     this.cache = new PageCache(parts.cacheBytes);
     this.#since = state.since;
     this.#next = state.next;
-    this.#tellsState = isNew;
+    this.#reportsState = isNew;
     this.#unknown = new Set(unknown);
     this.loader = new PageLoader({
       storage: parts.storage,
@@ -125,7 +125,7 @@ export class TreePages implements Derivation {
   /** Advances the build cursor. The pages it passes must be empty or already handled. */
   advance(next: PageId): void {
     this.#next = next;
-    this.#tellsState = true;
+    this.#reportsState = true;
   }
 
   /** Skips the next unbuilt page, if there is one, and marks it for later recomputation. */
@@ -171,7 +171,7 @@ export class TreePages implements Derivation {
     return [{ type: 'put', key, value }];
   }
 
-  ride(sequence: number): readonly BatchOperation[] {
+  extraOperations(sequence: number): readonly BatchOperation[] {
     const operations: BatchOperation[] = [];
     for (const id of this.#unmarked) {
       const key = keys.unknownKey(id);
@@ -179,8 +179,9 @@ export class TreePages implements Derivation {
     }
     this.#unmarked = [];
     if (this.#offer !== undefined) operations.push(...this.#adopt(this.#offer, sequence));
-    if (this.#tellsState) operations.push(stateOperation({ since: this.#since, next: this.#next }));
-    this.#tellsState = false;
+    if (this.#reportsState)
+      operations.push(stateOperation({ since: this.#since, next: this.#next }));
+    this.#reportsState = false;
     for (const page of this.cache.oldest(this.#budget.pages())) {
       operations.push(pageOperation(page.id, sequence, page));
       this.cache.written(page, sequence);
@@ -196,12 +197,12 @@ export class TreePages implements Derivation {
     const leaf = leafOf(tokenOfData(dataKey));
     const id = keys.pageIdOf(namespace, leaf);
     const place = leaf % PAGE_LEAVES;
-    const isBlind = typeof before === 'string';
-    if (isBlind) this.lose(id);
-    const went = typeof before === 'object' ? itemHash(dataKey, before) : NO_RECORDS;
-    const hash = after === undefined ? went : xorOf(went, itemHash(dataKey, after));
+    const isUnreadable = typeof before === 'string';
+    if (isUnreadable) this.lose(id);
+    const removed = typeof before === 'object' ? itemHash(dataKey, before) : NO_RECORDS;
+    const hash = after === undefined ? removed : xorOf(removed, itemHash(dataKey, after));
     const records = Number(after !== undefined) - Number(before !== undefined);
-    const change = { dataKey, id, place, hash, records, isBlind };
+    const change = { dataKey, id, place, hash, records, isUnreadable };
     for (const watch of this.#watches) watch.see(change);
     delta.add(namespace, leaf, hash);
   }
@@ -276,11 +277,11 @@ class WriteBudget {
 
   /** Returns how many pages the current batch may write. */
   pages(): number {
-    const most = STORE_LIMITS.treePagesPerBatch;
-    const earned = Math.min(most, Math.floor(this.#creditBytes / PAGE_BYTES));
-    this.#creditBytes = Math.min(most * PAGE_BYTES, this.#creditBytes) - earned * PAGE_BYTES;
+    const max = STORE_LIMITS.treePagesPerBatch;
+    const earned = Math.min(max, Math.floor(this.#creditBytes / PAGE_BYTES));
+    this.#creditBytes = Math.min(max * PAGE_BYTES, this.#creditBytes) - earned * PAGE_BYTES;
     const early = this.#buggify('grid.early-page') ? 1 : 0;
-    return Math.max(earned + early, this.#owed());
+    return Math.max(earned + early, this.#overdue());
   }
 
   /** Returns how many clean pages buggify evicts even though the cache has room. */
@@ -289,7 +290,7 @@ class WriteBudget {
   }
 
   /** Returns how many pages must be written regardless of credit. */
-  #owed(): number {
+  #overdue(): number {
     const { count, sizeBytes } = this.#log;
     const backlog = Math.max(
       count / STORE_LIMITS.treeDeltas,

@@ -36,7 +36,7 @@ export interface TreeVerdict {
   readonly unknown: number;
 }
 
-const TOLD = 100;
+const MAX_REPORTED = 100;
 
 type Tally = { -readonly [K in keyof TreeVerdict]: TreeVerdict[K] } & {
   differing: { readonly namespace: number; readonly leaf: number }[];
@@ -87,9 +87,9 @@ export class TreeVerifier {
     for (;;) {
       id = await this.#pageFrom(id);
       if (id >= end || range?.isStopped?.() === true) return tally;
-      const scope = { id, readsValues: true, rests: true, isStopped: range?.isStopped };
+      const scope = { id, readsValues: true, pauses: true, isStopped: range?.isStopped };
       for (const run of runsIn(id, range))
-        await this.#resting(() =>
+        await this.#withPause(() =>
           this.#scanner.scan(
             { range: dataOfSlots(keys.namespaceOf(id), run), ...scope },
             async (scan) => {
@@ -101,7 +101,7 @@ export class TreeVerifier {
     }
   }
 
-  async #resting(work: () => Promise<void>): Promise<void> {
+  async #withPause(work: () => Promise<void>): Promise<void> {
     const { clock, signal } = this.#parts;
     const startMs = clock.monotonicMs();
     await work();
@@ -151,10 +151,10 @@ export class TreeVerifier {
       const leaf = keys.firstLeafOf(id) + place;
       if (range !== undefined && !range.runs.some((run) => run.from <= leaf && leaf < run.to))
         continue;
-      if (scan.isBlind(place)) tally.unreadable += 1;
+      if (scan.isUnreadable(place)) tally.unreadable += 1;
       else if (!isSameAt(held, found, place) && (await this.#stillDiffers(id, leaf))) {
         tally.differingCount += 1;
-        if (tally.differing.length < TOLD)
+        if (tally.differing.length < MAX_REPORTED)
           tally.differing.push({ namespace: keys.namespaceOf(id), leaf });
       }
     }

@@ -63,12 +63,12 @@ const WRITES_AT_ONCE = 4;
 /**
  * The collector's minimum duty cycle once it starts on a segment, normally and during a reclaim.
  */
-const LEAST_DUTY = 0.05;
+const MIN_DUTY = 0.05;
 const RECLAIM_DUTY = 0.5;
 /** A segment with a larger live share is not worth rewriting. */
-const MOST_LIVE_SHARE = 0.95;
+const MAX_LIVE_SHARE = 0.95;
 /** When space is short, it is enough that a rewrite frees this share of a segment. */
-const LEAST_GAIN = 0.02;
+const MIN_GAIN = 0.02;
 /** When space is short, removals may take only this part of their usual share of the log. */
 const SHORT_REMOVALS = 1 / 4;
 /** An idle collector measures the free space again when the log has taken this share of it. */
@@ -217,7 +217,7 @@ export class Collector {
     // Moving records out of a backup's segments only takes space, so it stays above the reserve,
     // and stops when space is short.
     const isShort = this.#space.pressure(garbageBytes) > 0;
-    const isNearReserve = isShort || roomBytes * FREE_SHARE < limits.segmentBytes.most;
+    const isNearReserve = isShort || roomBytes * FREE_SHARE < limits.segmentBytes.max;
     const pinnedBelow = isNearReserve ? await holds.pinnedBelow(table.all()) : 0;
     const isPinned = ({ number }: Segment): boolean => number < pinnedBelow;
     const pinned = isShort && pinnedBelow > 0 ? table.all().filter(isPinned) : [];
@@ -236,7 +236,7 @@ export class Collector {
     const unmeasuredBytes = Math.max(limits.moveBytes, this.#space.roomBytes * UNMEASURED_SHARE);
     this.#throttle.release();
     this.#wakeAt = {
-      garbageBytes: this.#garbageBytes() + limits.segmentBytes.least,
+      garbageBytes: this.#garbageBytes() + limits.segmentBytes.min,
       logBytes: table.totals.bytes + unmeasuredBytes,
       ms: env.clock.monotonicMs() + RETRY_MS,
     };
@@ -256,9 +256,9 @@ export class Collector {
     const active = all[all.length - 1]!.number;
     let reclaimed: Segment | undefined;
     for (const { below, done } of this.#reclaims) {
-      const least = this.#leastLive(Math.min(below, active), isEligible);
-      if (least === undefined) done.resolve();
-      reclaimed ??= least;
+      const min = this.#leastLive(Math.min(below, active), isEligible);
+      if (min === undefined) done.resolve();
+      reclaimed ??= min;
     }
     if (this.#pressure() === 0) {
       const below = Math.min(gapBefore(), active);
@@ -266,8 +266,8 @@ export class Collector {
       return all.find((segment) => segment.number < below && isEligible(segment));
     }
     // A removal can be dropped only when no older segment is left.
-    const mostShare = limits.removals * (this.#isShort() ? SHORT_REMOVALS : 1);
-    const isFullOfRemovals = table.totals.removalBytes > table.totals.bytes * mostShare;
+    const maxShare = limits.removals * (this.#isShort() ? SHORT_REMOVALS : 1);
+    const isFullOfRemovals = table.totals.removalBytes > table.totals.bytes * maxShare;
     if (isFullOfRemovals && oldest.number < active && isEligible(oldest)) return oldest;
     return this.#leastLive(active, isEligible);
   }
@@ -277,22 +277,22 @@ export class Collector {
     const { table, log } = this.#parts;
     const all = table.all();
     const isShort = this.#isShort();
-    const shortShare = 1 - LEAST_GAIN - this.#headShare;
-    let least: Segment | undefined;
-    let leastShare = 1;
+    const shortShare = 1 - MIN_GAIN - this.#headShare;
+    let min: Segment | undefined;
+    let minShare = 1;
     for (const segment of all) {
       if (segment.number >= below) break;
       const keptBytes = segment.liveBytes + (segment === all[0] ? 0 : segment.removalBytes);
       const share = keptBytes / segment.bytes;
-      if (share >= leastShare) continue;
+      if (share >= minShare) continue;
       const isWorthIt = isShort
         ? keptBytes + log.firstBytes < segment.bytes * shortShare
-        : share < MOST_LIVE_SHARE;
+        : share < MAX_LIVE_SHARE;
       if (!isWorthIt || !isEligible(segment)) continue;
-      least = segment;
-      leastShare = share;
+      min = segment;
+      minShare = share;
     }
-    return least;
+    return min;
   }
 
   /** Moves records only when the index and the live count agree, and deletes the segment only when that count is zero. */
@@ -315,7 +315,7 @@ export class Collector {
 
   async #evacuate({ number, bytes, liveBytes }: Segment, evacuation: Evacuation): Promise<void> {
     const { write, gapBefore } = this.#parts;
-    const credit = CREDIT_PER_PASS * Math.max(1 - MOST_LIVE_SHARE, 1 - liveBytes / bytes);
+    const credit = CREDIT_PER_PASS * Math.max(1 - MAX_LIVE_SHARE, 1 - liveBytes / bytes);
     // The count already includes the frame in flight; wait until the index does.
     await write({ moves: [], operations: [] });
     await this.#write(evacuation.markByFrames(), credit);
@@ -372,7 +372,7 @@ export class Collector {
         writing.push(write({ moves, operations }).then(() => undefined, asError));
       this.#figures.movedBytes += movedBytes;
       this.#space.borrowedBytes += movedBytes;
-      this.#throttle.earn(scannedBytes * creditPerByte);
+      this.#throttle.addCredit(scannedBytes * creditPerByte);
       await settleDownTo(WRITES_AT_ONCE - 1);
       await this.#rest(env.clock.monotonicMs() - startMs);
       startMs = env.clock.monotonicMs();
@@ -381,7 +381,7 @@ export class Collector {
   }
 
   async #rest(workMs: number): Promise<void> {
-    const duty = Math.max(this.#pressure(), this.#reclaims.size > 0 ? RECLAIM_DUTY : LEAST_DUTY);
+    const duty = Math.max(this.#pressure(), this.#reclaims.size > 0 ? RECLAIM_DUTY : MIN_DUTY);
     if (duty < 1) await pause(this.#parts.env.clock, workMs * (1 / duty - 1), this.#stopped.signal);
   }
 
@@ -398,11 +398,11 @@ export class Collector {
   #ratioPressure(): number {
     const { table, limits, keyFiles } = this.#parts;
     const { from, to } = limits.garbage;
-    const onSmallDisk = Math.max(limits.segmentBytes.least, this.#spareBytes * GARBAGE_SHARE);
-    const leastBytes = Math.min(limits.garbage.leastBytes, onSmallDisk);
+    const onSmallDisk = Math.max(limits.segmentBytes.min, this.#spareBytes * GARBAGE_SHARE);
+    const minBytes = Math.min(limits.garbage.minBytes, onSmallDisk);
     const garbageBytes = this.#garbageBytes();
     const share = (garbageBytes + keyFiles.totalBytes) / (table.totals.bytes + keyFiles.totalBytes);
-    const bySize = (garbageBytes - this.#allowance.bytes) / leastBytes - 1;
+    const bySize = (garbageBytes - this.#allowance.bytes) / minBytes - 1;
     return Math.max(0, Math.min(1, bySize, (share - from) / (to - from)));
   }
 

@@ -7,7 +7,7 @@ import { HEAD_BYTES, headOf, INLINE_BYTES, type Place } from './index-entry.js';
 
 type PutOperation = Extract<FrameOperation, { readonly kind: 'put' }>;
 
-const LEAST_BYTES = 64 * 1024;
+const MIN_BYTES = 64 * 1024;
 /** A buffer that grows beyond this size is not reused. */
 const KEPT_BYTES = 4 * 1024 * 1024;
 
@@ -27,7 +27,7 @@ export type Placed = (operation: FrameOperation, place: Place | undefined) => Re
 
 /** Encodes frames one at a time into a reused buffer. */
 export class FrameWriter {
-  #buffer = new Uint8Array(LEAST_BYTES);
+  #buffer = new Uint8Array(MIN_BYTES);
   /** The frame being encoded. */
   #frame: Uint8Array = this.#buffer;
   /** Offsets of the next directory entry and the next value in the body. */

@@ -68,8 +68,8 @@ export class LogDisk implements Disk {
     } catch (error) {
       if (!(error instanceof IndexDamage) || !hasLog) throw error;
       if (await isRebuildable(this.#disk, LOG_FOLDER)) {
-        const mended = this.#acceptsLoss ? undefined : await rebuildDamagedPart(parts, error);
-        if (mended !== undefined) return mended;
+        const repaired = this.#acceptsLoss ? undefined : await rebuildDamagedPart(parts, error);
+        if (repaired !== undefined) return repaired;
         const message = 'the index is damaged; rebuilding it from the record log';
         this.#env.log.warn(message, { error });
         await this.#disk.clearStorage(SHARD_FOLDER);

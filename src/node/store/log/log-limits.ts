@@ -3,7 +3,7 @@ const MIB = 1024 * 1024;
 /** Sizes and intervals of a record log, in bytes and milliseconds. */
 export interface LogLimits {
   /** A small log has small segments, because the active one cannot be collected. */
-  readonly segmentBytes: { readonly most: number; readonly least: number };
+  readonly segmentBytes: { readonly max: number; readonly min: number };
   /** Whichever is reached first triggers a checkpoint; together they bound the replay after a crash. */
   readonly checkpoint: {
     readonly bytes: number;
@@ -11,13 +11,13 @@ export interface LogLimits {
     readonly ms: number;
   };
   /**
-   * Collection starts once garbage reaches both the ratio `from` and `leastBytes`. It runs at full
-   * speed at `to` and twice `leastBytes`. Each recent receipt adds `receiptBytes` to both sizes.
+   * Collection starts once garbage reaches both the ratio `from` and `minBytes`. It runs at full
+   * speed at `to` and twice `minBytes`. Each recent receipt adds `receiptBytes` to both sizes.
    */
   readonly garbage: {
     readonly from: number;
     readonly to: number;
-    readonly leastBytes: number;
+    readonly minBytes: number;
     readonly receiptBytes?: number;
   };
   /** Above this share of removals the oldest segment is collected, however much of it is live. */
@@ -29,11 +29,11 @@ export interface LogLimits {
 }
 
 export const LOG_LIMITS: LogLimits = {
-  segmentBytes: { most: 256 * MIB, least: 4 * MIB },
+  segmentBytes: { max: 256 * MIB, min: 4 * MIB },
   checkpoint: { bytes: 256 * MIB, operations: 200_000, ms: 5 * 60_000 },
   // At 29 % garbage, the log is 1.41 times the live data. The index and the segment being evacuated
   // use the rest of the 1.5 budget.
-  garbage: { from: 0.25, to: 0.29, leastBytes: 96 * MIB, receiptBytes: 2048 },
+  garbage: { from: 0.25, to: 0.29, minBytes: 96 * MIB, receiptBytes: 2048 },
   removals: 0.1,
   moveBytes: 256 * 1024,
   keyFileShare: 0.05,

@@ -39,13 +39,13 @@ const ROOM_PARTS = 4;
 const SMALL_REMAINDER = 16;
 const AGAIN_MS = 10_000;
 /** The doubling retry interval for unreadable records. The scrub heals them within a week. */
-const HEALED_MS = { first: 60_000, most: 86_400_000 };
+const HEALED_MS = { first: 60_000, max: 86_400_000 };
 /** Maximum age of the progress estimate. */
 const MEASURED_MS = 1_000;
 /** Bytes moved between compactions: a share of the store, within limits. */
-const PART = { share: 1 / 32, leastBytes: MIB, mostBytes: 64 * MIB };
+const PART = { share: 1 / 32, minBytes: MIB, maxBytes: 64 * MIB };
 const PAGE_ENTRIES = 256;
-const PACE = { restsPerWork: 2, bytesPerSecond: 64 * 1024 * 1024 };
+const PACE = { idleRatio: 2, bytesPerSecond: 64 * 1024 * 1024 };
 
 type Span = Pick<KeyRange, 'gte' | 'lt'>;
 
@@ -59,7 +59,7 @@ export class Migration {
   readonly #pace: Pace;
   #running: Promise<void> = Promise.resolve();
   #movedBytes = 0;
-  #partBytes = PART.mostBytes;
+  #partBytes = PART.maxBytes;
   /** Records that the last full pass could not move. */
   #unreadable = 0;
   #figures: MigrationFigures | undefined;
@@ -101,9 +101,9 @@ export class Migration {
     env.log.info('moving values into the record log in the background');
     await this.#measure(RECORD_RANGES);
     const shareBytes = (this.#figures?.leftBytes ?? 0) * PART.share;
-    this.#partBytes = Math.min(PART.mostBytes, Math.max(PART.leastBytes, shareBytes));
+    this.#partBytes = Math.min(PART.maxBytes, Math.max(PART.minBytes, shareBytes));
     await this.#checkTables();
-    for (let waitMs = HEALED_MS.first; ; waitMs = Math.min(2 * waitMs, HEALED_MS.most)) {
+    for (let waitMs = HEALED_MS.first; ; waitMs = Math.min(2 * waitMs, HEALED_MS.max)) {
       this.#unreadable = 0;
       for (const [at, range] of RECORD_RANGES.entries())
         await this.#moveRange(range, RECORD_RANGES.slice(at + 1));
@@ -199,7 +199,7 @@ export class Migration {
   #neededBytes(): number {
     return Math.min(
       this.#parts.reserveBytes + ROOM_PARTS * this.#partBytes,
-      ROOM_PARTS * PART.leastBytes + SMALL_REMAINDER * (this.#figures?.leftBytes ?? 0),
+      ROOM_PARTS * PART.minBytes + SMALL_REMAINDER * (this.#figures?.leftBytes ?? 0),
     );
   }
 

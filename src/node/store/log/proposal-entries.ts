@@ -106,14 +106,14 @@ async function* merged(
   held: StorageEntry[],
   { reverse = false, limit = Infinity }: KeyRange,
 ): AsyncGenerator<StorageEntry, void, undefined> {
-  const order = (a: StorageEntry, b: StorageEntry): number =>
+  const compare = (a: StorageEntry, b: StorageEntry): number =>
     reverse ? compareBytes(b.key, a.key) : compareBytes(a.key, b.key);
-  held.sort(order);
+  held.sort(compare);
   let next = 0;
   let left = limit;
   for await (const entry of stored) {
-    for (; next < held.length && order(held[next]!, entry) <= 0; next++)
-      if (order(held[next]!, entry) < 0 && left-- > 0) yield held[next]!;
+    for (; next < held.length && compare(held[next]!, entry) <= 0; next++)
+      if (compare(held[next]!, entry) < 0 && left-- > 0) yield held[next]!;
     if (left-- <= 0) return;
     yield entry;
   }

@@ -18,14 +18,14 @@ export class ReceiptAllowance {
   readonly #counts = [0];
   #count = 0;
   #stepEndMs: number | undefined;
-  #mostBytes = 0;
+  #maxBytes = 0;
 
   constructor({ garbage }: LogLimits) {
     this.#bytesPerReceipt = garbage.receiptBytes ?? 0;
   }
 
   get bytes(): number {
-    return Math.min(this.#mostBytes, this.#count * this.#bytesPerReceipt);
+    return Math.min(this.#maxBytes, this.#count * this.#bytesPerReceipt);
   }
 
   noteReceipt(): void {
@@ -35,7 +35,7 @@ export class ReceiptAllowance {
 
   /** Forgets old receipts, and adapts to the free disk space. */
   update(nowMs: number, freeBytes: number): void {
-    this.#mostBytes = freeBytes * FREE_SHARE;
+    this.#maxBytes = freeBytes * FREE_SHARE;
     for (this.#stepEndMs ??= nowMs + STEP_MS; this.#stepEndMs <= nowMs; this.#stepEndMs += STEP_MS)
       if (this.#counts.unshift(0) > STEPS) this.#count -= this.#counts.pop() ?? 0;
   }

@@ -114,7 +114,7 @@ export class RecordLog {
   /** Whether the next frame starts a new segment. */
   get isTurning(): boolean {
     if (this.#next === undefined) return false;
-    return this.#isSealWanted || this.#active.bytes >= this.#mostBytes();
+    return this.#isSealWanted || this.#active.bytes >= this.#maxBytes();
   }
 
   /** Makes the next frame start a new segment, however short the active one is. */
@@ -157,27 +157,27 @@ export class RecordLog {
     );
     if (active.bytes === SEGMENT_HEADER) {
       this.#firstBytes = frame.length;
-      keyFiles.begin(this.#mostBytes());
+      keyFiles.begin(this.#maxBytes());
     }
     keyFiles.add(headOfFrame(frame));
     await files.write(segmentName(active.number), active.bytes, frame);
     table.count(active.number, 'bytes', frame.length);
     this.#number += 1;
     this.#writtenBytes += frame.length;
-    if (active.bytes >= this.#mostBytes() * NEXT_AT) this.#makeNext();
+    if (active.bytes >= this.#maxBytes() * NEXT_AT) this.#makeNext();
     if (active.bytes >= OVERGROWN_BYTES) await this.#making;
   }
 
-  #mostBytes(): number {
+  #maxBytes(): number {
     const { table, limits } = this.#parts;
-    const { most, least } = limits.segmentBytes;
-    const usual = Math.min(most, Math.max(least, table.totals.liveBytes * SEGMENT_SHARE));
+    const { max, min } = limits.segmentBytes;
+    const bounded = Math.min(max, Math.max(min, table.totals.liveBytes * SEGMENT_SHARE));
     const fitting = Math.max(
-      least / 2,
+      min / 2,
       this.#spareBytes * SPARE_SHARE,
       this.#firstBytes * FITTED_FIRST_FRAMES,
     );
-    return Math.max(Math.min(usual, fitting), this.#firstBytes * FIRST_FRAMES);
+    return Math.max(Math.min(bounded, fitting), this.#firstBytes * FIRST_FRAMES);
   }
 
   /** Creates the next segment in the background. The active one keeps growing until it is ready. */

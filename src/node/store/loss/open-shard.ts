@@ -65,7 +65,7 @@ async function openWhole(parts: ShardParts): Promise<OpenShard> {
 async function openWithout(
   parts: ShardParts,
   { message }: StoreDamage,
-  told: (what: string) => void,
+  report: (what: string) => void,
 ): Promise<OpenShard> {
   const { disk, random } = parts.env;
   const noted = await readLoss(disk);
@@ -80,7 +80,7 @@ async function openWithout(
     await resetAfterDataLoss(storage, parts.env, count);
     const recovered = await recoverShard(storage, random);
     await noteLoss(disk, { state: 'done', count });
-    told(message);
+    report(message);
     return { storage, recovered };
   } catch (error) {
     await storage.close();

@@ -4,7 +4,7 @@ import type { BatchOperation, KeyRange, Storage } from '../../../env/storage.js'
 import * as hashTree from '../hash-tree/tree-keys.js';
 import {
   CEILING_KEY,
-  FLOORS,
+  WATERMARKS,
   INDEXED_KEY,
   LOSS_KEY,
   markerKey,
@@ -31,7 +31,7 @@ const DELETED_AT_ONCE = 1_000;
 
 /** State that cannot be trusted after data loss. */
 const FORGOTTEN: readonly Pick<KeyRange, 'gte' | 'lt'>[] = [
-  FLOORS,
+  WATERMARKS,
   REPAIR_TIMES,
   // This node may have lost the data that these jobs repaired.
   REPAIR_JOBS,

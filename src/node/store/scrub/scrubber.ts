@@ -18,7 +18,7 @@ import { toHex } from '../../../stdx/bytes.js';
 import { midSentence } from '../../../stdx/wording.js';
 import type { EventSink } from '../../services.js';
 import { keyAfter, readCopy, writeBeside, type BackgroundStore } from '../background-store.js';
-import { Pace, restsWhenLate, type PaceBounds } from '../pace.js';
+import { Pace, idleRatioWhenLate, type PaceBounds } from '../pace.js';
 import type { PurgeWatermarks } from '../purge-watermarks.js';
 import { decodeHead } from '../read-many.js';
 import { LogPass, type ScrubbedLog } from './log-pass.js';
@@ -65,7 +65,7 @@ export class Scrubber {
   readonly #metrics: ScrubMetrics;
   readonly #pace: Pace;
   readonly #abort = new AbortController();
-  readonly #owed = new Map<string, DataKey>();
+  readonly #pending = new Map<string, DataKey>();
   readonly #found = { records: 0, rotten: 0, unreadable: 0 };
   #place: ScrubPlace;
   #logPass: LogPass;
@@ -74,7 +74,7 @@ export class Scrubber {
   #limit = PAGE_RECORDS;
   #notedMs = 0;
   #notedPlace: ScrubPlace | undefined;
-  #lookedMs = 0;
+  #checkedMs = 0;
   #running: Promise<void> | undefined;
 
   constructor(parts: ScrubberParts) {
@@ -98,7 +98,7 @@ export class Scrubber {
 
   /** Queues a record to be checked ahead of the scan, and healed if it is corrupt. */
   suspect(copy: DataKey): void {
-    if (this.#owed.size < STORE_LIMITS.scrubOwed) this.#owed.set(keyName(copy), copy);
+    if (this.#pending.size < STORE_LIMITS.scrubMaxPending) this.#pending.set(keyName(copy), copy);
   }
 
   view(): ScrubView {
@@ -176,7 +176,7 @@ export class Scrubber {
     const { env, log, cycleMs } = this.#parts;
     if (!this.#isPlaced) await this.#resume();
     this.#isPlaced = true;
-    await this.#lookAgain();
+    await this.#recheck();
     const { beganAtMs, endedAtMs } = this.#place;
     const nowMs = env.clock.wallMs();
     if (!this.#isDone()) {
@@ -223,7 +223,7 @@ export class Scrubber {
       this.#found.records += page.records;
       const records = this.#place.records + page.records;
       this.#place = { ...this.#place, records, next: page.next };
-      return page.rotten;
+      return page.corrupt;
     } catch (error) {
       if (!(error instanceof StoreDamage)) throw error;
       if (log?.isRebuildable() === true) {
@@ -241,7 +241,7 @@ export class Scrubber {
     const needed = sizeBytes() / (cycleMs / 1000);
     const lateness = -this.#aheadMs() / (cycleMs * SCHEDULE.urgent);
     return {
-      restsPerWork: restsWhenLate(STORE_LIMITS.scrubRestsPerWork, lateness),
+      idleRatio: idleRatioWhenLate(STORE_LIMITS.scrubIdleRatio, lateness),
       bytesPerSecond: Math.max(STORE_LIMITS.scrubBytesPerSecond, CATCH_UP * needed),
     };
   }
@@ -252,22 +252,22 @@ export class Scrubber {
     const name = keyName(copy);
     const deadlineMs = env.clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
     const { kind } = await readCopy(store, copy, deadlineMs);
-    if (kind === 'found' || kind === 'missing') this.#owed.delete(name);
+    if (kind === 'found' || kind === 'missing') this.#pending.delete(name);
     if (kind !== 'corrupt') return;
-    if (isNew && !this.#owed.has(name)) {
+    if (isNew && !this.#pending.has(name)) {
       this.#found.rotten += 1;
-      this.#metrics.rotten.inc();
+      this.#metrics.corrupt.inc();
     }
-    if (this.#owed.size < STORE_LIMITS.scrubOwed) this.#owed.set(name, copy);
+    if (this.#pending.size < STORE_LIMITS.scrubMaxPending) this.#pending.set(name, copy);
     heal(copy);
     await pause(env.clock, HEAL_STEP_MS, this.#abort.signal);
   }
 
-  async #lookAgain(): Promise<void> {
+  async #recheck(): Promise<void> {
     const nowMs = this.#parts.env.clock.monotonicMs();
-    if (nowMs - this.#lookedMs < STORE_LIMITS.scrubAgainMs) return;
-    this.#lookedMs = nowMs;
-    for (const copy of [...this.#owed.values()]) {
+    if (nowMs - this.#checkedMs < STORE_LIMITS.scrubAgainMs) return;
+    this.#checkedMs = nowMs;
+    for (const copy of [...this.#pending.values()]) {
       if (this.#abort.signal.aborted) return;
       await this.#heal(copy, false);
     }
@@ -358,7 +358,7 @@ function keyName({ namespace, key }: DataKey): string {
 interface ScrubMetrics {
   readonly records: Counter;
   readonly bytes: Counter;
-  readonly rotten: Counter;
+  readonly corrupt: Counter;
   readonly unreadable: Counter;
 }
 
@@ -378,7 +378,7 @@ function scrubMetrics(metrics: Metrics, ageSeconds: () => number): ScrubMetrics 
   return {
     records: counter('kv_store_scrubbed_records_total', 'Records checked by the scrub.'),
     bytes: counter('kv_store_scrubbed_bytes_total', 'Bytes checked by the scrub.'),
-    rotten: counter(
+    corrupt: counter(
       'kv_store_scrub_rotten_total',
       'Corrupt records found by the scrub. They are healed from other replicas.',
     ),
@@ -396,7 +396,7 @@ interface ScrubbedPage {
   readonly records: number;
   readonly sizeBytes: number;
   /** The data keys of records that failed their checksum. */
-  readonly rotten: readonly Uint8Array[];
+  readonly corrupt: readonly Uint8Array[];
   /** The start of the next page, or undefined after the last record. */
   readonly next: Uint8Array | undefined;
 }
@@ -410,7 +410,7 @@ async function scrubPage(
   from: Uint8Array,
   limit: number,
 ): Promise<ScrubbedPage> {
-  const rotten: Uint8Array[] = [];
+  const corrupt: Uint8Array[] = [];
   let records = 0;
   let sizeBytes = 0;
   let last: Uint8Array | undefined;
@@ -418,9 +418,9 @@ async function scrubPage(
     last = key;
     records += 1;
     sizeBytes += key.length + head.bytes.length;
-    if (decodeHead(key, head) === 'corrupt') rotten.push(key);
+    if (decodeHead(key, head) === 'corrupt') corrupt.push(key);
     if (sizeBytes >= STORE_LIMITS.scrubPageBytes) break;
   }
   const isFull = records === limit || sizeBytes >= STORE_LIMITS.scrubPageBytes;
-  return { records, sizeBytes, rotten, next: isFull && last ? keyAfter(last) : undefined };
+  return { records, sizeBytes, corrupt, next: isFull && last ? keyAfter(last) : undefined };
 }

@@ -3,7 +3,7 @@ import { STORE_LIMITS } from '../../../core/store-limits.js';
 import type { NodeEnv } from '../../../env/env.js';
 import { pause } from '../../../env/pause.js';
 import { damageText } from '../loss/check-tables.js';
-import { Pace, restsWhenLate, type PaceBounds } from '../pace.js';
+import { Pace, idleRatioWhenLate, type PaceBounds } from '../pace.js';
 
 export interface TableWatchParts {
   readonly env: Pick<NodeEnv, 'clock' | 'disk' | 'log' | 'metrics'>;
@@ -73,9 +73,9 @@ export class TableWatch {
 
   async #walk(signal: AbortSignal): Promise<void> {
     const { env, folder, everyMs } = this.#parts;
-    const { least, most } = STORE_LIMITS.tableCheckBytesPerSecond;
+    const { min, max } = STORE_LIMITS.tableCheckBytesPerSecond;
     const wanted = (await this.#parts.tableBytes()) / (everyMs / 2 / 1000);
-    const bytesPerSecond = Math.max(least, Math.min(most, wanted));
+    const bytesPerSecond = Math.max(min, Math.min(max, wanted));
     const startMs = env.clock.monotonicMs();
     let doneBytes = 0;
     const pace = new Pace(env.clock, (): PaceBounds => {
@@ -83,7 +83,7 @@ export class TableWatch {
       const lateness = behindMs / (everyMs * URGENT_SHARE);
       return {
         bytesPerSecond,
-        restsPerWork: restsWhenLate(STORE_LIMITS.tableCheckRestsPerWork, lateness),
+        idleRatio: idleRatioWhenLate(STORE_LIMITS.tableCheckIdleRatio, lateness),
       };
     });
     const tables = env.disk.checkTables(folder)[Symbol.asyncIterator]();

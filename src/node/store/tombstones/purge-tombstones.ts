@@ -33,7 +33,7 @@ export interface PurgeParts {
   readonly limit?: ReadLimit | undefined;
 }
 
-export interface PurgeOrder extends TombstoneScope {
+export interface TombstonePurge extends TombstoneScope {
   /**
    * Tombstones with timestamps up to and including this millisecond may be purged, because no older
    * record can return.
@@ -62,18 +62,18 @@ export interface PurgeCount {
  */
 export async function purgeTombstones(
   parts: PurgeParts,
-  order: PurgeOrder,
+  purge: TombstonePurge,
   signal: AbortSignal,
 ): Promise<PurgeCount> {
   const total = { purged: 0, kept: 0, purgedBytes: 0 };
-  for (const { gte, lt } of tombstoneRanges(order)) {
-    if (order.from !== undefined && compareBytes(order.from, lt) >= 0) continue;
-    let from: Uint8Array | undefined = later(gte, order.from);
+  for (const { gte, lt } of tombstoneRanges(purge)) {
+    if (purge.from !== undefined && compareBytes(purge.from, lt) >= 0) continue;
+    let from: Uint8Array | undefined = later(gte, purge.from);
     while (from !== undefined) {
       if (signal.aborted) return { ...total, isWhole: false, next: from };
       const range = { gte: from, lt, limit: PAGE_ENTRIES };
       const page: PurgedPage = await parts.pace.work(signal, () =>
-        purgePage(parts, range, order.upToMs),
+        purgePage(parts, range, purge.upToMs),
       );
       total.purged += page.purged;
       total.kept += page.kept;

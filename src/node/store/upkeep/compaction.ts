@@ -41,7 +41,7 @@ export async function compact(
     const startMs = clock.monotonicMs();
     await engine.compact(part);
     job.step(part.sizeBytes);
-    const restMs = (clock.monotonicMs() - startMs) * STORE_LIMITS.compactRestsPerWork;
+    const restMs = (clock.monotonicMs() - startMs) * STORE_LIMITS.compactIdleRatio;
     if (part !== parts.at(-1)) await pause(clock, restMs, job.signal);
   }
   job.note({ afterBytes: await storeBytes(engine) });

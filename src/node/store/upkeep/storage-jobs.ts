@@ -37,7 +37,7 @@ export class StorageJobs {
   readonly #compactedBytes: Counter;
   readonly #differing: Counter;
   /** When the verification was last polled. */
-  #askedMs = 0;
+  #polledMs = 0;
 
   constructor(parts: StorageJobsParts) {
     const { metrics } = parts.env;
@@ -69,7 +69,7 @@ export class StorageJobs {
     const running = this.#jobs.get(kind);
     // Check this first, because a rejected request must not renew the running job's lease.
     if (action === 'start' && running?.isRunning === true) refuseOther(running.view(), request);
-    if (kind === 'verify') this.#askedMs = this.#parts.env.clock.monotonicMs();
+    if (kind === 'verify') this.#polledMs = this.#parts.env.clock.monotonicMs();
     if (action === 'start' && running?.isRunning !== true) this.#start(request);
     if (action === 'stop') running?.stop();
     return this.#jobs.get(kind)?.view() ?? { ...NO_JOB, node: this.#parts.node, kind };
@@ -92,7 +92,7 @@ export class StorageJobs {
       this.#work({ kind, range }, progress),
     );
     this.#jobs.set(kind, job);
-    this.#tell('info', `${WORDS[kind]} of the store has started`);
+    this.#emitEvent('info', `${WORDS[kind]} of the store has started`);
     void job.ended.then(() => {
       this.#count(job.view());
     });
@@ -109,7 +109,7 @@ export class StorageJobs {
     else if (kind === 'compact') await compact({ engine, clock }, scope, progress);
     else {
       const checkpoint = (): void => {
-        if (clock.monotonicMs() - this.#askedMs < STORE_LIMITS.verifyLeaseMs) return;
+        if (clock.monotonicMs() - this.#polledMs < STORE_LIMITS.verifyLeaseMs) return;
         throw new KvError('KV_NOT_READY', 'no client is waiting for the result');
       };
       await verify({ engine, hashTree, checkpoint }, scope, progress);
@@ -125,10 +125,10 @@ export class StorageJobs {
       : '';
     const ended = state === 'failed' ? `failed: ${reason}` : `is ${state}`;
     const severity = differs ? 'bad' : state === 'failed' ? 'warn' : 'info';
-    this.#tell(severity, `${WORDS[kind]} of the store ${ended}${found}`);
+    this.#emitEvent(severity, `${WORDS[kind]} of the store ${ended}${found}`);
   }
 
-  #tell(severity: 'info' | 'warn' | 'bad', message: string): void {
+  #emitEvent(severity: 'info' | 'warn' | 'bad', message: string): void {
     this.#parts.events.emit({ kind: 'store', severity, message });
   }
 }

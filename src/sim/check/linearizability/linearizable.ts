@@ -1,5 +1,5 @@
 import type { Violation } from '../../workload/history.js';
-import { describeAnswer } from '../describe-answer.js';
+import { describeRead } from '../describe-answer.js';
 import { describeOperation } from '../describe-operation.js';
 import type { KeyHistory } from '../key-history.js';
 import { linearize } from './linearize.js';
@@ -46,7 +46,7 @@ function notLinearizable(
   const stuck = calls[verdict.stuck]!.source;
   const before = verdict.before.map((call) => calls[call]!.source);
   const read = reads.find(({ operation }) => operation === stuck);
-  const what = read === undefined ? describeOperation(stuck) : describeAnswer(read);
+  const what = read === undefined ? describeOperation(stuck) : describeRead(read);
   const after = before.length === 0 ? '' : ` after ${before.map(describeOperation).join(', ')}`;
   return {
     rule: 'not-linearizable',

@@ -19,7 +19,7 @@ export type Linearization =
   | { readonly kind: 'undecided' };
 
 /** How many calls of the longest order to report. */
-const TOLD = 4;
+const MAX_REPORTED = 4;
 
 /**
  * Decides exactly whether a history is linearizable, within about `maxSteps` model steps and cache
@@ -152,14 +152,14 @@ class Search<State extends string | number, Operation> {
       const { operation, startAt } = calls[call]!;
       for (const effect of this.#history.effectsBefore?.(call) ?? this.#everyEffect)
         useful.add(effect);
-      const next = this.#leadsTo(operation);
+      const next = this.#stateAfter(operation);
       if (next !== undefined) options.push({ kind: 'call', number: call, startAt, next });
     }
     for (const effect of useful) {
       const { operation, startsAt, endAt } = effects[effect]!;
       const startAt = startsAt[this.#taken.uses(effect)];
       if (startAt === undefined || startAt > at || this.#at.front > endAt) continue;
-      const next = this.#leadsTo(operation);
+      const next = this.#stateAfter(operation);
       if (next === undefined || next === this.#at.state) continue;
       options.push({ kind: 'effect', number: effect, startAt, next });
     }
@@ -175,7 +175,7 @@ class Search<State extends string | number, Operation> {
    * The state after an operation, or undefined if it is impossible or the preceding effect makes no
    * difference to it.
    */
-  #leadsTo(operation: Operation): State | undefined {
+  #stateAfter(operation: Operation): State | undefined {
     const next = this.#step(this.#at.state, operation);
     const { beforeEffect } = this.#at;
     if (next === undefined || beforeEffect === undefined) return next;
@@ -272,6 +272,6 @@ class Search<State extends string | number, Operation> {
     if (this.#order.length <= this.#deepest) return;
     this.#deepest = this.#order.length;
     this.#stuck = call;
-    this.#before = this.#order.slice(-TOLD);
+    this.#before = this.#order.slice(-MAX_REPORTED);
   }
 }

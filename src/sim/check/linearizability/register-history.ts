@@ -1,6 +1,6 @@
 import { compareVersions, formatVersion } from '../../../core/version/version.js';
 import type { HistoryOperation, HistoryVersion } from '../../workload/history.js';
-import type { AnsweredRead, AttemptedWrite, KeyHistory } from '../key-history.js';
+import type { CompletedRead, AttemptedWrite, KeyHistory } from '../key-history.js';
 import { writersByVersion, type WritersByVersion } from '../writers-by-version.js';
 import type { Call, ConcurrentHistory, PossibleEffect } from './model.js';
 import { shows, type Content, type RegisterOperation } from './register-model.js';
@@ -106,12 +106,12 @@ function effectsBefore({
   return (call) => {
     const { operation } = calls[call]!;
     if (operation.kind === 'write') return [];
-    const candidates = valueIsTold(operation) ? byValue.get(operation.value) : all;
+    const candidates = isValueKnown(operation) ? byValue.get(operation.value) : all;
     return (candidates ?? []).filter((effect) => shows(contentOfEffect[effect]!, operation));
   };
 }
 
-function valueIsTold(
+function isValueKnown(
   operation: RegisterOperation,
 ): operation is Extract<RegisterOperation, { readonly kind: 'value' | 'expired' }> {
   return operation.kind === 'value' || operation.kind === 'expired';
@@ -134,7 +134,7 @@ function contentOf(
   return { value, expiresFromMs };
 }
 
-function callOfRead(read: AnsweredRead, versions: WritersByVersion): RegisterCall {
+function callOfRead(read: CompletedRead, versions: WritersByVersion): RegisterCall {
   const { operation, end } = read;
   return {
     operation: readOf(read, versions),
@@ -146,10 +146,10 @@ function callOfRead(read: AnsweredRead, versions: WritersByVersion): RegisterCal
 
 /** When a read returns no value, its version may still identify the write. */
 function readOf(
-  { operation, end: { highestWallMs }, answer }: AnsweredRead,
+  { operation, end: { highestWallMs }, result }: CompletedRead,
   versions: WritersByVersion,
 ): RegisterOperation {
-  const { found, value, version } = answer;
+  const { found, value, version } = result;
   if (found && operation.kind === 'get') return { kind: 'value', value };
   const writers = version === undefined ? [] : (versions.get(formatVersion(version)) ?? []);
   const writer = writers.length === 1 ? writers[0]?.operation : undefined;

@@ -25,7 +25,7 @@ const DELTA_BYTES = deltaBytes({
 });
 
 /** Digests that fit in one message. */
-const DIGESTS_MOST = Math.floor(BUDGET_BYTES / DIGEST_BYTES);
+const MAX_DIGESTS = Math.floor(BUDGET_BYTES / DIGEST_BYTES);
 
 /** One side of an exchange: its node and the rotation of its messages, as in `GossipTurn`. */
 export interface Side {
@@ -35,7 +35,7 @@ export interface Side {
 
 /** Maximum digests or deltas per message in a cluster of this size. */
 export function listCapacity(nodes: number): number {
-  return Math.min(nodes, DIGESTS_MOST);
+  return Math.min(nodes, MAX_DIGESTS);
 }
 
 /** Size of a message with this many digests and deltas. */
@@ -50,11 +50,11 @@ export function messageBytes(digests: number, deltas: number): number {
 export function putDigests(pairs: PairTable, { node, rotation }: Side, into: HeartbeatList): void {
   const { nodes, heartbeats } = pairs;
   const row = node * nodes;
-  const most = listCapacity(nodes);
-  const complete = nodes <= most;
+  const max = listCapacity(nodes);
+  const complete = nodes <= max;
   if (!complete) into.add(node, heartbeats[row + node]!);
   let place = complete ? 0 : rotation % nodes;
-  for (let seen = 0; seen < nodes && into.count < most; seen++) {
+  for (let seen = 0; seen < nodes && into.count < max; seen++) {
     const other = atPlace(place, node);
     if (complete || other !== node) into.add(other, heartbeats[row + other]!);
     place = place + 1 === nodes ? 0 : place + 1;
@@ -71,41 +71,41 @@ function atPlace(place: number, self: number): number {
 }
 
 /**
- * Models `answerDigests`. One message carries deltas for entries that are newer here and requests
+ * Models `replyToDigests`. One message carries deltas for entries that are newer here and requests
  * for those that are newer on the peer.
  */
-export function putAnswer(
+export function putReply(
   pairs: PairTable,
   { node, rotation }: Side,
-  { heard, wishes, deltas, wanted }: AnswerLists,
+  { received, deltaRequests, deltas, wanted }: ReplyLists,
 ): void {
   const { nodes, heartbeats } = pairs;
   const row = node * nodes;
-  wishes.count = 0;
+  deltaRequests.count = 0;
   const lacking = deltas; // `deltas` is scratch space here. It is filled below, once the number of requests is known.
-  for (let i = 0; i < heard.count; i++) {
-    const other = heard.nodes[i]!;
+  for (let i = 0; i < received.count; i++) {
+    const other = received.nodes[i]!;
     const known = heartbeats[row + other]!;
-    if (known > heard.heartbeats[i]!) wishes.add(other, known);
-    else if (known < heard.heartbeats[i]!) lacking.add(other, known);
+    if (known > received.heartbeats[i]!) deltaRequests.add(other, known);
+    else if (known < received.heartbeats[i]!) lacking.add(other, known);
   }
-  const complete = heard.count === nodes;
+  const complete = received.count === nodes;
   takeRotated(lacking, complete ? rotation : 0, {
-    most: Math.floor(BUDGET_BYTES / 2 / DIGEST_BYTES),
+    max: Math.floor(BUDGET_BYTES / 2 / DIGEST_BYTES),
     into: wanted,
   });
   lacking.count = 0;
   pack(
-    wishes,
+    deltaRequests,
     { node, rotation },
     { left: BUDGET_BYTES - wanted.count * DIGEST_BYTES, into: deltas },
   );
 }
 
-export interface AnswerLists {
-  readonly heard: HeartbeatList;
+export interface ReplyLists {
+  readonly received: HeartbeatList;
   /** Scratch space. */
-  readonly wishes: HeartbeatList;
+  readonly deltaRequests: HeartbeatList;
   readonly deltas: HeartbeatList;
   readonly wanted: HeartbeatList;
 }
@@ -114,47 +114,47 @@ export interface AnswerLists {
 export function putWanted(
   pairs: PairTable,
   { node, rotation }: Side,
-  { wanted, wishes, deltas }: Pick<AnswerLists, 'wanted' | 'wishes' | 'deltas'>,
+  { wanted, deltaRequests, deltas }: Pick<ReplyLists, 'wanted' | 'deltaRequests' | 'deltas'>,
 ): void {
   const row = node * pairs.nodes;
-  wishes.count = 0;
+  deltaRequests.count = 0;
   for (let i = 0; i < wanted.count; i++) {
     const other = wanted.nodes[i]!;
     const known = pairs.heartbeats[row + other]!;
-    if (known > wanted.heartbeats[i]!) wishes.add(other, known);
+    if (known > wanted.heartbeats[i]!) deltaRequests.add(other, known);
   }
-  pack(wishes, { node, rotation }, { left: BUDGET_BYTES, into: deltas });
+  pack(deltaRequests, { node, rotation }, { left: BUDGET_BYTES, into: deltas });
 }
 
 /** Models `packDeltas`: the sender's heartbeat first, then as many others as fit, in rotation. */
 function pack(
-  wishes: HeartbeatList,
+  deltaRequests: HeartbeatList,
   { node, rotation }: Side,
   { left, into }: { readonly left: number; readonly into: HeartbeatList },
 ): void {
-  let most = Math.floor(left / DELTA_BYTES);
+  let max = Math.floor(left / DELTA_BYTES);
   let others = 0;
-  for (let i = 0; i < wishes.count; i++) {
-    if (wishes.nodes[i] === node) {
-      if (most > 0) into.add(node, wishes.heartbeats[i]!);
-      most -= 1;
+  for (let i = 0; i < deltaRequests.count; i++) {
+    if (deltaRequests.nodes[i] === node) {
+      if (max > 0) into.add(node, deltaRequests.heartbeats[i]!);
+      max -= 1;
     } else {
-      wishes.nodes[others] = wishes.nodes[i]!;
-      wishes.heartbeats[others] = wishes.heartbeats[i]!;
+      deltaRequests.nodes[others] = deltaRequests.nodes[i]!;
+      deltaRequests.heartbeats[others] = deltaRequests.heartbeats[i]!;
       others += 1;
     }
   }
-  wishes.count = others;
-  takeRotated(wishes, rotation, { most, into });
+  deltaRequests.count = others;
+  takeRotated(deltaRequests, rotation, { max, into });
 }
 
 function takeRotated(
   list: HeartbeatList,
   rotation: number,
-  { most, into }: { readonly most: number; readonly into: HeartbeatList },
+  { max, into }: { readonly max: number; readonly into: HeartbeatList },
 ): void {
   let at = list.count === 0 ? 0 : rotation % list.count;
-  for (let left = Math.min(most, list.count); left > 0; left--) {
+  for (let left = Math.min(max, list.count); left > 0; left--) {
     into.add(list.nodes[at]!, list.heartbeats[at]!);
     at = at + 1 === list.count ? 0 : at + 1;
   }

@@ -1,25 +1,25 @@
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import type { Prng } from '../../../stdx/prng.js';
-import type { MessageFate } from '../message-fate.js';
+import type { LossModel } from '../message-fate.js';
 import type { Timeline } from '../timeline.js';
 import {
   listCapacity,
   messageBytes,
-  putAnswer,
+  putReply,
   putDigests,
   putWanted,
   type Side,
 } from './heartbeat-exchange.js';
 import { HeartbeatList, ListPool } from './heartbeat-list.js';
-import type { ModelBeliefs } from './model-beliefs.js';
+import type { ModelDetector } from './model-beliefs.js';
 import type { PairTable } from './pair-table.js';
 
 export interface ModelWorld {
   readonly timeline: Timeline;
   readonly prng: Prng;
-  readonly fate: MessageFate;
+  readonly lossModel: LossModel;
   readonly pairs: PairTable;
-  readonly beliefs: ModelBeliefs;
+  readonly detector: ModelDetector;
 }
 
 /**
@@ -35,9 +35,9 @@ const DRAWS = 50;
 export class ModelGossip {
   readonly #world: ModelWorld;
   readonly #lists: ListPool;
-  readonly #wishes: HeartbeatList;
+  readonly #deltaRequests: HeartbeatList;
   /** For each node, the peers with an exchange in progress. */
-  readonly #talkingTo: readonly Set<number>[];
+  readonly #exchangingWith: readonly Set<number>[];
   #sentBytes = 0;
   #largestMessageBytes = 0;
 
@@ -45,8 +45,8 @@ export class ModelGossip {
     const { nodes } = world.pairs;
     this.#world = world;
     this.#lists = new ListPool(listCapacity(nodes));
-    this.#wishes = new HeartbeatList(listCapacity(nodes));
-    this.#talkingTo = Array.from({ length: nodes }, () => new Set<number>());
+    this.#deltaRequests = new HeartbeatList(listCapacity(nodes));
+    this.#exchangingWith = Array.from({ length: nodes }, () => new Set<number>());
   }
 
   sentBytes(): number {
@@ -75,7 +75,7 @@ export class ModelGossip {
     });
     pairs.heartbeats[node * pairs.nodes + node]! += 1;
     for (const peer of this.#choosePeers(node)) {
-      if (this.#talkingTo[node]!.size >= GOSSIP_LIMITS.exchanges) return;
+      if (this.#exchangingWith[node]!.size >= GOSSIP_LIMITS.exchanges) return;
       this.#sendDigests(node, peer);
     }
   }
@@ -85,94 +85,101 @@ export class ModelGossip {
    * `selectPeers` adds.
    */
   #choosePeers(node: number): ReadonlySet<number> {
-    const { prng, pairs, beliefs } = this.#world;
-    const doubts = beliefs.doubtsOf(node);
+    const { prng, pairs, detector } = this.#world;
+    const suspicions = detector.suspicionsOf(node);
     const chosen = new Set<number>();
     for (let draw = 0; draw < DRAWS && chosen.size < GOSSIP_LIMITS.fanout; draw++) {
       const peer = prng.int(pairs.nodes);
-      const isFree = peer !== node && !this.#talkingTo[node]!.has(peer);
-      if (isFree && doubts.get(peer)?.kind !== 'down') chosen.add(peer);
+      const isFree = peer !== node && !this.#exchangingWith[node]!.has(peer);
+      if (isFree && suspicions.get(peer)?.kind !== 'down') chosen.add(peer);
     }
     return chosen;
   }
 
   #sendDigests(node: number, peer: number): void {
-    const { timeline, fate, pairs } = this.#world;
-    this.#talkingTo[node]!.add(peer);
-    const heard = this.#lists.take();
-    putDigests(pairs, this.#side(node), heard);
-    this.#count(heard.count, 0);
-    const latencyMs = fate.latencyMs();
-    if (fate.isLost()) {
-      this.#lists.give(heard);
+    const { timeline, lossModel, pairs } = this.#world;
+    this.#exchangingWith[node]!.add(peer);
+    const received = this.#lists.take();
+    putDigests(pairs, this.#side(node), received);
+    this.#count(received.count, 0);
+    const latencyMs = lossModel.latencyMs();
+    if (lossModel.isLost()) {
+      this.#lists.give(received);
       this.#endAfter(GOSSIP_LIMITS.exchangeMs, [node, peer]);
       return;
     }
     timeline.after(latencyMs, () => {
-      this.#sendAnswer([node, peer], heard, latencyMs);
+      this.#sendReply([node, peer], received, latencyMs);
     });
   }
 
-  #sendAnswer([node, peer]: Talk, heard: HeartbeatList, spentMs: number): void {
-    const { timeline, fate, pairs } = this.#world;
+  #sendReply([node, peer]: ExchangePair, received: HeartbeatList, spentMs: number): void {
+    const { timeline, lossModel, pairs } = this.#world;
     const deltas = this.#lists.take();
     const wanted = this.#lists.take();
-    putAnswer(pairs, this.#side(peer), { heard, wishes: this.#wishes, deltas, wanted });
-    this.#lists.give(heard);
+    putReply(pairs, this.#side(peer), {
+      received,
+      deltaRequests: this.#deltaRequests,
+      deltas,
+      wanted,
+    });
+    this.#lists.give(received);
     this.#count(wanted.count, deltas.count);
-    if (fate.isLost()) {
+    if (lossModel.isLost()) {
       this.#lists.give(deltas);
       this.#lists.give(wanted);
       this.#endAfter(GOSSIP_LIMITS.exchangeMs - spentMs, [node, peer]);
       return;
     }
-    timeline.after(fate.latencyMs(), () => {
-      this.#hear(node, peer, deltas);
+    timeline.after(lossModel.latencyMs(), () => {
+      this.#receive(node, peer, deltas);
       this.#sendLast([node, peer], wanted);
     });
   }
 
-  #sendLast([node, peer]: Talk, wanted: HeartbeatList): void {
-    const { timeline, fate, pairs } = this.#world;
+  #sendLast([node, peer]: ExchangePair, wanted: HeartbeatList): void {
+    const { timeline, lossModel, pairs } = this.#world;
     const deltas = this.#lists.take();
-    putWanted(pairs, this.#side(node), { wanted, wishes: this.#wishes, deltas });
+    putWanted(pairs, this.#side(node), { wanted, deltaRequests: this.#deltaRequests, deltas });
     this.#lists.give(wanted);
     if (deltas.count === 0) {
       this.#lists.give(deltas);
-      this.#talkingTo[node]!.delete(peer);
+      this.#exchangingWith[node]!.delete(peer);
       return;
     }
     this.#count(0, deltas.count);
-    if (fate.isLost()) {
+    if (lossModel.isLost()) {
       this.#lists.give(deltas);
       this.#endAfter(GOSSIP_LIMITS.exchangeMs, [node, peer]);
       return;
     }
-    const latencyMs = fate.latencyMs();
+    const latencyMs = lossModel.latencyMs();
     timeline.after(latencyMs, () => {
-      this.#hear(peer, node, deltas);
+      this.#receive(peer, node, deltas);
     });
     // The acknowledgement can be lost too.
-    const told = fate.isLost() ? GOSSIP_LIMITS.exchangeMs : latencyMs + fate.latencyMs();
-    this.#endAfter(told, [node, peer]);
+    const endsAfterMs = lossModel.isLost()
+      ? GOSSIP_LIMITS.exchangeMs
+      : latencyMs + lossModel.latencyMs();
+    this.#endAfter(endsAfterMs, [node, peer]);
   }
 
-  #hear(observer: number, from: number, deltas: HeartbeatList): void {
-    const { timeline, pairs, beliefs } = this.#world;
+  #receive(observer: number, from: number, deltas: HeartbeatList): void {
+    const { timeline, pairs, detector } = this.#world;
     const row = observer * pairs.nodes;
     const nowMs = Math.round(timeline.nowMs());
     for (let i = 0; i < deltas.count; i++) {
       const other = deltas.nodes[i]!;
       if (deltas.heartbeats[i]! <= pairs.heartbeats[row + other]!) continue;
       pairs.heartbeats[row + other] = deltas.heartbeats[i]!;
-      beliefs.heartbeat({ observer, other }, other === from, nowMs);
+      detector.heartbeat({ observer, other }, other === from, nowMs);
     }
     this.#lists.give(deltas);
   }
 
-  #endAfter(delayMs: number, [node, peer]: Talk): void {
+  #endAfter(delayMs: number, [node, peer]: ExchangePair): void {
     this.#world.timeline.after(delayMs, () => {
-      this.#talkingTo[node]!.delete(peer);
+      this.#exchangingWith[node]!.delete(peer);
     });
   }
 
@@ -188,4 +195,4 @@ export class ModelGossip {
 }
 
 /** The initiator of an exchange and its peer. */
-type Talk = readonly [node: number, peer: number];
+type ExchangePair = readonly [node: number, peer: number];

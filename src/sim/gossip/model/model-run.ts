@@ -1,8 +1,8 @@
 import { Prng } from '../../../stdx/prng.js';
-import type { LivenessFigures, LivenessRun, LivenessScene } from '../liveness-run.js';
-import { MessageFate } from '../message-fate.js';
+import type { LivenessFigures, LivenessRun, LivenessScenario } from '../liveness-run.js';
+import { LossModel } from '../message-fate.js';
 import { Timeline } from '../timeline.js';
-import { ModelBeliefs } from './model-beliefs.js';
+import { ModelDetector } from './model-beliefs.js';
 import { ModelGossip } from './model-gossip.js';
 import { ModelWatch } from './model-watch.js';
 import { PairTable, START_MS } from './pair-table.js';
@@ -26,15 +26,15 @@ export class ModelRun implements LivenessRun {
   #suspicions = 0;
   #deaths = 0;
 
-  constructor({ nodes, loss, seed }: LivenessScene) {
+  constructor({ nodes, loss, seed }: LivenessScenario) {
     const prng = Prng.named(`gossip model, ${nodes} nodes, loss ${loss}, seed ${seed}`);
     const pairs = PairTable.ofNodesThatMet(nodes, prng.fork());
-    const beliefs = new ModelBeliefs(pairs, (to) => {
+    const detector = new ModelDetector(pairs, (to) => {
       if (to === 'suspect') this.#suspicions += 1;
       if (to === 'down') this.#deaths += 1;
     });
-    const fate = new MessageFate(loss, prng.fork());
-    const world = { timeline: this.#timeline, prng, fate, pairs, beliefs };
+    const lossModel = new LossModel(loss, prng.fork());
+    const world = { timeline: this.#timeline, prng, lossModel, pairs, detector };
     const watch = new ModelWatch(world);
     this.#gossip = new ModelGossip(world);
     this.#gossip.start();

@@ -32,34 +32,34 @@ export class ModelWatch {
   }
 
   #tick(node: number): void {
-    const { timeline, beliefs } = this.#world;
+    const { timeline, detector } = this.#world;
     timeline.after(GOSSIP_LIMITS.suspicionTickMs, () => {
       this.#tick(node);
     });
     const nowMs = Math.round(timeline.nowMs());
-    beliefs.tick(node, nowMs, () => this.#answersAtOnce(node));
+    detector.tick(node, nowMs, () => this.#repliesAtOnce(node));
     const room = GOSSIP_LIMITS.probeRounds - this.#running[node]!;
-    for (const probing of beliefs.beginProbes(node, room, nowMs)) this.#probe(probing);
+    for (const probing of detector.beginProbes(node, room, nowMs)) this.#probe(probing);
   }
 
   /** True if the node has capacity for a probe and neither the probe nor its reply is lost. */
-  #answersAtOnce(node: number): boolean {
+  #repliesAtOnce(node: number): boolean {
     const room = GOSSIP_LIMITS.probeRounds - this.#running[node]!;
-    return room > 0 && this.#world.fate.relayMs(2) !== undefined;
+    return room > 0 && this.#world.lossModel.relayMs(2) !== undefined;
   }
 
   #probe(probing: Probing): void {
-    const { timeline, fate, beliefs } = this.#world;
+    const { timeline, lossModel, detector } = this.#world;
     const { observer } = probing;
     this.#running[observer]! += 1;
-    const directMs = probing.first ? undefined : fate.relayMs(2);
+    const directMs = probing.first ? undefined : lossModel.relayMs(2);
     const { tookMs, alive } =
       directMs === undefined ? this.#throughOthers() : { tookMs: directMs, alive: true };
     timeline.after(tookMs, () => {
       this.#running[observer]! -= 1;
       const nowMs = Math.round(timeline.nowMs());
-      if (alive) beliefs.answered(probing, nowMs);
-      else beliefs.unanswered(probing, GOSSIP_LIMITS.indirectProbes, nowMs);
+      if (alive) detector.probeSucceeded(probing, nowMs);
+      else detector.probeFailed(probing, GOSSIP_LIMITS.indirectProbes, nowMs);
     });
   }
 
@@ -70,7 +70,7 @@ export class ModelWatch {
     let longestMs = 0;
     let alive = false;
     for (let helper = 0; helper < GOSSIP_LIMITS.indirectProbes; helper++) {
-      const relayMs = this.#world.fate.relayMs(RELAYED_MESSAGES);
+      const relayMs = this.#world.lossModel.relayMs(RELAYED_MESSAGES);
       alive ||= relayMs !== undefined;
       longestMs = Math.max(longestMs, relayMs ?? RELAY_LIMIT_MS);
     }

@@ -13,21 +13,21 @@ export class PairTable {
   /** Newest known heartbeat. The diagonal holds each node's own. */
   readonly heartbeats: Uint32Array;
   /** When the peer was last heard from, in whole ms. */
-  readonly heardMs: Uint32Array;
+  readonly lastHeardMs: Uint32Array;
   /** The arrival window (`node/membership/phi-accrual.ts`). */
   readonly sumMs: Float32Array;
   readonly counts: Uint8Array;
   /** 1 if the observer does not consider the peer up. */
-  readonly doubted: Uint8Array;
+  readonly suspected: Uint8Array;
 
   constructor(nodes: number) {
     this.nodes = nodes;
     const pairs = nodes * nodes;
     this.heartbeats = new Uint32Array(pairs);
-    this.heardMs = new Uint32Array(pairs);
+    this.lastHeardMs = new Uint32Array(pairs);
     this.sumMs = new Float32Array(pairs);
     this.counts = new Uint8Array(pairs);
-    this.doubted = new Uint8Array(pairs);
+    this.suspected = new Uint8Array(pairs);
   }
 
   /**
@@ -40,7 +40,7 @@ export class PairTable {
     for (let pair = 0; pair < table.heartbeats.length; pair++) {
       const chance = prng.nextU32();
       table.heartbeats[pair] = START_HEARTBEAT - hops - (chance & 1);
-      table.heardMs[pair] = START_MS - ((chance >>> 1) % 1000);
+      table.lastHeardMs[pair] = START_MS - ((chance >>> 1) % 1000);
     }
     for (let node = 0; node < nodes; node++)
       table.heartbeats[node * nodes + node] = START_HEARTBEAT;

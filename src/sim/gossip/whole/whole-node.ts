@@ -9,7 +9,7 @@ import { Membership } from '../../../node/membership/membership.js';
 import { assert } from '../../../stdx/assert.js';
 import { factsOf, helloOf } from '../gossip-members.js';
 import type { WholeTally } from './whole-tally.js';
-import type { Answering, WholeWire } from './whole-wire.js';
+import type { ControlHandler, WholeWire } from './whole-wire.js';
 
 /** State shared by the nodes of a run. */
 export interface WholeWorld {
@@ -28,7 +28,7 @@ const SILENT_LOG: Logger = {
 };
 
 /** A node's production membership subsystem on a simulated network. */
-export class WholeNode implements Answering {
+export class WholeNode implements ControlHandler {
   readonly hello: Hello;
   readonly #membership: Membership;
 
@@ -73,9 +73,9 @@ export class WholeNode implements Answering {
   /** Receives each peer's initial state directly from that peer. */
   async meet(introductions: readonly EndpointState[]): Promise<void> {
     for (const state of introductions) {
-      const told = { kind: 'gossip-deltas', deltas: [state] } as const;
+      const message = { kind: 'gossip-deltas', deltas: [state] } as const;
       if (state.nodeId !== this.hello.nodeId)
-        await this.#membership.handleControl({ nodeId: state.nodeId }, told, 1);
+        await this.#membership.handleControl({ nodeId: state.nodeId }, message, 1);
     }
   }
 

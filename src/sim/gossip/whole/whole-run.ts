@@ -4,8 +4,8 @@ import { Prng } from '../../../stdx/prng.js';
 import type { Scheduler } from '../../scheduler.js';
 import { SeededRandom } from '../../seeded-random.js';
 import { addressesOf, metadataOf } from '../gossip-members.js';
-import type { LivenessFigures, LivenessRun, LivenessScene } from '../liveness-run.js';
-import { MessageFate } from '../message-fate.js';
+import type { LivenessFigures, LivenessRun, LivenessScenario } from '../liveness-run.js';
+import { LossModel } from '../message-fate.js';
 import { WholeNode } from './whole-node.js';
 import { WholeTally } from './whole-tally.js';
 import { WholeWire } from './whole-wire.js';
@@ -25,7 +25,7 @@ export class WholeRun implements LivenessRun {
   readonly #nodes: readonly WholeNode[];
   #sequence = FIRST_SEQUENCE;
 
-  private constructor({ nodes, loss, seed }: LivenessScene, scheduler: Scheduler) {
+  private constructor({ nodes, loss, seed }: LivenessScenario, scheduler: Scheduler) {
     this.#scheduler = scheduler;
     this.#prng = Prng.named(`whole gossip, ${nodes} nodes, loss ${loss}, seed ${seed}`);
     const clock: Clock = {
@@ -33,7 +33,7 @@ export class WholeRun implements LivenessRun {
       monotonicMs: () => scheduler.nowMs(),
       after: (delayMs, run) => scheduler.after(delayMs, run),
     };
-    const wire = new WholeWire(clock, new MessageFate(loss, this.#prng.fork()));
+    const wire = new WholeWire(clock, new LossModel(loss, this.#prng.fork()));
     const world = { clock, wire, tally: this.#tally, metadata: metadataOf(nodes) };
     this.#nodes = Array.from({ length: nodes }, (_, i) => {
       const node = new WholeNode(i, new SeededRandom(this.#prng.nextU32()), world);
@@ -43,8 +43,8 @@ export class WholeRun implements LivenessRun {
   }
 
   /** Creates nodes that already know each other and start their rounds at random offsets. */
-  static async of(scene: LivenessScene, scheduler: Scheduler): Promise<WholeRun> {
-    const run = new WholeRun(scene, scheduler);
+  static async of(scenario: LivenessScenario, scheduler: Scheduler): Promise<WholeRun> {
+    const run = new WholeRun(scenario, scheduler);
     const introductions = await Promise.all(run.#nodes.map((node) => node.introduction()));
     for (const node of run.#nodes) await node.meet(introductions);
     run.#start();

@@ -3,10 +3,10 @@ import type { ControlReply, ControlRequest, Hello } from '../../../core/messages
 import type { Clock } from '../../../env/clock.js';
 import type { LinkState, PeerAddress, PeerLink } from '../../../env/transport.js';
 import { assert } from '../../../stdx/assert.js';
-import type { MessageFate } from '../message-fate.js';
+import type { LossModel } from '../message-fate.js';
 
 /** A node that handles control requests. */
-export interface Answering {
+export interface ControlHandler {
   readonly hello: Hello;
   control(from: Hello, request: ControlRequest, remainingMs: number): Promise<ControlReply>;
 }
@@ -23,16 +23,16 @@ interface Call {
  */
 export class WholeWire {
   readonly #clock: Clock;
-  readonly #fate: MessageFate;
-  readonly #nodes = new Map<string, Answering>();
+  readonly #lossModel: LossModel;
+  readonly #nodes = new Map<string, ControlHandler>();
 
-  constructor(clock: Clock, fate: MessageFate) {
+  constructor(clock: Clock, lossModel: LossModel) {
     this.#clock = clock;
-    this.#fate = fate;
+    this.#lossModel = lossModel;
   }
 
   /** Makes a node reachable at its unique host. */
-  listen(host: string, node: Answering): void {
+  listen(host: string, node: ControlHandler): void {
     this.#nodes.set(host, node);
   }
 
@@ -40,13 +40,13 @@ export class WholeWire {
     return new WholeLink(this, from, address);
   }
 
-  at(host: string): Answering {
+  at(host: string): ControlHandler {
     const node = this.#nodes.get(host);
     assert(node !== undefined, `no node listens at ${host}`);
     return node;
   }
 
-  ask(from: Hello, to: Answering, { request, remainingMs }: Call): Promise<ControlReply> {
+  call(from: Hello, to: ControlHandler, { request, remainingMs }: Call): Promise<ControlReply> {
     const deadlineMs = this.#clock.monotonicMs() + remainingMs;
     return new Promise((resolve, reject) => {
       const back = (settle: () => void): void => {
@@ -76,8 +76,8 @@ export class WholeWire {
   /** Calls `arrive` on delivery, or `fail` at the deadline if the message is lost or late. */
   #deliver(deadlineMs: number, arrive: () => void, fail: (error: KvError) => void): void {
     const nowMs = this.#clock.monotonicMs();
-    const latencyMs = this.#fate.latencyMs();
-    if (!this.#fate.isLost() && nowMs + latencyMs <= deadlineMs) {
+    const latencyMs = this.#lossModel.latencyMs();
+    if (!this.#lossModel.isLost() && nowMs + latencyMs <= deadlineMs) {
       this.#clock.after(latencyMs, arrive);
       return;
     }
@@ -91,7 +91,7 @@ class WholeLink implements PeerLink {
   readonly address: PeerAddress;
   readonly #wire: WholeWire;
   readonly #from: Hello;
-  readonly #to: Answering;
+  readonly #to: ControlHandler;
 
   constructor(wire: WholeWire, from: Hello, address: PeerAddress) {
     this.address = address;
@@ -117,7 +117,7 @@ class WholeLink implements PeerLink {
   }
 
   control(request: ControlRequest, remainingMs: number): Promise<ControlReply> {
-    return this.#wire.ask(this.#from, this.#to, { request, remainingMs });
+    return this.#wire.call(this.#from, this.#to, { request, remainingMs });
   }
 
   data(): void {

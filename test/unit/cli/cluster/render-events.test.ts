@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { EventLines } from '../../../../src/cli/cluster/render-events.js';
-import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
 import type { EventView } from '../../../../src/core/views/event-views.js';
 
 const AT_MS = Date.UTC(2026, 10, 22, 23, 59, 58);
@@ -34,7 +34,7 @@ const EVENTS: readonly EventView[] = [
 
 describe('event lines', () => {
   it('have a heading for each day and wrap to the width', () => {
-    expect(new EventLines(PLAIN_LOOK).lines(EVENTS)).toEqual([
+    expect(new EventLines(PLAIN_OPTIONS).lines(EVENTS)).toEqual([
       '2026-11-22 UTC',
       'x 23:59:58 n1  gossip    n4 is down (silent 6.2 s, no reply to 1 direct and 1',
       '                         indirect probe), in rack a',
@@ -45,13 +45,13 @@ describe('event lines', () => {
   });
 
   it('do not repeat the heading for later events of the same day', () => {
-    const lines = new EventLines(PLAIN_LOOK);
+    const lines = new EventLines(PLAIN_OPTIONS);
     expect(lines.lines(EVENTS.slice(1, 2))).toHaveLength(2);
     expect(lines.lines(EVENTS.slice(1, 2))).toHaveLength(1);
   });
 
   it('are one line each in a pipe, with date and time', () => {
-    expect(new EventLines({ ...PLAIN_LOOK, bounded: false }).lines(EVENTS)).toEqual([
+    expect(new EventLines({ ...PLAIN_OPTIONS, bounded: false }).lines(EVENTS)).toEqual([
       'x 2026-11-22T23:59:58Z n1  gossip    n4 is down (silent 6.2 s, no reply to 1 direct and 1 indirect probe), in rack a',
       '! 2026-11-23T00:00:03Z n10 transport a malformed frame?[31m',
       '  2026-11-23T00:00:04Z n1  hint      12 hints for n4 were delivered',

@@ -17,16 +17,16 @@ const foreign = new KvError('KV_NOT_A_KV_NODE', 'n1 does not speak gRPC');
 
 /** A watch that gets these responses in order, repeating the last, and a log of its reports. */
 function watchOf(
-  answers: readonly (Health | KvError)[],
+  responses: readonly (Health | KvError)[],
   options: Partial<StatusWatch> = {},
 ): { readonly watch: StatusWatch; readonly said: string[] } {
   const said: string[] = [];
   let at = 0;
   const watch: StatusWatch = {
-    ask: async (): Promise<StatusView> => {
-      const answer = answers[Math.min(at++, answers.length - 1)]!;
-      if (answer instanceof KvError) throw answer;
-      return { ...exampleStatus, health: answer };
+    fetch: async (): Promise<StatusView> => {
+      const response = responses[Math.min(at++, responses.length - 1)]!;
+      if (response instanceof KvError) throw response;
+      return { ...exampleStatus, health: response };
     },
     intervalMs: 1,
     until: 'healthy',
@@ -67,7 +67,7 @@ describe('waiting for a healthy cluster', () => {
     ];
     const { watch, said } = watchOf([], {
       nodes: 3,
-      ask: async () => views.shift() ?? exampleStatus,
+      fetch: async () => views.shift() ?? exampleStatus,
     });
 
     await expect(watchStatus(watch, never)).resolves.toMatchObject({ kind: 'reached' });
@@ -100,12 +100,12 @@ describe('waiting for a healthy cluster', () => {
   ] as const)('reports nothing if a poll %s after the watch has stopped', async (_how, late) => {
     const { watch, said } = watchOf([late]);
     const stop = new AbortController();
-    const ask = (): Promise<StatusView> => {
+    const fetch = (): Promise<StatusView> => {
       stop.abort(new Error('the reader has gone'));
-      return watch.ask();
+      return watch.fetch();
     };
 
-    await expect(watchStatus({ ...watch, ask }, stop.signal)).rejects.toThrow();
+    await expect(watchStatus({ ...watch, fetch }, stop.signal)).rejects.toThrow();
     expect(said).toEqual([]);
   });
 

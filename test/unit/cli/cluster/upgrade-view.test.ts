@@ -5,7 +5,7 @@ import {
   type NodeFormats,
   type UpgradeView,
 } from '../../../../src/cli/cluster/upgrade-view.js';
-import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
 import { METADATA_FORMAT } from '../../../../src/core/metadata/cluster-metadata.js';
 import { STATUS } from '../../../support/views/every-field.js';
 
@@ -43,7 +43,7 @@ describe('the progress of an upgrade', () => {
       complete: false,
       downgrades: [{ possible: 'unknown' }, { possible: 'no' }],
     });
-    expect(renderUpgrade(view, STATUS, PLAIN_LOOK)).toContain('Stop no other node');
+    expect(renderUpgrade(view, STATUS, PLAIN_OPTIONS)).toContain('Stop no other node');
   });
 
   it.each([
@@ -53,7 +53,7 @@ describe('the progress of an upgrade', () => {
     const view = viewOf(NEW, { ...NEW, migration: { leftBytes: 1, waitsFor } });
     expect(view.complete).toBe(false);
     expect(view.features.find(({ feature }) => feature === 'backup')?.waitsFor).toEqual(['n2']);
-    expect(renderUpgrade(view, STATUS, PLAIN_LOOK)).toContain(text);
+    expect(renderUpgrade(view, STATUS, PLAIN_OPTIONS)).toContain(text);
   });
 
   it('tells releases with the same formats apart', () => {

@@ -164,17 +164,17 @@ describe('rows', () => {
 
   it('converts numbers and dates on request, and never guesses', async () => {
     const types = { numbers: ['n'], dates: ['d'] };
-    const doubtful = 'sku;n;d\na;1.234;01.02.2026\n';
+    const ambiguous = 'sku;n;d\na;1.234;01.02.2026\n';
     expect(
-      await read(`${doubtful}b;-4,50;31.01.2026\nc;;3 Feb 2026\nd;1;30.02.2026`, types),
+      await read(`${ambiguous}b;-4,50;31.01.2026\nc;;3 Feb 2026\nd;1;30.02.2026`, types),
     ).toEqual([
       'a {"sku":"a","n":1234,"d":"2026-02-01"}',
       'b {"sku":"b","n":-4.50,"d":"2026-01-31"}',
       'c {"sku":"c","n":null,"d":"2026-02-03"}',
       expect.stringContaining('is not a date'),
     ]);
-    expect((await read(doubtful, types))[0]).toContain('ambiguous: pass --decimal');
-    expect(await read(doubtful, { ...types, decimal: 'point', dateOrder: 'mdy' })).toEqual([
+    expect((await read(ambiguous, types))[0]).toContain('ambiguous: pass --decimal');
+    expect(await read(ambiguous, { ...types, decimal: 'point', dateOrder: 'mdy' })).toEqual([
       'a {"sku":"a","n":1.234,"d":"2026-01-02"}',
     ]);
   });

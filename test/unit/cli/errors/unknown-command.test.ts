@@ -15,11 +15,11 @@ const manifest = JSON.parse(
 const commands = Object.values(manifest.commands);
 
 /** The suggestions for a command line whose words before the first flag match no command. */
-function suggested(line: string, asksHelp = false): readonly string[] {
+function suggested(line: string, wantsHelp = false): readonly string[] {
   const typed = line.split(' ');
   const flag = typed.findIndex((word) => word.startsWith('-'));
   const end = flag === -1 ? typed.length : flag;
-  return unknownCommand({ words: typed.slice(0, end), rest: typed.slice(end), asksHelp }, commands)
+  return unknownCommand({ words: typed.slice(0, end), rest: typed.slice(end), wantsHelp }, commands)
     .hints;
 }
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
 import { renderTable, type Column } from '../../../../src/cli/output/table.js';
 import { textWidth } from '../../../../src/cli/output/text-width.js';
 
@@ -23,7 +23,7 @@ const rows: readonly Row[] = [
 
 describe('a table', () => {
   it('aligns text left and numbers right, two spaces apart', () => {
-    expect(renderTable(columns, rows, PLAIN_LOOK)).toEqual([
+    expect(renderTable(columns, rows, PLAIN_OPTIONS)).toEqual([
       'NAME      COUNT  NOTE',
       'n1            5  short',
       'node-two   1200  日本',
@@ -31,7 +31,7 @@ describe('a table', () => {
   });
 
   it('drops an optional column before truncating a required one', () => {
-    expect(renderTable(columns, rows, { ...PLAIN_LOOK, width: 16 })).toEqual([
+    expect(renderTable(columns, rows, { ...PLAIN_OPTIONS, width: 16 })).toEqual([
       'NAME      COUNT',
       'n1            5',
       'node-two   1200',
@@ -39,7 +39,7 @@ describe('a table', () => {
   });
 
   it('truncates the widest column if none can be dropped', () => {
-    expect(renderTable(columns, rows, { ...PLAIN_LOOK, width: 11 })).toEqual([
+    expect(renderTable(columns, rows, { ...PLAIN_OPTIONS, width: 11 })).toEqual([
       'NAME  COUNT',
       'n1        5',
       'node…  1200',
@@ -47,25 +47,25 @@ describe('a table', () => {
   });
 
   it('drops and truncates nothing if the width is unbounded', () => {
-    expect(renderTable(columns, rows, { ...PLAIN_LOOK, width: 11, bounded: false })).toEqual(
-      renderTable(columns, rows, PLAIN_LOOK),
+    expect(renderTable(columns, rows, { ...PLAIN_OPTIONS, width: 11, bounded: false })).toEqual(
+      renderTable(columns, rows, PLAIN_OPTIONS),
     );
   });
 
   it('keeps a cell with a line break on one line', () => {
     const broken = [{ name: 'a\nb', count: 1, note: '' }];
-    expect(renderTable(columns, broken, PLAIN_LOOK)[1]).toBe('a b       1');
+    expect(renderTable(columns, broken, PLAIN_OPTIONS)[1]).toBe('a b       1');
   });
 
   it('can omit the header', () => {
-    expect(renderTable(columns, rows.slice(0, 1), { ...PLAIN_LOOK, header: false })).toEqual([
+    expect(renderTable(columns, rows.slice(0, 1), { ...PLAIN_OPTIONS, header: false })).toEqual([
       'n1  5  short',
     ]);
   });
 
   it('prints at most the header if there are no rows', () => {
-    expect(renderTable(columns, [], PLAIN_LOOK)).toEqual(['NAME  COUNT  NOTE']);
-    expect(renderTable(columns, [], { ...PLAIN_LOOK, header: false })).toEqual([]);
+    expect(renderTable(columns, [], PLAIN_OPTIONS)).toEqual(['NAME  COUNT  NOTE']);
+    expect(renderTable(columns, [], { ...PLAIN_OPTIONS, header: false })).toEqual([]);
   });
 
   it('shows wide columns only in wide format, regardless of the width', () => {
@@ -74,8 +74,8 @@ describe('a table', () => {
       { title: 'MORE', cell: () => 'x'.repeat(200), wide: true },
     ];
 
-    expect(renderTable(wide, rows, PLAIN_LOOK).join()).not.toContain('MORE');
-    expect(renderTable(wide, rows, { ...PLAIN_LOOK, wide: true })[1]).toContain('x'.repeat(200));
+    expect(renderTable(wide, rows, PLAIN_OPTIONS).join()).not.toContain('MORE');
+    expect(renderTable(wide, rows, { ...PLAIN_OPTIONS, wide: true })[1]).toContain('x'.repeat(200));
   });
 
   it('fits the width and has one line per row for any content', () => {
@@ -85,7 +85,7 @@ describe('a table', () => {
         fc.array(fc.record({ name: text, count: fc.nat(), note: text }), { maxLength: 5 }),
         fc.integer({ min: 20, max: 200 }),
         (some, width) => {
-          const lines = renderTable(columns, some, { ...PLAIN_LOOK, width });
+          const lines = renderTable(columns, some, { ...PLAIN_OPTIONS, width });
           expect(lines).toHaveLength(some.length + 1);
           for (const line of lines) expect(textWidth(line)).toBeLessThanOrEqual(width);
         },

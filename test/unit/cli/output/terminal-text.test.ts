@@ -11,11 +11,11 @@ const error = new KvError(
   'the plan was not started: n4 is not up; n6 would get 259 GiB and has 300 GiB free',
   { hints },
 );
-const look = { width: 60, writes: true, debug: false };
+const options = { width: 60, writes: true, debug: false };
 
 describe('text on standard error', () => {
   it('wraps with a hanging indent on a terminal, except for commands', () => {
-    const text = errorText(error, { ...look, paint: (_role, part) => part });
+    const text = errorText(error, { ...options, paint: (_role, part) => part });
 
     expect(terminalText(text, terminal)).toBe(
       `Error: the plan was not started: n4 is not up; n6 would
@@ -30,7 +30,7 @@ describe('text on standard error', () => {
   });
 
   it('is unchanged in a pipe or if it fits', () => {
-    const text = errorText(error, { ...look, paint: colourPaint });
+    const text = errorText(error, { ...options, paint: colourPaint });
 
     expect(terminalText(text, { isTTY: false, columns: 60 })).toBe(text);
     expect(terminalText(text, { isTTY: true, columns: 200 })).toBe(text);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MemberAsker } from '../../../../src/cli/member-asker.js';
+import { MemberCaller } from '../../../../src/cli/member-asker.js';
 import { followPlan } from '../../../../src/cli/rebalance/plan-follower.js';
 import { ChangingCluster } from '../../../support/cluster/changing-cluster.js';
 
@@ -7,18 +7,18 @@ describe('an aborted plan watch', () => {
   it('reports nothing more, even for a response in flight', async () => {
     const cluster = await ChangingCluster.of(3);
     await cluster.join('n4');
-    const { plan } = await cluster.order('n1', { action: 'commit' });
+    const { plan } = await cluster.change('n1', { action: 'commit' });
     if (plan === undefined) throw new Error('expected a plan to start');
     const { client } = cluster.client('c1');
-    const asker = new MemberAsker(client, await cluster.run(client.describe()));
+    const caller = new MemberCaller(client, await cluster.run(client.describe()));
     const leaving = new AbortController();
     const told: string[] = [];
     const followed = followPlan(
       {
-        ask: async (question) => {
-          const answer = await asker.ask(question);
+        query: async (query) => {
+          const response = await caller.query(query);
           leaving.abort(new Error('left'));
-          return answer;
+          return response;
         },
       },
       plan,
@@ -38,12 +38,12 @@ describe('a cancelled rebalance', () => {
     const cluster = await ChangingCluster.of(3);
     const member = cluster.view('n1').metadata.members.find(({ name }) => name === 'n1');
     const moves = (member?.tokens ?? []).slice(0, 1).map((token) => ({ token, to: 'n2' }));
-    const { plan } = await cluster.order('n1', { action: 'rebalance', moves }, { commit: true });
+    const { plan } = await cluster.change('n1', { action: 'rebalance', moves }, { commit: true });
     if (plan === undefined) throw new Error('expected a plan to start');
-    await cluster.order('n1', { action: 'cancel', plan: plan.id });
+    await cluster.change('n1', { action: 'cancel', plan: plan.id });
     const { client } = cluster.client('c1');
-    const asker = new MemberAsker(client, await cluster.run(client.describe()));
-    const followed = followPlan(asker, plan, {
+    const caller = new MemberCaller(client, await cluster.run(client.describe()));
+    const followed = followPlan(caller, plan, {
       seen: async () => undefined,
       lost: async () => undefined,
       signal: new AbortController().signal,

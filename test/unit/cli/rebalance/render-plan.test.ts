@@ -3,7 +3,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { renderCluster } from '../../../../src/cli/cluster/render-cluster.js';
 import { colourPaint } from '../../../../src/cli/output/colour.js';
-import { PLAIN_LOOK, type Look } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS, type RenderOptions } from '../../../../src/cli/output/look.js';
 import { textWidth } from '../../../../src/cli/output/text-width.js';
 import { discardedText, waitingText } from '../../../../src/cli/rebalance/plan-words.js';
 import { renderPlan } from '../../../../src/cli/rebalance/render-plan.js';
@@ -40,13 +40,13 @@ const status: StatusView = {
 };
 const jobs = jobRows(running, []);
 
-const views: Readonly<Record<string, (look: Look) => string>> = {
-  'plan-none': (look) => renderPlan(noPlan, { checks: 'strict', next: NEXT }, look),
-  'plan-staged': (look) => renderPlan(stagedPlan, { checks: 'enabled', next }, look),
-  'plan-running': (look) => renderPlan(running, { checks: 'strict', next: [] }, look),
-  'plan-frame': (look) => planFrame(running, look),
-  'plan-jobs': (look) => renderJobRows(jobs, [], look),
-  cluster: (look) => renderCluster({ ...status, replicationFactor: 1 }, 3, look),
+const views: Readonly<Record<string, (options: RenderOptions) => string>> = {
+  'plan-none': (options) => renderPlan(noPlan, { checks: 'strict', next: NEXT }, options),
+  'plan-staged': (options) => renderPlan(stagedPlan, { checks: 'enabled', next }, options),
+  'plan-running': (options) => renderPlan(running, { checks: 'strict', next: [] }, options),
+  'plan-frame': (options) => planFrame(running, options),
+  'plan-jobs': (options) => renderJobRows(jobs, [], options),
+  cluster: (options) => renderCluster({ ...status, replicationFactor: 1 }, 3, options),
 };
 
 const names = Object.keys(views);
@@ -57,7 +57,7 @@ function golden(name: string): string {
 
 describe('plan output', () => {
   it.each(names)('%s matches its golden file', (name) => {
-    expect(views[name]!(PLAIN_LOOK)).toBe(golden(name));
+    expect(views[name]!(PLAIN_OPTIONS)).toBe(golden(name));
   });
 
   it.each([
@@ -66,12 +66,12 @@ describe('plan output', () => {
   ])('omits the time estimate when no bytes are known to move: %j', (figures, said) => {
     const preview = stagedPlan.preview && { ...stagedPlan.preview, ...figures };
     const frame = { checks: 'enabled', next } as const;
-    const text = renderPlan({ ...stagedPlan, preview }, frame, PLAIN_LOOK);
+    const text = renderPlan({ ...stagedPlan, preview }, frame, PLAIN_OPTIONS);
     expect(text).toContain(`${said}\n`);
   });
 
   it.each(names)('%s has the same text in colour and fits 80 columns', (name) => {
-    const plain = stripVTControlCharacters(views[name]!({ ...PLAIN_LOOK, paint: colourPaint }));
+    const plain = stripVTControlCharacters(views[name]!({ ...PLAIN_OPTIONS, paint: colourPaint }));
     expect(plain).toBe(golden(name));
     expect(plain.split('\n').filter((line) => textWidth(line) > 80 || /\s$/.test(line))).toEqual(
       [],
@@ -80,7 +80,7 @@ describe('plan output', () => {
 
   it('shows a failed check as FAIL if it is enforced and WARN otherwise', () => {
     const text = (checks: 'strict' | 'enabled'): string =>
-      renderPlan(stagedPlan, { checks, next: [] }, PLAIN_LOOK);
+      renderPlan(stagedPlan, { checks, next: [] }, PLAIN_OPTIONS);
     expect(text('enabled')).toContain('WARN  n4 is not up\n');
     expect(text('strict')).toContain('FAIL  n4 is not up\n');
   });
@@ -97,12 +97,12 @@ describe('plan output', () => {
 
   it('does not label a dry run as staged', () => {
     const frame = { checks: 'strict', next: [], isTried: true } as const;
-    expect(renderPlan(stagedPlan, frame, PLAIN_LOOK)).toMatch(/^changes {2}n6 joins\n/);
+    expect(renderPlan(stagedPlan, frame, PLAIN_OPTIONS)).toMatch(/^changes {2}n6 joins\n/);
   });
 
   it('shows whether a pause, the driver or a node explains a wait', () => {
     const of = (...[plan, figures]: Parameters<typeof runningPlan>): string =>
-      planFrame(runningPlan(plan, figures), PLAIN_LOOK);
+      planFrame(runningPlan(plan, figures), PLAIN_OPTIONS);
     expect(of({ paused: true })).toContain('\npaused by an operator\n');
     expect(of({ paused: true, pausedFor: 'n6' })).toContain(
       '\npaused: joining node n6 is down; start it or cancel the plan\n',
@@ -162,19 +162,19 @@ describe('discard output', () => {
 
 describe('the status while the ring changes', () => {
   it('shows staged changes, plan progress and follow-up commands', () => {
-    expect(planChangeLines(status, PLAIN_LOOK)).toEqual([
+    expect(planChangeLines(status, PLAIN_OPTIONS)).toEqual([
       'n6 is staged to join, n5 is staged to leave',
       'plan p-43: write-both, 62% of ranges, waiting for n6',
     ]);
     expect(planChangeCommands(status)).toEqual(['kv cluster plan', 'kv job watch p-43']);
-    expect(planChangeLines(exampleStatus, PLAIN_LOOK)).toEqual([]);
+    expect(planChangeLines(exampleStatus, PLAIN_OPTIONS)).toEqual([]);
   });
 });
 
 describe('a list of jobs', () => {
   it('reports that no jobs are running and names unresponsive nodes', () => {
-    expect(renderJobRows([], [], PLAIN_LOOK)).toBe('no running jobs\n');
+    expect(renderJobRows([], [], PLAIN_OPTIONS)).toBe('no running jobs\n');
     const missing = [{ node: 'n2', error: { code: 'KV_UNREACHABLE', message: '' } }];
-    expect(renderJobRows([], missing, PLAIN_LOOK)).toBe('no running jobs; n2 did not respond\n');
+    expect(renderJobRows([], missing, PLAIN_OPTIONS)).toBe('no running jobs; n2 did not respond\n');
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
 import { streamsFacts } from '../../../../src/cli/output/results.js';
 import { renderStreams } from '../../../../src/cli/rebalance/render-streams.js';
 import type { PlanReport } from '../../../../src/core/rebalance/plan-views.js';
@@ -33,7 +33,7 @@ function moving(
 
 describe('the stream list', () => {
   it('has one row per group of ranges, with its rate', () => {
-    expect(renderStreams(moving(), PLAIN_LOOK)).toMatchInlineSnapshot(`
+    expect(renderStreams(moving(), PLAIN_OPTIONS)).toMatchInlineSnapshot(`
       "ON  FROM      TO  NAMESPACE  RANGES    MOVED       RATE    AGE
       n6  n1 n2 n3  n6  default        37  120 MiB  8.0 MiB/s    15s
       n6  n1 n2 n3  -   sessions        1      0 B          -  200ms
@@ -44,21 +44,21 @@ describe('the stream list', () => {
 
   it('shows once per node why it is throttled', () => {
     const slowedBy = 'n1 keeps clients waiting';
-    expect(renderStreams(moving({ streams, slowedBy }), PLAIN_LOOK)).toContain(
+    expect(renderStreams(moving({ streams, slowedBy }), PLAIN_OPTIONS)).toContain(
       '\nn6 is throttled: n1 keeps clients waiting\nat most',
     );
   });
 
   it('is empty without a plan and ignores streams of another plan', () => {
     const none = 'no active streams: no plan is running\nat most 64 MiB/s per receiving node\n';
-    expect(renderStreams(moving({}, null), PLAIN_LOOK)).toBe(none);
-    const other = renderStreams(moving({ streams, plan: 12 }), PLAIN_LOOK);
+    expect(renderStreams(moving({}, null), PLAIN_OPTIONS)).toBe(none);
+    const other = renderStreams(moving({ streams, plan: 12 }), PLAIN_OPTIONS);
     expect(other).toMatch(/^no active streams: plan p-43 \(n6 joins, n5 leaves\), write-both\n/);
   });
 
   it('explains why no data is moving', () => {
     const { plan } = runningPlan({ paused: true });
-    expect(renderStreams(moving({}, plan), PLAIN_LOOK)).toContain('\npaused by an operator\n');
+    expect(renderStreams(moving({}, plan), PLAIN_OPTIONS)).toContain('\npaused by an operator\n');
   });
 
   it('includes rates and unresponsive nodes in JSON', () => {

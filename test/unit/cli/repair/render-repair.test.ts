@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
 import type { KnownRepairs } from '../../../../src/cli/repair/known-repairs.js';
 import {
   renderRepairJob,
@@ -57,7 +57,7 @@ const lines = (text: string): readonly string[] => text.trimEnd().split('\n');
 
 describe('a repair plan', () => {
   it('shows its scope and why some ranges cannot be fully repaired', () => {
-    expect(lines(renderRepairPlan(PLAN, 'every range', PLAIN_LOOK))).toEqual([
+    expect(lines(renderRepairPlan(PLAN, 'every range', PLAIN_OPTIONS))).toEqual([
       'Plan  every range: 640 ranges, 1048576 slots   at most 8.0 MiB/s',
       '      owners n1 320, n4 316',
       '  ! n4 is unavailable: 304 ranges compared between live owners only',
@@ -72,14 +72,14 @@ describe('a repair plan', () => {
       blocked: 0,
       idle: [{ node: 'n1', why: 'its disk is full' }],
     };
-    expect(renderRepairPlan(plan, 'every range', PLAIN_LOOK)).toContain(
+    expect(renderRepairPlan(plan, 'every range', PLAIN_OPTIONS)).toContain(
       '  ! n1 is excluded (its disk is full): ',
     );
   });
 
   it('reports an empty scope', () => {
     const none = { ...PLAN, ranges: 0, partial: 0, blocked: 0, owners: [] };
-    expect(renderRepairPlan(none, 'node n4', PLAIN_LOOK)).toBe(
+    expect(renderRepairPlan(none, 'node n4', PLAIN_OPTIONS)).toBe(
       'Plan  node n4: no ranges, nothing to repair\n',
     );
   });
@@ -87,7 +87,7 @@ describe('a repair plan', () => {
 
 describe('repair output', () => {
   it('shows the results so far and the current step', () => {
-    expect(lines(renderRepairJob(JOB, PLAIN_LOOK))).toEqual([
+    expect(lines(renderRepairJob(JOB, PLAIN_OPTIONS))).toEqual([
       'r-7c1e  running  1h27m   402 of 640 ranges   driven by n1',
       '  every range: 374 in sync, 27 repaired, 1 failed; 316 partial (without n4)',
       '  moved 2114 records, 38 MiB; removed 1 dead record',
@@ -97,21 +97,21 @@ describe('repair output', () => {
 
   it('names the unavailable owners after a failure', () => {
     const failed = { ...JOB, state: 'failed' as const, partial: 0, failed: 128 };
-    expect(lines(renderRepairJob(failed, PLAIN_LOOK))[1]).toBe(
+    expect(lines(renderRepairJob(failed, PLAIN_OPTIONS))[1]).toBe(
       '  every range: 247 in sync, 27 repaired, 128 failed; 0 partial; n4 unavailable',
     );
   });
 
   it('shows that the repair resumed after a restart', () => {
     const resumed = { ...JOB, restarts: 2, resumedAtMs: Date.UTC(2026, 0, 1, 12, 3, 59) };
-    expect(lines(renderRepairJob(resumed, PLAIN_LOOK)).slice(0, 1)).toEqual([
+    expect(lines(renderRepairJob(resumed, PLAIN_OPTIONS)).slice(0, 1)).toEqual([
       'r-7c1e  resumed  1h27m   402 of 640 ranges   driven by n1',
     ]);
     const since = '  resumed after a restart of n1 at 2026-01-01 12:03 UTC (2 restarts)';
-    expect(lines(renderRepairJob(resumed, PLAIN_LOOK)).at(-1)).toBe(since);
-    expect(renderRepairJobs(known(resumed), PLAIN_LOOK)).toContain('\nr-7c1e  resumed  n1 ');
+    expect(lines(renderRepairJob(resumed, PLAIN_OPTIONS)).at(-1)).toBe(since);
+    expect(renderRepairJobs(known(resumed), PLAIN_OPTIONS)).toContain('\nr-7c1e  resumed  n1 ');
     const waits = { ...resumed, restarts: 1, step: 'members', at: '' };
-    expect(lines(renderRepairJob(waits, PLAIN_LOOK)).slice(-2)).toEqual([
+    expect(lines(renderRepairJob(waits, PLAIN_OPTIONS)).slice(-2)).toEqual([
       '  now waiting for other nodes after a restart',
       since.replace(' (2 restarts)', ''),
     ]);
@@ -120,8 +120,8 @@ describe('repair output', () => {
   it('shows why the repair could not resume after a restart', () => {
     const problem = 'cannot resume after a restart: its scope matches no ranges';
     const ended = { ...JOB, state: 'interrupted' as const, restarts: 1, step: '', at: '', problem };
-    expect(lines(renderRepairJob(ended, PLAIN_LOOK))[0]).toContain('r-7c1e  interrupted  ');
-    expect(renderRepairJob(ended, PLAIN_LOOK)).toContain(`  ! ${problem}\n`);
+    expect(lines(renderRepairJob(ended, PLAIN_OPTIONS))[0]).toContain('r-7c1e  interrupted  ');
+    expect(renderRepairJob(ended, PLAIN_OPTIONS)).toContain(`  ! ${problem}\n`);
   });
 
   it('shows which node throttles the repair and why', () => {
@@ -131,27 +131,27 @@ describe('repair output', () => {
       slowedBy: 'n2 writes more slowly than usual',
     };
     const text = '  throttled to 512 KiB/s: n2 writes more slowly than usual';
-    expect(lines(renderRepairJob(slow, PLAIN_LOOK))).toContain(text);
-    expect(renderRepairJob(JOB, PLAIN_LOOK)).not.toContain('throttled');
+    expect(lines(renderRepairJob(slow, PLAIN_OPTIONS))).toContain(text);
+    expect(renderRepairJob(JOB, PLAIN_OPTIONS)).not.toContain('throttled');
   });
 
   it('shows why the repair is stalled', () => {
     const stuck = { ...JOB, idleMs: 61_000 };
     const why = 'no progress for 1m1s: stuck syncing records (0x6b210000 n1 n2 n4)';
-    expect(renderRepairJob(stuck, PLAIN_LOOK)).toContain(`  ! ${why}\n`);
+    expect(renderRepairJob(stuck, PLAIN_OPTIONS)).toContain(`  ! ${why}\n`);
     expect(repairProgress(stuck)).toContain(`! ${why}`);
-    expect(renderRepairJob({ ...stuck, step: 'members', at: '' }, PLAIN_LOOK)).toContain(
+    expect(renderRepairJob({ ...stuck, step: 'members', at: '' }, PLAIN_OPTIONS)).toContain(
       '  ! no progress for 1m1s: stuck at members\n',
     );
     const failing = { ...JOB, problem: 'n2 is unreachable' };
-    expect(renderRepairJob(failing, PLAIN_LOOK)).toContain('  ! n2 is unreachable\n');
+    expect(renderRepairJob(failing, PLAIN_OPTIONS)).toContain('  ! n2 is unreachable\n');
   });
 
   it('fits progress on one line', () => {
     expect(repairProgress(JOB)).toBe(
       'r-7c1e sync     [######....] 402/640 62%  40 slots differed  2114 keys 38 MiB',
     );
-    const most = {
+    const max = {
       ...JOB,
       step: 'complete',
       ranges: 1920,
@@ -159,9 +159,7 @@ describe('repair output', () => {
       sentBytes: 1023 * 1024 ** 2,
     };
     for (const count of [1, 1000, 104_857, 1_048_576])
-      expect(repairProgress({ ...most, differing: count, sent: 9 * count }).length).toBeLessThan(
-        80,
-      );
+      expect(repairProgress({ ...max, differing: count, sent: 9 * count }).length).toBeLessThan(80);
   });
 
   it('contains no escape sequences from untrusted text', () => {
@@ -172,22 +170,23 @@ describe('repair output', () => {
       problem: '\u001B[2J',
       away: ['\u001B'],
     };
-    const shown = renderRepairJob(evil, PLAIN_LOOK) + renderRepairJobs(known(evil), PLAIN_LOOK);
+    const shown =
+      renderRepairJob(evil, PLAIN_OPTIONS) + renderRepairJobs(known(evil), PLAIN_OPTIONS);
     expect(shown + repairProgress(evil)).not.toContain('\u001B');
   });
 });
 
 describe('a list of repairs', () => {
   it('has one row per repair, or a message if there are none', () => {
-    const [head, row] = lines(renderRepairJobs(known(JOB), PLAIN_LOOK));
+    const [head, row] = lines(renderRepairJobs(known(JOB), PLAIN_OPTIONS));
     expect(head).toMatch(/^REPAIR +STATE +ON +SCOPE +RANGES/);
     expect(row).toMatch(/^r-7c1e +running +n1 +every range +402\/640/);
-    expect(renderRepairJobs(known(), PLAIN_LOOK)).toMatch(/^no repairs requested/);
+    expect(renderRepairJobs(known(), PLAIN_OPTIONS)).toMatch(/^no repairs requested/);
   });
 
   it('keeps the scope column on a narrow terminal', () => {
     const scope = 'node n3, range 0x00000000..0x10000000, namespace r1';
-    const rows = lines(renderRepairJobs(known({ ...JOB, scope }), { ...PLAIN_LOOK, width: 60 }));
+    const rows = lines(renderRepairJobs(known({ ...JOB, scope }), { ...PLAIN_OPTIONS, width: 60 }));
     expect(rows[1]).toMatch(/ n1 +node n3, range/);
     expect(Math.max(...rows.map(({ length }) => length))).toBeLessThanOrEqual(60);
   });
@@ -195,7 +194,7 @@ describe('a list of repairs', () => {
   it('names unresponsive nodes when it is empty', () => {
     const error = { code: 'KV_UNREACHABLE', message: 'it is normal' };
     const missing = ['n1', 'n3'].map((node) => ({ node, error }));
-    expect(renderRepairJobs({ found: [], missing }, PLAIN_LOOK)).toBe(
+    expect(renderRepairJobs({ found: [], missing }, PLAIN_OPTIONS)).toBe(
       'no repair found; n1 n3 did not respond\n',
     );
   });

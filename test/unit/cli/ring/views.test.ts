@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { balanceView, type Balance } from '../../../../src/cli/ring/balance-view.js';
 import { diffView } from '../../../../src/cli/ring/diff-view.js';
 import { rangesView } from '../../../../src/cli/ring/ranges-view.js';
-import { ringPicture, type RingAnswers } from '../../../../src/cli/ring/ring-picture.js';
+import { ringSnapshot, type RingResponses } from '../../../../src/cli/ring/ring-picture.js';
 import { plannedRing } from '../../../../src/cli/ring/show-view.js';
 import { simulateView, type Trial } from '../../../../src/cli/ring/simulate-view.js';
 import type { KvError } from '../../../../src/core/errors.js';
@@ -11,26 +11,26 @@ import {
   FEWER,
   JOIN,
   LEAVE,
-  plannedAnswers,
+  plannedResponses,
   REPLACE,
-  ringAnswers,
-  stagedAnswers,
+  ringResponses,
+  stagedResponses,
 } from '../../../support/views/example-ring.js';
 import { exampleRing } from '../../../support/views/example-views.js';
 
 const ALL = { node: undefined, namespace: undefined, moving: false };
-const both = plannedAnswers(JOIN, LEAVE);
+const both = plannedResponses(JOIN, LEAVE);
 
-function trial(answers: RingAnswers, wanted: Partial<Trial>): ReturnType<typeof simulateView> {
-  return simulateView(ringPicture(answers), {
+function trial(responses: RingResponses, wanted: Partial<Trial>): ReturnType<typeof simulateView> {
+  return simulateView(ringSnapshot(responses), {
     ...{ add: { count: 0, dc: undefined, racks: [] }, remove: [] },
     ...{ vnodes: undefined, namespace: undefined },
     ...wanted,
   });
 }
 
-function balance(answers: RingAnswers): Balance {
-  return balanceView(ringPicture(answers), undefined);
+function balance(responses: RingResponses): Balance {
+  return balanceView(ringSnapshot(responses), undefined);
 }
 
 function adding(count: number, racks: readonly string[] = [], dc?: string): Pick<Trial, 'add'> {
@@ -48,8 +48,8 @@ function thrownBy(act: () => unknown): Partial<KvError> {
 
 describe('the ranges of a node', () => {
   it('are those it owns, each with its role', () => {
-    const { ranges, held } = rangesView(ringPicture(ringAnswers), { ...ALL, node: 'n2' });
-    const all = rangesView(ringPicture(ringAnswers), ALL).ranges;
+    const { ranges, held } = rangesView(ringSnapshot(ringResponses), { ...ALL, node: 'n2' });
+    const all = rangesView(ringSnapshot(ringResponses), ALL).ranges;
 
     expect(ranges.map(({ start }) => start)).toEqual(
       all.filter(({ replicas }) => replicas.includes('n2')).map(({ start }) => start),
@@ -61,7 +61,7 @@ describe('the ranges of a node', () => {
   });
 
   it('include those it gains in a plan, with the nodes that gain and lose them', () => {
-    const { ranges } = rangesView(ringPicture(both), { ...ALL, node: 'n6', moving: true });
+    const { ranges } = rangesView(ringSnapshot(both), { ...ALL, node: 'n6', moving: true });
 
     expect(ranges.length).toBeGreaterThan(0);
     for (const { kind, next, replicas } of ranges) {
@@ -74,15 +74,15 @@ describe('the ranges of a node', () => {
   });
 
   it('can be requested by node id, but not for an unknown node or namespace', () => {
-    const picture = ringPicture(ringAnswers);
-    const node = picture.now.members[0]?.nodeId;
+    const snapshot = ringSnapshot(ringResponses);
+    const node = snapshot.now.members[0]?.nodeId;
 
-    expect(rangesView(picture, { ...ALL, node }).node).toBe('n1');
-    expect(thrownBy(() => rangesView(picture, { ...ALL, node: 'n9' }))).toMatchObject({
+    expect(rangesView(snapshot, { ...ALL, node }).node).toBe('n1');
+    expect(thrownBy(() => rangesView(snapshot, { ...ALL, node: 'n9' }))).toMatchObject({
       code: 'KV_USAGE',
       message: 'node n9 does not exist: the cluster has n1, n2, n3, n4, n5, n6',
     });
-    expect(thrownBy(() => rangesView(picture, { ...ALL, namespace: 'order' }))).toMatchObject({
+    expect(thrownBy(() => rangesView(snapshot, { ...ALL, namespace: 'order' }))).toMatchObject({
       code: 'KV_NAMESPACE_UNKNOWN',
     });
   });
@@ -90,34 +90,34 @@ describe('the ranges of a node', () => {
 
 describe('the planned ring', () => {
   it('is the same for staged changes and a running plan', () => {
-    const ranges = (answers: RingAnswers) => rangesView(ringPicture(answers), ALL).ranges;
+    const ranges = (responses: RingResponses) => rangesView(ringSnapshot(responses), ALL).ranges;
 
-    expect(ranges(stagedAnswers(JOIN, LEAVE))).toEqual(ranges(both));
+    expect(ranges(stagedResponses(JOIN, LEAVE))).toEqual(ranges(both));
   });
 
   it('gives a replacement the place of the replaced node', () => {
-    const picture = ringPicture(plannedAnswers(REPLACE));
-    const owners = picture.pending?.layout.members.filter(({ tokens }) => tokens.length > 0);
+    const snapshot = ringSnapshot(plannedResponses(REPLACE));
+    const owners = snapshot.pending?.layout.members.filter(({ tokens }) => tokens.length > 0);
 
     expect(owners?.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3', 'n5', 'n6']);
   });
 
   it('shows the changes in one namespace and names other affected namespaces', () => {
-    const picture = ringPicture(stagedAnswers(FEWER));
+    const snapshot = ringSnapshot(stagedResponses(FEWER));
 
-    expect(diffView(picture, undefined)).toMatchObject({
+    expect(diffView(snapshot, undefined)).toMatchObject({
       moves: { movingRanges: 0 },
       otherNamespaces: ['orders'],
     });
-    expect(diffView(picture, 'orders')).toMatchObject({
+    expect(diffView(snapshot, 'orders')).toMatchObject({
       moves: { copiedShare: 0, bytes: undefined },
       otherNamespaces: [],
     });
-    expect(diffView(ringPicture(ringAnswers), undefined).moves).toBeUndefined();
+    expect(diffView(ringSnapshot(ringResponses), undefined).moves).toBeUndefined();
   });
 
   it("has movements that add up to the nodes' gains, in shares and in bytes", () => {
-    const { moves } = diffView(ringPicture(both), undefined);
+    const { moves } = diffView(ringSnapshot(both), undefined);
     const { nodes } = balance(both);
     assert(moves !== undefined, 'a plan runs');
     const sum = (of: (node: Balance['nodes'][number]) => number | undefined): number =>
@@ -133,17 +133,17 @@ describe('the planned ring', () => {
   });
 
   it("is omitted, with a warning, if a joining node's tokens are unknown", () => {
-    const { described } = ringAnswers;
+    const { described } = ringResponses;
     const nodes = described.nodes.map((node) => ({ ...node, plannedTokens: [] }));
-    const picture = ringPicture({ ...stagedAnswers(JOIN), described: { ...described, nodes } });
+    const snapshot = ringSnapshot({ ...stagedResponses(JOIN), described: { ...described, nodes } });
 
-    expect(picture.pending).toBeUndefined();
-    expect(picture.warnings).toMatchObject([{ code: 'KV_MIXED_RELEASES' }]);
-    expect(ringPicture(both).warnings).toEqual([]);
+    expect(snapshot.pending).toBeUndefined();
+    expect(snapshot.warnings).toMatchObject([{ code: 'KV_MIXED_RELEASES' }]);
+    expect(ringSnapshot(both).warnings).toEqual([]);
   });
 
   it("lists joining and leaving nodes and each node's future share", () => {
-    const planned = plannedRing(ringPicture(both), exampleRing);
+    const planned = plannedRing(ringSnapshot(both), exampleRing);
 
     expect(planned).toMatchObject({ job: 'p-43', step: 'write-both', ranges: [] });
     expect(planned?.nodes.map(({ becomes }) => becomes)).toEqual([
@@ -151,13 +151,13 @@ describe('the planned ring', () => {
       ...['leaving', 'joining'],
     ]);
     expect(planned?.nodes[4]?.holds).toBe(0);
-    expect(plannedRing(ringPicture(ringAnswers), exampleRing)).toBeUndefined();
+    expect(plannedRing(ringSnapshot(ringResponses), exampleRing)).toBeUndefined();
   });
 });
 
 describe('the balance of a ring', () => {
   it('is reported overall, and per rack if there are several', () => {
-    const { groups, nodes } = balance(ringAnswers);
+    const { groups, nodes } = balance(ringResponses);
 
     expect(groups.map(({ rack, now }) => [rack, now.nodes])).toEqual([
       ...[
@@ -179,7 +179,7 @@ describe('the balance of a ring', () => {
 
 describe('a ring simulation', () => {
   it('adds nodes to the smallest racks, with the most common token count', () => {
-    const { add } = trial(ringAnswers, { ...adding(3), remove: ['n4'] });
+    const { add } = trial(ringResponses, { ...adding(3), remove: ['n4'] });
 
     expect(add.map(({ node, rack, vnodes }) => [node, rack, vnodes])).toEqual([
       ['new1', 'a', 8],
@@ -189,28 +189,28 @@ describe('a ring simulation', () => {
   });
 
   it('treats the id of a removed node like its name', () => {
-    const { nodeId, name } = ringAnswers.described.nodes[3]!;
+    const { nodeId, name } = ringResponses.described.nodes[3]!;
 
-    expect(trial(ringAnswers, { remove: [nodeId] }).nodes).toEqual(
-      trial(ringAnswers, { remove: [name] }).nodes,
+    expect(trial(ringResponses, { remove: [nodeId] }).nodes).toEqual(
+      trial(ringResponses, { remove: [name] }).nodes,
     );
   });
 
   it('uses the given racks and token count', () => {
-    const { add, nodes } = trial(ringAnswers, { ...adding(3, ['x', 'y'], 'dc1'), vnodes: 16 });
+    const { add, nodes } = trial(ringResponses, { ...adding(3, ['x', 'y'], 'dc1'), vnodes: 16 });
 
     expect(add.map(({ rack }) => rack)).toEqual(['x', 'y', 'x']);
     expect(nodes.find(({ node }) => node === 'new3')?.next?.vnodes).toBe(16);
   });
 
   it('adds nodes on the shared host if there is only one, and on new hosts otherwise', () => {
-    const sharing = (host: (name: string) => string): RingAnswers => {
-      const { described } = ringAnswers;
+    const sharing = (host: (name: string) => string): RingResponses => {
+      const { described } = ringResponses;
       const nodes = described.nodes.map((node) => ({ ...node, rack: 'a', host: host(node.name) }));
-      return { ...ringAnswers, described: { ...described, nodes } };
+      return { ...ringResponses, described: { ...described, nodes } };
     };
-    const held = (answers: RingAnswers): number =>
-      trial(answers, adding(1)).nodes.find(({ node }) => node === 'new1')?.next?.holds ?? 0;
+    const held = (responses: RingResponses): number =>
+      trial(responses, adding(1)).nodes.find(({ node }) => node === 'new1')?.next?.holds ?? 0;
 
     expect(held(sharing(() => 'h1'))).toBeLessThan(0.75);
     // That makes three hosts, each with one of the three replicas.
@@ -218,10 +218,10 @@ describe('a ring simulation', () => {
   });
 
   it("is deterministic, moves only the new node's share and reports the cost", () => {
-    const view = trial(ringAnswers, adding(1));
+    const view = trial(ringResponses, adding(1));
     const held = view.nodes.find(({ node }) => node === 'new1')?.next?.holds ?? 0;
 
-    expect(trial(ringAnswers, adding(1))).toEqual(view);
+    expect(trial(ringResponses, adding(1))).toEqual(view);
     expect(view.moves.copiedShare * 3).toBeCloseTo(held, 9);
     expect(view.moves.bytes).toBeGreaterThan(0);
     expect(view.copiesNext).toEqual({ dc1: 3 });
@@ -231,11 +231,11 @@ describe('a ring simulation', () => {
     const becoming = ({ nodes }: Balance) =>
       nodes.flatMap(({ node, becomes }) => (becomes === undefined ? [] : [[node, becomes]]));
 
-    expect(becoming(trial(ringAnswers, { ...adding(1), remove: ['n4'] }))).toEqual([
+    expect(becoming(trial(ringResponses, { ...adding(1), remove: ['n4'] }))).toEqual([
       ['n4', 'leaving'],
       ['new1', 'joining'],
     ]);
-    expect(becoming(balance(stagedAnswers(REPLACE, LEAVE)))).toEqual([
+    expect(becoming(balance(stagedResponses(REPLACE, LEAVE)))).toEqual([
       ['n4', 'leaving'],
       ['n5', 'leaving'],
       ['n6', 'joining'],
@@ -250,7 +250,7 @@ describe('a ring simulation', () => {
   });
 
   it('reports the achievable replica count', () => {
-    const { copiesNext } = trial(ringAnswers, { remove: ['n1', 'n2', 'n3'] });
+    const { copiesNext } = trial(ringResponses, { remove: ['n1', 'n2', 'n3'] });
 
     expect(copiesNext).toEqual({ dc1: 2 });
   });
@@ -258,11 +258,11 @@ describe('a ring simulation', () => {
   it('is refused if no node would remain or the data centre is unknown', () => {
     const remove = ['n1', 'n2', 'n3', 'n4', 'n5'];
 
-    expect(thrownBy(() => trial(ringAnswers, { remove }))).toMatchObject({
+    expect(thrownBy(() => trial(ringResponses, { remove }))).toMatchObject({
       code: 'KV_PLAN_REFUSED',
     });
-    expect(trial(ringAnswers, { ...adding(2), remove }).copiesNext).toEqual({ dc1: 2 });
-    expect(thrownBy(() => trial(ringAnswers, adding(1, [], 'dc9')))).toMatchObject({
+    expect(trial(ringResponses, { ...adding(2), remove }).copiesNext).toEqual({ dc1: 2 });
+    expect(thrownBy(() => trial(ringResponses, adding(1, [], 'dc9')))).toMatchObject({
       code: 'KV_USAGE',
       message: '--dc: dc9 has no nodes: choose from dc1',
     });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
 import { gossipPlan } from '../../../../src/cli/sim/gossip-flags.js';
 import { gossipGoals } from '../../../../src/cli/sim/gossip-goals.js';
 import {
@@ -107,7 +107,7 @@ describe('the gossip goals', () => {
 
 describe('the report of kv sim gossip', () => {
   it('matches its snapshot', () => {
-    expect(renderGossipReport(REPORT, PLAIN_LOOK)).toMatchInlineSnapshot(`
+    expect(renderGossipReport(REPORT, PLAIN_OPTIONS)).toMatchInlineSnapshot(`
       "300 nodes   fanout 3, a round every 1.0s   seed 1   0.3ms CPU per exchange
       suspicions and deaths (all false) in 1m, using a model of each node
       LOSS  ROUNDS   BYTES   CPU  PER NODE  LARGEST  SUSPECTED  DEAD
@@ -126,15 +126,15 @@ describe('the report of kv sim gossip', () => {
   it('has one row per loss rate and the same figures for the same seed', async () => {
     const plan = gossipPlan({ ...FLAGS, nodes: '8', loss: '0,30', minutes: '0.2' });
     const told: string[] = [];
-    const tell = async (text: () => string): Promise<void> => void told.push(text());
-    const report = await measureGossip(plan, tell);
+    const reportProgress = async (text: () => string): Promise<void> => void told.push(text());
+    const report = await measureGossip(plan, reportProgress);
     const comparable = (rows: readonly GossipRow[]): object[] =>
       rows.map((row) => ({ ...row, cpuMsToReachAll: 0 }));
     expect(report.rows.map(({ lossPercent }) => lossPercent)).toEqual([0, 30]);
     expect(report.rows[0]).toMatchObject({ suspicions: 0, deaths: 0 });
     expect(report.rows[0]?.cpuMsToReachAll).toBeGreaterThan(0);
     expect(told).toContain('30 % loss: propagating update 5 of 5');
-    const again = await measureGossip({ ...plan, losses: [0.3] }, tell);
+    const again = await measureGossip({ ...plan, losses: [0.3] }, reportProgress);
     expect(comparable(again.rows)).toEqual(comparable(report.rows.slice(1)));
   });
 });

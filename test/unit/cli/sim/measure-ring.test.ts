@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
 import { measureRing, type RingReport } from '../../../../src/cli/sim/measure-ring.js';
 import { renderRingReport } from '../../../../src/cli/sim/render-ring.js';
 import { ringPlan } from '../../../../src/cli/sim/ring-flags.js';
-import type { RingStudy } from '../../../../src/sim/ring/ring-study.js';
+import type { RingMeasurement } from '../../../../src/sim/ring/ring-study.js';
 
 const FLAGS = {
   nodes: '300',
@@ -14,7 +14,7 @@ const FLAGS = {
   seeds: undefined,
 };
 
-const STUDY: RingStudy = {
+const STUDY: RingMeasurement = {
   replicated: 1.0052,
   primary: 1.0285,
   replicaSets: 38_057,
@@ -65,7 +65,7 @@ describe('the plan of kv sim ring', () => {
 
 describe('the report of kv sim ring', () => {
   it('matches its snapshot', () => {
-    expect(renderRingReport(REPORT, PLAIN_LOOK)).toMatchInlineSnapshot(`
+    expect(renderRingReport(REPORT, PLAIN_OPTIONS)).toMatchInlineSnapshot(`
       "300 nodes x 128 vnodes   rf 3   1 rack   seed 1
       TOKENS                               ALLOCATED  RANDOM
       replicas held, max/mean                 1.0052  1.1688
@@ -85,7 +85,7 @@ describe('the report of kv sim ring', () => {
   it('handles racks, several seeds and a ring with no removable node', () => {
     const text = renderRingReport(
       { ...REPORT, racks: 3, seeds: [3, 4, 5], random: { ...STUDY, removed: undefined } },
-      PLAIN_LOOK,
+      PLAIN_OPTIONS,
     );
     expect(text).toContain('3 racks (replicas: worst rack)\nmedians of seeds 3..5\n');
     expect(text).toMatch(/one node removed: replicas moved +0\.33% +-\n/);

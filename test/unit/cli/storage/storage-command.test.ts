@@ -15,13 +15,13 @@ const done: StorageJobView = { ...running, state: 'done', doneParts: 4 };
 
 describe('a watched storage job', () => {
   it('is started once and polled until it ends', async () => {
-    const answers = [running, running, done];
+    const responses = [running, running, done];
     const asked: string[] = [];
     const seen: StorageJobView[] = [];
     const end = await followJob(
       {
         range: undefined,
-        ask: async (action) => (asked.push(action), answers.shift() ?? done),
+        call: async (action) => (asked.push(action), responses.shift() ?? done),
       },
       new AbortController().signal,
       async (job) => void seen.push(job),
@@ -37,7 +37,7 @@ describe('a watched storage job', () => {
     const following = followJob(
       {
         range: undefined,
-        ask: async (action) => {
+        call: async (action) => {
           asked.push(action);
           abort.abort();
           return running;
@@ -54,7 +54,7 @@ describe('a watched storage job', () => {
     const range = { start: 0, end: 4096 };
     const follow = async (job: StorageJobView) =>
       await followJob(
-        { range, ask: async () => job },
+        { range, call: async () => job },
         new AbortController().signal,
         async () => undefined,
       );
@@ -77,11 +77,11 @@ describe('the exit code of a verification', () => {
     verdict: { ...clean, ...verdict },
   });
 
-  const all = (...answers: readonly StorageJobView[]) => ({ answers, missing: [] });
+  const all = (...responses: readonly StorageJobView[]) => ({ responses, missing: [] });
 
   it('is 75 if the comparison was incomplete', () => {
     const error = { code: 'KV_UNREACHABLE', message: 'it is down' };
-    expect(verdictExit({ answers: [of({})], missing: [{ node: 'n2', error }] })).toBe(75);
+    expect(verdictExit({ responses: [of({})], missing: [{ node: 'n2', error }] })).toBe(75);
     expect(verdictExit(all(of({}), { ...of({}), state: 'stopped' }))).toBe(75);
     expect(verdictExit(all(of({ unknown: 3 })))).toBe(75);
     expect(verdictExit(all({ ...NO_JOB, node: 'n1', kind: 'verify' }))).toBe(75);

@@ -4,7 +4,7 @@ import { Linger } from '../../../../src/client/grpc/linger.js';
 function after(...phases: readonly (readonly [replies: number, transitMs: number])[]): Linger {
   const linger = new Linger();
   for (const [replies, transitMs] of phases)
-    for (let i = 0; i < replies; i++) linger.answered(transitMs);
+    for (let i = 0; i < replies; i++) linger.recordReply(transitMs);
   linger.overlapped(0);
   return linger;
 }

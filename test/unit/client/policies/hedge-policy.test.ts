@@ -8,7 +8,7 @@ import type { DescribeView } from '../../../../src/core/views/describe-views.js'
 import { DESCRIBE } from '../../../support/views/every-field.js';
 import {
   acknowledged,
-  answerAsStore,
+  responseAsStore,
   ScriptedNodes,
   supersededBy,
   versionOf,
@@ -43,7 +43,7 @@ class HedgingClient {
 
   /** A node's data centre is the first letter of its name. */
   constructor(options: ScriptedOptions = {}, names = ['a1', 'a2', 'a3']) {
-    const read = answerAsStore(new Map());
+    const read = responseAsStore(new Map());
     let reply = PROMPT;
     this.nodes = new ScriptedNodes(
       (asked): ClientResult | KvError => {
@@ -54,7 +54,7 @@ class HedgingClient {
         endpoints: [{ host: names[0]!, port: 1 }],
         routing: 'token',
         describe: (nodeId) => viewOf(nodeId, names),
-        answerMs: () => reply.afterMs,
+        responseMs: () => reply.afterMs,
         ...options,
       },
     );
@@ -290,7 +290,7 @@ describe('a node is not stalled', () => {
 
   it('while part of a reply arrives', async () => {
     const stage: HedgingClient = new HedgingClient({
-      heardMs: () => stage.nodes.process.monotonicMs(),
+      lastFrameMs: () => stage.nodes.process.monotonicMs(),
     });
     await stage.warm(put);
     expect((await stage.run(put, { afterMs: 500 })).asked).toHaveLength(1);

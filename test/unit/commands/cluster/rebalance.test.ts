@@ -2,19 +2,19 @@ import { afterEach, expect, it, vi } from 'vitest';
 import ClusterRebalance from '../../../../src/commands/cluster/rebalance.js';
 import RingBalance from '../../../../src/commands/ring/balance.js';
 import { stagedPlan } from '../../../support/views/example-plans.js';
-import { ringAnswers } from '../../../support/views/example-ring.js';
+import { ringResponses } from '../../../support/views/example-ring.js';
 import { runCommand } from '../../cli/run-command.js';
 
 /** Vnodes move only within a rack, so all nodes share one. */
 const described = {
-  ...ringAnswers.described,
-  nodeId: ringAnswers.described.nodes[0]!.nodeId,
-  nodes: ringAnswers.described.nodes.map((node) => ({ ...node, rack: 'a', host: node.name })),
+  ...ringResponses.described,
+  nodeId: ringResponses.described.nodes[0]!.nodeId,
+  nodes: ringResponses.described.nodes.map((node) => ({ ...node, rack: 'a', host: node.name })),
 };
 const nodes = {
   describe: async () => described,
-  namespaces: async () => ringAnswers.namespaces,
-  status: async () => ringAnswers.status,
+  namespaces: async () => ringResponses.namespaces,
+  status: async () => ringResponses.status,
   changeTopology: async () => stagedPlan,
 };
 

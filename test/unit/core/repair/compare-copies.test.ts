@@ -16,21 +16,21 @@ function digest({ ms, tombstone = false, checksum = 1 }: Shape): RecordDigest {
 
 function list(
   copies: Readonly<Record<string, Shape>>,
-  floorMs = 0,
+  watermarkMs = 0,
   unreadable: readonly string[] = [],
 ): ReplicaList {
   const keys = Object.keys(copies).sort();
   return {
     copies: keys.map((key) => ({ dataKey: utf8Encode(key), digest: digest(copies[key]!) })),
     unreadable: new Set(unreadable.map((key) => toHex(utf8Encode(key)))),
-    floorMs,
+    watermarkMs,
   };
 }
 
 /** `k: send 9 from 0 to 1,2` or `k: drop from 1`. */
 function tasks(...lists: readonly ReplicaList[]): readonly string[] {
-  const blindMs = Math.max(...lists.map(({ floorMs }) => floorMs));
-  return compareCopies(lists, blindMs).map((task) =>
+  const purgedUpToMs = Math.max(...lists.map(({ watermarkMs }) => watermarkMs));
+  return compareCopies(lists, purgedUpToMs).map((task) =>
     task.kind === 'send'
       ? `${utf8Decode(task.dataKey)}: send ${task.digest.version.ms} from ${task.holder} to ${task.to.join()}`
       : `${utf8Decode(task.dataKey)}: drop from ${task.from.map(({ replica }) => replica).join()}`,

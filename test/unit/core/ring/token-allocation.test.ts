@@ -21,7 +21,7 @@ describe('the tokens of a new node', () => {
     const others = [member('a', [1, 2, 3]), member('b', [4, 5, 6], 'dc2')];
     const tokens = allocateTokens({
       ring: Ring.of(others),
-      newcomer: here,
+      joiner: here,
       count: 256,
       replication: { dc1: 3 },
       random: randomOf('alpha'),
@@ -36,7 +36,7 @@ describe('the tokens of a new node', () => {
 
   it('avoid used slots even if the random source keeps choosing them', () => {
     const ring = Ring.of([member('a', [0, 1, 2], 'dc2')]);
-    const allocation = { ring, newcomer: here, count: 1, replication: { dc1: 3 } };
+    const allocation = { ring, joiner: here, count: 1, replication: { dc1: 3 } };
     expect(allocateTokens({ ...allocation, random: () => 0 })).toEqual([3 * SLOT_SIZE]);
   });
 
@@ -44,7 +44,7 @@ describe('the tokens of a new node', () => {
     const narrow = randomOf('alpha');
     const tokens = allocateTokens({
       ring: Ring.of([member('a', [500_000, 900_000])]),
-      newcomer: here,
+      joiner: here,
       count: 32,
       replication: { dc1: 3 },
       // The random source covers only four slots, so all tokens compete for them.
@@ -56,7 +56,7 @@ describe('the tokens of a new node', () => {
   it('are the same for the same ring and seed', () => {
     const allocation = {
       ring: Ring.of([member('a', [5, 900_000]), member('b', [300_000, 600_000])]),
-      newcomer: here,
+      joiner: here,
       count: 16,
       replication: { dc1: 3 },
     };
@@ -67,12 +67,12 @@ describe('the tokens of a new node', () => {
 
   it('are also allocated in a data centre without replicas', () => {
     const ring = Ring.of([member('a', [5, 900_000])]);
-    const allocation = { ring, newcomer: here, count: 4, random: randomOf('alpha') };
+    const allocation = { ring, joiner: here, count: 4, random: randomOf('alpha') };
     expect(allocateTokens({ ...allocation, replication: {} })).toHaveLength(4);
   });
 
   it('must number at least one', () => {
-    const allocation = { ring: Ring.of([]), newcomer: here, count: 0, random: randomOf('alpha') };
+    const allocation = { ring: Ring.of([]), joiner: here, count: 0, random: randomOf('alpha') };
     expect(() => allocateTokens({ ...allocation, replication: {} })).toThrow(AssertionFailure);
   });
 });

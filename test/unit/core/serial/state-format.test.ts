@@ -3,8 +3,8 @@ import { KvError } from '../../../../src/core/errors.js';
 import type {
   Proposal,
   Receipt,
-  SerialAnswer,
-  SerialQuestion,
+  SerialReplyBody,
+  SerialRequestBody,
 } from '../../../../src/core/serial/serial-messages.js';
 import {
   decodeHead,
@@ -19,12 +19,12 @@ import {
 import { encodeId, encodeResult, hashOf } from '../../../../src/node/serial/receipts.js';
 import { BadFrame } from '../../../../src/rpc/wire/bad-frame.js';
 import {
-  decodeAnswer,
-  decodeQuestion,
-  encodeAnswer,
-  encodeQuestion,
-  serialAnswerBytes,
-  serialQuestionBytes,
+  decodeReplyBody,
+  decodeRequestBody,
+  encodeReplyBody,
+  encodeRequestBody,
+  maxReplyBodyBytes,
+  maxRequestBodyBytes,
 } from '../../../../src/rpc/wire/serial-message.js';
 import { toHex, utf8Encode } from '../../../../src/stdx/bytes.js';
 
@@ -46,7 +46,7 @@ const records = [{ key, value: utf8Encode('v') }];
 const proposal: Proposal = { version, after: ballot, receipts: [receipt], records };
 const run = { from: 1, to: 2 };
 
-const QUESTIONS: readonly SerialQuestion[] = [
+const REQUESTS: readonly SerialRequestBody[] = [
   { kind: 'inspect', keys: [key], wantsValues: true },
   { kind: 'prepare', ballot, keys: [key], ids: [receipt.id] },
   { kind: 'prepare', ballot, keys: [], ids: [receipt.id], onlyDeletes: true },
@@ -74,7 +74,7 @@ const QUESTIONS: readonly SerialQuestion[] = [
   },
 ];
 
-const ANSWERS: readonly SerialAnswer[] = [
+const RESPONSES: readonly SerialReplyBody[] = [
   {
     kind: 'state',
     head: { ballot, version },
@@ -94,20 +94,20 @@ const ANSWERS: readonly SerialAnswer[] = [
 ];
 
 describe('serial messages', () => {
-  it.each(QUESTIONS)('question $kind round-trips, and is rejected when truncated', (question) => {
-    const bytes = encodeQuestion(question).slice();
-    expect(decodeQuestion(bytes)).toEqual(question);
-    expect(bytes.length).toBeLessThanOrEqual(serialQuestionBytes(question));
+  it.each(REQUESTS)('question $kind round-trips, and is rejected when truncated', (request) => {
+    const bytes = encodeRequestBody(request).slice();
+    expect(decodeRequestBody(bytes)).toEqual(request);
+    expect(bytes.length).toBeLessThanOrEqual(maxRequestBodyBytes(request));
     for (let end = 0; end < bytes.length; end++)
-      expect(() => decodeQuestion(bytes.subarray(0, end))).toThrow(BadFrame);
+      expect(() => decodeRequestBody(bytes.subarray(0, end))).toThrow(BadFrame);
   });
 
-  it.each(ANSWERS)('answer $kind round-trips, and is rejected when truncated', (answer) => {
-    const bytes = encodeAnswer(answer).slice();
-    expect(decodeAnswer(bytes)).toEqual(answer);
-    expect(bytes.length).toBeLessThanOrEqual(serialAnswerBytes(answer));
+  it.each(RESPONSES)('answer $kind round-trips, and is rejected when truncated', (response) => {
+    const bytes = encodeReplyBody(response).slice();
+    expect(decodeReplyBody(bytes)).toEqual(response);
+    expect(bytes.length).toBeLessThanOrEqual(maxReplyBodyBytes(response));
     for (let end = 0; end < bytes.length; end++)
-      expect(() => decodeAnswer(bytes.subarray(0, end))).toThrow(BadFrame);
+      expect(() => decodeReplyBody(bytes.subarray(0, end))).toThrow(BadFrame);
   });
 
   it('append a range and its page, so that release 0.2.0 can ignore them', () => {
@@ -117,26 +117,26 @@ describe('serial messages', () => {
       prefix: key,
       wantsValues: true,
     };
-    for (const plain of QUESTIONS.filter(({ kind }) => kind === 'inspect' || kind === 'prepare')) {
-      const before = encodeQuestion(plain).slice();
-      const question = { range, ...plain };
-      const bytes = encodeQuestion(question).slice();
-      expect(decodeQuestion(bytes)).toEqual(question);
+    for (const plain of REQUESTS.filter(({ kind }) => kind === 'inspect' || kind === 'prepare')) {
+      const before = encodeRequestBody(plain).slice();
+      const request = { range, ...plain };
+      const bytes = encodeRequestBody(request).slice();
+      expect(decodeRequestBody(bytes)).toEqual(request);
       expect(bytes.subarray(0, before.length)).toEqual(before);
-      expect(bytes.length).toBeLessThanOrEqual(serialQuestionBytes(question));
+      expect(bytes.length).toBeLessThanOrEqual(maxRequestBodyBytes(request));
     }
     const page = { copies: [{ dataKey: range.gte, bytes: key, length: 70_000 }], until: range.lt };
-    const answer = { page, ...ANSWERS[0]! };
-    expect(decodeAnswer(encodeAnswer(answer).slice())).toEqual(answer);
-    expect(encodeAnswer(answer).length).toBeLessThanOrEqual(serialAnswerBytes(answer));
+    const response = { page, ...RESPONSES[0]! };
+    expect(decodeReplyBody(encodeReplyBody(response).slice())).toEqual(response);
+    expect(encodeReplyBody(response).length).toBeLessThanOrEqual(maxReplyBodyBytes(response));
   });
 
   it('carry more than the shared buffer holds', () => {
-    const question = {
+    const request = {
       kind: 'adopt',
       entries: [{ key, value: new Uint8Array(70_000).fill(1) }, ...records],
     } as const;
-    expect(decodeQuestion(encodeQuestion(question))).toEqual(question);
+    expect(decodeRequestBody(encodeRequestBody(request))).toEqual(request);
   });
 });
 

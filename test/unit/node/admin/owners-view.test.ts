@@ -18,11 +18,11 @@ function seen(
 ): readonly number[] {
   const { quorum, alive, replicas } = ownersView(
     {
-      ...{ view, ownId: idOf(1), answers: new Map(), otherClusters: [], atMs: 0, round: 0 },
+      ...{ view, ownId: idOf(1), results: new Map(), otherClusters: [], atMs: 0, round: 0 },
       gossipIntervalMs: 1000,
       stateOf: (nodeId) => (down.includes(nodeId) ? 'down' : 'up'),
       addressesOf: () => undefined,
-      sightingOf: () => undefined,
+      livenessOf: () => undefined,
     },
     { key, namespace },
     undefined,

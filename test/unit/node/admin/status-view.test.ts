@@ -15,11 +15,11 @@ import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 /** Returns the status that n1 reports when the given nodes are down and no other node responds. */
 function statusOf({ now: view }: ViewsUnderTest, down: readonly NodeId[] = []): StatusView {
   const context: ViewContext = {
-    ...{ view, ownId: idOf(1), answers: new Map(), otherClusters: [], atMs: 0, round: 0 },
+    ...{ view, ownId: idOf(1), results: new Map(), otherClusters: [], atMs: 0, round: 0 },
     gossipIntervalMs: 1000,
     stateOf: (nodeId) => (down.includes(nodeId) ? 'down' : 'up'),
     addressesOf: () => undefined,
-    sightingOf: () => undefined,
+    livenessOf: () => undefined,
   };
   return new Incremental(statusView(context, rangesView(context).get())).get();
 }

@@ -46,48 +46,48 @@ function loadAfter(ms: number, perSecond = 100): ClientLoad['state'] {
 describe('client load', () => {
   it('is "none" at a very low request rate, whatever the event-loop delay', () => {
     delayMs = 50;
-    expect(loadAfter(LIMITS.clientLookMs, LIMITS.clientRequests - 1)).toBe('none');
+    expect(loadAfter(LIMITS.clientSampleMs, LIMITS.clientRequests - 1)).toBe('none');
   });
 
   it('is "served", or "late" when the event loop is delayed', () => {
-    expect(loadAfter(LIMITS.clientLookMs)).toBe('served');
+    expect(loadAfter(LIMITS.clientSampleMs)).toBe('served');
     delayMs = LIMITS.clientLateMs + 0.1;
-    expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
+    expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
     delayMs = LIMITS.clientLateMs;
-    expect(loadAfter(LIMITS.clientLookMs)).toBe('served');
+    expect(loadAfter(LIMITS.clientSampleMs)).toBe('served');
   });
 
   it('is sampled once per interval, however often it is queried', () => {
-    loadAfter(LIMITS.clientLookMs);
+    loadAfter(LIMITS.clientSampleMs);
     delayMs = 50;
-    for (let i = 0; i < 9; i++) expect(loadAfter(LIMITS.clientLookMs / 10)).toBe('served');
+    for (let i = 0; i < 9; i++) expect(loadAfter(LIMITS.clientSampleMs / 10)).toBe('served');
     expect(looks).toBe(1);
-    expect(loadAfter(LIMITS.clientLookMs / 10)).toBe('late');
+    expect(loadAfter(LIMITS.clientSampleMs / 10)).toBe('late');
   });
 
   it('is "late" only when the delay is well above the baseline without repair', () => {
     delayMs = 4;
     tick();
     delayMs = 7;
-    expect(loadAfter(LIMITS.clientLookMs)).toBe('served');
+    expect(loadAfter(LIMITS.clientSampleMs)).toBe('served');
     // A sample taken during a repair does not set the baseline.
     tick();
     delayMs = 9;
-    expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
+    expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
   });
 
   it('stops being "late" when a lasting delay becomes the new baseline', () => {
     delayMs = 4;
-    for (let i = 1; i < LIMITS.clientUsualLooks; i++)
-      expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
-    expect(loadAfter(LIMITS.clientLookMs)).toBe('served');
+    for (let i = 1; i < LIMITS.clientBaselineSamples; i++)
+      expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
+    expect(loadAfter(LIMITS.clientSampleMs)).toBe('served');
     delayMs = 9;
-    expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
+    expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
   });
 
   it('is "none" after a period without repair, until the next sample', () => {
     delayMs = 50;
-    expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
+    expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
     tick();
     tick();
     expect(watch.load().state).toBe('none');
@@ -96,7 +96,7 @@ describe('client load', () => {
   it('is "late" at a very high delay, even if the baseline is as high', () => {
     delayMs = 100;
     tick();
-    expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
+    expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
   });
 });
 

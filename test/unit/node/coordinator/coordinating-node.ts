@@ -60,18 +60,18 @@ class PublishedMetadata implements MetadataService {
 
   catchUp(epoch: number, remainingMs: number): Promise<ClusterView> {
     return new Promise((resolve, reject) => {
-      const look = (view: ClusterView | undefined): void => {
+      const options = (view: ClusterView | undefined): void => {
         if (view === undefined || view.metadata.epoch < epoch) return;
         timer.cancel();
-        this.#listeners.delete(look);
+        this.#listeners.delete(options);
         resolve(view);
       };
       const timer = this.#process.after(remainingMs, () => {
-        this.#listeners.delete(look);
+        this.#listeners.delete(options);
         reject(new KvError('KV_EPOCH_CHANGED', `epoch ${epoch} did not arrive`));
       });
-      this.#listeners.add(look);
-      look(this.#view);
+      this.#listeners.add(options);
+      options(this.#view);
     });
   }
 
@@ -212,8 +212,8 @@ export class CoordinatingNode {
         stateOf: (nodeId) => this.believes.get(nodeId) ?? 'up',
         hasFailed: () => false,
         addressesOf: () => undefined,
-        sightingOf: () => undefined,
-        sightings: () => [],
+        livenessOf: () => undefined,
+        peerLiveness: () => [],
         round: () => 0,
         intervalMs: () => 1000,
         clockOffsetMs: () => this.clockOffsetMs,

@@ -7,7 +7,7 @@ import {
 } from '../../../../src/node/coordinator/read-failure.js';
 import type {
   ReplicaOutcome,
-  ReplicaSighting,
+  ReplicaLiveness,
 } from '../../../../src/node/coordinator/replica-outcome.js';
 import type { Requirement } from '../../../../src/node/coordinator/requirement.js';
 import { explainFailedWrite } from '../../../../src/node/coordinator/write-failure.js';
@@ -30,10 +30,10 @@ const replied = (name: string, reply: DataReply, tookMs = 1.2): ReplicaOutcome =
   tookMs,
 });
 const pending = (name: string): ReplicaOutcome => ({ kind: 'pending', name, waitedMs: 2_000 });
-const down = (name: string, forMs: number): ReplicaSighting => ({ name, state: 'down', forMs });
+const down = (name: string, forMs: number): ReplicaLiveness => ({ name, state: 'down', forMs });
 const skipped = (name: string): ReplicaOutcome => ({
   kind: 'skipped',
-  sighting: down(name, 192_000),
+  liveness: down(name, 192_000),
 });
 
 const failedWrite = (outcomes: readonly ReplicaOutcome[], timedOut = true) =>
@@ -47,7 +47,7 @@ const failedWrite = (outcomes: readonly ReplicaOutcome[], timedOut = true) =>
   });
 
 describe('an unavailable error', () => {
-  const sightings: readonly ReplicaSighting[] = [
+  const liveness: readonly ReplicaLiveness[] = [
     { name: 'n1', state: 'up', forMs: 60_000 },
     down('n2', 14_000),
     down('n3', 2_000),
@@ -57,7 +57,7 @@ describe('an unavailable error', () => {
     const requirement = quorumOf(2);
     const group = findUnavailable(requirement, [true, false, false]);
     if (group === undefined) throw new Error('one of two is not enough');
-    const error = unavailable('write', group, sightings);
+    const error = unavailable('write', group, liveness);
     expect(error.message).toBe(
       'unavailable: write needs 2 of 3 replicas, 1 is alive (n1 alive, n2 down 14s, n3 down 2.0s)',
     );
@@ -76,7 +76,7 @@ describe('an unavailable error', () => {
     ];
     const group = findUnavailable({ level: 'each-quorum', groups }, [true, false, true]);
     expect(group?.dc).toBe('west');
-    expect(group && unavailable('read', group, sightings).message).toContain(
+    expect(group && unavailable('read', group, liveness).message).toContain(
       'read needs 2 of 2 replicas in data centre west, 0 are alive',
     );
   });
@@ -89,10 +89,10 @@ describe('an unavailable error', () => {
     const group = findUnavailable({ level: 'quorum', groups }, [true, true, false]);
     expect(group).toBeUndefined();
     const short = findUnavailable({ level: 'quorum', groups }, [true, false, true]);
-    expect(short && unavailable('write', short, sightings).message).toContain(
+    expect(short && unavailable('write', short, liveness).message).toContain(
       'write needs 2 of 2 old owners, 1 is alive (n1 alive, n2 down 14s)',
     );
-    expect(unavailable('write', groups[1], sightings).message).toContain(
+    expect(unavailable('write', groups[1], liveness).message).toContain(
       'write needs 2 of 3 new owners, 1 is alive (n1 alive, n2 down 14s, n3 down 2.0s)',
     );
   });

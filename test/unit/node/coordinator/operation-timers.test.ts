@@ -107,11 +107,11 @@ describe('operation timers', () => {
     const afterReads = (run: () => void): void => void reads.push(run);
     const timers = new OperationTimers(Object.assign(clock, { afterReads }), 1);
     const calls: string[] = [];
-    const answered = new OperationTimer({ onTimer: () => void calls.push('answered') });
-    timers.set(answered, 10);
+    const responded = new OperationTimer({ onTimer: () => void calls.push('answered') });
+    timers.set(responded, 10);
     timers.set(new OperationTimer({ onTimer: () => void calls.push('silent') }), 10);
     await scheduler.advance(10);
-    timers.cancel(answered);
+    timers.cancel(responded);
     for (const run of reads) run();
     expect(calls).toEqual(['silent']);
   });

@@ -20,7 +20,7 @@ beforeEach(() => {
   quorum = new ReadQuorum({ requirement: QUORUM, order: [2, 0, 1], wantsRecord: true }, 3);
   expect(quorum.next()).toEqual({
     kind: 'ask',
-    asks: [
+    toSend: [
       { replica: 2, mode: 'value' },
       { replica: 0, mode: 'digest' },
     ],
@@ -33,75 +33,75 @@ function markAllLate(): void {
 
 describe('a read quorum', () => {
   it('requests the value from a spare when the replica asked for it is silent', () => {
-    quorum.answer(0, { digest: digest(1), full: false });
+    quorum.recordReply(0, { digest: digest(1), full: false });
     expect(quorum.next()).toEqual({ kind: 'wait' });
     markAllLate();
-    expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'value' }] });
-    quorum.answer(1, { digest: digest(1), full: true });
+    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'value' }] });
+    quorum.recordReply(1, { digest: digest(1), full: true });
     expect(quorum.next()).toEqual({ kind: 'agreed', from: 1 });
   });
 
   it('requests a digest from a spare when it has the value and another replica is silent', () => {
-    quorum.answer(2, { digest: digest(1), full: true });
+    quorum.recordReply(2, { digest: digest(1), full: true });
     markAllLate();
-    expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'digest' }] });
+    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'digest' }] });
   });
 
   it('still accepts a late reply', () => {
-    quorum.answer(0, { digest: digest(1), full: false });
+    quorum.recordReply(0, { digest: digest(1), full: false });
     markAllLate();
     quorum.next();
-    quorum.answer(2, { digest: digest(1), full: true });
+    quorum.recordReply(2, { digest: digest(1), full: true });
     expect(quorum.next()).toEqual({ kind: 'agreed', from: 2 });
   });
 
   it('requests the value from a replica that sent a digest when the first source fails', () => {
-    quorum.answer(0, { digest: digest(1), full: false });
+    quorum.recordReply(0, { digest: digest(1), full: false });
     quorum.lose(2);
-    expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'value' }] });
-    quorum.answer(1, { digest: undefined, full: true });
-    expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 0, mode: 'value' }] });
-    quorum.answer(0, { digest: digest(1), full: true });
+    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'value' }] });
+    quorum.recordReply(1, { digest: undefined, full: true });
+    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 0, mode: 'value' }] });
+    quorum.recordReply(0, { digest: digest(1), full: true });
     expect(quorum.next()).toEqual({ kind: 'differ', newest: [0] });
   });
 
   it('discards the reply of a replica that later fails', () => {
-    quorum.answer(2, { digest: digest(1), full: true });
-    quorum.answer(0, { digest: digest(2), full: false });
-    expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 0, mode: 'value' }] });
+    quorum.recordReply(2, { digest: digest(1), full: true });
+    quorum.recordReply(0, { digest: digest(2), full: false });
+    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 0, mode: 'value' }] });
     quorum.lose(0);
-    expect(quorum.answerOf(0)).toBeUndefined();
-    expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'digest' }] });
-    quorum.answer(1, { digest: digest(1), full: false });
+    expect(quorum.readOf(0)).toBeUndefined();
+    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'digest' }] });
+    quorum.recordReply(1, { digest: digest(1), full: false });
     expect(quorum.next()).toEqual({ kind: 'agreed', from: 2 });
   });
 
   describe('whose only known holder of the newest version goes silent', () => {
     beforeEach(() => {
-      quorum.answer(2, { digest: digest(1), full: true });
-      quorum.answer(0, { digest: digest(2), full: false });
-      expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 0, mode: 'value' }] });
+      quorum.recordReply(2, { digest: digest(1), full: true });
+      quorum.recordReply(0, { digest: digest(2), full: false });
+      expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 0, mode: 'value' }] });
       expect(quorum.next()).toEqual({ kind: 'wait' });
       markAllLate();
-      expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'value' }] });
+      expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'value' }] });
       expect(quorum.next()).toEqual({ kind: 'wait' });
     });
 
     it('takes the record from a spare that holds it too', () => {
-      quorum.answer(1, { digest: digest(2), full: true });
+      quorum.recordReply(1, { digest: digest(2), full: true });
       expect(quorum.next()).toEqual({ kind: 'differ', newest: [1] });
     });
 
     it('uses the other replicas if they suffice, because that version never reached a quorum', () => {
-      quorum.answer(1, { digest: digest(1), full: true });
+      quorum.recordReply(1, { digest: digest(1), full: true });
       expect(quorum.next()).toEqual({ kind: 'agreed', from: 2 });
-      expect(quorum.answerOf(0)).toBeUndefined();
+      expect(quorum.readOf(0)).toBeUndefined();
     });
 
     it('waits for that replica when there is no spare', () => {
       quorum.lose(1);
       expect(quorum.next()).toEqual({ kind: 'wait' });
-      quorum.answer(0, { digest: digest(2), full: true });
+      quorum.recordReply(0, { digest: digest(2), full: true });
       expect(quorum.next()).toEqual({ kind: 'differ', newest: [0] });
     });
   });
@@ -113,19 +113,19 @@ describe('a read quorum', () => {
     };
     quorum = new ReadQuorum({ requirement, order: [2, 0, 1], wantsRecord: true }, 3);
     quorum.next();
-    quorum.answer(2, { digest: digest(1), full: true });
-    quorum.answer(0, { digest: digest(2), full: false });
-    quorum.answer(1, { digest: digest(2), full: false });
-    expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 0, mode: 'value' }] });
+    quorum.recordReply(2, { digest: digest(1), full: true });
+    quorum.recordReply(0, { digest: digest(2), full: false });
+    quorum.recordReply(1, { digest: digest(2), full: false });
+    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 0, mode: 'value' }] });
     markAllLate();
-    expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'value' }] });
+    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'value' }] });
   });
 
   it('gathers every record of the newest version when their bytes differ', () => {
-    quorum.answer(2, { digest: digest(5, 1), full: true });
-    quorum.answer(0, { digest: digest(5, 2), full: false });
-    expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 0, mode: 'value' }] });
-    quorum.answer(0, { digest: digest(5, 2), full: true });
+    quorum.recordReply(2, { digest: digest(5, 1), full: true });
+    quorum.recordReply(0, { digest: digest(5, 2), full: false });
+    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 0, mode: 'value' }] });
+    quorum.recordReply(0, { digest: digest(5, 2), full: true });
     expect(quorum.next()).toEqual({ kind: 'differ', newest: [2, 0] });
   });
 });
@@ -135,7 +135,7 @@ describe('read repair', () => {
     const winner = digest(2);
     const { quorum: confirmations, targets } = planReadRepair({
       requirement: { level: 'all', groups: [{ dc: undefined, needed: 4, members: [0, 1, 2, 3] }] },
-      answers: [
+      reads: [
         { digest: winner, full: true },
         { digest: digest(1), full: false },
         undefined,
@@ -151,7 +151,7 @@ describe('read repair', () => {
     const winner = digest(2);
     const { quorum: confirmations, targets } = planReadRepair({
       requirement: QUORUM,
-      answers: [
+      reads: [
         { digest: winner, full: true },
         { digest: winner, full: false },
         { digest: digest(1), full: false },

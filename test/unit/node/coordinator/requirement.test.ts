@@ -213,14 +213,14 @@ describe('levels for a moving key', () => {
   });
 
   it('need as many replicas as the larger set does', () => {
-    const ask = (plan: ReplicaPlan): number => {
+    const call = (plan: ReplicaPlan): number => {
       const requirement = requirementOf('each-quorum', plan, { localDc: 'a', use: 'write' });
       if (requirement instanceof KvError) throw requirement;
       return neededIn(requirement);
     };
-    expect(ask(movingPlan('old', ['a', 'b', 'a', 'b']))).toBe(3);
-    expect(ask(movingPlan('next'))).toBe(2);
-    expect(ask(planOver('a', 'a', 'a', 'b', 'b'))).toBe(4);
+    expect(call(movingPlan('old', ['a', 'b', 'a', 'b']))).toBe(3);
+    expect(call(movingPlan('next'))).toBe(2);
+    expect(call(planOver('a', 'a', 'a', 'b', 'b'))).toBe(4);
   });
 });
 

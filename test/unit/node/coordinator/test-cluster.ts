@@ -119,10 +119,10 @@ export class TestCluster implements TestWorld {
     remainingMs: number = LIMITS.requestMs,
   ): Promise<ClientResult | KvError> {
     return new Promise((resolve, reject) => {
-      let answers = 0;
+      let responses = 0;
       this.node(coordinator).coordinator.execute(request, remainingMs, (result) => {
-        answers += 1;
-        if (answers > 1) reject(new Error('an operation completed twice'));
+        responses += 1;
+        if (responses > 1) reject(new Error('an operation completed twice'));
         else resolve(result);
       });
     });

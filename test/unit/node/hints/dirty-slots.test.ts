@@ -25,7 +25,7 @@ async function opened(): Promise<DirtySlots> {
 }
 
 async function mark(...slots: readonly ReturnType<typeof slot>[]): Promise<void> {
-  for (const one of slots) marks.owe(one);
+  for (const one of slots) marks.markDirty(one);
   await under.scheduler.until(() => slots.every((one) => marks.has(one)), 1_000);
 }
 
@@ -53,7 +53,7 @@ describe('dirty slots', () => {
   it('are not cleared if they were marked again while watched', async () => {
     await mark(slot(1), slot(2));
     marks.watch([slot(1), slot(2)]);
-    marks.owe(slot(1));
+    marks.markDirty(slot(1));
     marks.operationsFor([slot(2)]);
     expect(await marks.clear([slot(1), slot(2)])).toBe(0);
     expect([marks.count, onDisk()]).toEqual([2, 2]);
@@ -64,7 +64,7 @@ describe('dirty slots', () => {
     marks.watch([slot(1)]);
     under.gate.shut('sync');
     const clearing = marks.clear([slot(1)]);
-    marks.owe(slot(1));
+    marks.markDirty(slot(1));
     await under.gate.open();
     await under.scheduler.settle(clearing, 1_000);
     await under.scheduler.until(() => marks.has(slot(1)), 1_000);

@@ -207,7 +207,7 @@ describe('a slot is marked for repair', () => {
     const system = { writeSystem: busy, scan: store.scan.bind(store) };
     marks = new DirtySlots({ store: system, clock, nowMs: () => nowMs });
 
-    marks.owe({ namespace: 1, slot: 9 });
+    marks.markDirty({ namespace: 1, slot: 9 });
     expect([marks.count, marks.has({ namespace: 1, slot: 9 })]).toEqual([1, false]);
     await under.scheduler.until(() => marks.has({ namespace: 1, slot: 9 }), 10_000);
     expect(marks.count).toBe(1);

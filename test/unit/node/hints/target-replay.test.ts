@@ -12,7 +12,7 @@ import {
 } from '../../../../src/node/hints/target-replay.js';
 
 const paces = fc
-  .integer({ min: PACE.least, max: PACE.most })
+  .integer({ min: PACE.min, max: PACE.max })
   .map((bytesPerSecond): ReplayPace => ({ bytesPerSecond }));
 
 /**
@@ -35,8 +35,8 @@ describe('the replay rate', () => {
     fc.assert(
       fc.property(paces, (pace) => {
         for (const next of [faster(pace), slower(pace)]) {
-          expect(next.bytesPerSecond).toBeGreaterThanOrEqual(PACE.least);
-          expect(next.bytesPerSecond).toBeLessThanOrEqual(PACE.most);
+          expect(next.bytesPerSecond).toBeGreaterThanOrEqual(PACE.min);
+          expect(next.bytesPerSecond).toBeLessThanOrEqual(PACE.max);
         }
       }),
     );
@@ -62,7 +62,7 @@ describe('the replay rate', () => {
     fc.assert(
       fc.property(paces, fc.integer({ min: 0, max: 500 }), (pace, tookMs) => {
         const sizeBytes = batchBytes(pace);
-        expect(sizeBytes).toBeLessThanOrEqual(PACE.batchMost);
+        expect(sizeBytes).toBeLessThanOrEqual(PACE.maxBatch);
         const spentMs = tookMs + pauseMs(pace, { sizeBytes, tookMs });
         expect((sizeBytes * 1000) / spentMs).toBeLessThanOrEqual(pace.bytesPerSecond * 1.001);
       }),

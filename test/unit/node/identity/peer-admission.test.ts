@@ -4,7 +4,7 @@ import { refuseRequest } from '../../../../src/core/metadata/peer-rights.js';
 import { validateHello, type HelloCheck } from '../../../../src/node/identity/hello-validation.js';
 import { PeerAdmission } from '../../../../src/node/identity/peer-admission.js';
 import {
-  judgeStart,
+  evaluateStart,
   PeerMemory,
   type SeenStart,
   type StartClaim,
@@ -111,23 +111,23 @@ describe('an indirect boot claim', () => {
 
   it('advances the known boot and sequence', () => {
     const later = { ...claim, boot: 6, nonce: 'a'.repeat(16), sequence: 200 };
-    expect(judgeStart(seen, later)).toEqual({
+    expect(evaluateStart(seen, later)).toEqual({
       verdict: 'plausible',
       seen: { boot: 6, nonce: later.nonce, sequence: 200, clonedBoot: 0 },
     });
-    expect(judgeStart(undefined, { ...claim, sequence: undefined }).seen.sequence).toBe(0);
+    expect(evaluateStart(undefined, { ...claim, sequence: undefined }).seen.sequence).toBe(0);
   });
 
   it('is treated as stale if it is lower', () => {
-    expect(judgeStart(seen, { ...claim, boot: 4 })).toEqual({ verdict: 'stale', seen });
-    expect(judgeStart(seen, { ...claim, boot: 6, sequence: 1 })).toEqual({
+    expect(evaluateStart(seen, { ...claim, boot: 4 })).toEqual({ verdict: 'stale', seen });
+    expect(evaluateStart(seen, { ...claim, boot: 6, sequence: 1 })).toEqual({
       verdict: 'stale',
       seen,
     });
   });
 
   it('is enough to prove a clone', () => {
-    expect(judgeStart(seen, { ...claim, nonce: 'f'.repeat(16) })).toEqual({
+    expect(evaluateStart(seen, { ...claim, nonce: 'f'.repeat(16) })).toEqual({
       verdict: 'clone',
       seen: { ...seen, clonedBoot: 5 },
     });
@@ -135,7 +135,7 @@ describe('an indirect boot claim', () => {
 
   it('never lowers the sequence, and does not treat a missing one as zero', () => {
     const untold = { ...claim, boot: 6, nonce: 'a'.repeat(16), sequence: undefined };
-    expect(judgeStart(seen, untold)).toMatchObject({
+    expect(evaluateStart(seen, untold)).toMatchObject({
       verdict: 'plausible',
       seen: { boot: 6, sequence: 100 },
     });
@@ -168,7 +168,7 @@ describe('peer admission', () => {
 
   it('warns about a removed node only if it restarts', () => {
     const { peers, events } = admission(after(metadata, { kind: 'remove', nodeId: idOf(3) }));
-    peers.hear({ ...helloOf(3), direct: true });
+    peers.onBootClaim({ ...helloOf(3), direct: true });
     expect(peers.admit(helloOf(3))?.code).toBe('KV_IDENTITY_REMOVED');
     expect(peers.admit(helloOf(3, { boot: 6 }))?.code).toBe('KV_IDENTITY_REMOVED');
     expect(events).toEqual([
@@ -182,7 +182,7 @@ describe('peer admission', () => {
     const original = helloOf(2);
     expect(peers.admit(original)).toBeUndefined();
     expect(peers.admitRequest(original, 'data')).toBeUndefined();
-    peers.hear({ ...helloOf(2, { nonce: 'f'.repeat(16) }), direct: false });
+    peers.onBootClaim({ ...helloOf(2, { nonce: 'f'.repeat(16) }), direct: false });
     expect(peers.admitRequest(original, 'data')?.code).toBe('KV_CLONE');
     expect(peers.admit(original)?.code).toBe('KV_CLONE');
     expect(events.length).toBeGreaterThan(0);
@@ -195,10 +195,10 @@ describe('peer admission', () => {
       [6, 'KV_ROLLED_BACK'],
     ] as const) {
       const { peers, conflicts } = admission();
-      peers.hear({ ...helloOf(1), direct: false });
-      peers.hear({ ...helloOf(1, { boot: 4, nonce: 'f'.repeat(16) }), direct: false });
+      peers.onBootClaim({ ...helloOf(1), direct: false });
+      peers.onBootClaim({ ...helloOf(1, { boot: 4, nonce: 'f'.repeat(16) }), direct: false });
       expect(conflicts).toEqual([]);
-      peers.hear({ ...helloOf(1, { boot, nonce: 'f'.repeat(16) }), direct: false });
+      peers.onBootClaim({ ...helloOf(1, { boot, nonce: 'f'.repeat(16) }), direct: false });
       expect(conflicts).toEqual([code]);
     }
   });

@@ -6,7 +6,7 @@ import type { SeenStart } from '../../../../src/node/identity/peer-memory.js';
 import {
   loadPeers,
   peerKey,
-  PeerMemoryKeeper,
+  PeerMemoryWriter,
 } from '../../../../src/node/identity/peer-memory-keeper.js';
 import { putSealed } from '../../../../src/node/metadata/sealed-record.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
@@ -20,7 +20,7 @@ const NONCE = 'a'.repeat(16);
 let under: StoreUnderTest;
 let disk: MemoryDisk;
 let storage: Storage;
-let keeper: PeerMemoryKeeper;
+let keeper: PeerMemoryWriter;
 let failures: KvError[];
 /** Number of synced writes. */
 let writes: number;
@@ -28,7 +28,7 @@ let writes: number;
 async function open(): Promise<void> {
   storage = await disk.openStorage('meta', OPTIONS);
   const stored = await loadPeers(storage);
-  keeper = new PeerMemoryKeeper({
+  keeper = new PeerMemoryWriter({
     storage,
     stored,
     clock: under.clock,

@@ -2,25 +2,25 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { firstStep, foundersOf, waitsToBegin } from '../../../../src/node/io/first-start.js';
-import type { SeedAnswer } from '../../../../src/node/io/seeds.js';
+import type { SeedResponse } from '../../../../src/node/io/seeds.js';
 import { DESCRIBE } from '../../../support/views/every-field.js';
 
 const [N1, N2, N3] = ['n1:7400', 'n2:7400', 'n3:7400'] as const;
 const founders = [N1, N2, N3];
 
-const waiting = (address: string, list: readonly string[] = founders): SeedAnswer => ({
+const waiting = (address: string, list: readonly string[] = founders): SeedResponse => ({
   address,
   error: waitsToBegin({ own: address, founders: list }),
 });
-const starting = (address: string): SeedAnswer => ({
+const starting = (address: string): SeedResponse => ({
   address,
   error: new KvError('KV_NOT_READY', 'the node is starting'),
 });
-const silent = (address: string): SeedAnswer => ({
+const silent = (address: string): SeedResponse => ({
   address,
   error: new KvError('KV_UNREACHABLE', `${address}: connection refused`),
 });
-const member = (address: string, clusterId = DESCRIBE.clusterId): SeedAnswer => ({
+const member = (address: string, clusterId = DESCRIBE.clusterId): SeedResponse => ({
   address,
   view: { ...DESCRIBE, clusterId },
 });
@@ -48,8 +48,8 @@ describe('nodes started with the same --init --join', () => {
   });
 
   it('refuse to choose between two clusters', () => {
-    const answers = [member(N2), member(N3, 'f'.repeat(16))];
-    expect(() => firstStep({ own: N1, founders }, answers)).toThrow(
+    const responses = [member(N2), member(N3, 'f'.repeat(16))];
+    expect(() => firstStep({ own: N1, founders }, responses)).toThrow(
       expect.objectContaining({ code: 'KV_CLUSTER_MISMATCH' }),
     );
   });
@@ -72,10 +72,10 @@ describe('nodes started with the same --init --join', () => {
     fc.assert(
       fc.property(fc.array(heard, { minLength: 9, maxLength: 9 }), (says) => {
         const beginners = founders.filter((own, i) => {
-          const answers = founders.flatMap((other, j) =>
+          const responses = founders.flatMap((other, j) =>
             other === own ? [] : [says[3 * i + j]!(other)],
           );
-          return firstStep({ own, founders }, answers).kind === 'begin';
+          return firstStep({ own, founders }, responses).kind === 'begin';
         });
         expect(beginners.length).toBeLessThanOrEqual(1);
       }),

@@ -81,7 +81,7 @@ describe('the clock comparison at startup', () => {
     const { compared, tookMs } = await ran(cluster, comparison);
     expect(compared).toBe(false);
     expect(tookMs).toBeGreaterThanOrEqual(LIMITS.clockCompareMs);
-    expect(tookMs).toBeLessThanOrEqual(LIMITS.clockCompareMs + LIMITS.clockAskMs);
+    expect(tookMs).toBeLessThanOrEqual(LIMITS.clockCompareMs + LIMITS.clockRequestMs);
   });
 
   it('uses peers that start while it waits', async () => {

@@ -14,7 +14,7 @@ describe('local health', () => {
   it('reports the whole delay of a late timer as a stall, and raises the suspicion threshold', () => {
     const { health, stallMs } = observeTimer(healthyAt(0), { dueMs: 1000, nowMs: 2000 });
     expect(stallMs).toBe(1000);
-    expect(health.doubt).toBe(0.5);
+    expect(health.penalty).toBe(0.5);
     expect(suspectPhiOf(health)).toBe(2.25);
   });
 
@@ -26,13 +26,13 @@ describe('local health', () => {
 
   it('recovers after ten seconds without a stall', () => {
     let { health } = observeTimer(healthyAt(0), { dueMs: 250, nowMs: 5000 });
-    expect(health.doubt).toBe(1);
+    expect(health.penalty).toBe(1);
     for (let nowMs = 5250; nowMs <= 10_000; nowMs += 250)
       health = observeTimer(health, { dueMs: nowMs, nowMs }).health;
-    expect(health.doubt).toBeCloseTo(0.5, 10);
+    expect(health.penalty).toBeCloseTo(0.5, 10);
     for (let nowMs = 10_250; nowMs <= 15_500; nowMs += 250)
       health = observeTimer(health, { dueMs: nowMs, nowMs }).health;
-    expect(health.doubt).toBe(0);
+    expect(health.penalty).toBe(0);
     expect(suspectPhiOf(health)).toBe(1.5);
   });
 });

@@ -27,8 +27,8 @@ class Story {
       this.nowMs += TICK;
       this.observe();
       if (beats && this.nowMs % 1000 === 0)
-        this.tell(this.detector.heartbeat('a', false, this.nowMs));
-      for (const transition of this.detector.tick(this.nowMs)) this.tell(transition);
+        this.record(this.detector.heartbeat('a', false, this.nowMs));
+      for (const transition of this.detector.tick(this.nowMs)) this.record(transition);
     }
   }
 
@@ -55,7 +55,7 @@ class Story {
     return ticket;
   }
 
-  tell(transition: Transition | undefined): void {
+  record(transition: Transition | undefined): void {
     if (transition === undefined) return;
     const at = (this.nowMs / 1000).toFixed(2);
     this.told.push(`${at} ${transition.nodeId} ${transition.event.message}`);
@@ -89,7 +89,7 @@ describe('the failure detector', () => {
     const beatEvery = (intervalMs: number, count: number): void => {
       for (let i = 0; i < count; i++) {
         story.pass(intervalMs, false);
-        story.tell(story.detector.heartbeat('a', false, story.nowMs));
+        story.record(story.detector.heartbeat('a', false, story.nowMs));
       }
     };
     beatEvery(3000, 40);
@@ -99,7 +99,7 @@ describe('the failure detector', () => {
     story.pass(100_000, false);
     expect(story.detector.stateOf('a')).toBe('suspect');
     const { phi } = story.diagnosis();
-    story.tell(story.detector.heartbeat('a', true, story.nowMs));
+    story.record(story.detector.heartbeat('a', true, story.nowMs));
     expect(story.detector.stateOf('a')).toBe('up');
     story.pass(3000, false);
     expect(story.diagnosis().phi).toBeCloseTo((phi / 109_000) * 3000, 2);
@@ -109,7 +109,7 @@ describe('the failure detector', () => {
     const story = new Story();
     story.pass(10_000, true);
     story.stall(30_000);
-    for (const transition of story.detector.tick(story.nowMs)) story.tell(transition);
+    for (const transition of story.detector.tick(story.nowMs)) story.record(transition);
     expect(story.detector.stateOf('a')).toBe('up');
     expect(story.diagnosis().silentMs).toBe(250);
     // With no heartbeat after the stall, the node is still suspected, but later than usual.
@@ -124,11 +124,11 @@ describe('the failure detector', () => {
     const ticket = story.beginProbe();
     expect(ticket).toEqual({ nodeId: 'a', startedMs: 9500 });
     story.stall(3_000);
-    expect(story.detector.unanswered(ticket, 3, story.nowMs)).toBeUndefined();
+    expect(story.detector.probeFailed(ticket, 3, story.nowMs)).toBeUndefined();
     expect(story.detector.stateOf('a')).toBe('suspect');
     for (const verdict of [undefined, undefined, 'down']) {
       const again = story.beginProbe();
-      const transition = story.detector.unanswered(again, 3, story.nowMs + 600);
+      const transition = story.detector.probeFailed(again, 3, story.nowMs + 600);
       expect(transition?.to).toBe(verdict);
       story.nowMs += 1_000;
     }
@@ -158,7 +158,7 @@ describe('the failure detector', () => {
       liveness: 'suspect',
       silentMs: 0,
     });
-    expect(story.detector.answered('a', story.nowMs)).toBeUndefined();
+    expect(story.detector.probeSucceeded('a', story.nowMs)).toBeUndefined();
     expect(story.detector.left('a', 'stops', story.nowMs)).toBeUndefined();
   });
 });

@@ -14,7 +14,7 @@ import {
 import { EndpointTable } from '../../../../src/node/membership/endpoint-table.js';
 import { deltaBytes, digestBytes } from '../../../../src/node/membership/gossip-size.js';
 import {
-  answerDigests,
+  replyToDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
@@ -63,9 +63,9 @@ function table(
 const OLD = 1000;
 const turn = { rotation: 17, round: OLD };
 
-function wireBytes(answer: ReturnType<typeof answerDigests>): number {
-  const deltas = answer.deltas.map((delta) => ({ ...delta, facts: [...delta.facts] }));
-  const value = { deltas, wanted: [...answer.wanted], wallMs: 1.7e12 };
+function wireBytes(response: ReturnType<typeof replyToDigests>): number {
+  const deltas = response.deltas.map((delta) => ({ ...delta, facts: [...delta.facts] }));
+  const value = { deltas, wanted: [...response.wanted], wallMs: 1.7e12 };
   return WireReply.encode({ id: 77, body: { $case: 'gossipDeltas', value } }).finish().length;
 }
 
@@ -73,7 +73,7 @@ describe('a gossip message', () => {
   it('stays under 64 KiB with 1000 nodes, however much has changed', () => {
     const [old, fresh] = [table(1, 1000), table(2, 1000, { beats: 9 })];
     const empty = table(3, 1000, { without: new Set(Array.from({ length: 1000 }, (_, i) => i)) });
-    for (const [asking, answering] of [
+    for (const [asking, responding] of [
       [old, fresh],
       [fresh, old],
       [empty, fresh],
@@ -84,10 +84,10 @@ describe('a gossip message', () => {
       const body = { $case: 'gossipDigests', value } as const;
       const request = WireRequest.encode({ id: 77, remainingMs: 2000, body }).finish();
       expect(request.length).toBeLessThanOrEqual(GOSSIP_LIMITS.messageBytes);
-      const answer = answerDigests(answering, { ...digests, from: asking.selfId }, turn);
-      expect(wireBytes(answer)).toBeLessThanOrEqual(GOSSIP_LIMITS.messageBytes);
-      applyDeltas(asking, answer.deltas, OLD);
-      const last = { deltas: deltasFor(asking, answer.wanted, turn), wanted: [] };
+      const response = replyToDigests(responding, { ...digests, from: asking.selfId }, turn);
+      expect(wireBytes(response)).toBeLessThanOrEqual(GOSSIP_LIMITS.messageBytes);
+      applyDeltas(asking, response.deltas, OLD);
+      const last = { deltas: deltasFor(asking, response.wanted, turn), wanted: [] };
       expect(wireBytes(last)).toBeLessThanOrEqual(GOSSIP_LIMITS.messageBytes);
     }
   });
@@ -117,7 +117,7 @@ describe('a gossip message', () => {
     const [old, fresh] = [table(1, 1000), table(2, 1000, { beats: 9 })];
     const changed = stateFact(endpoint(700, 9), 'epoch', '1045');
     applyDeltas(fresh, [changed], OLD);
-    const answer = answerDigests(
+    const response = replyToDigests(
       fresh,
       { ...makeDigests(old, turn), from: old.selfId },
       {
@@ -125,7 +125,7 @@ describe('a gossip message', () => {
         budgetBytes: 600,
       },
     );
-    expect(answer.deltas.slice(0, 2).map((delta) => delta.nodeId)).toEqual([idOf(2), idOf(700)]);
+    expect(response.deltas.slice(0, 2).map((delta) => delta.nodeId)).toEqual([idOf(2), idOf(700)]);
   });
 
   it('rotates through the heartbeats when not all fit', () => {
@@ -133,9 +133,9 @@ describe('a gossip message', () => {
     const seen = new Set<string>();
     for (let rotation = 0; rotation < 100; rotation += 7) {
       const heard = { ...makeDigests(old, turn), from: old.selfId };
-      const answer = answerDigests(fresh, heard, { rotation, round: OLD, budgetBytes: 1000 });
-      expect(answer.deltas.length).toBeLessThan(20);
-      for (const delta of answer.deltas) seen.add(delta.nodeId);
+      const response = replyToDigests(fresh, heard, { rotation, round: OLD, budgetBytes: 1000 });
+      expect(response.deltas.length).toBeLessThan(20);
+      for (const delta of response.deltas) seen.add(delta.nodeId);
     }
     expect(seen.size).toBe(100);
   });
@@ -145,9 +145,9 @@ describe('a gossip message', () => {
     const seen = new Set<string>();
     for (let rotation = 0; rotation < 100; rotation += 7) {
       const heard = { ...makeDigests(fresh, turn), from: fresh.selfId };
-      const answer = answerDigests(old, heard, { rotation, round: OLD, budgetBytes: 1000 });
-      expect(answer.wanted.length).toBeLessThan(30);
-      for (const { nodeId } of answer.wanted) seen.add(nodeId);
+      const response = replyToDigests(old, heard, { rotation, round: OLD, budgetBytes: 1000 });
+      expect(response.wanted.length).toBeLessThan(30);
+      for (const { nodeId } of response.wanted) seen.add(nodeId);
     }
     // This includes the node's own state: a newer version of it reveals an old disk image or a
     // clone.
@@ -173,12 +173,16 @@ describe('a gossip message', () => {
   });
 
   it('pushes recent changes to a node that sent partial digests', () => {
-    const [asking, answering] = [table(1, 10), table(2, 10)];
-    applyDeltas(answering, [stateFact(endpoint(7), 'epoch', '1045')], OLD);
+    const [asking, responding] = [table(1, 10), table(2, 10)];
+    applyDeltas(responding, [stateFact(endpoint(7), 'epoch', '1045')], OLD);
     const part = { digests: [{ nodeId: idOf(3), boot: 40, version: 6 }], complete: false };
-    const answer = answerDigests(answering, { ...part, from: asking.selfId }, turn);
-    expect(answer.deltas.map((delta) => delta.nodeId)).toEqual([idOf(7)]);
-    const whole = answerDigests(answering, { ...part, complete: true, from: asking.selfId }, turn);
+    const response = replyToDigests(responding, { ...part, from: asking.selfId }, turn);
+    expect(response.deltas.map((delta) => delta.nodeId)).toEqual([idOf(7)]);
+    const whole = replyToDigests(
+      responding,
+      { ...part, complete: true, from: asking.selfId },
+      turn,
+    );
     expect(whole.deltas).toHaveLength(9);
   });
 });
@@ -195,8 +199,8 @@ describe('applying deltas', () => {
   it('requests the state of an unknown sender, but not of unknown nodes that it mentions', () => {
     const own = table(1, 3);
     const digests = [7, 8].map((i) => ({ nodeId: idOf(i), boot: 1, version: 4 }));
-    const answer = answerDigests(own, { digests, complete: true, from: idOf(8) }, turn);
-    expect(answer.wanted).toEqual([{ nodeId: idOf(8), boot: 0, version: 0 }]);
+    const response = replyToDigests(own, { digests, complete: true, from: idOf(8) }, turn);
+    expect(response.wanted).toEqual([{ nodeId: idOf(8), boot: 0, version: 0 }]);
   });
 
   it("never changes the local state, but returns the peers' version of it", () => {

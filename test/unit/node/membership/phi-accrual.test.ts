@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   EMPTY_WINDOW,
-  leastSilenceMs,
+  minSilenceMs,
   meanIntervalMs,
   phiOf,
   withInterval,
@@ -29,9 +29,9 @@ describe('phi', () => {
 
   it('does not pass a threshold before the minimum silence, at any heartbeat rate', () => {
     for (const window of [EMPTY_WINDOW, windowOf([300, 250]), windowOf([4000])]) {
-      expect(phiOf(window, leastSilenceMs(1.5))).toBeLessThanOrEqual(1.5 + 1e-9);
+      expect(phiOf(window, minSilenceMs(1.5))).toBeLessThanOrEqual(1.5 + 1e-9);
     }
-    expect(phiOf(EMPTY_WINDOW, leastSilenceMs(1.5) + 1)).toBeGreaterThan(1.5);
+    expect(phiOf(EMPTY_WINDOW, minSilenceMs(1.5) + 1)).toBeGreaterThan(1.5);
   });
 
   it('adapts to a new heartbeat rate, however long the history', () => {

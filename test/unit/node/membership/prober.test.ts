@@ -75,16 +75,16 @@ describe('the prober', () => {
         .handleControl({ nodeId: idOf('n3') }, request, 1_000)
         .catch((error: unknown) => error),
     );
-    const answers = await cluster.scheduler.settle(Promise.all(asked), 2_000);
-    expect(answers.slice(0, -1)).toEqual(
+    const responses = await cluster.scheduler.settle(Promise.all(asked), 2_000);
+    expect(responses.slice(0, -1)).toEqual(
       Array.from({ length: GOSSIP_LIMITS.probesForOthers }, () => ({
         kind: 'probed',
         alive: false,
       })),
     );
-    expect(answers.at(-1)).toMatchObject({ code: 'KV_OVERLOADED' });
+    expect(responses.at(-1)).toMatchObject({ code: 'KV_OVERLOADED' });
     const unknown = { ...request, nodeId: 'ffffffffffffffff' };
-    const answer = membership.handleControl({ nodeId: idOf('n3') }, unknown, 1_000);
-    expect(await answer).toEqual({ kind: 'probed', alive: false });
+    const response = membership.handleControl({ nodeId: idOf('n3') }, unknown, 1_000);
+    expect(await response).toEqual({ kind: 'probed', alive: false });
   });
 });

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import {
-  judge,
+  evaluate,
   livenessOf,
   reasonOf,
-  unheard,
+  initialSuspicion,
   wantsProbe,
   type Evidence,
   type Suspicion,
@@ -16,11 +16,11 @@ type Line = readonly [seconds: number, evidence: Evidence];
 
 /** Returns the state after each line, such as `4.0 silence: suspect, suspected (...)`. */
 function transcript(start: Suspicion, lines: readonly Line[]): string {
-  let belief = start;
+  let suspicion = start;
   return lines
     .map(([seconds, evidence]) => {
-      const { next, event } = judge(belief, evidence, seconds * 1000);
-      belief = next;
+      const { next, event } = evaluate(suspicion, evidence, seconds * 1000);
+      suspicion = next;
       const told = event === undefined ? '' : `, ${event.severity}: ${event.message}`;
       return `${seconds.toFixed(1)} ${evidence.kind}: ${livenessOf(next)}${told}`;
     })
@@ -41,7 +41,7 @@ const unanswered = (begun: number, silent: number, indirect = 3): Evidence => ({
   indirect,
 });
 const heartbeat: Evidence = { kind: 'heartbeat' };
-const answered: Evidence = { kind: 'answered' };
+const responded: Evidence = { kind: 'answered' };
 const stopping: Evidence = { kind: 'left', how: 'stops' };
 
 describe('suspicion', () => {
@@ -82,7 +82,7 @@ describe('suspicion', () => {
     const lines: Line[] = [
       [3.7, silence(3.7)],
       [3.7, probing(3.7)],
-      [4, answered],
+      [4, responded],
       [4.2, unanswered(3.7, 0.2)],
       [8, silence(4)],
       [8, probing(4)],
@@ -91,7 +91,7 @@ describe('suspicion', () => {
       [9.5, unanswered(9, 5.5)],
       [10.5, probing(6.5)],
       [11, unanswered(10.5, 7)],
-      [12, answered],
+      [12, responded],
     ];
     expect(transcript(UP, lines)).toMatchInlineSnapshot(`
       "3.7 silence: suspect, warn: suspected (phi 1.6, silent 3.7 s)
@@ -145,7 +145,7 @@ describe('suspicion', () => {
       [11.1, probing(11.1)],
       [12.2, unanswered(11.1, 12.2)],
     ];
-    for (const interruption of [answered, { kind: 'stalled' } as const]) {
+    for (const interruption of [responded, { kind: 'stalled' } as const]) {
       const lines: Line[] = [
         ...failing,
         [12.3, interruption],
@@ -178,7 +178,7 @@ describe('suspicion', () => {
       [4.8, heartbeat],
     ];
     expect(transcript(UP, lines)).toMatch(/3.8 heartbeat: suspect\n4.8 heartbeat: up/);
-    expect(transcript(unheard(0), [[0.4, heartbeat]])).toBe('0.4 heartbeat: up, info: up');
+    expect(transcript(initialSuspicion(0), [[0.4, heartbeat]])).toBe('0.4 heartbeat: up, info: up');
   });
 
   it('treats a node not seen since startup as suspect, then as down with that reason', () => {
@@ -190,8 +190,8 @@ describe('suspicion', () => {
       [6.2, probing(6.2)],
       [7.3, unanswered(6.2, 7.3, 1)],
     ];
-    expect(reasonOf(unheard(0))).toBe('not seen yet');
-    expect(transcript(unheard(0), lines)).toMatchInlineSnapshot(`
+    expect(reasonOf(initialSuspicion(0))).toBe('not seen yet');
+    expect(transcript(initialSuspicion(0), lines)).toMatchInlineSnapshot(`
       "0.2 probing: suspect
       1.3 unanswered: suspect
       1.3 probing: suspect
@@ -229,7 +229,7 @@ describe('suspicion', () => {
       freshHeartbeats: 0,
       probe: { ...probe, failed: 1 },
     });
-    expect(wantsProbe(unheard(0), { nowMs: 250, silentMs: 250 })).toBe(true);
+    expect(wantsProbe(initialSuspicion(0), { nowMs: 250, silentMs: 250 })).toBe(true);
     expect(wantsProbe(UP, { nowMs: 9000, silentMs: 9000 })).toBe(false);
     const ended = suspect({ startedMs: 4000, silentMs: 4000, running: false });
     expect(wantsProbe(ended, { nowMs: 4900, silentMs: 4900 })).toBe(false);

@@ -6,7 +6,7 @@ import {
   requestOf,
   step,
   type Proposal,
-  type VoterAnswer,
+  type VoterReply,
 } from '../../../../src/node/metadata/proposer.js';
 import { idOf, nextEntry } from '../../../support/metadata/states.js';
 
@@ -16,35 +16,35 @@ const older = { ...own, id: 'a'.repeat(16) };
 const oldest = { ...own, id: 'b'.repeat(16) };
 const ballot = (round: number): Ballot => ({ round, nodeId: idOf(1) });
 
-const promised: VoterAnswer = { kind: 'promised', accepted: undefined };
-const accepted: VoterAnswer = { kind: 'accepted' };
-const silent: VoterAnswer = { kind: 'silent', reason: 'down 14s' };
-const rejected = (round: number): VoterAnswer => ({ kind: 'rejected', ballot: ballot(round) });
+const promised: VoterReply = { kind: 'promised', accepted: undefined };
+const accepted: VoterReply = { kind: 'accepted' };
+const silent: VoterReply = { kind: 'silent', reason: 'down 14s' };
+const rejected = (round: number): VoterReply => ({ kind: 'rejected', ballot: ballot(round) });
 
 /** Returns the proposal after the given [voter, reply] pairs. */
-function afterAnswers(...answers: readonly (readonly [number, VoterAnswer])[]): Proposal {
+function afterResponses(...responses: readonly (readonly [number, VoterReply])[]): Proposal {
   const begun = propose(VOTERS, ballot(5), own);
-  return answers.reduce((proposal, [n, answer]) => step(proposal, idOf(n), answer), begun);
+  return responses.reduce((proposal, [n, response]) => step(proposal, idOf(n), response), begun);
 }
 
 describe('a proposal', () => {
   it('sends prepare, then accept, to all voters, and is decided by a majority', () => {
     const begun = propose(VOTERS, ballot(5), own);
     expect(requestOf(begun)).toEqual({ kind: 'prepare', epoch: 1, ballot: ballot(5) });
-    const accepting = afterAnswers([1, promised], [2, promised]);
+    const accepting = afterResponses([1, promised], [2, promised]);
     expect(requestOf(accepting)).toEqual({
       kind: 'accept',
       epoch: 1,
       ballot: ballot(5),
       entry: own,
     });
-    const decided = afterAnswers([1, promised], [2, promised], [3, accepted], [1, accepted]);
+    const decided = afterResponses([1, promised], [2, promised], [3, accepted], [1, accepted]);
     expect(decided.phase).toEqual({ kind: 'decided', entry: own });
     expect(requestOf(decided)).toBeUndefined();
   });
 
   it('adopts the value accepted at the highest ballot among the promises', () => {
-    const reports = (round: number, entry: typeof own): VoterAnswer => ({
+    const reports = (round: number, entry: typeof own): VoterReply => ({
       kind: 'promised',
       accepted: { ballot: ballot(round), entry },
     });
@@ -54,52 +54,52 @@ describe('a proposal', () => {
       [reports(4, older), promised],
       [promised, reports(4, older)],
     ]) {
-      const proposal = afterAnswers([1, order[0]!], [3, order[1]!]);
+      const proposal = afterResponses([1, order[0]!], [3, order[1]!]);
       expect(proposal.phase).toEqual({ kind: 'accepting', entry: older });
     }
   });
 
   it('ignores duplicate replies, non-voters and replies from another phase', () => {
-    expect(afterAnswers([1, promised], [1, promised]).phase.kind).toBe('preparing');
-    expect(afterAnswers([1, promised], [9, promised]).phase.kind).toBe('preparing');
-    expect(afterAnswers([1, accepted], [2, accepted]).phase.kind).toBe('preparing');
-    const late = afterAnswers([1, promised], [2, promised], [3, promised], [1, accepted]);
+    expect(afterResponses([1, promised], [1, promised]).phase.kind).toBe('preparing');
+    expect(afterResponses([1, promised], [9, promised]).phase.kind).toBe('preparing');
+    expect(afterResponses([1, accepted], [2, accepted]).phase.kind).toBe('preparing');
+    const late = afterResponses([1, promised], [2, promised], [3, promised], [1, accepted]);
     expect(late.phase.kind).toBe('accepting');
   });
 
   it('does not lose a vote that it won, whatever arrives later', () => {
-    const proposal = afterAnswers([1, promised], [1, silent], [1, rejected(9)], [2, promised]);
+    const proposal = afterResponses([1, promised], [1, silent], [1, rejected(9)], [2, promised]);
     expect(proposal.phase.kind).toBe('accepting');
   });
 
   it('continues after a rejection while a majority is possible, and is otherwise outbid', () => {
-    expect(afterAnswers([2, rejected(7)], [1, promised]).phase.kind).toBe('preparing');
-    expect(afterAnswers([2, rejected(7)], [1, promised], [3, promised]).phase.kind).toBe(
+    expect(afterResponses([2, rejected(7)], [1, promised]).phase.kind).toBe('preparing');
+    expect(afterResponses([2, rejected(7)], [1, promised], [3, promised]).phase.kind).toBe(
       'accepting',
     );
-    expect(afterAnswers([2, rejected(7)], [3, rejected(8)]).phase).toEqual({
+    expect(afterResponses([2, rejected(7)], [3, rejected(8)]).phase).toEqual({
       kind: 'outbid',
       ballot: ballot(8),
     });
-    expect(afterAnswers([2, rejected(7)], [3, silent]).phase.kind).toBe('outbid');
+    expect(afterResponses([2, rejected(7)], [3, silent]).phase.kind).toBe('outbid');
   });
 
   it('reports no majority only after every voter has replied or timed out', () => {
-    const two = afterAnswers([2, silent], [3, silent]);
+    const two = afterResponses([2, silent], [3, silent]);
     expect(two.phase.kind).toBe('preparing');
     expect(step(two, idOf(1), promised).phase.kind).toBe('no-majority');
-    const behind: VoterAnswer = { kind: 'behind', epoch: 0 };
-    expect(afterAnswers([1, promised], [2, { ...behind, epoch: -1 }], [3, silent]).phase.kind).toBe(
-      'no-majority',
-    );
+    const behind: VoterReply = { kind: 'behind', epoch: 0 };
+    expect(
+      afterResponses([1, promised], [2, { ...behind, epoch: -1 }], [3, silent]).phase.kind,
+    ).toBe('no-majority');
   });
 
   it('finishes immediately if a voter knows the decision or a later epoch', () => {
-    expect(afterAnswers([3, { kind: 'decided', entry: older }]).phase).toEqual({
+    expect(afterResponses([3, { kind: 'decided', entry: older }]).phase).toEqual({
       kind: 'decided',
       entry: older,
     });
-    expect(afterAnswers([3, { kind: 'behind', epoch: 1 }]).phase).toEqual({
+    expect(afterResponses([3, { kind: 'behind', epoch: 1 }]).phase).toEqual({
       kind: 'overtaken',
       epoch: 1,
       by: idOf(3),
@@ -107,7 +107,7 @@ describe('a proposal', () => {
   });
 
   it('reports the state of each voter', () => {
-    const proposal = afterAnswers([1, rejected(9)], [2, silent]);
+    const proposal = afterResponses([1, rejected(9)], [2, silent]);
     expect(explainVoters(proposal)).toEqual([
       { nodeId: idOf(1), answers: true, state: 'answers' },
       { nodeId: idOf(2), answers: false, state: 'down 14s' },

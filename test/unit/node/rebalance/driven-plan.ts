@@ -74,7 +74,7 @@ export class DrivenPlan {
     });
     this.driver = new PlanDriver({
       ...common,
-      ask: async () => {
+      fetch: async () => {
         const asked = [1, 2, 3, 4].map(idOf).filter((nodeId) => !this.silent.has(nodeId));
         return new Map(asked.map((nodeId) => [nodeId, this.#reportOf(nodeId)]));
       },

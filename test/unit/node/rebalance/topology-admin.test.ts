@@ -3,7 +3,7 @@ import { KvError } from '../../../../src/core/errors.js';
 import type { MetadataChange, NodeId } from '../../../../src/core/metadata/cluster-metadata.js';
 import type {
   TopologyChange,
-  TopologyOrder,
+  TopologyChangeRequest,
 } from '../../../../src/core/rebalance/topology-views.js';
 import { TopologyAdmin } from '../../../../src/node/rebalance/topology-admin.js';
 import type { MetadataService } from '../../../../src/node/services.js';
@@ -48,16 +48,19 @@ beforeEach(() => {
     ...{ ownId: idOf(1), clock: { monotonicMs: () => 0 }, metadata, name: () => 'n1' },
     liveness: { stateOf: (nodeId) => (nodeId === down ? 'down' : 'up') },
     peers: { linkTo: () => undefined, nameOf: (nodeId) => nodeId },
-    ask: async () => new Map(),
+    fetch: async () => new Map(),
     recover: async () => undefined,
   });
 });
 
-function order(change: TopologyChange, how: Partial<TopologyOrder> = {}): Promise<unknown> {
+function order(change: TopologyChange, how: Partial<TopologyChangeRequest> = {}): Promise<unknown> {
   return admin.change({ change, checks: 'skip', commit: false, dryRun: false, ...how }, 1_000);
 }
 
-async function refusal(change: TopologyChange, how?: Partial<TopologyOrder>): Promise<KvError> {
+async function refusal(
+  change: TopologyChange,
+  how?: Partial<TopologyChangeRequest>,
+): Promise<KvError> {
   const end: unknown = await order(change, how).catch((error: unknown) => error);
   if (end instanceof KvError) return end;
   throw new Error('the request was not rejected', { cause: end });

@@ -63,7 +63,7 @@ describe('a replica that gains a range', () => {
   it('receives small records more slowly, and in smaller pages, while it is throttled', async () => {
     await putMany('k', 300, OLD);
     replicas.pageBytes = 5_000;
-    replicas.leastRecordBytes = 500;
+    replicas.minRecordBytes = 500;
     await replicas.repair(MOVE);
     expectEqual();
     expect(replicas.paced).toBe(300 * 500);
@@ -73,11 +73,11 @@ describe('a replica that gains a range', () => {
   it('continues after a page in which the source skips every record', async () => {
     await Promise.all(
       Array.from({ length: REPAIR_LIMITS.listKeys + 5 }, (_, i) =>
-        replicas.bury(`{t}a${i}`, 6, OLD),
+        replicas.putTombstone(`{t}a${i}`, 6, OLD),
       ),
     );
     await replicas.put('{t}b', { ms: 5 }, OLD);
-    await replicas.raiseFloor(10, OLD);
+    await replicas.raiseWatermark(10, OLD);
     await replicas.repair(MOVE);
     expect(replicas.contents()[2]).toBe('{t}b=v5');
     expect(countOf('fetch')).toBe(0);
@@ -123,7 +123,7 @@ describe('a replica that gains a range', () => {
     await replicas.put('c', { ms: 5 }, OLD);
     await replicas.put('c', { ms: 6 }, [0]);
     await replicas.put('d', { ms: 6 }, OLD);
-    await replicas.bury('d', 7, [1]);
+    await replicas.putTombstone('d', 7, [1]);
     await replicas.repair(MOVE);
     expectEqual();
     expect(replicas.contents()[2]).toContain('a=v5 b=v5 c=v6 d=x7');
@@ -150,8 +150,8 @@ describe('a replica that gains a range', () => {
 
   it('does not receive tombstones that all other replicas may purge', async () => {
     await replicas.put('a', { ms: 5 }, OLD);
-    await replicas.bury('b', 6, OLD);
-    await replicas.raiseFloor(10, OLD);
+    await replicas.putTombstone('b', 6, OLD);
+    await replicas.raiseWatermark(10, OLD);
     await replicas.repair(MOVE);
     expect(replicas.contents()[2]).toBe('a=v5');
   });
@@ -159,9 +159,9 @@ describe('a replica that gains a range', () => {
   it('receives it only once, although tombstones on the others make the slots differ', async () => {
     for (let i = 0; i < 20; i++) {
       await replicas.put(`{t${i}}a`, { ms: 5 }, OLD);
-      await replicas.bury(`{t${i}}b`, 6, OLD);
+      await replicas.putTombstone(`{t${i}}b`, 6, OLD);
     }
-    await replicas.raiseFloor(10, OLD);
+    await replicas.raiseWatermark(10, OLD);
     expect(await replicas.repair(MOVE)).toMatchObject({ sent: 20 });
   });
 
@@ -209,7 +209,7 @@ describe('a replica that lost a range', () => {
   it('does not keep a deleted record, although the source still has it', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
     await replicas.put('b', { ms: 5 }, OLD);
-    await replicas.raiseFloor(10, [1]);
+    await replicas.raiseWatermark(10, [1]);
     expect(await replicas.repair()).toMatchObject({ dropped: 2 });
     expect(replicas.contents()).toEqual(['b=v5', 'b=v5', 'b=v5']);
   });

@@ -10,13 +10,13 @@ it('clears the dirty slots of dropped namespaces, and repairs the others', async
   node.change({ kind: 'drop-namespace', id: first });
   // More slots than one pass handles.
   for (let slot = 0; slot < 2 * REPAIR_LIMITS.marksAtOnce + 1; slot++)
-    marks.owe({ namespace: first, slot });
-  marks.owe({ namespace: orders, slot: 7 });
-  marks.owe({ namespace: unheard, slot: 7 });
+    marks.markDirty({ namespace: first, slot });
+  marks.markDirty({ namespace: orders, slot: 7 });
+  marks.markDirty({ namespace: unheard, slot: 7 });
   await under.scheduler.until(() => marks.has({ namespace: unheard, slot: 7 }), 1_000);
 
   node.marked.start();
-  await under.scheduler.advance(REPAIR_LIMITS.markLookMs + 1_000);
+  await under.scheduler.advance(REPAIR_LIMITS.markPollMs + 1_000);
   expect(marks.from(0, 10)).toEqual([
     { namespace: orders, slot: 7 },
     { namespace: unheard, slot: 7 },

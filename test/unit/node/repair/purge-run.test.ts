@@ -18,7 +18,7 @@ beforeEach(async () => {
 function purging(signal: AbortSignal, after?: Uint8Array): Promise<PurgeEnd> {
   const { store, clock } = under;
   return purgeOf({ store, clock, limit: new ReadLimit(clock, signal) }, signal)(1, {
-    floors: [ALL],
+    watermarks: [ALL],
     after,
   });
 }
@@ -44,7 +44,7 @@ describe('a tombstone purge during repair', () => {
       const startMs = under.clock.monotonicMs();
       const purge = purging(live, ends.at(-1)?.until);
       ends.push(await under.scheduler.settle(purge, 600_000));
-      expect(under.clock.monotonicMs() - startMs).toBeLessThan(REPAIR_LIMITS.askMs);
+      expect(under.clock.monotonicMs() - startMs).toBeLessThan(REPAIR_LIMITS.requestMs);
     } while (ends.at(-1)?.until !== undefined);
     expect(ends.length).toBeGreaterThan(1);
     expect(ends.reduce((sum, { dropped }) => sum + dropped, 0)).toBe(KEYS.length);

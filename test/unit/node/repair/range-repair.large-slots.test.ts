@@ -35,7 +35,7 @@ describe.each([
     await fill();
     await replicas.put(keyAt(3), { ms: 6 }, [0, 1]);
     await replicas.put(keyAt(RECORDS), { ms: 6 }, [2]);
-    await replicas.bury(keyAt(420), 6, [1]);
+    await replicas.putTombstone(keyAt(420), 6, [1]);
     const before = readSoFar();
     expect(await replicas.repair()).toMatchObject({ differing: 1, sent: 5 });
     expectEqual();
@@ -45,7 +45,7 @@ describe.each([
 
   it('drops a record whose tombstone was purged, and no other', async () => {
     await fill((i) => (i === 77 ? [2] : ALL));
-    await replicas.raiseFloor(10, [0, 1]);
+    await replicas.raiseWatermark(10, [0, 1]);
     expect(await replicas.repair()).toMatchObject({ sent: 0, dropped: 1 });
     expect(expectEqual()).toHaveLength(RECORDS - 1);
   });
@@ -82,7 +82,7 @@ describe.each([
 
   it('loses nothing if a release without spans replaces a replica before the listing', async () => {
     await fill();
-    await replicas.raiseFloor(10, [0, 2]);
+    await replicas.raiseWatermark(10, [0, 2]);
     await replicas.put(keyAt(3), { ms: 11 }, [0]);
     replicas.before = async (__, { kind }) => {
       if (kind === 'list') replicas.old = [1];
@@ -93,7 +93,7 @@ describe.each([
 
   it('does not take a record that the index hides for a deleted one', async () => {
     await fill();
-    await replicas.raiseFloor(10, [1]);
+    await replicas.raiseWatermark(10, [1]);
     await replicas.put(keyAt(3), { ms: 6 }, [0]);
     replicas.hide(keyAt(3), 1);
     await expect(replicas.repair()).rejects.toThrow('the index hides records');

@@ -28,30 +28,30 @@ describe('a repair of moving ranges', () => {
     ['does not know of the move', false],
   ])('purges nothing and raises no watermark if its driver %s', async (_, isMoving) => {
     // The third replica has already purged the tombstone of `a`.
-    await replicas.bury('a', 5, [0, 1]);
-    await replicas.raiseFloor(10, ALL);
+    await replicas.putTombstone('a', 5, [0, 1]);
+    await replicas.raiseWatermark(10, ALL);
     await replicas.put('b', { ms: 20 }, [0]);
-    const result = await replicas.repair({ floorMs: 50, isMoving });
+    const result = await replicas.repair({ watermarkMs: 50, isMoving });
     expect(replicas.contents()).toEqual(['a=x5 b=v20', 'a=x5 b=v20', 'b=v20']);
     expect(result).toMatchObject({ dropped: 0 });
     for (const replica of ALL) expect(replicas.watermarkOf('a', replica)).toBe(10);
   });
 
   it('sends no purge request', async () => {
-    await replicas.raiseFloor(10, ALL);
+    await replicas.raiseWatermark(10, ALL);
     await replicas.repair({ isMoving: true });
-    expect(replicas.asked.filter((question) => question.includes('settle'))).toEqual([]);
+    expect(replicas.asked.filter((request) => request.includes('settle'))).toEqual([]);
   });
 
   it('records the repair time on all replicas', async () => {
-    await replicas.repair({ floorMs: 50, isMoving: true });
+    await replicas.repair({ watermarkMs: 50, isMoving: true });
     const run = { from: 0, to: SLOT_COUNT };
     for (const times of replicas.times) expect(times.oldest(1, [run])).toBeGreaterThan(999_000);
   });
 
   it('sends an old value to a replica with no watermark', async () => {
     await replicas.put('a', { ms: 5 }, [0, 1]);
-    await replicas.raiseFloor(10, [0, 1]);
+    await replicas.raiseWatermark(10, [0, 1]);
     await replicas.repair({ isMoving: true });
     expect(replicas.contents()).toEqual(['a=v5', 'a=v5', 'a=v5']);
   });

@@ -34,7 +34,7 @@ describe('a repair of replicas that differ', () => {
     await replicas.put('b', { ms: 5 }, ALL);
     await replicas.put('b', { ms: 6 }, [1]);
     await replicas.put('c', { ms: 5 }, ALL);
-    await replicas.bury('c', 7, [2]);
+    await replicas.putTombstone('c', 7, [2]);
     for (let i = 0; i < 20; i++) await replicas.put(`same${i}`, { ms: 5 }, ALL);
     const result = await replicas.repair();
     const [first] = replicas.contents();
@@ -47,17 +47,17 @@ describe('a repair of replicas that differ', () => {
 
   it('works on several slots concurrently, up to its limit', async () => {
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [0]);
-    let [listing, most] = [0, 0];
+    let [listing, max] = [0, 0];
     const { clock } = replicas.stores[0]!;
     replicas.before = async (replica, { kind }) => {
       if (replica !== 0 || kind !== 'list') return;
       listing += 1;
-      most = Math.max(most, listing);
+      max = Math.max(max, listing);
       await pause(clock, 1, new AbortController().signal);
       listing -= 1;
     };
     await replicas.repair();
-    expect(most).toBe(REPAIR_LIMITS.slots);
+    expect(max).toBe(REPAIR_LIMITS.slots);
     const [first] = replicas.contents();
     expect(replicas.contents()).toEqual([first, first, first]);
   });
@@ -65,21 +65,21 @@ describe('a repair of replicas that differ', () => {
   it('limits how far fetches run ahead of the throttle', async () => {
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     const { clock } = replicas.stores[0]!;
-    let [unpaid, most, paying, mostPaying] = [0, 0, 0, 0];
+    let [unpaid, max, paying, maxPaying] = [0, 0, 0, 0];
     replicas.before = async (_, { kind }) => {
       if (kind === 'fetch') unpaid += 1;
-      most = Math.max(most, unpaid);
+      max = Math.max(max, unpaid);
     };
     replicas.onPace = async () => {
       paying += 1;
-      mostPaying = Math.max(mostPaying, paying);
+      maxPaying = Math.max(maxPaying, paying);
       await pause(clock, 5, new AbortController().signal);
       paying -= 1;
       unpaid -= 1;
     };
     await replicas.repair();
-    expect(most).toBe(REPAIR_LIMITS.fetches);
-    expect(mostPaying).toBe(1);
+    expect(max).toBe(REPAIR_LIMITS.fetches);
+    expect(maxPaying).toBe(1);
   });
 
   it('stops in all slots when one fails', async () => {
@@ -167,7 +167,7 @@ describe('a repair of replicas that differ', () => {
     await replicas.put('{t}a', { ms: 5 }, [1]);
     await replicas.put('{t}b', { ms: 5 }, [0]);
     replicas.rot('{t}a', 1);
-    await expect(replicas.repair({ floorMs: 3 })).rejects.toThrow('a record cannot be read');
+    await expect(replicas.repair({ watermarkMs: 3 })).rejects.toThrow('a record cannot be read');
     // Everything else is repaired, but the range is not recorded as in sync.
     const whole = '{t}a=v4 {t}b=v5';
     expect(replicas.contents()).toEqual([whole, '{t}a=corrupt {t}b=v5', whole]);
@@ -219,9 +219,9 @@ describe('a repair of replicas that differ', () => {
 describe('the purge watermark', () => {
   it('rises on all owners when all took part, and only then', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
-    await replicas.repair({ isWhole: false, floorMs: 100 });
+    await replicas.repair({ isWhole: false, watermarkMs: 100 });
     expect(replicas.watermarkOf('a', 0)).toBe(0);
-    await replicas.repair({ floorMs: 100 });
+    await replicas.repair({ watermarkMs: 100 });
     expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([100, 100, 100]);
   });
 
@@ -229,14 +229,16 @@ describe('the purge watermark', () => {
     replicas.before = async (replica, { kind }) => {
       if (kind === 'complete' && replica === 2) replicas.boots = [1, 1, 2];
     };
-    await expect(replicas.repair({ floorMs: 100 })).rejects.toThrow('restarted during the repair');
+    await expect(replicas.repair({ watermarkMs: 100 })).rejects.toThrow(
+      'restarted during the repair',
+    );
     expect(replicas.watermarkOf('a', 2)).toBe(0);
   });
 
   it("is capped by each owner's own clock, and does not rise on an unverified clock", async () => {
     const oldMs = forgottenAgeMs(DEFAULT_SETTINGS);
     replicas.clocksMs = [oldMs + 100, oldMs + 40, undefined];
-    await replicas.repair({ floorMs: 90 });
+    await replicas.repair({ watermarkMs: 90 });
     expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([90, 40, 0]);
   });
 
@@ -245,50 +247,50 @@ describe('the purge watermark', () => {
     replicas.before = async (replica, { kind }) => {
       if (kind === 'apply' && replica === 2) throw new KvError('KV_UNREACHABLE', 'gone');
     };
-    await expect(replicas.repair({ floorMs: 100 })).rejects.toThrow('gone');
+    await expect(replicas.repair({ watermarkMs: 100 })).rejects.toThrow('gone');
     expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([0, 0, 0]);
   });
 
   it('allows tombstones to be purged without a returning replica resurrecting their values', async () => {
     await replicas.put('a', { ms: 5 }, ALL);
     await replicas.put('b', { ms: 5 }, ALL);
-    await replicas.bury('a', 6, ALL);
-    await replicas.repair({ floorMs: 10 });
-    await replicas.repair({ floorMs: 10 });
+    await replicas.putTombstone('a', 6, ALL);
+    await replicas.repair({ watermarkMs: 10 });
+    await replicas.repair({ watermarkMs: 10 });
     expect(replicas.contents()).toEqual(['b=v5', 'b=v5', 'b=v5']);
     const back = await ThreeReplicas.open();
     await back.put('a', { ms: 5 }, [0]);
     await back.put('b', { ms: 5 }, [0]);
     const returned = back.partner(0);
     const partners = [replicas.partner(0), replicas.partner(1), returned];
-    await replicas.repair({ partners, floorMs: 10 });
+    await replicas.repair({ partners, watermarkMs: 10 });
     expect(back.contents()[0]).toBe('b=v5');
     expect(replicas.contents()[0]).toBe('b=v5');
   });
 
   it('does not stop a complete replica from recovering a record that it lost', async () => {
     await replicas.put('{t}a', { ms: 5 }, ALL);
-    await replicas.repair({ floorMs: 10 });
+    await replicas.repair({ watermarkMs: 10 });
     await replicas.lose('{t}a', 2);
-    await replicas.repair({ floorMs: 10 });
+    await replicas.repair({ watermarkMs: 10 });
     expect(replicas.contents()).toEqual(['{t}a=v5', '{t}a=v5', '{t}a=v5']);
   });
 
   it('of other owners does not purge a tombstone on an owner with a lower one, so late writes stay deleted', async () => {
-    await replicas.bury('a', 6, ALL);
-    await replicas.raiseFloor(10, [0, 1]);
+    await replicas.putTombstone('a', 6, ALL);
+    await replicas.raiseWatermark(10, [0, 1]);
     await replicas.repair({ isWhole: false });
     expect(replicas.contents()).toEqual(['', '', 'a=x6']);
     await replicas.put('a', { ms: 5 }, [2]);
     expect(replicas.contents()).toEqual(['', '', 'a=x6']);
-    await replicas.repair({ floorMs: 10 });
-    await replicas.repair({ floorMs: 10 });
+    await replicas.repair({ watermarkMs: 10 });
+    await replicas.repair({ watermarkMs: 10 });
     expect(replicas.contents()).toEqual(['', '', '']);
   });
 
   it('of one slot does not let other owners purge a tombstone in another slot', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
-    await replicas.bury('b', 6, [1]);
+    await replicas.putTombstone('b', 6, [1]);
     const run = { from: replicas.leafOf('a'), to: replicas.leafOf('a') + 1 };
     await replicas.stores[0]!.store.watermarks.raise(1, [run], 10);
     await replicas.repair();

@@ -1,13 +1,19 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
-import type { ClientLoad, RepairQuestion } from '../../../../src/core/repair/repair-messages.js';
+import type { ClientLoad, RepairRequestBody } from '../../../../src/core/repair/repair-messages.js';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { RepairPace } from '../../../../src/node/repair/repair-pace.js';
 import type { RepairPartner } from '../../../../src/node/repair/repair-partner.js';
 
-const APPLY: RepairQuestion = { kind: 'apply', copies: [], drops: [] };
-const COMPLETE: RepairQuestion = { kind: 'complete', runs: [], floorMs: 0, boot: 1, agoMs: 5 };
-const MOST = REPAIR_LIMITS.bytesPerSecond;
+const APPLY: RepairRequestBody = { kind: 'apply', copies: [], drops: [] };
+const COMPLETE: RepairRequestBody = {
+  kind: 'complete',
+  runs: [],
+  watermarkMs: 0,
+  boot: 1,
+  agoMs: 5,
+};
+const MAX = REPAIR_LIMITS.bytesPerSecond;
 
 let nowMs: number;
 let pace: RepairPace;
@@ -26,7 +32,7 @@ let waits: number[];
 
 const partner: RepairPartner = {
   name: 'n2',
-  ask: async () => {
+  call: async () => {
     asked += 1;
     nowMs += takesMs;
     const load = { state: clients, pressure: clients === 'none' ? 0 : pressure };
@@ -46,19 +52,19 @@ beforeEach(() => {
   pace = new RepairPace({ monotonicMs: () => nowMs });
 });
 
-async function ask(question: RepairQuestion = APPLY, nodeId = 'b'): Promise<void> {
+async function call(request: RepairRequestBody = APPLY, nodeId = 'b'): Promise<void> {
   const wait = async (delayMs: number): Promise<void> => {
     waits.push(delayMs);
     nowMs += delayMs;
   };
-  await pace.watch(nodeId, partner, wait).ask(question);
+  await pace.watch(nodeId, partner, wait).call(request);
 }
 
 /** Sends several requests, far enough apart that each reply can change the rate. */
 async function askOften(times: number): Promise<void> {
   for (let i = 0; i < times; i++) {
     nowMs += REPAIR_LIMITS.paceMs;
-    await ask();
+    await call();
   }
 }
 
@@ -66,7 +72,7 @@ async function askOften(times: number): Promise<void> {
 async function serveClients(): Promise<void> {
   clients = 'served';
   await askOften(50);
-  expect(rateOf('b')).toBe(MOST);
+  expect(rateOf('b')).toBe(MAX);
 }
 
 function rateOf(nodeId: string): number | undefined {
@@ -76,21 +82,21 @@ function rateOf(nodeId: string): number | undefined {
 describe('the repair rate to a node', () => {
   it('stays at the maximum while the node replies normally', async () => {
     await askOften(20);
-    expect(pace.slowest(['a', 'b'])).toEqual({ nodeId: 'a', bytesPerSecond: MOST, why: '' });
+    expect(pace.slowest(['a', 'b'])).toEqual({ nodeId: 'a', bytesPerSecond: MAX, why: '' });
   });
 
   it('halves when the node rejects a request, which is retried after a delay', async () => {
     refusals = 2;
-    await ask();
+    await call();
     expect(asked).toBe(3);
     expect(waits).toEqual([REPAIR_LIMITS.refusedMs, 2 * REPAIR_LIMITS.refusedMs]);
     // Rejections halve the rate at most once per interval, and the successful reply doubles it.
-    expect(rateOf('b')).toBe(MOST);
+    expect(rateOf('b')).toBe(MAX);
     refusals = Infinity;
-    await expect(ask()).rejects.toThrow('not now');
+    await expect(call()).rejects.toThrow('not now');
     expect(pace.slowest(['a', 'b'])).toMatchObject({ nodeId: 'b' });
     expect(pace.slowest(['b'])?.why).toContain('overloaded');
-    expect(rateOf('a')).toBe(MOST);
+    expect(rateOf('a')).toBe(MAX);
   });
 
   it('halves when a reply is much slower than usual, but not when all are slow', async () => {
@@ -98,7 +104,7 @@ describe('the repair rate to a node', () => {
     await serveClients();
     takesMs = 700;
     await askOften(1);
-    expect(rateOf('b')).toBe(MOST / 2);
+    expect(rateOf('b')).toBe(MAX / 2);
     expect(pace.slowest(['b'])?.why).toContain('slowly');
   });
 
@@ -107,21 +113,21 @@ describe('the repair rate to a node', () => {
     await serveClients();
     takesMs = REPAIR_LIMITS.slowMs;
     await askOften(5);
-    expect(rateOf('b')).toBe(MOST);
+    expect(rateOf('b')).toBe(MAX);
   });
 
   it('halves for every very slow reply', async () => {
     await serveClients();
     takesMs = REPAIR_LIMITS.slowestMs + 1;
     await askOften(2);
-    expect(rateOf('b')).toBe(MOST / 4);
+    expect(rateOf('b')).toBe(MAX / 4);
   });
 
   it('halves while the node has a long write queue', async () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     await askOften(1);
-    expect(pace.slowest(['b'])).toMatchObject({ bytesPerSecond: MOST / 2 });
+    expect(pace.slowest(['b'])).toMatchObject({ bytesPerSecond: MAX / 2 });
     expect(pace.slowest(['b'])?.why).toContain('long write queue');
   });
 
@@ -129,29 +135,29 @@ describe('the repair rate to a node', () => {
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     takesMs = REPAIR_LIMITS.slowestMs + 1;
     await askOften(5);
-    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MOST, why: '' });
+    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
   });
 
   it('halves at most once per interval', async () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     nowMs += REPAIR_LIMITS.paceMs;
-    for (let i = 0; i < 5; i++) await ask();
-    expect(rateOf('b')).toBe(MOST / 2);
+    for (let i = 0; i < 5; i++) await call();
+    expect(rateOf('b')).toBe(MAX / 2);
   });
 
   it('has a minimum, and rises in steps back to the maximum', async () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     await askOften(50);
-    expect(rateOf('b')).toBe(REPAIR_LIMITS.leastBytesPerSecond);
+    expect(rateOf('b')).toBe(REPAIR_LIMITS.minBytesPerSecond);
     queuedBytes = 0;
     await askOften(1);
-    const { leastBytesPerSecond, carefulStep } = REPAIR_LIMITS;
-    expect(rateOf('b')).toBe(leastBytesPerSecond + leastBytesPerSecond / carefulStep);
+    const { minBytesPerSecond, carefulStep } = REPAIR_LIMITS;
+    expect(rateOf('b')).toBe(minBytesPerSecond + minBytesPerSecond / carefulStep);
     expect(pace.slowest(['b'])?.why).not.toBe('');
     await askOften(50);
-    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MOST, why: '' });
+    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
   });
 
   it('halves right after an increase that was too much', async () => {
@@ -162,13 +168,13 @@ describe('the repair rate to a node', () => {
     await askOften(1);
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     const before = rateOf('b') ?? 0;
-    await ask();
+    await call();
     expect(rateOf('b')).toBe(Math.floor(before / 2));
   });
 
   it('starts low on a busy node, and rises in small steps', async () => {
     clients = 'served';
-    await ask();
+    await call();
     expect(pace.slowest(['b'])).toMatchObject({
       bytesPerSecond: REPAIR_LIMITS.carefulBytesPerSecond,
       why: 'serves clients',
@@ -177,19 +183,19 @@ describe('the repair rate to a node', () => {
     const { carefulBytesPerSecond: first, carefulStep } = REPAIR_LIMITS;
     expect(rateOf('b')).toBe(first + first / carefulStep);
     await askOften(50);
-    expect(rateOf('b')).toBe(MOST);
+    expect(rateOf('b')).toBe(MAX);
   });
 
   it('stays at the maximum on a node that has only a few clients', async () => {
     [clients, pressure] = ['late', 0];
     await askOften(10);
-    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MOST, why: '' });
+    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
   });
 
   it('falls only as far as the node is busy, and further when it gets busier', async () => {
     [clients, pressure] = ['late', 1 / 31];
     await askOften(10);
-    expect(rateOf('b')).toBe(MOST / 2);
+    expect(rateOf('b')).toBe(MAX / 2);
     [clients, pressure] = ['served', 1];
     await askOften(1);
     expect(rateOf('b')).toBe(REPAIR_LIMITS.carefulBytesPerSecond);
@@ -209,35 +215,35 @@ describe('the repair rate to a node', () => {
   it('recovers quickly when client traffic stops', async () => {
     clients = 'late';
     await askOften(10);
-    expect(rateOf('b')).toBe(REPAIR_LIMITS.leastBytesPerSecond);
+    expect(rateOf('b')).toBe(REPAIR_LIMITS.minBytesPerSecond);
     clients = 'none';
     await askOften(5);
-    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MOST, why: '' });
+    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
   });
 
   it('resets to the maximum after a period without requests', async () => {
     clients = 'late';
     await askOften(5);
     nowMs += 60_001;
-    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MOST, why: '' });
+    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
   });
 
   it('does not restart low when client traffic is intermittent', async () => {
     clients = 'served';
     await askOften(40);
-    expect(rateOf('b')).toBe(MOST);
+    expect(rateOf('b')).toBe(MAX);
     clients = 'none';
     await askOften(1);
     clients = 'served';
     await askOften(1);
-    expect(rateOf('b')).toBe(MOST);
+    expect(rateOf('b')).toBe(MAX);
   });
 
   it('is reported for the slowest node', async () => {
     expect(pace.slowestOfAll()).toBeUndefined();
-    await ask(APPLY, 'a');
+    await call(APPLY, 'a');
     refusals = 1;
-    await ask(APPLY, 'b');
+    await call(APPLY, 'b');
     expect(pace.slowestOfAll()).toMatchObject({ nodeId: 'b' });
   });
 });
@@ -245,16 +251,16 @@ describe('the repair rate to a node', () => {
 describe('a failed repair request', () => {
   it('fails the repair after too many rejections', async () => {
     refusals = Infinity;
-    await expect(ask()).rejects.toThrow('not now');
+    await expect(call()).rejects.toThrow('not now');
     expect(asked).toBe(5);
-    expect(waits.at(-1)).toBe(REPAIR_LIMITS.refusedMostMs);
+    expect(waits.at(-1)).toBe(REPAIR_LIMITS.refusedMaxMs);
   });
 
   it('is not retried if it is the final request or the node is unreachable', async () => {
     refusals = Infinity;
-    await expect(ask(COMPLETE)).rejects.toThrow('not now');
+    await expect(call(COMPLETE)).rejects.toThrow('not now');
     code = 'KV_UNREACHABLE';
-    await expect(ask()).rejects.toThrow('not now');
+    await expect(call()).rejects.toThrow('not now');
     expect(asked).toBe(2);
     expect(waits).toEqual([]);
   });
@@ -262,7 +268,7 @@ describe('a failed repair request', () => {
   it('slows the next repair if it timed out', async () => {
     refusals = Infinity;
     code = 'KV_READ_TIMEOUT';
-    await expect(ask()).rejects.toThrow('not now');
-    expect(rateOf('b')).toBe(MOST / 2);
+    await expect(call()).rejects.toThrow('not now');
+    expect(rateOf('b')).toBe(MAX / 2);
   });
 });

@@ -85,18 +85,24 @@ export class RepairingNode {
         stopping,
       },
       ...{ metadata: this.#metadata(), liveness: liveness(() => this.upMs), peers: this.#peers() },
-      ...{ times: this.times, floors: store.watermarks, random: new Prng(1), cycleMs: CYCLE_MS },
+      ...{
+        times: this.times,
+        watermarks: store.watermarks,
+        random: new Prng(1),
+        cycleMs: CYCLE_MS,
+      },
     };
     const replica = new RepairReplica({
       ...shared,
       purge: purgeOf({ store, clock, limit: hashTree.readLimit }, stopping),
-      mend: (namespace, runs, sinceMs) => this.cycle.mend(namespace, runs, sinceMs),
+      requestRepair: (namespace, runs, sinceMs) =>
+        this.cycle.requestRepair(namespace, runs, sinceMs),
       heal: () => undefined,
       clients: () => ({ state: 'none', pressure: 0 }),
       hasLost: () => false,
       hasHints: () => false,
     });
-    this.#answer = replica.answer.bind(replica);
+    this.#respond = replica.handle.bind(replica);
     const repairs = new GroupRepairs({ ...shared, replica });
     this.cycle = new RepairCycle({
       ...{ ...shared, repairs },
@@ -113,7 +119,7 @@ export class RepairingNode {
     this.marked = new DirtySlotRepair({ ...shared, repairs, marks: () => this.marks });
   }
 
-  readonly #answer: RepairReplica['answer'];
+  readonly #respond: RepairReplica['handle'];
 
   /** Creates the node in an open cluster of the given size, without starting it. */
   static async open(nodes: number): Promise<RepairingNode> {
@@ -152,9 +158,8 @@ export class RepairingNode {
 
   /** Counts the `complete` requests sent to other nodes for a namespace. */
   completed(namespace: number): number {
-    return this.asked.filter(
-      (one) => one.namespace === namespace && one.question.kind === 'complete',
-    ).length;
+    return this.asked.filter((one) => one.namespace === namespace && one.body.kind === 'complete')
+      .length;
   }
 
   #metadata(): MetadataService {
@@ -183,7 +188,7 @@ export class RepairingNode {
       repair: async (request, remainingMs) => {
         this.asked.push(request);
         this.before(request);
-        return await this.#answer(request, remainingMs);
+        return await this.#respond(request, remainingMs);
       },
       close: () => undefined,
     };
@@ -205,11 +210,11 @@ function liveness(forMs: () => number): LivenessService {
     stateOf: () => 'up',
     hasFailed: () => false,
     addressesOf: () => undefined,
-    sightingOf: (nodeId) => ({
+    livenessOf: (nodeId) => ({
       ...{ nodeId, name: nodeId, liveness: 'up', forMs: forMs(), reason: '', boot: 1 },
       ...{ heartbeat: 1, heartbeatAgeMs: 0, phi: 0, roundTripMs: 1, clockOffsetMs: 0, release: '' },
     }),
-    sightings: () => [],
+    peerLiveness: () => [],
     round: () => 1,
     intervalMs: () => 1000,
     clockOffsetMs: () => 0,

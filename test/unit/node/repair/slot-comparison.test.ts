@@ -1,5 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { RepairQuestion, RepairReply } from '../../../../src/core/repair/repair-messages.js';
+import type {
+  RepairRequestBody,
+  RepairReply,
+} from '../../../../src/core/repair/repair-messages.js';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { ThreeReplicas } from '../../../support/repair/three-replicas.js';
@@ -57,8 +60,8 @@ describe('a slot that differs in a few records', () => {
 
   it('is summed with a new seed in each request, so that a collision does not persist', async () => {
     const seeds = new Set<string>();
-    replicas.before = async (_, question) => {
-      if (question.kind === 'sums') seeds.add(JSON.stringify(question.seed));
+    replicas.before = async (_, request) => {
+      if (request.kind === 'sums') seeds.add(JSON.stringify(request.seed));
     };
     for (let ms = 5; ms < 8; ms++) {
       await replicas.put('a', { ms }, [0]);
@@ -99,7 +102,7 @@ describe('a slot that differs in a few records', () => {
   it('treats an unreadable record as a difference, and has its watermark reset on that replica', async () => {
     await fillSlot();
     replicas.heal = (replica, dataKey) => replicas.healFrom(0, replica, dataKey);
-    await replicas.raiseFloor(10, ALL);
+    await replicas.raiseWatermark(10, ALL);
     replicas.rot(keyAt(3), 1);
     await replicas.put(keyAt(120), { ms: 11 }, [0]);
     await replicas.repair();
@@ -110,7 +113,7 @@ describe('a slot that differs in a few records', () => {
 
 it("a record that no replica can read resets its slot's watermark on all of them", async () => {
   await fillSlot();
-  await replicas.raiseFloor(10, ALL);
+  await replicas.raiseWatermark(10, ALL);
   for (const replica of ALL) replicas.rot(keyAt(3), replica);
   await replicas.put(keyAt(120), { ms: 11 }, [0]);
   await expect(replicas.repair()).rejects.toThrow('3 records cannot be read');
@@ -126,11 +129,11 @@ describe('a slot that a partner cannot sum', () => {
     await replicas.put('a', { ms: 5 }, [1]);
     const full = replicas.leafOf(keyAt(3));
     const second = replicas.partner(1);
-    const ask = async (question: RepairQuestion): Promise<RepairReply> => {
-      const isFull = question.kind === 'sums' && question.slots[0] === full;
-      return isFull ? { kind: 'sums', slots: [undefined] } : await second.ask(question);
+    const call = async (request: RepairRequestBody): Promise<RepairReply> => {
+      const isFull = request.kind === 'sums' && request.slots[0] === full;
+      return isFull ? { kind: 'sums', slots: [undefined] } : await second.call(request);
     };
-    const partners = [replicas.partner(0), { ...second, ask }, replicas.partner(2)];
+    const partners = [replicas.partner(0), { ...second, call }, replicas.partner(2)];
     expect(await replicas.repair({ partners })).toMatchObject({ differing: 2, sent: 4 });
     expectEqual();
     expect(replicas.listed).toBeGreaterThanOrEqual(3 * COPIES);
@@ -139,11 +142,11 @@ describe('a slot that a partner cannot sum', () => {
 
   it('fails the repair instead of looping if the reply has no slots', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
-    const ask = async (question: RepairQuestion): Promise<RepairReply> =>
-      question.kind === 'sums'
+    const call = async (request: RepairRequestBody): Promise<RepairReply> =>
+      request.kind === 'sums'
         ? { kind: 'sums', slots: [] }
-        : await replicas.partner(1).ask(question);
-    const partners = [replicas.partner(0), { name: 'n2', ask }];
+        : await replicas.partner(1).call(request);
+    const partners = [replicas.partner(0), { name: 'n2', call }];
     await expect(replicas.repair({ partners })).rejects.toThrow('n2 sent no slot sums');
   });
 });
@@ -164,7 +167,7 @@ describe('a replica on a release without sums', () => {
 
   it('causes no data loss if it replaces a newer one between summing and listing', async () => {
     await fillSlot();
-    await replicas.raiseFloor(10, [0, 2]);
+    await replicas.raiseWatermark(10, [0, 2]);
     await replicas.put(keyAt(3), { ms: 11 }, [0]);
     replicas.before = async (_, { kind }) => {
       if (kind === 'list') replicas.old = [1];

@@ -65,10 +65,10 @@ it.each([
   ['list', 100],
 ] as const)('a %s request fails if the index hides one of %i records', async (kind, count) => {
   const { reader, slots, under } = await sceneOf([count]);
-  const question = { slot: slots[0]!, after: undefined, parts: [], slots, seed: SEED };
-  await reader[kind](SCOPE, question);
+  const request = { slot: slots[0]!, after: undefined, parts: [], slots, seed: SEED };
+  await reader[kind](SCOPE, request);
   under.disk.damage(SHARD_FOLDER, dataKeyOf('{0}1'), () => undefined);
-  await expect(reader[kind](SCOPE, question)).rejects.toThrow('the index hides records');
+  await expect(reader[kind](SCOPE, request)).rejects.toThrow('the index hides records');
 });
 
 it('a listing of long keys ends at the byte limit', async () => {

@@ -42,7 +42,7 @@ describe('sixteen streams', () => {
     const slowest = (nodeIds: Iterable<string>) => {
       const [nodeId = ''] = nodeIds;
       const isBusy = busy === 'all' || (busy === 'one' && nodeId === 's0');
-      const { leastBytesPerSecond: min, bytesPerSecond: max } = REPAIR_LIMITS;
+      const { minBytesPerSecond: min, bytesPerSecond: max } = REPAIR_LIMITS;
       return { nodeId, bytesPerSecond: isBusy ? min : max, why: '' };
     };
     const measured = await rateOf(16, (clock) => {

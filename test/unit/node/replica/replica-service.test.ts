@@ -47,7 +47,7 @@ function begin(
   });
 }
 
-async function ask(request: Asked, remainingMs?: number, replica?: Replica): Promise<DataReply> {
+async function call(request: Asked, remainingMs?: number, replica?: Replica): Promise<DataReply> {
   return await cluster.scheduler.settle(begin(request, remainingMs, replica), 10_000);
 }
 
@@ -81,14 +81,14 @@ describe('a write with a version as old as the tombstone purge age', () => {
       nowMs: () => knownMs,
     });
     const record = recordOf(version(at));
-    return await ask({ kind: 'write', record, ...rest }, 1_000, replica);
+    return await call({ kind: 'write', record, ...rest }, 1_000, replica);
   }
 
   it('is superseded by a version new enough for even the slowest retry to succeed', async () => {
     const reply = await write(oldest);
     assert(reply.kind === 'superseded', 'the version is too old');
     expect(reply.version.ms).toBeLessThan(nowMs);
-    expect(await ask({ kind: 'read' })).toMatchObject({ record: undefined });
+    expect(await call({ kind: 'read' })).toMatchObject({ record: undefined });
     knownMs = nowMs + LIMITS.clientTotalMs;
     expect(await write(reply.version.ms + 1)).toMatchObject({ kind: 'written' });
   });
@@ -111,12 +111,12 @@ describe('a write with a version as old as the tombstone purge age', () => {
 describe('a replica', () => {
   it('stores a write, and returns the record or its digest', async () => {
     const record = recordOf(version(5_000));
-    expect(await ask({ kind: 'write', record })).toMatchObject({ kind: 'written' });
-    expect(await ask({ kind: 'read' })).toMatchObject({ kind: 'value', record });
+    expect(await call({ kind: 'write', record })).toMatchObject({ kind: 'written' });
+    expect(await call({ kind: 'read' })).toMatchObject({ kind: 'value', record });
     const digest = { version: version(5_000), tombstone: false, sizeBytes: 1 };
-    expect(await ask({ kind: 'read', mode: 'digest' })).toMatchObject({ kind: 'digest', digest });
-    expect(await ask({ kind: 'write', record })).toMatchObject({ kind: 'written' });
-    expect(await ask({ kind: 'write', record: recordOf(version(4_000)) })).toMatchObject({
+    expect(await call({ kind: 'read', mode: 'digest' })).toMatchObject({ kind: 'digest', digest });
+    expect(await call({ kind: 'write', record })).toMatchObject({ kind: 'written' });
+    expect(await call({ kind: 'write', record: recordOf(version(4_000)) })).toMatchObject({
       kind: 'superseded',
       version: version(5_000),
     });
@@ -124,9 +124,9 @@ describe('a replica', () => {
 
   it('merges the clocks of requests and records, and includes its own in replies', async () => {
     const ahead = n1.process.wallMs() + 5_000;
-    const read = await ask({ kind: 'read', stamp: { ms: ahead, logical: 7 } });
+    const read = await call({ kind: 'read', stamp: { ms: ahead, logical: 7 } });
     expect(read).toMatchObject({ kind: 'value', stamp: { ms: ahead, logical: 7 } });
-    const written = await ask({ kind: 'write', record: recordOf(version(ahead + 100)) });
+    const written = await call({ kind: 'write', record: recordOf(version(ahead + 100)) });
     expect(written).toMatchObject({ kind: 'written', stamp: { ms: ahead + 100 } });
     expect(n1.hlc.issue().ms).toBeGreaterThanOrEqual(ahead + 100);
   });
@@ -135,7 +135,7 @@ describe('a replica', () => {
     const before = n1.hlc.read();
     const record = recordOf(version(before.ms + 1_000_000));
     record[record.length - 1]! ^= 1;
-    expect(await ask({ kind: 'write', record })).toMatchObject({
+    expect(await call({ kind: 'write', record })).toMatchObject({
       kind: 'failed',
       code: 'KV_CORRUPT',
     });
@@ -145,13 +145,13 @@ describe('a replica', () => {
   it('fences a plan only if it is older than the last placement change', async () => {
     const { placementEpoch, epoch } = cluster.state;
     expect(placementEpoch).toBeLessThan(epoch);
-    expect(await ask({ kind: 'read', epoch: placementEpoch })).toMatchObject({ kind: 'value' });
-    expect(await ask({ kind: 'read', epoch: placementEpoch - 1 })).toEqual({
+    expect(await call({ kind: 'read', epoch: placementEpoch })).toMatchObject({ kind: 'value' });
+    expect(await call({ kind: 'read', epoch: placementEpoch - 1 })).toEqual({
       kind: 'fenced',
       epoch,
     });
     const record = recordOf(version(5_000));
-    expect(await ask({ kind: 'write', epoch: placementEpoch - 1, record })).toEqual({
+    expect(await call({ kind: 'write', epoch: placementEpoch - 1, record })).toEqual({
       kind: 'fenced',
       epoch,
     });
@@ -164,17 +164,17 @@ describe('a replica', () => {
     const foreign = Array.from({ length: 100 }, (_, i) => `key-${i}`).find(
       (key) => !cluster.ownersOf(key).includes('n1'),
     );
-    expect(await ask({ kind: 'read', key: utf8Encode(foreign ?? '') })).toMatchObject({
+    expect(await call({ kind: 'read', key: utf8Encode(foreign ?? '') })).toMatchObject({
       kind: 'fenced',
     });
-    expect(await ask({ kind: 'read', namespace: 77 })).toMatchObject({ kind: 'fenced' });
+    expect(await call({ kind: 'read', namespace: 77 })).toMatchObject({ kind: 'fenced' });
   });
 
   it('catches up with a newer plan before checking it, and fails if that takes too long', async () => {
     const next = cluster.without('n3');
     const record = recordOf(version(5_000));
     const request = { kind: 'write', epoch: next.epoch, record } as const;
-    expect(await ask(request, 200)).toMatchObject({ kind: 'failed', code: 'KV_EPOCH_CHANGED' });
+    expect(await call(request, 200)).toMatchObject({ kind: 'failed', code: 'KV_EPOCH_CHANGED' });
     expect(await cluster.copyOn('n1', 'k')).toBe('missing');
     const pending = begin(request);
     cluster.publish(next, ['n1']);
@@ -195,7 +195,7 @@ describe('a replica', () => {
 
   it('drops a request that expired before it started', async () => {
     const record = recordOf(version(5_000));
-    expect(await ask({ kind: 'write', record }, 0)).toMatchObject({
+    expect(await call({ kind: 'write', record }, 0)).toMatchObject({
       kind: 'failed',
       code: 'timeout',
     });
@@ -224,13 +224,13 @@ describe('a replica', () => {
     cluster = await TestCluster.start({ opened: false });
     n1 = cluster.node('n1');
     await cluster.plant('n1', 'k', { version: version(5_000), value: 'v' });
-    expect(await ask({ kind: 'read' })).toMatchObject({ kind: 'value', record: undefined });
-    expect(await ask({ kind: 'read', mode: 'digest' })).toMatchObject({
+    expect(await call({ kind: 'read' })).toMatchObject({ kind: 'value', record: undefined });
+    expect(await call({ kind: 'read', mode: 'digest' })).toMatchObject({
       kind: 'digest',
       digest: undefined,
     });
     const record = recordOf(version(5_000));
-    expect(await ask({ kind: 'write', record })).toMatchObject({
+    expect(await call({ kind: 'write', record })).toMatchObject({
       kind: 'failed',
       code: 'KV_NOT_READY',
     });
@@ -239,16 +239,16 @@ describe('a replica', () => {
   it('rejects oversized keys and values, but accepts an oversized value in a repair', async () => {
     const key = 'k'.repeat(LIMITS.keyBytes + 1);
     const long = recordOf(version(5_000), 'v', key);
-    expect(await ask({ kind: 'write', key: utf8Encode(key), record: long })).toMatchObject({
+    expect(await call({ kind: 'write', key: utf8Encode(key), record: long })).toMatchObject({
       kind: 'failed',
       code: 'KV_KEY_INVALID',
     });
     const large = recordOf(version(5_000), 'x'.repeat(DEFAULT_SETTINGS.valueBytesMax + 7));
-    expect(await ask({ kind: 'write', record: large })).toMatchObject({
+    expect(await call({ kind: 'write', record: large })).toMatchObject({
       kind: 'failed',
       code: 'KV_VALUE_TOO_LARGE',
     });
-    expect(await ask({ kind: 'write', record: large, repair: true })).toMatchObject({
+    expect(await call({ kind: 'write', record: large, repair: true })).toMatchObject({
       kind: 'written',
     });
   });
@@ -256,24 +256,24 @@ describe('a replica', () => {
   it('distinguishes a corrupt record from a missing one, and lets only a repair replace it', async () => {
     await cluster.plant('n1', 'k', { version: version(5_000), value: 'v' });
     cluster.damage('n1', 'k');
-    expect(await ask({ kind: 'read' })).toEqual({ kind: 'corrupt' });
+    expect(await call({ kind: 'read' })).toEqual({ kind: 'corrupt' });
     const record = recordOf(version(6_000));
-    expect(await ask({ kind: 'write', record })).toEqual({ kind: 'corrupt' });
-    expect(await ask({ kind: 'write', record, repair: true })).toMatchObject({ kind: 'written' });
-    expect(await ask({ kind: 'read' })).toMatchObject({ kind: 'value', record });
+    expect(await call({ kind: 'write', record })).toEqual({ kind: 'corrupt' });
+    expect(await call({ kind: 'write', record, repair: true })).toMatchObject({ kind: 'written' });
+    expect(await call({ kind: 'read' })).toMatchObject({ kind: 'value', record });
   });
 
   it('acknowledges a repair that is older than its record', async () => {
     await cluster.plant('n1', 'k', { version: version(5_000), value: 'v' });
     const record = recordOf(version(4_000));
-    expect(await ask({ kind: 'write', record, repair: true })).toMatchObject({ kind: 'written' });
+    expect(await call({ kind: 'write', record, repair: true })).toMatchObject({ kind: 'written' });
     expect(await cluster.copyOn('n1', 'k')).toMatchObject({ version: version(5_000) });
   });
 
   it('acknowledges no writes after its disk fails', async () => {
     n1.disk.failWrites(SHARD_FOLDER);
     for (let i = 0; i < 2; i++)
-      expect(await ask({ kind: 'write', record: recordOf(version(5_000 + i)) })).toMatchObject({
+      expect(await call({ kind: 'write', record: recordOf(version(5_000 + i)) })).toMatchObject({
         kind: 'failed',
         code: 'KV_STORE_FAILED',
       });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { renderStatus } from '../../../../src/cli/cluster/render-status.js';
-import { PLAIN_LOOK } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
 import { renderSecurity } from '../../../../src/cli/security/render-security.js';
 import type { NamedSecurity } from '../../../../src/core/security/security-summary.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
@@ -60,11 +60,11 @@ describe('an open cluster', () => {
     const { state } = new Bench(80, 24).tick({ ...tick, status });
     const dashboard = frame(state, makeTheme({ color: false, ascii: true })).map(plain);
 
-    for (const text of [renderStatus(status, PLAIN_LOOK), dashboard.join('\n')])
+    for (const text of [renderStatus(status, PLAIN_OPTIONS), dashboard.join('\n')])
       expect(text).toMatch(
         /0\.0\.0\.0:7400[^]*kv cert init --name prod[^]*kv security stage required/,
       );
-    expect(renderSecurity(status, PLAIN_LOOK)).toContain('n2 needs a certificate in /tls');
+    expect(renderSecurity(status, PLAIN_OPTIONS)).toContain('n2 needs a certificate in /tls');
   });
 
   it('raises no alert on loopback', () => {
@@ -76,9 +76,9 @@ it('the status counts anonymous clients and the use of each authority', () => {
   const report = secured(99, 999);
   const added = { name: 'new\x1b[2J', fingerprint: 'B', expiresAtMs: 999 * DAY_MS, connections: 0 };
   const status = statusWith({ ...report, authorities: [...report.authorities, added] });
-  const text = renderStatus(status, PLAIN_LOOK);
+  const text = renderStatus(status, PLAIN_OPTIONS);
 
   expect(text).toContain('6 anonymous connections from 192.0.2.7');
   expect(text).toContain('authority old: 3 nodes, 12 connections');
-  expect(text + renderSecurity(status, PLAIN_LOOK)).not.toContain('\x1b');
+  expect(text + renderSecurity(status, PLAIN_OPTIONS)).not.toContain('\x1b');
 });

@@ -15,7 +15,7 @@ import {
   highestBallot,
   isAbove,
   predecessorOf,
-  surveyOf,
+  quorumStateOf,
   type IsQuorum,
 } from '../../../../src/node/serial/paxos-rules.js';
 import { encodeId, hashOf } from '../../../../src/node/serial/receipts.js';
@@ -28,7 +28,7 @@ const REPLICAS = [0, 1, 2];
 const isQuorum: IsQuorum = (passes) => REPLICAS.filter(passes).length >= 2;
 
 /** Runs rival ballots over a network that drops and reorders messages. Returns what went wrong. */
-function race(seed: number, survey: typeof surveyOf): string | undefined {
+function race(seed: number, survey: typeof quorumStateOf): string | undefined {
   const random = Prng.named(`${seed}`);
   const nodes = REPLICAS.map(() => ({
     state: EMPTY,
@@ -80,7 +80,7 @@ function race(seed: number, survey: typeof surveyOf): string | undefined {
   };
   for (let ms = 1; ms <= 30; ms++) {
     const ballot = ballotAt(ms);
-    const states: Parameters<typeof surveyOf>[0][number][] = REPLICAS.map(() => undefined);
+    const states: Parameters<typeof quorumStateOf>[0][number][] = REPLICAS.map(() => undefined);
     broadcast(ballot, (node, at) => {
       node.promised = ballot;
       states[at] = { watermarkMs: 0, ...node.state };
@@ -101,15 +101,17 @@ function race(seed: number, survey: typeof surveyOf): string | undefined {
 }
 
 describe('the rules of Paxos', () => {
-  const failures = (survey: typeof surveyOf): readonly string[] =>
+  const failures = (survey: typeof quorumStateOf): readonly string[] =>
     Array.from({ length: 500 }, (_, seed) => race(seed, survey) ?? []).flat();
 
   it('decide one chain, and commit each decision on a quorum before the next', () => {
-    expect(failures(surveyOf)).toEqual([]);
+    expect(failures(quorumStateOf)).toEqual([]);
   });
 
   it('need `after`', () => {
-    expect(failures((...given) => ({ ...surveyOf(...given), after: undefined }))).not.toEqual([]);
+    expect(failures((...given) => ({ ...quorumStateOf(...given), after: undefined }))).not.toEqual(
+      [],
+    );
   });
 
   it('keep a promise after its lane is evicted', () => {
@@ -149,7 +151,7 @@ describe('a draft', () => {
       defaultTtlMs: 100,
       keys: [],
       states,
-      survey: surveyOf(states, isQuorum),
+      quorumState: quorumStateOf(states, isQuorum),
       nowMs,
       expiry: { earliestMs: () => nowMs, latestMs: () => nowMs },
     });

@@ -146,10 +146,10 @@ describe('assigning a dot', () => {
 
 describe('repairing sets', () => {
   const tasksOf = (...replicas: [StoredRecord | undefined, floorMs: number][]): string[] => {
-    const lists = replicas.map(([record, floorMs]) => ({
+    const lists = replicas.map(([record, watermarkMs]) => ({
       copies: record === undefined ? [] : [{ dataKey, digest: digestOf(record) }],
       unreadable: new Set<string>(),
-      floorMs,
+      watermarkMs,
     }));
     return compareCopies(lists, 0, true).map((task) =>
       task.kind === 'send' ? `${task.holder} to ${task.to.join()}` : task.kind,

@@ -22,10 +22,10 @@ describe("a store's corrupt records", () => {
   });
 
   it('are counted once each, when found', async () => {
-    expect(under.store.rotten.report()).toEqual({ rotten: 0, unhealed: 0 });
+    expect(under.store.corruptRecords.report()).toEqual({ rotten: 0, unhealed: 0 });
     for (const key of ['a', 'a', 'c']) await under.textOf(key);
     await under.apply({ key: 'a', ms: 9 });
-    expect(under.store.rotten.report()).toEqual({ rotten: 1, unhealed: 1 });
+    expect(under.store.corruptRecords.report()).toEqual({ rotten: 1, unhealed: 1 });
     await under.textOf('b');
     expect(under.metrics.value('kv_store_rotten_copies')).toBe(2);
     expect(under.metrics.value('kv_store_unhealed_copies')).toBe(2);
@@ -35,9 +35,9 @@ describe("a store's corrupt records", () => {
     for (const key of ['a', 'b']) await under.textOf(key);
     await under.apply({ key: 'a', ms: 5, repair: true });
     await under.apply({ key: 'b', ms: 9 });
-    expect(under.store.rotten.report()).toEqual({ rotten: 2, unhealed: 1 });
+    expect(under.store.corruptRecords.report()).toEqual({ rotten: 2, unhealed: 1 });
     await under.apply({ key: 'a', ms: 7 });
-    expect(under.store.rotten.report()).toEqual({ rotten: 2, unhealed: 1 });
+    expect(under.store.corruptRecords.report()).toEqual({ rotten: 2, unhealed: 1 });
   });
 
   it('count as unhealed if they are corrupted again', async () => {
@@ -45,7 +45,7 @@ describe("a store's corrupt records", () => {
     await under.apply({ key: 'a', ms: 5, repair: true });
     under.disk.damage(SHARD_FOLDER, dataKeyOf('a'), flip);
     await under.textOf('a');
-    expect(under.store.rotten.report()).toEqual({ rotten: 1, unhealed: 1 });
+    expect(under.store.corruptRecords.report()).toEqual({ rotten: 1, unhealed: 1 });
   });
 });
 

@@ -16,12 +16,12 @@ let metrics: MetricsRecorder;
 let log: LogRecorder;
 let reserve: DiskReserve;
 /** Whether free-space queries succeed. */
-let answers: boolean;
+let responses: boolean;
 
 function reserveOf(reserveBytes: number): DiskReserve {
   const clock = new SimProcess('n1', scheduler);
   const asked = {
-    freeBytes: () => (answers ? disk.freeBytes() : Promise.reject(new Error('no such mount'))),
+    freeBytes: () => (responses ? disk.freeBytes() : Promise.reject(new Error('no such mount'))),
   };
   const env = { clock, disk: asked, metrics, log: log.logger('disk') };
   const sink = {
@@ -34,7 +34,7 @@ function reserveOf(reserveBytes: number): DiskReserve {
 beforeEach(() => {
   scheduler = new Scheduler(eachTurn);
   disk = new MemoryDisk();
-  answers = true;
+  responses = true;
   events = [];
   metrics = new MetricsRecorder();
   log = new LogRecorder();
@@ -43,7 +43,7 @@ beforeEach(() => {
 
 async function leave(freeBytes: number | undefined): Promise<void> {
   disk.setFreeBytes(freeBytes);
-  await scheduler.advance(STORE_LIMITS.diskLookMs);
+  await scheduler.advance(STORE_LIMITS.diskPollMs);
 }
 
 describe('the disk reserve', () => {
@@ -132,11 +132,11 @@ describe('the disk reserve', () => {
   it('keeps its state and logs the error if the free-space query fails', async () => {
     disk.setFreeBytes(1);
     await reserve.start();
-    answers = false;
+    responses = false;
     await leave(10 * RESERVE);
     expect(reserve.fullness()).toBeDefined();
     expect(log.lines.map(({ message }) => message)).toEqual(['could not read the free disk space']);
-    answers = true;
+    responses = true;
     await leave(10 * RESERVE);
     expect(reserve.fullness()).toBeUndefined();
   });

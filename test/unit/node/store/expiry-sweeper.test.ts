@@ -96,12 +96,12 @@ describe('an expired value', () => {
 
 describe('nothing is swept', () => {
   it('before the clock has been compared with a peer', async () => {
-    store.hasHeardClocks = false;
+    store.hasComparedClocks = false;
     await store.crash();
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() - 3_600_000 });
     await store.advance(MARGIN_MS + SWEPT_MS);
     expect(store.swept()).toBe(0);
-    store.hasHeardClocks = true;
+    store.hasComparedClocks = true;
     await store.advance(MARGIN_MS + SWEPT_MS);
     expect(store.swept()).toBe(1);
   });

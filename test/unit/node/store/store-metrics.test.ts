@@ -11,9 +11,9 @@ const LOG: LogFigures = {
 
 const told = (log: LogFigures | undefined): readonly number[] => {
   const metrics = new MetricsRecorder();
-  const rotten = { rotten: 0, unhealed: 0 };
+  const corrupt = { rotten: 0, unhealed: 0 };
   storeMetrics(metrics, {
-    ...{ queueBytes: () => 0, sequence: () => 0, rotten: () => rotten, log: () => log },
+    ...{ queueBytes: () => 0, sequence: () => 0, corrupt: () => corrupt, log: () => log },
   });
   const gauges = ['bytes', 'needed_bytes', 'stuck_segments', 'migration_bytes', 'index_rebuilt'];
   const counters = ['written_bytes_total', 'moved_bytes_total', 'freed_bytes_total'];

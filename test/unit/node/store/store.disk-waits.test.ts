@@ -3,16 +3,16 @@ import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import { coordinates, StoreUnderTest, turn } from '../../../support/store/store-harness.js';
 
 let under: StoreUnderTest;
-let answers: string[];
+let responses: string[];
 
 beforeEach(async () => {
   under = await StoreUnderTest.open();
-  answers = [];
+  responses = [];
 });
 
 function read(key: string, deadlineMs?: number): void {
   under.store.read({ deadlineMs, ...coordinates(key) }, ({ kind }) => {
-    answers.push(`${key} ${kind}`);
+    responses.push(`${key} ${kind}`);
   });
 }
 
@@ -21,7 +21,7 @@ describe('a read', () => {
     await under.apply({ key: 'a', ms: 5 });
     read('a');
     read('b');
-    expect(answers).toEqual(['a found', 'b missing']);
+    expect(responses).toEqual(['a found', 'b missing']);
   });
 
   it('does not wait for a slower one that began with it', async () => {
@@ -30,7 +30,7 @@ describe('a read', () => {
     read('fast');
     await turn();
     await under.gate.release(1);
-    expect(answers).toEqual(['fast missing']);
+    expect(responses).toEqual(['fast missing']);
   });
 
   it('queues while too many wait for the disk, and may expire there', async () => {
@@ -41,7 +41,7 @@ describe('a read', () => {
     expect(under.gate.waiting).toBe(STORE_LIMITS.diskReads);
     await under.scheduler.advance(20);
     await under.gate.open();
-    expect(answers.filter((answer) => !answer.startsWith('early'))).toEqual([
+    expect(responses.filter((response) => !response.startsWith('early'))).toEqual([
       'late failed',
       'patient missing',
     ]);
@@ -51,11 +51,11 @@ describe('a read', () => {
 describe('a write', () => {
   it('does not wait for the lookup of a later one', async () => {
     under.gate.shut('read');
-    void under.apply({ key: 'first', ms: 5 }).then(({ kind }) => answers.push(kind));
+    void under.apply({ key: 'first', ms: 5 }).then(({ kind }) => responses.push(kind));
     await turn();
     void under.apply({ key: 'second', ms: 5 });
     await under.gate.release();
-    expect([answers, under.gate.waiting]).toEqual([['written'], 1]);
+    expect([responses, under.gate.waiting]).toEqual([['written'], 1]);
   });
 
   it('leaves most of the thread pool to reads while a large batch is looked up', async () => {

@@ -17,7 +17,7 @@ export class SweptStore {
   sweeper!: Sweeper;
   /** The local clock's offset from its peers. */
   clockOffsetMs = 0;
-  hasHeardClocks = true;
+  hasComparedClocks = true;
 
   private constructor(under: StoreUnderTest) {
     this.under = under;
@@ -38,8 +38,9 @@ export class SweptStore {
       store,
       settings,
       buggify: unlikely.buggify,
-      clockOffsetMs: () => (this.hasHeardClocks ? this.clockOffsetMs : undefined),
-      commonWallMs: () => (this.hasHeardClocks ? clock.wallMs() - this.clockOffsetMs : undefined),
+      clockOffsetMs: () => (this.hasComparedClocks ? this.clockOffsetMs : undefined),
+      commonWallMs: () =>
+        this.hasComparedClocks ? clock.wallMs() - this.clockOffsetMs : undefined,
       hasPeers: () => true,
     });
     const env = { clock, metrics, log: log.logger('sweeper') };

@@ -33,17 +33,17 @@ function linkOf(machines: readonly string[]): fc.Arbitrary<readonly [string, str
     .map(([from = '', to = '']) => [from, to] as const);
 }
 
-/** Faults of every kind that last at most `mostMs`. Requires at least two nodes. */
-function faultsOf(roster: {
+/** Faults of every kind that last at most `maxMs`. Requires at least two nodes. */
+function faultsOf(counts: {
   readonly nodes: number;
   readonly clients: number;
-  readonly mostMs: number;
+  readonly maxMs: number;
 }): fc.Arbitrary<Fault> {
-  const nodes = namesOf('n', roster.nodes);
-  const machines = [...nodes, ...namesOf('c', roster.clients)];
+  const nodes = namesOf('n', counts.nodes);
+  const machines = [...nodes, ...namesOf('c', counts.clients)];
   const node = fc.constantFrom(...nodes);
   const machine = fc.constantFrom(...machines);
-  const forMs = fc.nat({ max: roster.mostMs });
+  const forMs = fc.nat({ max: counts.maxMs });
   const partition = fc
     .constantFrom(2, 2, Math.min(3, machines.length))
     .chain((count) => sidesOf(machines, count))
@@ -109,7 +109,7 @@ export const scenarios: fc.Arbitrary<Scenario> = fc
     const scheduled: fc.Arbitrary<ScheduledFault> = fc.nat({ max: endMs - 1 }).chain((atMs) =>
       fc.record({
         atMs: fc.constant(atMs),
-        fault: faultsOf({ nodes, clients, mostMs: endMs - atMs }),
+        fault: faultsOf({ nodes, clients, maxMs: endMs - atMs }),
       }),
     );
     return fc.record({

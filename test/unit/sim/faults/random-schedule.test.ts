@@ -73,8 +73,8 @@ describe('a random schedule', () => {
     const draws = (['none', 'light', 'heavy'] as const).map((intensity) => {
       let count = 0;
       const random = { nextU32: () => ++count };
-      const roster = { nodes: NODES, clients: CLIENTS, durationMs: 600_000 };
-      const faults = randomSchedule({ random, intensity, ...roster });
+      const counts = { nodes: NODES, clients: CLIENTS, durationMs: 600_000 };
+      const faults = randomSchedule({ random, intensity, ...counts });
       expect(faults.length === 0).toBe(intensity === 'none');
       return count;
     });
@@ -159,8 +159,8 @@ describe('a heavy schedule keeps the guarantees checkable:', () => {
 
   it('at most one node gets corrupt records in a run', () => {
     for (const faults of heavy()) {
-      const rotten = faults.filter(({ fault }) => fault.kind === 'rot');
-      const nodes = rotten.flatMap(({ fault }) => machinesOf(fault));
+      const corrupt = faults.filter(({ fault }) => fault.kind === 'rot');
+      const nodes = corrupt.flatMap(({ fault }) => machinesOf(fault));
       expect(new Set(nodes).size).toBeLessThanOrEqual(1);
     }
   });

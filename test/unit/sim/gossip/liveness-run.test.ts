@@ -4,7 +4,7 @@ import {
   figuresBetween,
   type LivenessFigures,
   type LivenessRun,
-  type LivenessScene,
+  type LivenessScenario,
 } from '../../../../src/sim/gossip/liveness-run.js';
 import { ModelRun } from '../../../../src/sim/gossip/model/model-run.js';
 import { WholeRun } from '../../../../src/sim/gossip/whole/whole-run.js';
@@ -12,7 +12,7 @@ import { Scheduler } from '../../../../src/sim/scheduler.js';
 
 const SETTLE_MS = 20_000;
 
-const wholeRun = (scene: LivenessScene): Promise<WholeRun> =>
+const wholeRun = (scene: LivenessScenario): Promise<WholeRun> =>
   WholeRun.of(scene, new Scheduler(eachTurn));
 
 /** The figures for `durationMs` after gossip has settled. */
@@ -34,7 +34,7 @@ describe('full nodes and the gossip model', () => {
   });
 
   it('give figures determined by the seed', async () => {
-    for (const of of [wholeRun, async (scene: LivenessScene) => new ModelRun(scene)]) {
+    for (const of of [wholeRun, async (scene: LivenessScenario) => new ModelRun(scene)]) {
       const figures = async (seed: number): Promise<LivenessFigures> =>
         counted(await of({ nodes: 15, loss: 0.3, seed }), 20_000);
       const first = await figures(7);

@@ -5,14 +5,14 @@ import { roundsToReachAll } from '../../../../src/sim/gossip/spread.js';
 
 describe('an update', () => {
   it.each([
-    { nodes: 2, most: 2 },
-    { nodes: 300, most: 6 },
-    { nodes: 1000, most: 7 },
-  ])('reaches all $nodes nodes within $most rounds at 5 % loss', ({ nodes, most }) => {
+    { nodes: 2, max: 2 },
+    { nodes: 300, max: 6 },
+    { nodes: 1000, max: 7 },
+  ])('reaches all $nodes nodes within $most rounds at 5 % loss', ({ nodes, max }) => {
     for (const seed of [1, 2, 3]) {
       const rounds = roundsToReachAll({ nodes, loss: 0.05, seed });
       expect(rounds).toBeGreaterThan(0);
-      expect(rounds).toBeLessThanOrEqual(most);
+      expect(rounds).toBeLessThanOrEqual(max);
     }
   });
 

@@ -1,13 +1,21 @@
 import { describe, expect, it } from 'vitest';
 import type { RingLayout } from '../../../../src/sim/ring/ring-layout.js';
-import { medianStudy, studyRing, type RingStudy } from '../../../../src/sim/ring/ring-study.js';
+import {
+  medianMeasurement,
+  measureRingGrowth,
+  type RingMeasurement,
+} from '../../../../src/sim/ring/ring-study.js';
 
 const LAYOUT: RingLayout = { vnodes: 16, replicationFactor: 3, racks: 1, tokens: 'allocated' };
 
 /** Returns a study and the node counts that it reported as progress. */
-function study(layout: Partial<RingLayout>, nodes: number, seed = 1): [RingStudy, number[]] {
+function measurement(
+  layout: Partial<RingLayout>,
+  nodes: number,
+  seed = 1,
+): [RingMeasurement, number[]] {
   const told: number[] = [];
-  const joins = studyRing({ layout: { ...LAYOUT, ...layout }, nodes, seed });
+  const joins = measureRingGrowth({ layout: { ...LAYOUT, ...layout }, nodes, seed });
   for (let step = joins.next(); ; step = joins.next()) {
     if (step.done === true) return [step.value, told];
     told.push(step.value);
@@ -16,19 +24,19 @@ function study(layout: Partial<RingLayout>, nodes: number, seed = 1): [RingStudy
 
 describe('a ring study', () => {
   it('reports every join, including the extra node', () => {
-    expect(study({}, 4)[1]).toEqual([1, 2, 3, 4, 5]);
+    expect(measurement({}, 4)[1]).toEqual([1, 2, 3, 4, 5]);
   });
 
   it('finds allocated tokens balanced and random tokens unbalanced', () => {
-    const [allocated] = study({}, 20);
-    const [random] = study({ tokens: 'random' }, 20);
+    const [allocated] = measurement({}, 20);
+    const [random] = measurement({ tokens: 'random' }, 20);
     expect(allocated.replicated).toBeLessThan(1.05);
     expect(random.replicated).toBeGreaterThan(1.2);
     expect(random.primary).toBeGreaterThan(allocated.primary);
   });
 
   it('moves one fair share when a node joins or leaves', () => {
-    const [{ added, removed }] = study({ vnodes: 64 }, 20);
+    const [{ added, removed }] = measurement({ vnodes: 64 }, 20);
     expect(added.fairShares).toBeCloseTo(1, 1);
     expect(added.moved).toBeCloseTo(added.fairShares / 21, 10);
     expect(removed?.fairShares).toBeCloseTo(1, 1);
@@ -36,29 +44,29 @@ describe('a ring study', () => {
   });
 
   it('finds fewer replica sets and fewer fatal pairs with fewer vnodes', () => {
-    const [few] = study({ vnodes: 2 }, 40);
-    const [many] = study({ vnodes: 32 }, 40);
+    const [few] = measurement({ vnodes: 2 }, 40);
+    const [many] = measurement({ vnodes: 32 }, 40);
     expect(few.replicaSets).toBeLessThan(many.replicaSets);
     expect(few.fatalPairs).toBeLessThan(many.fatalPairs);
     expect(many.fatalPairs).toBeLessThanOrEqual(1);
   });
 
   it('is determined by the seed', () => {
-    expect(study({}, 10)).toEqual(study({}, 10));
-    expect(study({}, 10, 2)).not.toEqual(study({}, 10));
+    expect(measurement({}, 10)).toEqual(measurement({}, 10));
+    expect(measurement({}, 10, 2)).not.toEqual(measurement({}, 10));
   });
 
   it('skips the removal for a single node', () => {
-    const [alone] = study({ replicationFactor: 1 }, 1);
+    const [alone] = measurement({ replicationFactor: 1 }, 1);
     expect(alone.removed).toBeUndefined();
     expect(alone).toMatchObject({ replicated: 1, replicaSets: 1, fatalPairs: 0 });
   });
 
   it('has medians of every figure', () => {
-    const studies = [1, 2, 3].map((seed) => study({ tokens: 'random' }, 8, seed)[0]);
-    const median = medianStudy(studies);
-    const middle = studies.map((one) => one.replicated).sort((a, b) => a - b)[1];
+    const measurements = [1, 2, 3].map((seed) => measurement({ tokens: 'random' }, 8, seed)[0]);
+    const median = medianMeasurement(measurements);
+    const middle = measurements.map((one) => one.replicated).sort((a, b) => a - b)[1];
     expect(median.replicated).toBe(middle);
-    expect(Object.keys(median)).toEqual(Object.keys(studies[0] ?? {}));
+    expect(Object.keys(median)).toEqual(Object.keys(measurements[0] ?? {}));
   });
 });

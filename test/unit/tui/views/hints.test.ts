@@ -182,8 +182,8 @@ describe('a hint action', () => {
     ] as const) {
       const bench = at('n5', [columns, rows]);
       bench.do({
-        type: 'question',
-        question: { of: 'hints', action: 'replay', target: 'n'.repeat(90) },
+        type: 'confirmation',
+        confirmation: { of: 'hints', action: 'replay', target: 'n'.repeat(90) },
       });
       expect(last(bench).length).toBeLessThanOrEqual(columns);
       expect(last(bench)).toMatch(/^ kv hints replay n+.* y confirm {2}esc back$/);

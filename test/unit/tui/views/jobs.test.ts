@@ -89,7 +89,7 @@ describe('the jobs view', () => {
   it('shows why a repair is stalled or throttled', () => {
     const bench = atJobs([80, 24]);
     const job = fakeRepair({ problem: 'n4 refused', slowedBy: 'n3 is busy', restarts: 1 });
-    bench.do({ type: 'repairs', answers: [{ node: 'n2', jobs: [job], problem: '' }] });
+    bench.do({ type: 'repairs', results: [{ node: 'n2', jobs: [job], problem: '' }] });
     bench.press('j');
     expect(lineOf(bench, /r-7c1e +resumed/)).toMatch(/^>! /);
     expect(text(bench)).toContain('\n ! n4 refused\n');
@@ -101,7 +101,7 @@ describe('the jobs view', () => {
     const bench = atJobs([80, 24], SIX_NODES);
     bench.do({
       type: 'repairs',
-      answers: [{ node: 'n2', jobs: undefined, problem: 'no reply' }],
+      results: [{ node: 'n2', jobs: undefined, problem: 'no reply' }],
     });
     expect(text(bench)).toContain('r-7c1e');
     expect(lineOf(bench, /no repair status/)).toContain('no repair status from n2 n4');
@@ -150,7 +150,7 @@ describe('the jobs view', () => {
   it("shows the last plan's outcome above finished repairs", () => {
     const bench = seasoned([80, 24], 'jobs', { nodes: 3, second: 0 });
     const job = fakeRepair({ state: 'done', step: '' });
-    bench.do({ type: 'repairs', answers: [{ node: 'n2', jobs: [job], problem: '' }] });
+    bench.do({ type: 'repairs', results: [{ node: 'n2', jobs: [job], problem: '' }] });
     expect(lines(bench)[3]).toBe(' no jobs running');
     const message = 'epoch 9: plan 7: the ring has changed';
     bench.do({ type: 'events', events: [fakeEvent(1, 9, { kind: 'metadata', message })] });
@@ -205,7 +205,7 @@ describe('the jobs view', () => {
     bench.press('p');
     const body = (): string => lines(bench).slice(1).join('\n');
     const before = body();
-    bench.do({ type: 'repairs', answers: [{ node: 'n2', jobs: [], problem: '' }] });
+    bench.do({ type: 'repairs', results: [{ node: 'n2', jobs: [], problem: '' }] });
     bench.tick(withPlan(undefined)).wait(1);
     expect(body()).toBe(before);
     bench.press('p');

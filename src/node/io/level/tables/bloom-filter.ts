@@ -1,7 +1,7 @@
 import { readU32le } from './file-check.js';
 
 /** A key with its `bloomHash`. */
-export interface SoughtKey {
+export interface BloomKey {
   readonly key: Uint8Array;
   readonly hash: number;
 }

@@ -91,7 +91,7 @@ const LOST = 'lost';
  * blocks, and moves tables with no usable index aside.
  * @throws Error on an I/O failure
  */
-export async function mendTables(path: string): Promise<void> {
+export async function repairTables(path: string): Promise<void> {
   const buffer = new Uint8Array(PART_BYTES);
   for (const name of await readdir(path)) {
     if (!name.endsWith('.ldb')) continue;

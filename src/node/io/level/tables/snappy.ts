@@ -1,7 +1,7 @@
 import { FieldReader, FileDamage, PAUSE, type FileCheck } from './file-check.js';
 
 /** Maximum expansion ratio: a 3-byte Snappy element produces at most 64 bytes. */
-const MOST_PER_BYTE = 22;
+const MAX_EXPANSION = 22;
 /** Elements to decode before yielding to the event loop. */
 const ELEMENTS_AT_ONCE = 16_384;
 
@@ -29,7 +29,7 @@ export function uncompress(input: Uint8Array): Uint8Array {
 export function* uncompressed(input: Uint8Array): FileCheck<Uint8Array> {
   const fields = new FieldReader(input);
   const length = fields.varint();
-  if (length > input.length * MOST_PER_BYTE) throw broken();
+  if (length > input.length * MAX_EXPANSION) throw broken();
   if (native === undefined || length > NATIVE_BYTES)
     return yield* decode(input, fields.position, length);
   try {

@@ -1,6 +1,6 @@
 import { compareBytes } from '../../../../stdx/bytes.js';
 import type { Found } from '../cursor.js';
-import type { SoughtKey } from './bloom-filter.js';
+import type { BloomKey } from './bloom-filter.js';
 import { compareKeys } from './check-table.js';
 import type { Table } from './table.js';
 
@@ -30,24 +30,24 @@ export class TableSet {
    * Returns the newest entry of a key. It returns a promise only if it must wait for the disk.
    * @throws StoreDamage, KvError KV_STORE_FAILED
    */
-  find(sought: SoughtKey): ReturnType<Table['find']> {
-    return this.#findFrom(0, sought, undefined);
+  find(bloomKey: BloomKey): ReturnType<Table['find']> {
+    return this.#findFrom(0, bloomKey, undefined);
   }
 
   #findFrom(
     first: number,
-    sought: SoughtKey,
+    bloomKey: BloomKey,
     newest: Found | undefined,
   ): ReturnType<Table['find']> {
     for (let next = first; next < this.runs.length; next++) {
       const { level, tables } = this.runs[next]!;
       // A deeper level has only older entries. After a salvage, level 0 has no such order.
       if (newest !== undefined && level > 0) break;
-      const table = tables[firstReaching(tables, sought.key)];
-      if (table === undefined || compareBytes(sought.key, table.listed.firstKey) < 0) continue;
-      const found = table.find(sought);
+      const table = tables[firstReaching(tables, bloomKey.key)];
+      if (table === undefined || compareBytes(bloomKey.key, table.listed.firstKey) < 0) continue;
+      const found = table.find(bloomKey);
       if (found instanceof Promise)
-        return found.then((later) => this.#findFrom(next + 1, sought, newer(newest, later)));
+        return found.then((later) => this.#findFrom(next + 1, bloomKey, newer(newest, later)));
       newest = newer(newest, found);
     }
     return newest;

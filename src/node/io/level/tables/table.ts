@@ -6,7 +6,7 @@ import { transientBytes } from '../../../../stdx/transient-bytes.js';
 import { withDescriptor } from '../../files/descriptors.js';
 import type { Found } from '../cursor.js';
 import { BlockReader } from './block-reader.js';
-import { mayContain, type SoughtKey } from './bloom-filter.js';
+import { mayContain, type BloomKey } from './bloom-filter.js';
 import { checkTable, hasKeysInOrder, readFilters, readIndex } from './check-table.js';
 import {
   FileDamage,
@@ -74,11 +74,11 @@ export class Table {
   }
 
   /** Returns the newest entry of a key. It returns a promise only if it must wait for the disk. */
-  find(sought: SoughtKey): Found | undefined | Promise<Found | undefined> {
+  find(bloomKey: BloomKey): Found | undefined | Promise<Found | undefined> {
     const index = this.loadIndex();
     return index instanceof Promise
-      ? index.then((loaded) => this.#findWith(loaded, sought))
-      : this.#findWith(index, sought);
+      ? index.then((loaded) => this.#findWith(loaded, bloomKey))
+      : this.#findWith(index, bloomKey);
   }
 
   loadIndex(): Uint8Array | Promise<Uint8Array> {
@@ -127,7 +127,7 @@ export class Table {
     await closeFile(this.#descriptor);
   }
 
-  #findWith(index: Uint8Array, { key, hash }: SoughtKey): ReturnType<Table['find']> {
+  #findWith(index: Uint8Array, { key, hash }: BloomKey): ReturnType<Table['find']> {
     indexReader.reset(index, 0, index.length);
     indexReader.seek(key);
     if (!indexReader.isValid) return undefined;

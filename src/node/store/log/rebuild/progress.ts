@@ -6,7 +6,7 @@ const PROGRESS_MS = 5_000;
 
 export interface ProgressEnv extends Pick<NodeEnv, 'clock' | 'log'> {
   /** Sets the error that clients get until the node serves. */
-  readonly tellStarting?: ((answer: KvError) => void) | undefined;
+  readonly setStartingError?: ((error: KvError) => void) | undefined;
 }
 
 /** Logs the progress of a rebuild step, with an estimate of the time left. */
@@ -32,6 +32,6 @@ export class Progress {
     const left = formatDuration(((nowMs - start.ms) * (1 - share)) / (share - start.share));
     const line = `rebuilding the index, ${this.#step}: ${Math.floor(share * 100)} %, ${left} left`;
     this.#env.log.info(line);
-    this.#env.tellStarting?.(new KvError('KV_NOT_READY', `the node is ${line}`));
+    this.#env.setStartingError?.(new KvError('KV_NOT_READY', `the node is ${line}`));
   }
 }

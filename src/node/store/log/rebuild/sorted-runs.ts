@@ -109,14 +109,14 @@ export class RunReader {
 /** The current change of one run. */
 export class RunCursor {
   readonly #next: NextBlock;
-  readonly #order: number;
+  readonly #rank: number;
   #block: Uint8Array = NOTHING;
   #at = 0;
   #keyEnd = 0;
 
-  constructor(next: NextBlock, order: number) {
+  constructor(next: NextBlock, rank: number) {
     this.#next = next;
-    this.#order = order;
+    this.#rank = rank;
   }
 
   get kind(): number {
@@ -145,7 +145,7 @@ export class RunCursor {
     let j = other.#at + CHANGE_HEADER;
     for (; i < this.#keyEnd && j < other.#keyEnd; i++, j++) if (a[i] !== b[j]) return a[i]! < b[j]!;
     const longer = this.#keyEnd - i - (other.#keyEnd - j);
-    return longer === 0 ? this.#order < other.#order : longer < 0;
+    return longer === 0 ? this.#rank < other.#rank : longer < 0;
   }
 
   /** Moves to the next change. Returns false at the end of the block. */
@@ -175,8 +175,8 @@ export class RunMerge {
   /** Takes the runs in log order. */
   static async open(runs: readonly NextBlock[]): Promise<RunMerge> {
     const merge = new RunMerge();
-    for (const [order, next] of runs.entries()) {
-      const cursor = new RunCursor(next, order);
+    for (const [rank, next] of runs.entries()) {
+      const cursor = new RunCursor(next, rank);
       if (await cursor.load()) merge.#cursors.push(cursor);
     }
     merge.#cursors.sort((a, b) => (a.isBefore(b) ? -1 : 1));

@@ -40,7 +40,7 @@ function openCall(): FrameServerCall {
 it('a stream replies to any number of queued requests that are rejected synchronously', () => {
   const env = { log: new LogRecorder().logger('test'), metrics: new MetricsRecorder() };
   const call = openCall();
-  const first: ((answer: string) => void)[] = [];
+  const first: ((response: string) => void)[] = [];
   let refused = 0;
   const stream = new ServingStream<Served, string>(
     call,

@@ -76,15 +76,15 @@ describe('clearing ranges', () => {
 
   it('removes unreadable and newer-format records, and counts the corrupt ones as healed', async () => {
     await fill(6);
-    const [rotten, unknown] = [keyAt({ token: inRun(2), name: 'k2' }), { token: inRun(3) }];
+    const [corrupt, unknown] = [keyAt({ token: inRun(2), name: 'k2' }), { token: inRun(3) }];
     under.rot({ token: inRun(2), name: 'k2' });
     const newer = seal(keyAt(unknown), new Uint8Array(40).fill(2));
     under.disk.damage(SHARD_FOLDER, keyAt(unknown), () => newer);
     under.disk.failReads(SHARD_FOLDER, keyAt({ token: inRun(4), name: 'k4' }));
-    expect(under.disk.valueOf(SHARD_FOLDER, rotten)).toBeDefined();
+    expect(under.disk.valueOf(SHARD_FOLDER, corrupt)).toBeDefined();
     expect(await under.cleared([RUN])).toBe(7);
     expect(under.slots()).toEqual([]);
-    expect(under.store.rotten.report()).toEqual({ rotten: 2, unhealed: 0 });
+    expect(under.store.corruptRecords.report()).toEqual({ rotten: 2, unhealed: 0 });
     under.disk.healReads(SHARD_FOLDER);
     await rootsAreThoseOfAnEmptyStore();
   });
@@ -136,8 +136,8 @@ describe('clearing ranges', () => {
     await under.cleared([RUN]);
     for (const reopen of [false, true]) {
       if (reopen) await under.crash();
-      const floors = under.store.watermarks.within(1, around).map(({ value }) => value);
-      expect(floors).toEqual([40, 0, 40]);
+      const watermarks = under.store.watermarks.within(1, around).map(({ value }) => value);
+      expect(watermarks).toEqual([40, 0, 40]);
       expect(under.store.watermarks.within(2, around)).toEqual([{ ...around, value: 40 }]);
       expect(under.times.oldest(1, [{ from: 50, to: 100 }])).toBe(70);
       expect(under.times.oldest(1, [{ from: 199, to: 200 }])).toBe(0);
@@ -166,12 +166,12 @@ describe('clearing ranges', () => {
         await under.gate.open();
         await under.reopen();
         void clearing;
-        const [floor] = under.store.watermarks.within(1, RUN);
+        const [watermark] = under.store.watermarks.within(1, RUN);
         const left = under.disk.keys(SHARD_FOLDER, {
           gte: keyAt({ token: 0 }),
           lt: keyAt({ namespace: 2, token: 0 }),
         });
-        if (left.length < 600) expect(floor?.value).toBe(0);
+        if (left.length < 600) expect(watermark?.value).toBe(0);
         if (left.length > 0 && left.length < 600) crashes += 1;
         expect(indexEntries(under)).toEqual(wantedEntries(under));
         under.removed = 0;

@@ -72,12 +72,12 @@ describe('the unowned range cleaner', () => {
     };
     const clears = (): Promise<number> =>
       under.cleaner.clear(1, slots, new AbortController().signal);
-    const askedMs = await timeOf('served', clears);
-    expect(await timeOf('late', clears)).toBe(askedMs);
+    const sentMs = await timeOf('served', clears);
+    expect(await timeOf('late', clears)).toBe(sentMs);
     const lateMs = await timeOf('late', () => {
       under.cleaner.start();
     });
-    expect(lateMs).toBe(8 * askedMs);
+    expect(lateMs).toBe(8 * sentMs);
   });
 
   it("follows each namespace's own replication", async () => {
@@ -116,9 +116,9 @@ describe('the unowned range cleaner', () => {
       members: [{ ...first, state: 'joining' as const, tokens: [] }, ...others],
     };
     const tokenless = { ...whole, members: [{ ...first, tokens: [] }, ...others] };
-    const stranger = { ...whole, members: others };
+    const foreign = { ...whole, members: others };
     await under.putAll();
-    for (const state of [undefined, closed, removed, joining, tokenless, stranger]) {
+    for (const state of [undefined, closed, removed, joining, tokenless, foreign]) {
       await under.stop();
       under.enter(state);
       under.cleaner.start();

@@ -37,8 +37,8 @@ function leavesOf(record: typeof OLD): LeafHashes {
 
 /** Without a hash, the change replaces a corrupt record. */
 function changeOf(id: number, hash: Hash64 | undefined): LeafChange {
-  const isBlind = hash === undefined;
-  return { dataKey: KEY, id, place: PLACE, hash: hash ?? NO_RECORDS, records: 0, isBlind };
+  const isUnreadable = hash === undefined;
+  return { dataKey: KEY, id, place: PLACE, hash: hash ?? NO_RECORDS, records: 0, isUnreadable };
 }
 
 function change(scan: PageScan): void {
@@ -62,12 +62,12 @@ describe('a page that is computed while it changes', () => {
   });
 
   it('hashes an unreadable record differently from an absent one, and has no result if its leaf changes', () => {
-    const rotten = OLD.encoded.slice();
-    rotten[3]! ^= 1;
-    const scan = scanOf(rotten);
-    expect(scan.isBlind(PLACE)).toBe(true);
+    const corrupt = OLD.encoded.slice();
+    corrupt[3]! ^= 1;
+    const scan = scanOf(corrupt);
+    expect(scan.isUnreadable(PLACE)).toBe(true);
     const leaves = emptyLeaves(PAGE_LEAVES);
-    xorAt(leaves, PLACE, unreadableHash(rotten));
+    xorAt(leaves, PLACE, unreadableHash(corrupt));
     expect(scan.result()).toEqual(leaves);
     expect(leaves).not.toEqual(emptyLeaves(PAGE_LEAVES));
     change(scan);

@@ -13,7 +13,7 @@ let storage: LogStorage;
 let reads: number;
 
 async function fill(keyFileShare: number): Promise<void> {
-  const segmentBytes = { least: 512 * 1024, most: 512 * 1024 };
+  const segmentBytes = { min: 512 * 1024, max: 512 * 1024 };
   storage = await openLog(disk, { limits: { ...LOG_LIMITS, segmentBytes, keyFileShare } });
   for (let i = 0; i < KEYS; i++) await put(storage, `d${i}`, 1);
   reads = 0;

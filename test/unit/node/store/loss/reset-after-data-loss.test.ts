@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { resetAfterDataLoss } from '../../../../../src/node/store/loss/reset-after-data-loss.js';
-import { watermarkKey, FLOORS } from '../../../../../src/node/store/system-keys.js';
+import { watermarkKey, WATERMARKS } from '../../../../../src/node/store/system-keys.js';
 import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../../src/sim/seeded-random.js';
 
@@ -18,5 +18,5 @@ it('a reset after data loss durably removes all purge watermarks', async () => {
   };
   await resetAfterDataLoss(storage, { random: new SeededRandom(1), clock }, 1);
   disk.crash();
-  expect(disk.keys('shard', FLOORS)).toEqual([]);
+  expect(disk.keys('shard', WATERMARKS)).toEqual([]);
 });

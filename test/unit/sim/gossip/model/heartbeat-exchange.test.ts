@@ -3,7 +3,7 @@ import type { EndpointState } from '../../../../../src/node/membership/endpoint-
 import { EndpointTable } from '../../../../../src/node/membership/endpoint-table.js';
 import { FACT } from '../../../../../src/node/membership/fact-names.js';
 import {
-  answerDigests,
+  replyToDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
@@ -14,7 +14,7 @@ import { helloOf, idOf } from '../../../../../src/sim/gossip/gossip-members.js';
 import {
   listCapacity,
   messageBytes,
-  putAnswer,
+  putReply,
   putDigests,
   putWanted,
 } from '../../../../../src/sim/gossip/model/heartbeat-exchange.js';
@@ -81,9 +81,9 @@ function byProduction({ nodes, a, b, known, rotations }: Scene): Outcome {
   }) as [EndpointTable, EndpointTable]; // Two observers make two tables.
   const turn = (message: 0 | 1 | 2): GossipTurn => ({ rotation: rotations[message], round: ROUND });
   const digests = makeDigests(tableA, turn(0));
-  const answer = answerDigests(tableB, { ...digests, from: idOf(a) }, turn(1));
-  applyDeltas(tableA, answer.deltas, ROUND);
-  const last = deltasFor(tableA, answer.wanted, turn(2));
+  const response = replyToDigests(tableB, { ...digests, from: idOf(a) }, turn(1));
+  applyDeltas(tableA, response.deltas, ROUND);
+  const last = deltasFor(tableA, response.wanted, turn(2));
   applyDeltas(tableB, last, ROUND);
   const knownTo = (table: EndpointTable): number[] =>
     [...ids].map((id) => table.get(id)?.heartbeat ?? 0);
@@ -92,7 +92,7 @@ function byProduction({ nodes, a, b, known, rotations }: Scene): Outcome {
     b: knownTo(tableB),
     bytes: [
       gossipBytes(digests.digests, []),
-      gossipBytes(answer.wanted, answer.deltas),
+      gossipBytes(response.wanted, response.deltas),
       gossipBytes([], last),
     ],
   };
@@ -110,11 +110,11 @@ function byModel({ nodes, a, b, known, rotations }: Scene): Outcome {
     for (let other = 0; other < nodes; other++)
       pairs.heartbeats[observer * nodes + other] = known(observer, other);
   const list = (): HeartbeatList => new HeartbeatList(listCapacity(nodes));
-  const [heard, wishes, deltas, wanted, last] = [list(), list(), list(), list(), list()];
-  putDigests(pairs, { node: a, rotation: rotations[0] }, heard);
-  putAnswer(pairs, { node: b, rotation: rotations[1] }, { heard, wishes, deltas, wanted });
+  const [received, deltaRequests, deltas, wanted, last] = [list(), list(), list(), list(), list()];
+  putDigests(pairs, { node: a, rotation: rotations[0] }, received);
+  putReply(pairs, { node: b, rotation: rotations[1] }, { received, deltaRequests, deltas, wanted });
   apply(pairs, a, deltas);
-  putWanted(pairs, { node: a, rotation: rotations[2] }, { wanted, wishes, deltas: last });
+  putWanted(pairs, { node: a, rotation: rotations[2] }, { wanted, deltaRequests, deltas: last });
   apply(pairs, b, last);
   const row = (node: number): number[] => [
     ...pairs.heartbeats.slice(node * nodes, (node + 1) * nodes),
@@ -123,7 +123,7 @@ function byModel({ nodes, a, b, known, rotations }: Scene): Outcome {
     a: row(a),
     b: row(b),
     bytes: [
-      messageBytes(heard.count, 0),
+      messageBytes(received.count, 0),
       messageBytes(wanted.count, deltas.count),
       messageBytes(0, last.count),
     ],
