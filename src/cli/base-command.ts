@@ -29,8 +29,8 @@ import {
   type Facts,
   type Warning,
 } from './output/envelope.js';
-import type { RenderOptions } from './output/look.js';
 import { Output, ReaderGone } from './output/output.js';
+import type { RenderOptions } from './output/render-options.js';
 import { cleanText } from './output/show-key.js';
 import { trimVariables } from './variables.js';
 

@@ -18,7 +18,6 @@ import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import { formatAddress } from '../stdx/address.js';
 import { readU32be } from '../stdx/bytes.js';
-import { NodeRanking } from './answer-order.js';
 import {
   bytesOf,
   checkOptions,
@@ -36,6 +35,7 @@ import { getResult, type GetResult } from './get-result.js';
 import { entriesOf, keysOf, runMany, type GivenKey } from './many-keys.js';
 import type { Merge } from './merges.js';
 import { NodeCalls, type NodeEndpoint, type NodeRequest } from './node-calls.js';
+import { NodeRanking } from './node-ranking.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
 import { runOperation, type ClientStats, type OperationContext } from './operation.js';
 import { OperationWindow } from './operation-window.js';
@@ -55,7 +55,7 @@ import {
 } from './options.js';
 import { Persistence } from './persistence.js';
 import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
-import { repairCall, type RepairInput } from './repair-order.js';
+import { repairCall, type RepairInput } from './repair-input.js';
 import { requestRefusal, transactRequest, writeRequest } from './requests.js';
 import { RingCopy } from './ring-copy.js';
 import { Scan, type ScanOptions } from './scan.js';

@@ -4,10 +4,10 @@ import { LIMITS } from '../core/limits.js';
 import type { WatchTick } from '../core/views/event-views.js';
 import type { Clock } from '../env/clock.js';
 import { formatAddress } from '../stdx/address.js';
-import type { NodeRanking } from './answer-order.js';
 import type { ClusterPin } from './cluster-pin.js';
 import type { Connections } from './connections.js';
 import { isRefusal, mergeErrors } from './merge-errors.js';
+import type { NodeRanking } from './node-ranking.js';
 import type { Persistence } from './persistence.js';
 import { NotForwarded, type ClientConnection, type Endpoint } from './transport.js';
 

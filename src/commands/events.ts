@@ -14,12 +14,12 @@ import {
 import { MissingNodes } from '../cli/cluster/missing-nodes.js';
 import { EventLines, type EventLine } from '../cli/cluster/render-events.js';
 import { queryEach, type NodeResponses } from '../cli/each-node.js';
+import { FailoverClient } from '../cli/failover-client.js';
 import { durationFlag } from '../cli/flags.js';
 import { missingWarnings } from '../cli/output/envelope.js';
 import { adviceLines, document } from '../cli/output/lines.js';
 import { cleanText } from '../cli/output/show-key.js';
 import { repeatPoll } from '../cli/poll.js';
-import { FailoverClient } from '../cli/roaming-client.js';
 import { AuditFeed, type AuditPoll } from '../cli/security/audit-feed.js';
 import { AUDIT_FLAGS, auditFilter } from '../cli/security/audit-flags.js';
 import { auditLine } from '../cli/security/render-audit.js';

@@ -16,11 +16,11 @@ import {
 import { WatchText } from '../cli/cluster/watch-text.js';
 import type { ClusterOptions } from '../cli/connect.js';
 import { EXIT, ExitWith } from '../cli/errors/exit-codes.js';
+import { FailoverClient } from '../cli/failover-client.js';
 import { durationFlag } from '../cli/flags.js';
 import { FILTER_FLAGS, filteredStatus, type NodeFilter } from '../cli/node/node-filter.js';
 import type { Warning } from '../cli/output/envelope.js';
 import { otherClusters, statusFacts } from '../cli/output/results.js';
-import { FailoverClient } from '../cli/roaming-client.js';
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';

@@ -6,11 +6,11 @@ import type { EventLog } from './admin/event-log.js';
 import { Departure } from './identity/departure.js';
 import { OtherClusters } from './identity/other-clusters.js';
 import { PeerAdmission } from './identity/peer-admission.js';
-import { PeerMemoryWriter } from './identity/peer-memory-keeper.js';
+import { PeerMemoryWriter } from './identity/peer-memory-writer.js';
 import { FACT, FAILED } from './membership/fact-names.js';
 import { Membership } from './membership/membership.js';
 import { LogService } from './metadata/metadata-service.js';
-import type { NodeResources } from './node-foundation.js';
+import type { NodeResources } from './node-resources.js';
 import { SecurityAdmin } from './security/security-admin.js';
 
 /** The services that track the cluster and its members. */

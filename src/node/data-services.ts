@@ -4,7 +4,7 @@ import type { ByteBudget } from './admission/byte-budget.js';
 import { RestoreService } from './backup/restore-service.js';
 import { Coordinator } from './coordinator/coordinator.js';
 import { HintService, type HintServiceParts } from './hints/hint-service.js';
-import type { NodeResources } from './node-foundation.js';
+import type { NodeResources } from './node-resources.js';
 import type { Recovery } from './repair/recovery.js';
 import { Replica } from './replica/replica-service.js';
 import { wireSerial, type SerialParts, type SerialServices } from './serial/wire-serial.js';

@@ -12,7 +12,7 @@ import { wireBackup } from './backup/wire-backup.js';
 import { wireCluster, type ClusterServices } from './cluster-services.js';
 import { wireData, type DataServices } from './data-services.js';
 import { Dispatch } from './dispatch.js';
-import type { NodeResources } from './node-foundation.js';
+import type { NodeResources } from './node-resources.js';
 import { wireTopology, type TopologyServices } from './rebalance/wire-topology.js';
 import { wireRepair, type RepairResources, type RepairServices } from './repair/wire-repair.js';
 import { ScanCoordinator } from './scan/scan-coordinator.js';

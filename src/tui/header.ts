@@ -1,5 +1,5 @@
 import { planProgress } from '../core/rebalance/plan-progress.js';
-import { percent } from '../core/rebalance/plan-words.js';
+import { percent } from '../core/rebalance/plan-text.js';
 import { refusedWritesText } from '../core/views/refused-writes.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { formatAge, formatLasting } from '../stdx/figures.js';

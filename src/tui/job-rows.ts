@@ -1,9 +1,9 @@
 import { planProgress } from '../core/rebalance/plan-progress.js';
-import { changesText } from '../core/rebalance/plan-words.js';
+import { changesText } from '../core/rebalance/plan-text.js';
 import { jobOf } from '../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, PlanView } from '../core/rebalance/topology-views.js';
+import { repairProblem, repairState } from '../core/repair/repair-text.js';
 import type { RepairJobView } from '../core/repair/repair-views.js';
-import { repairProblem, repairState } from '../core/repair/repair-words.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { matches } from './rows.js';
 import { shownFacts, type Facts, type State } from './state.js';

@@ -1,10 +1,10 @@
 import type { Command } from './actions.js';
 import type { Binding } from './binding.js';
+import { confirmationCommands } from './confirmation.js';
 import { globalBindings } from './global-bindings.js';
 import type { Keystroke } from './keys.js';
 import { tooSmall } from './layout.js';
 import { promptCommands } from './prompt.js';
-import { confirmationCommands } from './question.js';
 import { quitCommand } from './quit.js';
 import type { State } from './state.js';
 import { VIEW_BINDINGS } from './view-bindings.js';

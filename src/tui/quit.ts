@@ -1,6 +1,6 @@
 import type { Command } from './actions.js';
 import type { Binding } from './binding.js';
-import { requestConfirmation } from './question.js';
+import { requestConfirmation } from './confirmation.js';
 import type { State } from './state.js';
 
 const QUIT: Binding = {

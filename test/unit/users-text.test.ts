@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { EventLines } from '../../src/cli/cluster/render-events.js';
 import { errorText } from '../../src/cli/errors/error-text.js';
-import { PLAIN_OPTIONS } from '../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../src/cli/output/render-options.js';
 import { showKey } from '../../src/cli/output/show-key.js';
 import { renderTable } from '../../src/cli/output/table.js';
 import { auditLine } from '../../src/cli/security/render-audit.js';

@@ -1,6 +1,6 @@
 import { posix, resolve } from 'node:path';
 import { Args, Flags, type Interfaces } from '@oclif/core';
-import { BACKUP_LIMITS, checkBackupSpec, type BackupSpec } from '../../core/backup/backup-order.js';
+import { BACKUP_LIMITS, checkBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.js';
 import { KvError } from '../../core/errors.js';
 import { parsePath } from '../../host/paths.js';
 import { formatSize, parseSize } from '../../stdx/size.js';

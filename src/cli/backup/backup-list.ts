@@ -2,7 +2,7 @@ import { addedBytesOf } from '../../host/backup/added-bytes.js';
 import type { StoredBackup } from '../../host/backup/read-backups.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
 import { timeText } from './render-backup.js';
 

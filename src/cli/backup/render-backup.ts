@@ -1,4 +1,4 @@
-import type { BackupSpec } from '../../core/backup/backup-order.js';
+import type { BackupSpec } from '../../core/backup/backup-spec.js';
 import {
   scheduleStateText,
   type BackupJobView,
@@ -10,8 +10,8 @@ import { formatLasting } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { Warning } from '../output/envelope.js';
-import type { RenderOptions } from '../output/look.js';
 import { isTooLong, renderLongTable } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
 

@@ -12,7 +12,7 @@ import type { OwnersView } from '../../core/views/ring-views.js';
 import { parseAddress } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../../tui/source.js';
-import { fetchOwners } from '../ring/ask-owners.js';
+import { fetchOwners } from '../ring/fetch-owners.js';
 
 type Connect = (endpoints: readonly Endpoint[], onWarning: (warning: KvError) => void) => KvClient;
 

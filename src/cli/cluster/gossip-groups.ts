@@ -2,8 +2,8 @@ import { observerGroups, silentObservers, type GossipView } from '../../core/vie
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
 import { noteLines } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { wrapText } from '../output/text-width.js';
 

@@ -1,7 +1,7 @@
 import type { StatusView } from '../../core/views/status-views.js';
 import { countStates } from '../node/render-node-state.js';
 import { adviceLines, document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { wrapText } from '../output/text-width.js';
 import { planChangeCommands, planChangeLines } from '../rebalance/render-plan-change.js';

@@ -1,5 +1,5 @@
 import type { EventView } from '../../core/views/event-views.js';
-import { tableWidth, type RenderOptions } from '../output/look.js';
+import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { padText, textWidth, wrapText } from '../output/text-width.js';
 

@@ -7,8 +7,8 @@ import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { flow } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
 import { noteLines, SUMMARY_ROWS } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
 
 interface Rack {

@@ -3,7 +3,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { shortened } from '../../stdx/nearest.js';
 import { countOf } from '../../stdx/wording.js';
 import { document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText, showKey } from '../output/show-key.js';
 import { listColumns } from './columns.js';
 import type { ImportReport } from './import-run.js';

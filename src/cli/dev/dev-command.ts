@@ -3,7 +3,7 @@ import { KvError } from '../../core/errors.js';
 import { BaseCommand } from '../base-command.js';
 import { pathFlag } from '../flags.js';
 import { adviceLines } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
 import { callSupervisor, type ControlRequest } from './control-socket.js';
 import { devDir, devPaths, isSecure } from './dev-dir.js';

@@ -10,8 +10,8 @@ import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { adviceLines, document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
 import type { Column } from '../output/table.js';
 import { wrapText } from '../output/text-width.js';
 

@@ -4,7 +4,7 @@ import { formatVersion } from '../../core/version/version.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { inertJson } from '../../stdx/inert-text.js';
 import { formatSize } from '../../stdx/size.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { isPrintable, showKey } from '../output/show-key.js';
 import { clipText, padText, textWidth } from '../output/text-width.js';
 import { encodeKey, encodeValue, type KeyEncoding } from './keys.js';

@@ -2,7 +2,7 @@ import { parseVersion } from '../../core/version/version.js';
 import type { TraceStep, TraceView } from '../../core/views/trace-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { document, flow } from '../output/lines.js';
-import { tableWidth, type RenderOptions } from '../output/look.js';
+import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText, showKey } from '../output/show-key.js';
 import { clipText, padText, textWidth } from '../output/text-width.js';
 

@@ -2,7 +2,7 @@ import type { WriteResult } from '../../client/client.js';
 import { formatVersion } from '../../core/version/version.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { showKey } from '../output/show-key.js';
 
 /** One line per key: `cart:9 written by n2 n3 in 3.4ms, version ...`. */

@@ -6,8 +6,8 @@ import type { Failure } from '../errors/exit-codes.js';
 import type { OutputFormat } from '../flags.js';
 import { errorEnvelope, successEnvelope } from '../output/envelope.js';
 import type { LiveText } from '../output/live-text.js';
-import type { RenderOptions } from '../output/look.js';
 import type { Output } from '../output/output.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { scanItem, ScanTable, type ScanForm } from './render-scan.js';
 
 interface PrinterParts extends ScanForm {

@@ -3,7 +3,7 @@ import type { GetResult } from '../../client/get-result.js';
 import { KvError } from '../../core/errors.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { showKey } from '../output/show-key.js';
 
 /** Control characters other than tabs and line endings. A lone carriage return could hide text. */

@@ -4,7 +4,7 @@ import { waitsForUpgrade } from '../../core/features.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../core/views/namespace-views.js';
 import { namesText } from '../../stdx/wording.js';
-import { describedEndpoint } from '../member-asker.js';
+import { describedEndpoint } from '../member-caller.js';
 import type { Warning } from '../output/envelope.js';
 import { TopologyCommand } from '../rebalance/topology-command.js';
 import { renderNamespaceChanged } from './render-namespaces.js';

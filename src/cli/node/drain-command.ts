@@ -9,7 +9,7 @@ import { ClientCommand, type ConnectionFlags } from '../client-command.js';
 import { queryEach, missingExit, nodesNamed, type QueriedNode } from '../each-node.js';
 import { missingWarnings } from '../output/envelope.js';
 import { adviceLines, document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { hostText, type NodeTarget } from './node-target.js';
 

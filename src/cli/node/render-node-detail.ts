@@ -10,8 +10,8 @@ import { formatAge, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { flow, document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
 import { isTooLong } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { wrapText } from '../output/text-width.js';
 import { nodeRole, nodeStateText, stateRole } from './render-node-state.js';

@@ -4,7 +4,7 @@ import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
 import { nodeMark, nodeRole, nodeStateText } from './render-node-state.js';
 

@@ -1,4 +1,4 @@
-import { percent } from '../../core/rebalance/plan-words.js';
+import { percent } from '../../core/rebalance/plan-text.js';
 import type { LivenessState, NodeView, ShownState } from '../../core/views/node-views.js';
 import { formatLasting } from '../../stdx/figures.js';
 import { unreachable } from '../../stdx/unreachable.js';

@@ -1,5 +1,5 @@
 import { advised } from '../errors/advice.js';
-import type { RenderOptions } from './look.js';
+import type { RenderOptions } from './render-options.js';
 import { cleanText } from './show-key.js';
 import { textWidth } from './text-width.js';
 

@@ -1,5 +1,5 @@
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import type { RenderOptions } from './look.js';
+import type { RenderOptions } from './render-options.js';
 import { renderTable, type Column } from './table.js';
 import { wrapText } from './text-width.js';
 

@@ -1,5 +1,5 @@
 import type { Role } from './colour.js';
-import { tableWidth, type RenderOptions } from './look.js';
+import { tableWidth, type RenderOptions } from './render-options.js';
 import { cleanText } from './show-key.js';
 import { clipText, textWidth } from './text-width.js';
 

@@ -8,7 +8,7 @@ import type {
 } from '../../core/rebalance/topology-views.js';
 import { EXIT } from '../errors/exit-codes.js';
 import { adviceLines, document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { endedOfJob, endedText, planOfJob } from './plan-job.js';
 import { TopologyCommand, topologyResult } from './topology-command.js';
 

@@ -7,7 +7,7 @@ import type {
   PlanView,
   TopologyView,
 } from '../../core/rebalance/topology-views.js';
-import type { MemberCaller } from '../member-asker.js';
+import type { MemberCaller } from '../member-caller.js';
 import { planEnd, type PlanEnd } from './plan-end.js';
 
 const POLL_MS = 500;

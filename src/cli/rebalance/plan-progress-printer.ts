@@ -2,8 +2,8 @@ import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { OutputFormat } from '../flags.js';
 import { LiveText } from '../output/live-text.js';
-import type { RenderOptions } from '../output/look.js';
 import type { Output } from '../output/output.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { progressOf } from './render-plan.js';
 import { planFrame, planLine, planWaits } from './render-plan-progress.js';
 

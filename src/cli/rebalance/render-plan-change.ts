@@ -2,9 +2,9 @@ import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { flow } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { wrapText } from '../output/text-width.js';
-import { planParts, waitingText } from './plan-words.js';
+import { planParts, waitingText } from './plan-text.js';
 
 /** Returns the commands that show the details behind `planChangeLines`. */
 export function planChangeCommands({ staged, plan }: StatusView): readonly string[] {

@@ -1,14 +1,14 @@
-import { percent } from '../../core/rebalance/plan-words.js';
+import { percent } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import { silentText, type KnownRepairs } from '../repair/known-repairs.js';
-import { changesText } from './plan-words.js';
+import { changesText } from './plan-text.js';
 import { progressOf } from './render-plan.js';
 
 /** One row of the job list. */

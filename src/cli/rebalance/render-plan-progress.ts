@@ -1,13 +1,13 @@
-import { pausedText, percent, planWaits as waitsOf } from '../../core/rebalance/plan-words.js';
+import { pausedText, percent, planWaits as waitsOf } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanNodeView, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { clipText } from '../output/text-width.js';
-import { changesText } from './plan-words.js';
+import { changesText } from './plan-text.js';
 import { nodeColumns, planHead, progressOf } from './render-plan.js';
 
 type Running = TopologyView & { readonly plan: PlanView };

@@ -1,6 +1,6 @@
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
-import { copiedText, pausedText, percent } from '../../core/rebalance/plan-words.js';
+import { copiedText, pausedText, percent } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
   PlanCheck,
@@ -17,8 +17,8 @@ import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
 import { adviceLines, document, flow } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
 import { wrapText } from '../output/text-width.js';

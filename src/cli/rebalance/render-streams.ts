@@ -1,5 +1,5 @@
+import { changesText, planWaits } from '../../core/rebalance/plan-text.js';
 import type { PlanStream } from '../../core/rebalance/plan-views.js';
-import { changesText, planWaits } from '../../core/rebalance/plan-words.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -7,8 +7,8 @@ import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
 import { wrapText } from '../output/text-width.js';

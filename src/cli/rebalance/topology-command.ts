@@ -2,7 +2,7 @@ import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
-import { commitCommand, strictestPassingChecks } from '../../core/rebalance/plan-words.js';
+import { commitCommand, strictestPassingChecks } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
   PlanSummary,
@@ -16,11 +16,11 @@ import type { DescribeView } from '../../core/views/describe-views.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
 import { hasUser } from '../confirm.js';
 import { EXIT, Interrupted } from '../errors/exit-codes.js';
-import { describedEndpoint, MemberCaller } from '../member-asker.js';
+import { describedEndpoint, MemberCaller } from '../member-caller.js';
 import { adviceLines, document } from '../output/lines.js';
 import { followPlan, type EndedPlan } from './plan-follower.js';
 import { PlanProgressPrinter } from './plan-progress-printer.js';
-import { changesText, waitingText } from './plan-words.js';
+import { changesText, waitingText } from './plan-text.js';
 import { renderPlan } from './render-plan.js';
 
 /** A client and a cluster description. Changes go to the node that supplied the description. */

@@ -1,11 +1,11 @@
-import type { RepairJobView, RepairPlanView } from '../../core/repair/repair-views.js';
 import {
   repairProblem,
   repairRestarts,
   repairSlowness,
   repairState,
   repairStep,
-} from '../../core/repair/repair-words.js';
+} from '../../core/repair/repair-text.js';
+import type { RepairJobView, RepairPlanView } from '../../core/repair/repair-views.js';
 import { compareNames } from '../../stdx/compare-names.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
@@ -13,8 +13,8 @@ import { formatSize } from '../../stdx/size.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { Role } from '../output/colour.js';
 import { document, flow } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
 import { isTooLong } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import { wrapText } from '../output/text-width.js';

@@ -3,7 +3,7 @@ import type { RestoreSource, Snapshot } from '../../core/backup/snapshot.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { RestoredNamespace, RestoreReport } from './restore-run.js';

@@ -6,9 +6,9 @@ import { imbalanceOf } from '../../core/ring/ownership.js';
 import type { LayoutMember, RingLayout } from '../../core/ring/ring-layout.js';
 import type { ShownState } from '../../core/views/node-views.js';
 import { compareNames } from '../../stdx/compare-names.js';
-import { transitionOf, type PendingTransition } from './becoming.js';
+import { transitionOf, type PendingTransition } from './pending-transition.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
-import type { RingSnapshot } from './ring-picture.js';
+import type { RingSnapshot } from './ring-snapshot.js';
 
 /** A node's share of all keys (0..1), and its ratio to the mean of its group. */
 interface Owned {

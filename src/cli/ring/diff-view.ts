@@ -5,7 +5,7 @@ import { nodeShares } from '../../core/ring/node-shares.js';
 import { copiesMade, ownerMovements } from '../../core/ring/owner-movements.js';
 import { changesOwners, type OwnerPiece } from '../../core/ring/owner-pieces.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
-import type { RingSnapshot } from './ring-picture.js';
+import type { RingSnapshot } from './ring-snapshot.js';
 
 /** The ranges that move between the same source and destination nodes. */
 export interface Movement {

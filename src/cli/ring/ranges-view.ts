@@ -7,7 +7,7 @@ import {
   type OwnerPiece,
 } from '../../core/ring/owner-pieces.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
-import type { RingSnapshot } from './ring-picture.js';
+import type { RingSnapshot } from './ring-snapshot.js';
 
 /** A node's role for a range. */
 export type RangeKind = 'primary' | 'replica' | 'none';

@@ -2,7 +2,7 @@ import { imbalanceWithinRacks, ownershipOf } from '../../core/ring/ownership.js'
 import { rebalanceMoves } from '../../core/ring/rebalance.js';
 import { ringOf } from '../../core/ring/ring-layout.js';
 import { nameIn } from './ring-frame.js';
-import type { RingSnapshot } from './ring-picture.js';
+import type { RingSnapshot } from './ring-snapshot.js';
 
 /** The moves that balance a ring. */
 export interface Rebalance {

@@ -8,7 +8,7 @@ import { formatSize } from '../../stdx/size.js';
 import { modeText } from '../namespace/render-namespaces.js';
 import { stateRole, stateText } from '../node/render-node-state.js';
 import { adviceLines, document, flow } from '../output/lines.js';
-import { tableWidth, type RenderOptions } from '../output/look.js';
+import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText, keyCommand, showKey } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import { clipText } from '../output/text-width.js';

@@ -1,9 +1,9 @@
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { countOf } from '../../stdx/wording.js';
 import { adviceLines, flow } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
-import { changesText, waitingText } from '../rebalance/plan-words.js';
+import { changesText, waitingText } from '../rebalance/plan-text.js';
 import type { Copies, PendingFrame, RingFrame } from './ring-frame.js';
 
 /**

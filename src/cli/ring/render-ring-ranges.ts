@@ -2,7 +2,7 @@ import { hex32 } from '../../stdx/bytes.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { countOf } from '../../stdx/wording.js';
 import { document, flow } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { HeldRanges, RangeKind, RangeRow, RangesView } from './ranges-view.js';

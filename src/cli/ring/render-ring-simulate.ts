@@ -1,6 +1,6 @@
 import { countOf } from '../../stdx/wording.js';
 import { document, flow } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { balanceTables } from './render-ring-balance.js';
 import { movesLines } from './render-ring-diff.js';

@@ -7,8 +7,8 @@ import type {
 import { formatShare } from '../../stdx/figures.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
 import { adviceLines, document, flow } from '../output/lines.js';
-import { tableWidth, type RenderOptions } from '../output/look.js';
 import { summarised } from '../output/many-rows.js';
+import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import { clipText, textWidth } from '../output/text-width.js';

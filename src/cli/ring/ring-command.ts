@@ -1,7 +1,7 @@
 import type { CommandResult } from '../base-command.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
-import { fetchRing } from './ask-ring.js';
-import { ringSnapshot, type RingSnapshot } from './ring-picture.js';
+import { fetchRing } from './fetch-ring.js';
+import { ringSnapshot, type RingSnapshot } from './ring-snapshot.js';
 
 /** A command that computes its result locally from one node's view of the ring. */
 export abstract class RingCommand extends ClientCommand {

@@ -10,7 +10,7 @@ import {
   ringOf,
   type RingLayout,
 } from '../../core/ring/ring-layout.js';
-import type { RingSnapshot } from './ring-picture.js';
+import type { RingSnapshot } from './ring-snapshot.js';
 
 /** Replica count per data centre. */
 export type Copies = Readonly<Record<string, number>>;

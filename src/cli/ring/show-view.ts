@@ -1,9 +1,9 @@
 import { nodeShares } from '../../core/ring/node-shares.js';
 import type { RingView } from '../../core/views/ring-views.js';
-import { transitionOf, type PendingTransition } from './becoming.js';
+import { transitionOf, type PendingTransition } from './pending-transition.js';
 import { rangesView, type RangeRow } from './ranges-view.js';
 import { namespaceRing, type PendingFrame } from './ring-frame.js';
-import type { RingSnapshot } from './ring-picture.js';
+import type { RingSnapshot } from './ring-snapshot.js';
 
 /** A node's ownership after the pending change. */
 interface PlannedNode {

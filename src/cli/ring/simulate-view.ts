@@ -10,7 +10,7 @@ import { bytesIn, movesOf, type Moves } from './diff-view.js';
 import { newPlaces, type PlacesWanted } from './new-places.js';
 import { presentId } from './ranges-view.js';
 import { nameIn, namespaceIn, namespaceRing, type Copies, type RingFrame } from './ring-frame.js';
-import type { RingSnapshot } from './ring-picture.js';
+import type { RingSnapshot } from './ring-snapshot.js';
 
 /** The change to simulate. */
 export interface Trial {

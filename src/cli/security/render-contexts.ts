@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
 import { adviceLines, document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { Contexts } from './contexts.js';

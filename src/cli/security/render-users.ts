@@ -1,6 +1,6 @@
 import type { CallerView, GrantView, UserView } from '../../core/security/user-views.js';
 import { document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 

@@ -12,7 +12,7 @@ import { roundsToReachAll } from '../../sim/gossip/spread.js';
 import { WholeRun } from '../../sim/gossip/whole/whole-run.js';
 import { Scheduler } from '../../sim/scheduler.js';
 import { medianOf } from '../../stdx/median.js';
-import type { ReportProgress } from './tell.js';
+import type { ReportProgress } from './report-progress.js';
 
 export type GossipEngine = 'whole' | 'model';
 

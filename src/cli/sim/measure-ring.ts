@@ -3,8 +3,8 @@ import {
   medianMeasurement,
   measureRingGrowth,
   type RingMeasurement,
-} from '../../sim/ring/ring-study.js';
-import type { ReportProgress } from './tell.js';
+} from '../../sim/ring/ring-measurement.js';
+import type { ReportProgress } from './report-progress.js';
 
 export interface RingPlan extends Omit<RingLayout, 'tokens'> {
   readonly nodes: number;

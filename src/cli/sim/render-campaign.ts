@@ -1,9 +1,9 @@
-import type { ViolationEntry } from '../../sim/run/story.js';
+import type { ViolationEntry } from '../../sim/run/violation-timeline.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, formatRate } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { document, flow } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Campaign, FoundSeed } from './run-seeds.js';
 

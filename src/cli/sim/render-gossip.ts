@@ -4,7 +4,7 @@ import { formatCount } from '../../stdx/figures.js';
 import { medianOf } from '../../stdx/median.js';
 import { formatSize } from '../../stdx/size.js';
 import { document, flow } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
 import { gossipGoals } from './gossip-goals.js';
 import type { GossipReport, GossipRow } from './measure-gossip.js';

@@ -1,8 +1,8 @@
 import type { MoveFigures } from '../../sim/ring/ring-figures.js';
-import type { RingMeasurement } from '../../sim/ring/ring-study.js';
+import type { RingMeasurement } from '../../sim/ring/ring-measurement.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { document, flow } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { RingReport } from './measure-ring.js';
 

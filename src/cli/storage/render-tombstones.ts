@@ -7,8 +7,8 @@ import { hex32 } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { document } from '../output/lines.js';
-import type { RenderOptions } from '../output/look.js';
 import { renderLongTable } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
 
 type Row = NamespaceTombstones & Pick<TombstonesView, 'node' | 'atMs' | 'graceMs'>;

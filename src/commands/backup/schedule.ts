@@ -6,7 +6,7 @@ import { scheduleLines } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { durationFlag } from '../../cli/flags.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
-import { BACKUP_LIMITS } from '../../core/backup/backup-order.js';
+import { BACKUP_LIMITS } from '../../core/backup/backup-spec.js';
 import type { BackupCall } from '../../core/backup/backup-views.js';
 import { checkSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';

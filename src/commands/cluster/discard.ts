@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { confirmYes } from '../../cli/confirm.js';
-import { changesText, discardedText } from '../../cli/rebalance/plan-words.js';
+import { changesText, discardedText } from '../../cli/rebalance/plan-text.js';
 import { TopologyCommand, topologyResult } from '../../cli/rebalance/topology-command.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';

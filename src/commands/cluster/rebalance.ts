@@ -2,9 +2,9 @@ import { Flags } from '@oclif/core';
 import { confirmYes } from '../../cli/confirm.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
-import { fetchRing } from '../../cli/ring/ask-ring.js';
+import { fetchRing } from '../../cli/ring/fetch-ring.js';
 import { rebalanceOf } from '../../cli/ring/rebalance-view.js';
-import { ringSnapshot } from '../../cli/ring/ring-picture.js';
+import { ringSnapshot } from '../../cli/ring/ring-snapshot.js';
 import { KvError } from '../../core/errors.js';
 import { formatShare } from '../../stdx/figures.js';
 

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { confirmByName } from '../../cli/confirm.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
-import type { RenderOptions } from '../../cli/output/look.js';
+import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { NO_INPUT_FLAG } from '../../cli/rebalance/topology-flags.js';

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { fetchFormats } from '../../cli/cluster/ask-formats.js';
+import { fetchFormats } from '../../cli/cluster/fetch-formats.js';
 import { renderUpgrade } from '../../cli/cluster/render-upgrade.js';
 import { upgradeView } from '../../cli/cluster/upgrade-view.js';
 import { EXIT } from '../../cli/errors/exit-codes.js';

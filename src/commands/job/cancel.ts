@@ -1,7 +1,7 @@
 import { confirmYes } from '../../cli/confirm.js';
 import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-command.js';
 import { endedOfJob, interruptedOfJob, planOfJob } from '../../cli/rebalance/plan-job.js';
-import { changesText } from '../../cli/rebalance/plan-words.js';
+import { changesText } from '../../cli/rebalance/plan-text.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import type { KvClient } from '../../client/client.js';
 import type { PlanSummary, PlanView } from '../../core/rebalance/topology-views.js';

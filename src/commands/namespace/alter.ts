@@ -1,7 +1,7 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import type { ConnectionFlags } from '../../cli/client-command.js';
 import { confirmYes } from '../../cli/confirm.js';
-import { describedEndpoint } from '../../cli/member-asker.js';
+import { describedEndpoint } from '../../cli/member-caller.js';
 import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
 import {
   DEFAULT_LEVEL_FLAG,

@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { HOST_FLAG, hostText, namesOnHost, nodeArg, targetOf } from '../../cli/node/node-target.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
-import type { RenderOptions } from '../../cli/output/look.js';
+import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { KvError } from '../../core/errors.js';

@@ -5,7 +5,7 @@ import { parseKey } from '../../cli/keys/keys.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
 import { ownersFacts } from '../../cli/output/results.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { fetchOwners } from '../../cli/ring/ask-owners.js';
+import { fetchOwners } from '../../cli/ring/fetch-owners.js';
 import { renderOwners } from '../../cli/ring/render-owners.js';
 
 /** Shows a key's replicas and the record on each. */

@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { ringFacts } from '../../cli/output/results.js';
-import { fetchRingView } from '../../cli/ring/ask-ring.js';
+import { fetchRingView } from '../../cli/ring/fetch-ring.js';
 import { renderRing } from '../../cli/ring/render-ring.js';
-import { ringSnapshot } from '../../cli/ring/ring-picture.js';
+import { ringSnapshot } from '../../cli/ring/ring-snapshot.js';
 import { plannedRing } from '../../cli/ring/show-view.js';
 
 /** Shows token ownership. */

@@ -4,7 +4,7 @@ import { measureRing, type RingPlan, type RingReport } from '../../cli/sim/measu
 import { Progress } from '../../cli/sim/progress.js';
 import { renderRingReport } from '../../cli/sim/render-ring.js';
 import { RING_FLAGS, ringPlan } from '../../cli/sim/ring-flags.js';
-import type { RingMeasurement } from '../../sim/ring/ring-study.js';
+import type { RingMeasurement } from '../../sim/ring/ring-measurement.js';
 
 /** Compares allocated and random tokens on balance, data movement and fault tolerance. */
 export default class SimRing extends BaseCommand {

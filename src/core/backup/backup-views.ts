@@ -1,5 +1,5 @@
 import { formatLasting } from '../../stdx/figures.js';
-import type { BackupSpec } from './backup-order.js';
+import type { BackupSpec } from './backup-spec.js';
 import type { BackupSchedule, LastBackup } from './schedule.js';
 
 export type BackupCall =

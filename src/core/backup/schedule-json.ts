@@ -7,7 +7,7 @@ import {
   text,
   type Read,
 } from '../metadata/json-reader.js';
-import { readBackupSpec } from './backup-order.js';
+import { readBackupSpec } from './backup-spec.js';
 import type { BackupSchedule, LastBackup, ScheduleState } from './schedule.js';
 
 const readSchedule: Read<BackupSchedule> = objectOf({

@@ -1,6 +1,6 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { KvError } from '../errors.js';
-import { BACKUP_LIMITS, checkBackupSpec, type BackupSpec } from './backup-order.js';
+import { BACKUP_LIMITS, checkBackupSpec, type BackupSpec } from './backup-spec.js';
 
 const RETRY_MS = { first: 60_000, max: 3_600_000 };
 const MIN_GRACE_MS = 120_000;

@@ -5,7 +5,7 @@ import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre } from '../../core/metadata/replication.js';
 import { majority } from '../../core/metadata/voters.js';
-import { changesText } from '../../core/rebalance/plan-words.js';
+import { changesText } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
 import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.js';

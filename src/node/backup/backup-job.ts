@@ -1,4 +1,4 @@
-import type { BackupSpec } from '../../core/backup/backup-order.js';
+import type { BackupSpec } from '../../core/backup/backup-spec.js';
 import type { BackupJobView } from '../../core/backup/backup-views.js';
 import { encodeManifest, type AbsentNode, type BackupSummary } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
@@ -17,8 +17,8 @@ import { formatDuration } from '../../stdx/duration.js';
 import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView, EventSink, MetadataService } from '../services.js';
+import type { StandingEnv } from './backup-standing.js';
 import { coverageProblem } from './coverage.js';
-import type { StandingEnv } from './part-fate.js';
 import { isLaterTerm, isLoss, type DriverTerm, type PartRequest } from './part-messages.js';
 import { Participant } from './participant.js';
 

@@ -1,4 +1,4 @@
-import type { BackupSpec } from '../../core/backup/backup-order.js';
+import type { BackupSpec } from '../../core/backup/backup-spec.js';
 import {
   decodeManifest,
   withoutNodes,

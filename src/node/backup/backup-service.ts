@@ -1,4 +1,4 @@
-import { checkBackupSpec, type BackupSpec } from '../../core/backup/backup-order.js';
+import { checkBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.js';
 import type { BackupResult, BackupCall } from '../../core/backup/backup-views.js';
 import { checkSchedule, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
@@ -14,7 +14,7 @@ import type { ClusterView, PeerDirectory } from '../services.js';
 import { BackupJob, type JobEnv, type JobSpec } from './backup-job.js';
 import type { BackupPart } from './backup-part.js';
 import { BackupScheduler, type SchedulerEnv } from './backup-scheduler.js';
-import { pollParts, type NamedNode } from './part-fate.js';
+import { pollParts, type NamedNode } from './backup-standing.js';
 import {
   decodePartReply,
   decodePartRequest,

@@ -1,8 +1,4 @@
-import {
-  checkBackupSpec,
-  readBackupSpec,
-  type BackupSpec,
-} from '../../core/backup/backup-order.js';
+import { checkBackupSpec, readBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.js';
 import { isBackupId, readAbsentNodes, type AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';

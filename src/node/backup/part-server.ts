@@ -3,7 +3,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { pause } from '../../env/pause.js';
 import type { SegmentHold } from '../../env/storage.js';
 import { BackupPart, type PartEnv } from './backup-part.js';
-import { standingOf, type StandingEnv } from './part-fate.js';
+import { standingOf, type StandingEnv } from './backup-standing.js';
 import {
   isLaterTerm,
   NOTHING_YET,

@@ -2,7 +2,7 @@ import type { AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { Clock } from '../../env/clock.js';
 import { formatDuration } from '../../stdx/duration.js';
-import type { StandingEnv, NamedNode } from './part-fate.js';
+import type { StandingEnv, NamedNode } from './backup-standing.js';
 import { isSilence, NOTHING_YET, type PartReply, type PartRequest } from './part-messages.js';
 
 /** A node that responds but neither reads nor writes for this long has a hung disk or mount. */

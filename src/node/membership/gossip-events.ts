@@ -11,7 +11,7 @@ import type { EndpointChange } from './endpoint-table.js';
 import { FACT, STOPPING } from './fact-names.js';
 import type { AppliedDeltas } from './gossip.js';
 import type { LivenessWatch } from './liveness-watch.js';
-import type { MemberList } from './roster.js';
+import type { MemberList } from './member-list.js';
 
 /** A node's identity as reported by gossip. */
 export interface PeerSeen extends Incarnation {

@@ -5,8 +5,8 @@ import { factOf } from './endpoint-state.js';
 import type { EndpointTable } from './endpoint-table.js';
 import { FACT } from './fact-names.js';
 import type { LivenessWatch } from './liveness-watch.js';
+import type { MemberList } from './member-list.js';
 import type { PeerLinks } from './peer-links.js';
-import type { MemberList } from './roster.js';
 
 export interface LivenessViewParts {
   readonly clock: Clock;

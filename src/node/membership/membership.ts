@@ -29,12 +29,12 @@ import { GossipEvents, type PeerSeen } from './gossip-events.js';
 import { Gossiper } from './gossiper.js';
 import { LivenessView } from './liveness-view.js';
 import { LivenessWatch } from './liveness-watch.js';
+import { MemberList } from './member-list.js';
 import { MembershipMetrics } from './membership-metrics.js';
 import { PeerLinks } from './peer-links.js';
 import { PeerSearch } from './peer-search.js';
 import type { Candidates, Draw } from './peer-selection.js';
 import { Prober } from './prober.js';
-import { MemberList } from './roster.js';
 
 /** Rounds between checks for expired tombstones. */
 const TOMBSTONE_ROUNDS = 60;

@@ -16,8 +16,8 @@ import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { namesText } from '../../stdx/wording.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
+import { driverOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns } from './gained-runs.js';
-import { driverOf, type DriverLiveness } from './lead.js';
 import { revisedRuns, revisionOf } from './plan-revision.js';
 import { ProgressPoll } from './progress-poll.js';
 

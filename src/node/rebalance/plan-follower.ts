@@ -19,8 +19,8 @@ import type { GroupRepairs } from '../repair/group-repair.js';
 import { slownessOf } from '../repair/repair-pace.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import type { GainedSlots } from './cleared-slots.js';
+import { driverOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns } from './gained-runs.js';
-import { driverOf, type DriverLiveness } from './lead.js';
 import { revisedRuns } from './plan-revision.js';
 import { PlanState } from './plan-state.js';
 

@@ -6,7 +6,7 @@ import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topol
 import type { NodeReport } from '../../core/views/node-views.js';
 import { assert } from '../../stdx/assert.js';
 import type { LivenessService } from '../services.js';
-import { driverOf } from './lead.js';
+import { driverOf } from './driver-choice.js';
 
 /** The liveness and node reports needed to display a plan. */
 export interface PlanWitness extends Pick<LivenessService, 'stateOf'> {

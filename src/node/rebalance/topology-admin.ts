@@ -27,8 +27,11 @@ import type { RecoveryRequest } from '../metadata/log-recovery.js';
 import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
-import { forgetDuringPlan, isForgotten, refuseLossyCancel } from './forget-orders.js';
-import { entriesOf, namesIn, startEntryOf, type LoggedChange } from './order-entries.js';
+import { forgetDuringPlan, isForgotten, refuseLossyCancel } from './forget-requests.js';
+import { checksOf, nodesThatSee } from './plan-checks.js';
+import { previewOf, type PlanInputs } from './plan-preview.js';
+import { plannedViews } from './planned-views.js';
+import { entriesOf, namesIn, startEntryOf, type LoggedChange } from './request-entries.js';
 import {
   refuseBesides,
   refuseOutage,
@@ -36,10 +39,7 @@ import {
   refuseUnseenDiscard,
   refuseWithout,
   textsOf,
-} from './order-refusals.js';
-import { checksOf, nodesThatSee } from './plan-checks.js';
-import { previewOf, type PlanInputs } from './plan-preview.js';
-import { plannedViews } from './planned-views.js';
+} from './request-refusals.js';
 
 export interface TopologyAdminParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;

@@ -12,8 +12,8 @@ import {
   type GroupRepairEnd,
   type GroupRepairs,
 } from './group-repair.js';
-import { JobSaver, type JobSaverParts } from './job-keeper.js';
 import { JobProgress, type GroupOutcome } from './job-progress.js';
+import { JobSaver, type JobSaverParts } from './job-saver.js';
 import { groupsLeft } from './repair-cursor.js';
 import { groupsNow, type RepairGroup } from './repair-groups.js';
 import type { KeptRepairJob } from './repair-job-store.js';

@@ -1,4 +1,4 @@
-import { BACKUP_LIMITS, type BackupSpec } from '../../core/backup/backup-order.js';
+import { BACKUP_LIMITS, type BackupSpec } from '../../core/backup/backup-spec.js';
 import {
   BACKUP_STATES,
   type BackupResult,

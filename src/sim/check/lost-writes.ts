@@ -1,8 +1,8 @@
 import { compareVersions } from '../../core/version/version.js';
 import { Heap } from '../../stdx/heap.js';
 import type { HistoryVersion, Violation } from '../workload/history.js';
-import { describeRead } from './describe-answer.js';
 import { describeOperation } from './describe-operation.js';
+import { describeRead } from './describe-read.js';
 import {
   settledWrites,
   type CompletedRead,

@@ -1,7 +1,7 @@
 import { formatVersion } from '../../core/version/version.js';
 import type { Violation } from '../workload/history.js';
-import { describeRead } from './describe-answer.js';
 import { describeOperation } from './describe-operation.js';
+import { describeRead } from './describe-read.js';
 import type { CompletedRead, AttemptedWrite, KeyHistory } from './key-history.js';
 import { writersByVersion } from './writers-by-version.js';
 

@@ -1,4 +1,5 @@
 import type { DataReply, DataRequest } from '../../core/messages.js';
+import type { SerialReplyBody } from '../../core/serial/serial-messages.js';
 import { setOf } from '../../core/siblings/set-codec.js';
 import { DATA_PREFIX, decodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
@@ -8,10 +9,9 @@ import type { BatchOperation, Storage } from '../../env/storage.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
 import { utf8Decode, utf8Encode, equalBytes } from '../../stdx/bytes.js';
 import type { NodeRun } from '../node-run.js';
-import type { Timeline } from './chronicle.js';
 import { delegating, withHandler } from './handler-tap.js';
 import { replacing } from './replacing.js';
-import type { SerialReplyBody } from '../../core/serial/serial-messages.js';
+import type { Timeline } from './timeline.js';
 
 /** Logs every node's requests, replies and writes for one key to the event log. */
 export class KeyWatch {

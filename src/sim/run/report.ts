@@ -1,8 +1,8 @@
 import type { Fault, ScheduledFault } from '../faults/fault.js';
 import type { Traffic } from '../network.js';
 import type { HistoryOperation, Violation } from '../workload/history.js';
-import type { TimelineEntry } from './chronicle.js';
 import type { RingChanges } from './ring-operator.js';
+import type { TimelineEntry } from './timeline.js';
 import type { ViewBytes } from './view-reader.js';
 import type { Forgotten } from './watermark-watch.js';
 

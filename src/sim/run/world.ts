@@ -3,8 +3,8 @@ import { Prng } from '../../stdx/prng.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { SimProcess } from '../sim-process.js';
 import type { ClockWatch } from '../workload/clock-watch.js';
-import type { Timeline } from './chronicle.js';
 import type { Supervisor } from './supervisor.js';
+import type { Timeline } from './timeline.js';
 
 /** A simulated cluster with its clients, supervisor and observers. */
 export interface World {

@@ -1,4 +1,4 @@
-import { percent } from '../../core/rebalance/plan-words.js';
+import { percent } from '../../core/rebalance/plan-text.js';
 import { formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import type { JobRow } from '../job-rows.js';

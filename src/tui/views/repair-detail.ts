@@ -1,10 +1,10 @@
-import type { RepairJobView } from '../../core/repair/repair-views.js';
 import {
   repairProblem,
   repairRestarts,
   repairSlowness,
   repairStep,
-} from '../../core/repair/repair-words.js';
+} from '../../core/repair/repair-text.js';
+import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';

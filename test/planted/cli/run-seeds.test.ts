@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it, vi } from 'vitest';
-import { PLAIN_OPTIONS } from '../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../src/cli/output/render-options.js';
 import { renderCampaign } from '../../../src/cli/sim/render-campaign.js';
 import { runSeeds, type Campaign } from '../../../src/cli/sim/run-seeds.js';
 import { withSimHost } from '../../../src/cli/sim/sim-host.js';

@@ -1,6 +1,6 @@
 import { it, vi } from 'vitest';
 import type * as Entries from '../../../src/core/rebalance/plan-entries.js';
-import type * as Orders from '../../../src/node/rebalance/forget-orders.js';
+import type * as Orders from '../../../src/node/rebalance/forget-requests.js';
 import { expectCaught, named } from '../../support/sim/find-violation.js';
 
 const planted = vi.hoisted((): { mistake: 'cancels' | undefined } => ({ mistake: undefined }));
@@ -17,7 +17,7 @@ vi.mock('../../../src/core/rebalance/plan-entries.js', async (importOriginal) =>
   return { ...original, stepPlan };
 });
 
-vi.mock('../../../src/node/rebalance/forget-orders.js', async (importOriginal) => {
+vi.mock('../../../src/node/rebalance/forget-requests.js', async (importOriginal) => {
   const original = await importOriginal<typeof Orders>();
   const refuseLossyCancel: typeof original.refuseLossyCancel = (state) => {
     if (planted.mistake === undefined) original.refuseLossyCancel(state);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PEER_KEYS } from '../../../src/node/identity/peer-memory-keeper.js';
+import { PEER_KEYS } from '../../../src/node/identity/peer-memory-writer.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 

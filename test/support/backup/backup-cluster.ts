@@ -1,4 +1,4 @@
-import type { BackupSpec } from '../../../src/core/backup/backup-order.js';
+import type { BackupSpec } from '../../../src/core/backup/backup-spec.js';
 import type {
   BackupResult,
   BackupCall,

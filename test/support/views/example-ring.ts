@@ -1,4 +1,4 @@
-import type { RingResponses } from '../../../src/cli/ring/ring-picture.js';
+import type { RingResponses } from '../../../src/cli/ring/ring-snapshot.js';
 import type { PlannedChangeView, PlanView } from '../../../src/core/rebalance/topology-views.js';
 import { growingRing } from '../../../src/core/ring/ring-growth.js';
 import { allocateTokens } from '../../../src/core/ring/token-allocation.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { renderWritten } from '../../../src/cli/keys/render-written.js';
-import { PLAIN_OPTIONS } from '../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../src/cli/output/render-options.js';
 import type { WriteResult } from '../../../src/client/client.js';
 import Compact from '../../../src/commands/compact/index.js';
 import HintsPause from '../../../src/commands/hints/pause.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DashboardSource } from '../../../src/cli/cluster/dashboard-source.js';
-import { FailoverClient } from '../../../src/cli/roaming-client.js';
+import { FailoverClient } from '../../../src/cli/failover-client.js';
 import type { Endpoint } from '../../../src/client/transport.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import { eachTurn } from '../../../src/host/turn.js';

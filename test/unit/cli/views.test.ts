@@ -19,7 +19,7 @@ import {
 import { renderNodeDetail } from '../../../src/cli/node/render-node-detail.js';
 import { renderNodeList } from '../../../src/cli/node/render-node-list.js';
 import { colourPaint } from '../../../src/cli/output/colour.js';
-import { PLAIN_OPTIONS, type RenderOptions } from '../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS, type RenderOptions } from '../../../src/cli/output/render-options.js';
 import { textWidth } from '../../../src/cli/output/text-width.js';
 import { renderOwners } from '../../../src/cli/ring/render-owners.js';
 import { renderRing } from '../../../src/cli/ring/render-ring.js';

@@ -1,6 +1,6 @@
 import type { Violation } from '../../workload/history.js';
-import { describeRead } from '../describe-answer.js';
 import { describeOperation } from '../describe-operation.js';
+import { describeRead } from '../describe-read.js';
 import type { KeyHistory } from '../key-history.js';
 import { linearize } from './linearize.js';
 import { isEligible, registerHistory, type RegisterHistory } from './register-history.js';

@@ -1,6 +1,6 @@
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import type { Prng } from '../../../stdx/prng.js';
-import type { LossModel } from '../message-fate.js';
+import type { LossModel } from '../loss-model.js';
 import type { Timeline } from '../timeline.js';
 import {
   listCapacity,
@@ -11,7 +11,7 @@ import {
   type Side,
 } from './heartbeat-exchange.js';
 import { HeartbeatList, ListPool } from './heartbeat-list.js';
-import type { ModelDetector } from './model-beliefs.js';
+import type { ModelDetector } from './model-detector.js';
 import type { PairTable } from './pair-table.js';
 
 export interface ModelWorld {

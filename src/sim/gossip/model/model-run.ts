@@ -1,8 +1,8 @@
 import { Prng } from '../../../stdx/prng.js';
 import type { LivenessFigures, LivenessRun, LivenessScenario } from '../liveness-run.js';
-import { LossModel } from '../message-fate.js';
+import { LossModel } from '../loss-model.js';
 import { Timeline } from '../timeline.js';
-import { ModelDetector } from './model-beliefs.js';
+import { ModelDetector } from './model-detector.js';
 import { ModelGossip } from './model-gossip.js';
 import { ModelWatch } from './model-watch.js';
 import { PairTable, START_MS } from './pair-table.js';

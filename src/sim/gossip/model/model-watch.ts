@@ -1,5 +1,5 @@
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
-import type { Probing } from './model-beliefs.js';
+import type { Probing } from './model-detector.js';
 import type { ModelWorld } from './model-gossip.js';
 
 /** An indirect probe takes two hops in each direction. */

@@ -5,7 +5,7 @@ import type { Scheduler } from '../../scheduler.js';
 import { SeededRandom } from '../../seeded-random.js';
 import { addressesOf, metadataOf } from '../gossip-members.js';
 import type { LivenessFigures, LivenessRun, LivenessScenario } from '../liveness-run.js';
-import { LossModel } from '../message-fate.js';
+import { LossModel } from '../loss-model.js';
 import { WholeNode } from './whole-node.js';
 import { WholeTally } from './whole-tally.js';
 import { WholeWire } from './whole-wire.js';

@@ -3,7 +3,7 @@ import type { ControlReply, ControlRequest, Hello } from '../../../core/messages
 import type { Clock } from '../../../env/clock.js';
 import type { LinkState, PeerAddress, PeerLink } from '../../../env/transport.js';
 import { assert } from '../../../stdx/assert.js';
-import type { LossModel } from '../message-fate.js';
+import type { LossModel } from '../loss-model.js';
 
 /** A node that handles control requests. */
 export interface ControlHandler {

@@ -5,7 +5,7 @@ import {
   type NodeFormats,
   type UpgradeView,
 } from '../../../../src/cli/cluster/upgrade-view.js';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { METADATA_FORMAT } from '../../../../src/core/metadata/cluster-metadata.js';
 import { STATUS } from '../../../support/views/every-field.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MemberCaller } from '../../../../src/cli/member-asker.js';
+import { MemberCaller } from '../../../../src/cli/member-caller.js';
 import { followPlan } from '../../../../src/cli/rebalance/plan-follower.js';
 import { ChangingCluster } from '../../../support/cluster/changing-cluster.js';
 

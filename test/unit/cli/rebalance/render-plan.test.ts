@@ -3,9 +3,9 @@ import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { renderCluster } from '../../../../src/cli/cluster/render-cluster.js';
 import { colourPaint } from '../../../../src/cli/output/colour.js';
-import { PLAIN_OPTIONS, type RenderOptions } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS, type RenderOptions } from '../../../../src/cli/output/render-options.js';
 import { textWidth } from '../../../../src/cli/output/text-width.js';
-import { discardedText, waitingText } from '../../../../src/cli/rebalance/plan-words.js';
+import { discardedText, waitingText } from '../../../../src/cli/rebalance/plan-text.js';
 import { renderPlan } from '../../../../src/cli/rebalance/render-plan.js';
 import {
   planChangeCommands,
@@ -13,7 +13,7 @@ import {
 } from '../../../../src/cli/rebalance/render-plan-change.js';
 import { jobRows, renderJobRows } from '../../../../src/cli/rebalance/render-plan-jobs.js';
 import { planFrame, planLine } from '../../../../src/cli/rebalance/render-plan-progress.js';
-import { stagedCommands } from '../../../../src/core/rebalance/plan-words.js';
+import { stagedCommands } from '../../../../src/core/rebalance/plan-text.js';
 import type { PlanCheck } from '../../../../src/core/rebalance/topology-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { streamsFacts } from '../../../../src/cli/output/results.js';
 import { renderStreams } from '../../../../src/cli/rebalance/render-streams.js';
 import type { PlanReport } from '../../../../src/core/rebalance/plan-views.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import type { KnownRepairs } from '../../../../src/cli/repair/known-repairs.js';
 import {
   renderRepairJob,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { fetchRing, fetchRingView } from '../../../../src/cli/ring/ask-ring.js';
+import { fetchRing, fetchRingView } from '../../../../src/cli/ring/fetch-ring.js';
 import type { KvClient } from '../../../../src/client/client.js';
 import type { AdminCalls } from '../../../../src/core/admin-calls.js';
 import { ringResponses } from '../../../support/views/example-ring.js';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { colourPaint } from '../../../../src/cli/output/colour.js';
-import { PLAIN_OPTIONS, type RenderOptions } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS, type RenderOptions } from '../../../../src/cli/output/render-options.js';
 import { textWidth } from '../../../../src/cli/output/text-width.js';
 import { balanceView } from '../../../../src/cli/ring/balance-view.js';
 import { diffView } from '../../../../src/cli/ring/diff-view.js';
@@ -12,7 +12,7 @@ import { renderBalance } from '../../../../src/cli/ring/render-ring-balance.js';
 import { renderDiff } from '../../../../src/cli/ring/render-ring-diff.js';
 import { renderRanges } from '../../../../src/cli/ring/render-ring-ranges.js';
 import { renderSimulation } from '../../../../src/cli/ring/render-ring-simulate.js';
-import { ringSnapshot, type RingResponses } from '../../../../src/cli/ring/ring-picture.js';
+import { ringSnapshot, type RingResponses } from '../../../../src/cli/ring/ring-snapshot.js';
 import { plannedRing } from '../../../../src/cli/ring/show-view.js';
 import { simulateView, type Trial } from '../../../../src/cli/ring/simulate-view.js';
 import {

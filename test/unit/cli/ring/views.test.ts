@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { balanceView, type Balance } from '../../../../src/cli/ring/balance-view.js';
 import { diffView } from '../../../../src/cli/ring/diff-view.js';
 import { rangesView } from '../../../../src/cli/ring/ranges-view.js';
-import { ringSnapshot, type RingResponses } from '../../../../src/cli/ring/ring-picture.js';
+import { ringSnapshot, type RingResponses } from '../../../../src/cli/ring/ring-snapshot.js';
 import { plannedRing } from '../../../../src/cli/ring/show-view.js';
 import { simulateView, type Trial } from '../../../../src/cli/ring/simulate-view.js';
 import type { KvError } from '../../../../src/core/errors.js';

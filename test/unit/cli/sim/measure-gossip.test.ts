@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { gossipPlan } from '../../../../src/cli/sim/gossip-flags.js';
 import { gossipGoals } from '../../../../src/cli/sim/gossip-goals.js';
 import {

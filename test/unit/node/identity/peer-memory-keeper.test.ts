@@ -7,7 +7,7 @@ import {
   loadPeers,
   peerKey,
   PeerMemoryWriter,
-} from '../../../../src/node/identity/peer-memory-keeper.js';
+} from '../../../../src/node/identity/peer-memory-writer.js';
 import { putSealed } from '../../../../src/node/metadata/sealed-record.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { NamespaceSpec } from '../../../../src/core/metadata/cluster-metadata.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
-import { refuseOutage } from '../../../../src/node/rebalance/order-refusals.js';
+import { refuseOutage } from '../../../../src/node/rebalance/request-refusals.js';
 import { after, clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 import { ViewsUnderTest } from '../store/clear/views-under-test.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { renderStatus } from '../../../../src/cli/cluster/render-status.js';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/look.js';
+import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { renderSecurity } from '../../../../src/cli/security/render-security.js';
 import type { NamedSecurity } from '../../../../src/core/security/security-summary.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';

@@ -4,7 +4,7 @@ import {
   medianMeasurement,
   measureRingGrowth,
   type RingMeasurement,
-} from '../../../../src/sim/ring/ring-study.js';
+} from '../../../../src/sim/ring/ring-measurement.js';
 
 const LAYOUT: RingLayout = { vnodes: 16, replicationFactor: 3, racks: 1, tokens: 'allocated' };
 

@@ -2,8 +2,8 @@ import { jobOf } from '../core/rebalance/topology-plan.js';
 import type { PlanView } from '../core/rebalance/topology-views.js';
 import type { RepairJobView } from '../core/repair/repair-views.js';
 import type { Command } from './actions.js';
+import { requestConfirmation, refuse } from './confirmation.js';
 import type { JobRow } from './job-rows.js';
-import { requestConfirmation, refuse } from './question.js';
 
 const NOT_BEGUN = 'not started: commit or discard it from the command line';
 

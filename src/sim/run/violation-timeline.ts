@@ -1,8 +1,8 @@
 import { formatVersion } from '../../core/version/version.js';
 import { describeOperation } from '../check/describe-operation.js';
 import type { HistoryOperation, Violation } from '../workload/history.js';
-import type { TimelineEntry } from './chronicle.js';
 import type { SimReport } from './report.js';
+import type { TimelineEntry } from './timeline.js';
 
 /** One line of a violation's timeline. */
 export type ViolationEntry = Pick<TimelineEntry, 'atMs' | 'who' | 'what'>;

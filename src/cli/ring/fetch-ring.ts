@@ -2,7 +2,7 @@ import type { KvClient } from '../../client/client.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
 import type { RingView } from '../../core/views/ring-views.js';
-import type { RingResponses } from './ring-picture.js';
+import type { RingResponses } from './ring-snapshot.js';
 
 /** Maximum number of attempts to get responses from a single epoch. */
 const TRIES = 4;

@@ -1,5 +1,5 @@
+import * as words from '../../core/rebalance/plan-text.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
-import * as words from '../../core/rebalance/plan-words.js';
 import type { PlannedChangeView, PlanView } from '../../core/rebalance/topology-views.js';
 import { document } from '../output/lines.js';
 import { cleanText } from '../output/show-key.js';

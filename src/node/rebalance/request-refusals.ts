@@ -10,8 +10,8 @@ import { rangesOfOwner } from '../../core/rebalance/owner-ranges.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { TopologyChange } from '../../core/rebalance/topology-views.js';
 import type { ClusterView } from '../services.js';
-import { memberNamed, stagedFor } from './order-entries.js';
 import type { PlanInputs } from './plan-preview.js';
+import { memberNamed, stagedFor } from './request-entries.js';
 
 /**
  * Refuses to resume a plan whose joining node is not up, because it would pause again immediately.

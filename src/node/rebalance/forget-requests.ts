@@ -5,9 +5,9 @@ import { forgottenBy, forgottenMembers } from '../../core/rebalance/forgotten.js
 import { refusedAsFinal } from '../../core/rebalance/plan-entries.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
 import { jobOf, type TopologyPlan } from '../../core/rebalance/topology-plan.js';
-import { memberNamed } from './order-entries.js';
 import { deadCheck } from './plan-checks.js';
 import type { PlanInputs } from './plan-preview.js';
+import { memberNamed } from './request-entries.js';
 
 /**
  * Returns the entry with which the running plan continues without dead nodes.
