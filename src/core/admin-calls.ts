@@ -8,10 +8,11 @@ import type {
   AuditQuery,
   AuditSettingView,
 } from './security/audit-views.js';
+import type { Requester } from './security/requester.js';
 import type { SecurityCalls } from './security/security-views.js';
 import type { UserCalls } from './security/user-views.js';
 import type { DescribeView } from './views/describe-views.js';
-import type { EventsQuery, EventView, WatchTick } from './views/event-views.js';
+import type { EventsQuery, EventView, WatchQuery, WatchTick } from './views/event-views.js';
 import type { GossipView } from './views/gossip-views.js';
 import type { HintsAction, HintsDone } from './views/hint-views.js';
 import type { NamespaceChange, NamespaceChanged, NamespacesView } from './views/namespace-views.js';
@@ -25,7 +26,10 @@ import type {
   TombstonesView,
 } from './views/storage-views.js';
 
-/** The admin API, which any node serves for the whole cluster. */
+/**
+ * The admin API, which any node serves for the whole cluster. Each method has a row in
+ * `rpc/admin-methods.ts`, and reaches the node in `node/admin/node-admin-calls.ts`.
+ */
 export interface AdminCalls {
   /** Absent if the calls are forwarded, or if the transport has no logins. */
   readonly users?: UserCalls;
@@ -68,4 +72,32 @@ export interface AdminCalls {
   readonly security?: SecurityCalls;
   /** Yields ticks until `signal` aborts. Throws if the stream breaks. */
   watch(options: { readonly intervalMs: number }, signal: AbortSignal): AsyncIterable<WatchTick>;
+}
+
+/** The admin calls as a node serves them: a change of the metadata carries its requester. */
+export interface ServedAdminCalls extends Required<Omit<AdminCalls, 'users' | 'security'>> {
+  /** With `complete`, it lists every observer's view by name, as earlier releases expect. */
+  gossip(timeoutMs: number, complete?: boolean): Promise<GossipView>;
+  changeNamespace(
+    change: NamespaceChange,
+    timeoutMs: number,
+    by?: Requester,
+  ): Promise<NamespaceChanged>;
+  changeTopology(
+    order: TopologyChangeRequest,
+    timeoutMs: number,
+    by?: Requester,
+  ): Promise<TopologyView>;
+  backup(call: BackupCall, timeoutMs: number, by?: Requester): Promise<BackupResult>;
+  changeAudit(change: AuditChange, timeoutMs: number, by?: Requester): Promise<AuditSettingView>;
+  /**
+   * Returns a snapshot with the events after `afterEvent`, or with no past events if it is
+   * undefined. `lastEvent` is the sequence number to continue from.
+   */
+  tick(
+    afterEvent: number | undefined,
+    timeoutMs: number,
+    complete?: boolean,
+  ): Promise<{ readonly tick: WatchTick; readonly lastEvent: number }>;
+  watch(query: WatchQuery, signal: AbortSignal): AsyncIterable<WatchTick>;
 }

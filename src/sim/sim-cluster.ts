@@ -20,7 +20,7 @@ import { NodeRun } from './node-run.js';
 import { LogRecorder, MetricsRecorder } from './recorders.js';
 import type { Scheduler } from './scheduler.js';
 import { SeededRandom } from './seeded-random.js';
-import { SimConnection } from './sim-connection.js';
+import { simConnection } from './sim-connection.js';
 import { addressesOf, clientAddressOf, peerAddressOf, type SimMachine } from './sim-machine.js';
 import { SimProcess } from './sim-process.js';
 import type { Survivors } from './survivors.js';
@@ -368,7 +368,7 @@ export class SimCluster {
           const run = this.#runs.get(endpoint.host);
           return run?.isUp() === true ? run : undefined;
         };
-        return new SimConnection({ endpoint, process, network, target, onRequest });
+        return simConnection({ endpoint, process, network, target, onRequest });
       },
     };
   }

@@ -1,7 +1,5 @@
 import type { ClientConnection, Endpoint } from '../client/transport.js';
-import type { RestoreCalls } from '../core/backup/restore-calls.js';
 import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
 import {
   isWrite,
   payloadBytes,
@@ -9,28 +7,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
-import type { TopologyChangeRequest, TopologyView } from '../core/rebalance/topology-views.js';
-import type { RepairResult, RepairCall } from '../core/repair/repair-views.js';
-import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
-import type { DescribeView } from '../core/views/describe-views.js';
-import type { EventView, WatchTick } from '../core/views/event-views.js';
-import type { GossipView } from '../core/views/gossip-views.js';
-import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
-import type {
-  NamespaceChange,
-  NamespaceChanged,
-  NamespacesView,
-} from '../core/views/namespace-views.js';
-import type { DrainView, NodeDetailView } from '../core/views/node-views.js';
-import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
-import type { StatusQuery, StatusView } from '../core/views/status-views.js';
-import type {
-  StorageJobRequest,
-  StorageJobView,
-  StorageView,
-  TombstonesView,
-} from '../core/views/storage-views.js';
-import type { AdminService } from '../node/admin/admin-service.js';
+import { nodeAdminCalls } from '../node/admin/node-admin-calls.js';
 import type { KvNode } from '../node/node.js';
 import type { SimNetwork } from './network.js';
 import type { SimProcess } from './sim-process.js';
@@ -64,14 +41,21 @@ interface Exchange<T> {
   readonly bytesOf: (result: T) => number;
 }
 
-/** A client's connection over the simulated network: function calls with latency and loss. */
-export class SimConnection implements ClientConnection, Connection {
-  readonly endpoint: Endpoint;
-  readonly restore: RestoreCalls = {
-    mark: (mark, ms) => this.#ask(ms, (_, node) => node.restore.mark(mark, ms)),
-    change: (change, ms) => this.#ask(ms, (_, node) => node.restore.change(change, ms)),
-    load: (batch, ms) => this.#ask(ms, (_, node) => node.restore.load(batch, ms)),
+/** Opens a client's connection over the simulated network: function calls with latency and loss. */
+export function simConnection(parts: SimConnectionParts): ClientConnection {
+  const channel = new SimChannel(parts);
+  return {
+    endpoint: parts.endpoint,
+    state: () => channel.state(),
+    operate: (request, ms, done) => channel.operate(request, ms, done),
+    scan: (request, ms) => channel.call(ms, (node) => node.scan(request, ms)),
+    close: () => channel.close(),
+    ...nodeAdminCalls((ms, call) => channel.call(ms, call), parts.process),
   };
+}
+
+/** Carries a connection's requests and responses. */
+class SimChannel implements Connection {
   readonly #parts: SimConnectionParts;
   /** Pending requests and their target processes. */
   readonly #open = new Map<(why: string) => void, SimProcess>();
@@ -79,7 +63,6 @@ export class SimConnection implements ClientConnection, Connection {
   #closed = false;
 
   constructor(parts: SimConnectionParts) {
-    this.endpoint = parts.endpoint;
     this.#parts = parts;
     parts.network.register(this);
   }
@@ -94,7 +77,7 @@ export class SimConnection implements ClientConnection, Connection {
 
   joins(one: string, other: string): boolean {
     const own = this.#parts.process.name;
-    const remote = this.endpoint.host;
+    const remote = this.#parts.endpoint.host;
     return (own === one && remote === other) || (own === other && remote === one);
   }
 
@@ -135,102 +118,12 @@ export class SimConnection implements ClientConnection, Connection {
     );
   }
 
-  scan(request: ScanRequest, timeoutMs: number): Promise<ScanResult> {
-    return this.#ask(timeoutMs, (_admin, node) => node.scan(request, timeoutMs));
-  }
-
-  describe(timeoutMs: number): Promise<DescribeView> {
-    return this.#ask(timeoutMs, async (admin) => admin.describe());
-  }
-
-  status(timeoutMs: number, query?: StatusQuery): Promise<StatusView> {
-    return this.#ask(timeoutMs, (admin) => admin.status(query));
-  }
-
-  ring(options: { readonly all: boolean }, timeoutMs: number): Promise<RingView> {
-    return this.#ask(timeoutMs, (admin) => admin.ring(options));
-  }
-
-  repair(call: RepairCall, timeoutMs: number): Promise<RepairResult> {
-    return this.#ask(timeoutMs, (admin) => admin.repair(call));
-  }
-
-  owners(key: Uint8Array, options: OwnersQuery, timeoutMs: number): Promise<OwnersView> {
-    return this.#ask(timeoutMs, (admin) => admin.owners(key, options));
-  }
-
-  gossip(timeoutMs: number): Promise<GossipView> {
-    return this.#ask(timeoutMs, (admin) => admin.gossip());
-  }
-
-  node(name: string, timeoutMs: number): Promise<NodeDetailView> {
-    return this.#ask(timeoutMs, (admin) => admin.node(name));
-  }
-
-  events(options: { readonly limit: number }, timeoutMs: number): Promise<readonly EventView[]> {
-    return this.#ask(timeoutMs, async (admin) => admin.events(options));
-  }
-
-  hints(action: HintsAction, target: string, timeoutMs: number): Promise<HintsDone> {
-    return this.#ask(timeoutMs, (admin) => admin.hints(action, target));
-  }
-
-  storage(timeoutMs: number): Promise<StorageView> {
-    return this.#ask(timeoutMs, (admin) => admin.upkeep.view());
-  }
-
-  tombstones(timeoutMs: number): Promise<TombstonesView> {
-    return this.#ask(timeoutMs, (admin) => admin.upkeep.tombstones());
-  }
-
-  storageJob(request: StorageJobRequest, timeoutMs: number): Promise<StorageJobView> {
-    return this.#ask(timeoutMs, async (admin) => admin.upkeep.job(request));
-  }
-
-  namespaces(timeoutMs: number): Promise<NamespacesView> {
-    return this.#ask(timeoutMs, async (admin) => admin.namespaces.view());
-  }
-
-  drain(drained: boolean, timeoutMs: number): Promise<DrainView> {
-    return this.#ask(timeoutMs, async (admin) => admin.drain(drained));
-  }
-
-  topology(timeoutMs: number): Promise<TopologyView> {
-    return this.#ask(timeoutMs, (admin) => admin.topology.view());
-  }
-
-  changeTopology(order: TopologyChangeRequest, timeoutMs: number): Promise<TopologyView> {
-    return this.#ask(timeoutMs, (admin) => admin.topology.change(order, timeoutMs));
-  }
-
-  changeNamespace(change: NamespaceChange, timeoutMs: number): Promise<NamespaceChanged> {
-    return this.#ask(timeoutMs, (admin) => admin.namespaces.change(change, timeoutMs));
-  }
-
-  async *watch(
-    options: { readonly intervalMs: number },
-    signal: AbortSignal,
-  ): AsyncIterable<WatchTick> {
-    let seen = 0;
-    while (!signal.aborted) {
-      const tick = await this.#ask(LIMITS.requestMs, (admin) => admin.tick(seen));
-      seen = tick.events.at(-1)?.sequence ?? seen;
-      yield tick;
-      await new Promise<void>((resolve) => {
-        this.#parts.process.after(options.intervalMs, resolve);
-      });
-    }
-  }
-
   close(): void {
     this.#closed = true;
     this.#parts.network.forget(this);
   }
 
-  #ask<T>(
-    timeoutMs: number,
-    question: (admin: AdminService, node: KvNode) => Promise<T>,
-  ): Promise<T> {
+  call<T>(timeoutMs: number, call: (node: KvNode) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#exchange<T>(
         {
@@ -238,7 +131,7 @@ export class SimConnection implements ClientConnection, Connection {
           bytes: SMALL_BYTES,
           late: (why) => this.#unreachable(why),
           serve: (target, reply) => {
-            question(target.node.admin, target.node).then(reply, (error: unknown) => {
+            call(target.node).then(reply, (error: unknown) => {
               // A bug must stop the run instead of looking like an error response.
               if (!(error instanceof KvError)) throw error;
               reply(error);
@@ -291,6 +184,6 @@ export class SimConnection implements ClientConnection, Connection {
   }
 
   #unreachable(why: string): KvError {
-    return new KvError('KV_UNREACHABLE', `${this.endpoint.host}: ${why}`);
+    return new KvError('KV_UNREACHABLE', `${this.#parts.endpoint.host}: ${why}`);
   }
 }

@@ -250,8 +250,12 @@ async function openListeners(
         else running.execute(request, remainingMs, done);
       },
       clusterId: () => node()?.clusterId() ?? '',
-      audit: auditCalls({ ...base, audit, starting, metadata: () => node()?.metadata }),
-      ...adminFacade({ node, starting, clock: base.clock }),
+      ...adminFacade({
+        node,
+        starting,
+        clock: base.clock,
+        audit: auditCalls({ ...base, audit, starting, metadata: () => node()?.metadata }),
+      }),
     },
   });
   const peers = new GrpcTransport({ ...base, ...tls.listener('peer'), gate: tls.gate });

@@ -18,6 +18,33 @@ import { wordOf } from './words.js';
 
 const modeOf = wordOf(...NAMESPACE_MODES);
 
+/** Builds a `Namespaces` response. Without `allModes`, it lists only mode `lww`. */
+export function namespacesToMessage(
+  listing: NamespacesView,
+  allModes: boolean,
+): NamespacesResponse {
+  const listed = listing.namespaces.filter(({ mode }) => allModes || mode === 'lww');
+  return { ...listing, namespaces: listed.map(namespaceToMessage) };
+}
+
+/** Builds a `ChangeNamespace` response. */
+export function namespaceChangedToMessage(changed: NamespaceChanged): ChangeNamespaceResponse {
+  return {
+    ...changed,
+    namespace: namespaceToMessage(changed.namespace),
+    behind: [...changed.behind],
+  };
+}
+
+function namespaceToMessage({
+  replication = {},
+  copies,
+  restore,
+  ...rest
+}: NamespaceView): Namespace {
+  return { ...rest, replication, copies, restore };
+}
+
 /** Parses a `Namespaces` response. @throws BadFrame if it is invalid */
 export function namespacesFromMessage(message: NamespacesResponse): NamespacesView {
   return { ...message, namespaces: message.namespaces.map(namespaceFromMessage) };

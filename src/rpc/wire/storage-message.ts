@@ -1,18 +1,24 @@
 import type {
+  StorageJobRequest,
   StorageJobView,
   StorageView,
   TombstonesView,
 } from '../../core/views/storage-views.js';
 import type {
+  StorageJobRequest as RequestMessage,
   StorageJobResponse,
   StorageResponse,
   TombstonesResponse,
 } from '../../generated/kv/v1/admin.js';
 import { logFromMessage } from './report-message.js';
 import { required } from './required.js';
-import { wordOf } from './words.js';
+import { choiceOf, wordOf } from './words.js';
 
-const kindOf = wordOf('flush', 'compact', 'verify');
+const KINDS = ['flush', 'compact', 'verify'] as const;
+
+const requestedKindOf = choiceOf('storage job', KINDS);
+const actionOf = choiceOf('storage job action', ['start', 'status', 'stop']);
+const kindOf = wordOf(...KINDS);
 const stateOf = wordOf('none', 'running', 'done', 'stopped', 'failed');
 const heldByOf = wordOf('owner-away', 'not-repaired', 'grace');
 
@@ -38,6 +44,17 @@ export function storageFromMessage(message: StorageResponse): StorageView {
   };
 }
 
+/** Builds a `Tombstones` response. */
+export function tombstonesToMessage(listing: TombstonesView): TombstonesResponse {
+  return {
+    ...listing,
+    namespaces: listing.namespaces.map(({ isCounted, ...rest }) => ({
+      ...rest,
+      counted: isCounted,
+    })),
+  };
+}
+
 /** Parses a `Tombstones` response. @throws BadFrame if it is invalid */
 export function tombstonesFromMessage(message: TombstonesResponse): TombstonesView {
   return {
@@ -53,6 +70,15 @@ export function tombstonesFromMessage(message: TombstonesResponse): TombstonesVi
       })),
     })),
   };
+}
+
+/** Parses a `StorageJob` request. @throws KvError KV_USAGE for an unknown kind or action */
+export function storageJobRequestFromMessage({
+  kind,
+  action,
+  range,
+}: RequestMessage): StorageJobRequest {
+  return { kind: requestedKindOf(kind), action: actionOf(action), range };
 }
 
 /** Parses a `StorageJob` response. @throws BadFrame if it is invalid */

@@ -24,7 +24,11 @@ export async function serve(cluster: StatusCluster): Promise<ServedCluster> {
   const { members, clusterId } = cluster.view.metadata;
   const target = new AsyncLocalStorage<Member>();
   const called = (): Member => target.getStore() ?? members[0]!;
-  const facade = adminFacade({ node: () => cluster as unknown as KvNode, starting, clock });
+  const audit = {
+    audit: () => Promise.resolve(auditPageOf(called())),
+    changeAudit: () => Promise.resolve({ data: 'off', keys: 'hashed' }),
+  };
+  const facade = adminFacade({ node: () => cluster as unknown as KvNode, starting, clock, audit });
   const forwarded = { calls: 0, maxAtOnce: 0 };
   let running = 0;
   const server: GrpcClientServer = new GrpcClientServer({
@@ -35,10 +39,6 @@ export async function serve(cluster: StatusCluster): Promise<ServedCluster> {
     facade: {
       ...facade,
       admin: { ...facade.admin, ...typicalCalls(cluster, called) },
-      audit: {
-        read: () => Promise.resolve(auditPageOf(called())),
-        change: () => Promise.resolve({ data: 'off', keys: 'hashed' }),
-      },
       execute: (_request, _context, done) => {
         done(starting());
       },

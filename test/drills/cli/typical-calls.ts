@@ -1,5 +1,6 @@
 import type { StatusCluster } from '../../../bench/size/status-cluster.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
+import type { ServedAdminCalls } from '../../../src/core/admin-calls.js';
 import type { BackupJobView } from '../../../src/core/backup/backup-views.js';
 import type { Member } from '../../../src/core/metadata/cluster-metadata.js';
 import type {
@@ -10,7 +11,6 @@ import type {
 import type { AuditPage } from '../../../src/core/security/audit-views.js';
 import type { StorageView, TombstonesView } from '../../../src/core/views/storage-views.js';
 import { inBatches } from '../../../src/env/incremental.js';
-import type { ServedAdminCalls } from '../../../src/node/io/grpc/client-facade.js';
 import { groupsInScope, planOf } from '../../../src/node/repair/repair-scope.js';
 
 const AT_MS = 1_800_000_000_000;

@@ -81,8 +81,8 @@ describe('forwarded admin calls', () => {
         storage: async () => STORAGE,
         topology: () => Promise.reject(refusal),
         drain: async (drained) => ({ ...DRAINED, drained }),
+        tick: async (after = 6) => ({ tick: TICK, lastEvent: after + 1 }),
       },
-      tick: async (after = 6) => ({ tick: TICK, lastEvent: after + 1 }),
     });
     const entry = await openEntry(far);
     const n3 = through(entry);

@@ -221,7 +221,6 @@ describe('a session with a node', () => {
         ...{
           clusterId: () => '',
           admin: {} as never,
-          tick: unasked,
           scan: unasked,
           forward: unasked,
         },

@@ -154,7 +154,7 @@ describe('the audit log', () => {
     expect(existsSync(join(dataDir, 'audit'))).toBe(false);
     const starting = (): KvError => new KvError('KV_NOT_READY', 'starting');
     const calls = auditCalls({ ...env, audit, starting, metadata: () => undefined });
-    await expect(calls.read({ data: false, sinceMs: 0, forwards: false })).rejects.toThrow(
+    await expect(calls.audit({ data: false, sinceMs: 0, forwards: false }, 5_000)).rejects.toThrow(
       'starting',
     );
     audit.start('n1');

@@ -1,6 +1,6 @@
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import type { ClientConnection } from '../../../src/client/transport.js';
-import type { AdminCalls } from '../../../src/core/admin-calls.js';
+import type { ServedAdminCalls } from '../../../src/core/admin-calls.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { DataReply, Hello, ReadRequest } from '../../../src/core/messages.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
@@ -120,9 +120,8 @@ type Execute = (
 export interface ClientPortOptions {
   /** By default, every operation returns a found value. */
   readonly execute?: Execute;
-  readonly admin?: Partial<AdminCalls>;
+  readonly admin?: Partial<ServedAdminCalls>;
   readonly clusterId?: string;
-  readonly tick?: ClientFacade['tick'];
   readonly forward?: ClientFacade['forward'];
   readonly access?: Partial<Omit<ClientServerEnv, 'facade'>>;
   /** If set, the port replies to peer data streams with these bytes instead. */
@@ -159,8 +158,7 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
       clusterId: () => options.clusterId ?? 'c1',
       scan: () => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store')),
       // A call that the test has not stubbed throws.
-      admin: (options.admin ?? {}) as AdminCalls,
-      tick: options.tick ?? unasked,
+      admin: (options.admin ?? {}) as ServedAdminCalls,
       forward: options.forward ?? unasked,
       security: () => {
         throw new Error('unexpected call');

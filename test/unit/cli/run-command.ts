@@ -3,6 +3,8 @@ import { vi } from 'vitest';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import type { ClientConnection } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
+import { nodeAdminCalls } from '../../../src/node/admin/node-admin-calls.js';
+import { SystemClock } from '../../../src/node/io/system-clock.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -73,11 +75,5 @@ const SILENT: Omit<ClientConnection, 'endpoint'> = {
   operate: (_request, _remainingMs, done) => {
     done(new KvError('KV_UNREACHABLE', 'n1:7400: no response'));
   },
-  watch: () => {
-    throw new Error('unexpected watch call');
-  },
-  ...{ describe: silent, status: silent, ring: silent, repair: silent, owners: silent },
-  ...{ gossip: silent, node: silent, events: silent, hints: silent, storage: silent },
-  ...{ tombstones: silent, storageJob: silent, namespaces: silent, changeNamespace: silent },
-  ...{ topology: silent, changeTopology: silent, drain: silent },
+  ...nodeAdminCalls(silent, new SystemClock()),
 };

@@ -5,6 +5,7 @@ import { isWrite, type ClientRequest, type ClientResult } from '../../../src/cor
 import type { Version } from '../../../src/core/version/version.js';
 import type { DescribeView } from '../../../src/core/views/describe-views.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { nodeAdminCalls } from '../../../src/node/admin/node-admin-calls.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
@@ -92,12 +93,10 @@ export class ScriptedNodes {
   }
 
   #transport(describe: (node: string) => DescribeView | undefined): ClientTransport {
-    const refuse = (): never => {
-      throw new Error('scripted nodes serve only operations');
-    };
     const silent = (): Promise<never> => Promise.reject(new KvError('KV_UNREACHABLE', 'scripted'));
     return {
       connect: (endpoint): ClientConnection => ({
+        ...nodeAdminCalls(silent, this.process),
         endpoint,
         state: () => this.#state(endpoint.host),
         gathered: () => this.#gathered?.get(`${endpoint.host} ${this.scheduler.nowMs()}`) ?? 0,
@@ -111,23 +110,6 @@ export class ScriptedNodes {
           await new Promise<void>((resolve) => this.process.after(RESPONSE_MS, resolve));
           return describe(endpoint.host) ?? (await silent());
         },
-        status: silent,
-        ring: silent,
-        repair: silent,
-        owners: silent,
-        gossip: silent,
-        node: silent,
-        events: silent,
-        hints: silent,
-        storage: silent,
-        tombstones: silent,
-        namespaces: silent,
-        changeNamespace: silent,
-        topology: silent,
-        changeTopology: silent,
-        storageJob: silent,
-        drain: silent,
-        watch: refuse,
       }),
     };
   }

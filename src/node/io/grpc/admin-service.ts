@@ -5,6 +5,7 @@ import type {
 } from '@grpc/grpc-js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import type { AdminCall } from '../../../core/messages.js';
 import { authorOf } from '../../../core/security/caller.js';
 import {
   AdminService,
@@ -13,13 +14,15 @@ import {
   type WatchRequest,
   type WatchTick,
 } from '../../../generated/kv/v1/admin.js';
+import { ADMIN_METHODS, type AdminMethod, type ServeContext } from '../../../rpc/admin-methods.js';
 import { errorToMessage } from '../../../rpc/wire/error-message.js';
 import { unreachable } from '../../../stdx/unreachable.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
-import { unary, type AdminMethods } from './admin-methods.js';
 import type { ClientServiceEnv } from './client-env.js';
-import { failure } from './failure.js';
-import { withPreparedResponses } from './large-responses.js';
+import { failure, toKvError } from './failure.js';
+import { methodKey } from './forwarded-call.js';
+import { prepareResponse, withPreparedResponses } from './large-responses.js';
+import { HANDLER_SHARE, unary } from './unary-handler.js';
 import { WatchServing } from './watch-serving.js';
 
 /** A node's open watch streams. */
@@ -29,11 +32,13 @@ export interface Watches {
 }
 
 /** Serves kv.v1.Admin on the listener. */
-export function addAdminService(env: ClientServiceEnv, methods: AdminMethods): Watches {
+export function addAdminService(env: ClientServiceEnv): Watches {
   const watches = new Set<WatchServing>();
-  const handlers = Object.entries(methods).map(
-    ([name, { handler }]): [string, UntypedHandleCall] => [name, handler(env)],
-  );
+  const { admin } = env.facade;
+  const handlers = ADMIN_METHODS.map((method): [string, UntypedHandleCall] => [
+    method.name,
+    unary(env, (request, ms, by) => serve(method, request, { admin, ms, by })),
+  ]);
   const service: ServiceDefinition = AdminService;
   const definitions = Object.entries(service).map(
     ([name, method]) => [name, withPreparedResponses(method)] as const,
@@ -62,6 +67,36 @@ export function addAdminService(env: ClientServiceEnv, methods: AdminMethods): W
       for (const serving of watches) serving.end();
     },
   };
+}
+
+/**
+ * Serves a call that another node has forwarded.
+ * @throws KvError the errors of a direct call; KV_USAGE if the method cannot be forwarded
+ */
+export async function serveForwarded(
+  { facade: { admin }, gate }: ClientServiceEnv,
+  call: AdminCall,
+  remainingMs: number,
+): Promise<Uint8Array> {
+  const method = ADMIN_METHODS.find(({ name }) => name === methodKey(call.method));
+  if (method === undefined)
+    throw new KvError('KV_USAGE', `this node does not accept forwarded ${call.method} calls`);
+  const context = { admin, ms: remainingMs * HANDLER_SHARE, by: gate.admitForwarded(call) };
+  const { requestDeserialize, responseSerialize } = withPreparedResponses(method.definition);
+  try {
+    const request = requestDeserialize(Buffer.from(call.request));
+    return responseSerialize(await serve(method, request, context));
+  } catch (error) {
+    throw toKvError(error);
+  }
+}
+
+async function serve(
+  method: AdminMethod,
+  request: unknown,
+  context: ServeContext,
+): Promise<unknown> {
+  return await prepareResponse(method.definition, await method.serve(request, context));
 }
 
 function bodyOf(forwarded: Forwarded): ForwardResponse['body'] {

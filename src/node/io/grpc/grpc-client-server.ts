@@ -5,8 +5,7 @@ import { Passwords } from '../../security/io/passwords.js';
 import type { Inbound } from '../../security/io/tls-inbound.js';
 import type { HandleAdminCall } from '../../services.js';
 import { AccessGate } from './access-gate.js';
-import { adminMethods, methodCalled } from './admin-methods.js';
-import { addAdminService, type Watches } from './admin-service.js';
+import { addAdminService, serveForwarded, type Watches } from './admin-service.js';
 import type { CallObserver } from './call-observer.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
@@ -55,12 +54,8 @@ export class GrpcClientServer {
     this.#clock = clock;
     this.#listener = listener;
     this.#sessions = addKvService(services);
-    const methods = adminMethods(facade);
-    this.#watches = addAdminService(services, methods);
-    this.handleAdmin = async (call, remainingMs) => {
-      const { answer } = methodCalled(methods, call.method);
-      return await answer(call.request, remainingMs, gate.admitForwarded(call));
-    };
+    this.#watches = addAdminService(services);
+    this.handleAdmin = (call, remainingMs) => serveForwarded(services, call, remainingMs);
     if (facade.security !== undefined) addSecurityService(services, facade.security);
     addRestoreService(services);
     addUsersService(services, passwords);

@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import type { MethodDefinition } from '@grpc/grpc-js';
 import {
+  AdminService,
   DescribeResponse,
   GossipResponse,
   NodeResponse,
@@ -20,6 +21,25 @@ const RANGES_AT_ONCE = 1_024;
 
 const encodings = new WeakMap<object, Buffer>();
 
+/** The methods whose responses grow with the cluster. */
+const LARGE = new Map<object, (response: never) => Promise<unknown>>([
+  [AdminService.describe, (one: DescribeResponse) => prepare(DescribeResponse, one, ['nodes'])],
+  [AdminService.node, (one: NodeResponse) => prepare(NodeResponse, one, ['seenBy'])],
+  [AdminService.status, preparedStatus],
+  [AdminService.ring, preparedRing],
+  [AdminService.gossip, preparedGossip],
+  [AdminService.tick, preparedTickResponse],
+]);
+
+/** Encodes a method's response in batches if it is large, and returns the response. */
+export async function prepareResponse<Q, R>(
+  method: MethodDefinition<Q, R>,
+  response: R,
+): Promise<R> {
+  await LARGE.get(method)?.(response as never);
+  return response;
+}
+
 /** Returns a method that sends the bytes prepared here, if there are any for a response. */
 export function withPreparedResponses<Q, R>(
   method: MethodDefinition<Q, R>,
@@ -32,24 +52,16 @@ export function withPreparedResponses<Q, R>(
   };
 }
 
-export function preparedStatus(message: StatusResponse): Promise<StatusResponse> {
+function preparedStatus(message: StatusResponse): Promise<StatusResponse> {
   return prepare(StatusResponse, message, ['nodes', 'alerts']);
 }
 
-export function preparedRing(message: RingResponse): Promise<RingResponse> {
+function preparedRing(message: RingResponse): Promise<RingResponse> {
   return prepare(RingResponse, message, ['nodes', 'ranges']);
 }
 
-export function preparedGossip(message: GossipResponse): Promise<GossipResponse> {
+function preparedGossip(message: GossipResponse): Promise<GossipResponse> {
   return prepare(GossipResponse, message, ['nodes', 'observers']);
-}
-
-export function preparedDescribe(message: DescribeResponse): Promise<DescribeResponse> {
-  return prepare(DescribeResponse, message, ['nodes']);
-}
-
-export function preparedNode(message: NodeResponse): Promise<NodeResponse> {
-  return prepare(NodeResponse, message, ['seenBy']);
 }
 
 export async function preparedTick(message: WatchTick): Promise<WatchTick> {
@@ -65,12 +77,9 @@ export async function preparedTick(message: WatchTick): Promise<WatchTick> {
   return message;
 }
 
-export async function preparedTickResponse(
-  tick: WatchTick,
-  lastEvent: number,
-): Promise<TickResponse> {
-  const message = { tick, lastEvent };
-  const bytes = encodings.get(await preparedTick(tick));
+async function preparedTickResponse(message: TickResponse): Promise<TickResponse> {
+  const { tick, lastEvent } = message;
+  const bytes = tick && encodings.get(await preparedTick(tick));
   if (bytes === undefined) return message;
   const rest = new BinaryWriter().tag(2, WireType.Varint).uint64(lastEvent).finish();
   encodings.set(message, Buffer.concat([field(1, bytes), rest]));

@@ -7,8 +7,8 @@ import {
   type SetStageRequest,
 } from '../../../generated/kv/v1/security.js';
 import type { SecurityAdmin } from '../../security/security-admin.js';
-import { unary } from './admin-methods.js';
 import type { ClientServiceEnv } from './client-env.js';
+import { unary } from './unary-handler.js';
 
 /** Serves kv.v1.Security on the listener. `admin` throws while the node is starting. */
 export function addSecurityService(env: ClientServiceEnv, admin: () => SecurityAdmin): void {

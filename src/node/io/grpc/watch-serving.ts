@@ -1,7 +1,7 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
+import type { ServedAdminCalls } from '../../../core/admin-calls.js';
 import type { WatchRequest, WatchTick } from '../../../generated/kv/v1/admin.js';
 import { tickToMessage } from '../../../rpc/wire/gossip-message.js';
-import type { ServedAdminCalls } from './client-facade.js';
 import { failure, toKvError } from './failure.js';
 import { preparedTick } from './large-responses.js';
 

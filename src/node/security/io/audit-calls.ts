@@ -1,23 +1,17 @@
+import type { ServedAdminCalls } from '../../../core/admin-calls.js';
 import { KvError } from '../../../core/errors.js';
 import {
   AUDITED_DATA,
   AUDITED_KEYS,
-  type AuditChange,
-  type AuditPage,
-  type AuditQuery,
   type AuditSettingView,
 } from '../../../core/security/audit-views.js';
-import type { Requester } from '../../../core/security/requester.js';
 import type { Random } from '../../../env/random.js';
 import { toHex } from '../../../stdx/bytes.js';
 import type { ClusterView, MetadataService } from '../../services.js';
 import type { AuditLog } from './audit-log.js';
 
 /** The server side of `Admin.Audit` and `Admin.ChangeAudit`. */
-export interface AuditCalls {
-  read(query: AuditQuery): Promise<AuditPage>;
-  change(change: AuditChange, remainingMs: number, by: Requester): Promise<AuditSettingView>;
-}
+export type AuditCalls = Pick<ServedAdminCalls, 'audit' | 'changeAudit'>;
 
 interface AuditCallsParts {
   readonly audit: AuditLog;
@@ -37,11 +31,11 @@ export function auditCalls({ audit, random, metadata, starting }: AuditCallsPart
     return { service, view };
   };
   return {
-    read: async (query) => {
+    audit: async (query) => {
       running();
       return await audit.read(query);
     },
-    change: async (change, remainingMs, by) => {
+    changeAudit: async (change, remainingMs, by) => {
       const { service, view } = running();
       const data = oneOf(AUDITED_DATA, change.data, 'data');
       const keys = oneOf(AUDITED_KEYS, change.keys, 'keys');

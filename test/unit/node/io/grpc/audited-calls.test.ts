@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { ACCESS_RULES, needOf } from '../../../../../src/node/io/grpc/access-rules.js';
 import { describeChange } from '../../../../../src/node/io/grpc/audited-calls.js';
 import { methodName } from '../../../../../src/node/io/grpc/forwarded-call.js';
+import { ADMIN_METHODS } from '../../../../../src/rpc/admin-methods.js';
 
 const GENERATED = new URL('../../../../../src/generated/kv/v1/', import.meta.url);
 
@@ -11,8 +12,11 @@ const GENERATED = new URL('../../../../../src/generated/kv/v1/', import.meta.url
 const UNRECORDED = [
   // Audited as data, or as the method that they carry.
   ...['Session', 'Get', 'Exists', 'Put', 'Delete', 'Transact', 'Scan', 'Owners', 'Forward'],
-  ...['Describe', 'Status', 'Ring', 'Gossip', 'Node', 'Events', 'Tick', 'Watch', 'Storage'],
-  ...['Tombstones', 'Namespaces', 'Topology', 'Audit', 'ChangeAudit', 'WhoAmI', 'ListUsers'],
+  ...['Describe', 'Tick', 'Watch', 'Audit', 'ChangeAudit', 'WhoAmI', 'ListUsers'],
+  // Their rows say twice that they only read: any user may call them, and a client may resend them.
+  ...ADMIN_METHODS.filter(
+    (row) => row.access === 'view-cluster' && 'repeatable' in row && row.repeatable === true,
+  ).map(({ definition }) => methodName(definition.path)),
 ];
 
 async function clientMethods(): Promise<readonly ServiceDefinition[string][]> {
