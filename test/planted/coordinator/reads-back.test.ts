@@ -2,7 +2,7 @@ import { afterEach, describe, it, vi } from 'vitest';
 import type * as ReadRepairModule from '../../../src/node/coordinator/write-back-plan.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { expectCaught, named } from '../../support/sim/find-violation.js';
-import { keepNoHints } from '../../support/sim/keep-no-hints.js';
+import { keepNoHints } from '../keep-no-hints.js';
 
 type Mistake = 'nothing is repaired';
 

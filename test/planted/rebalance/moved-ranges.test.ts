@@ -9,7 +9,7 @@ import { UnownedRangeCleaner } from '../../../src/node/store/clear/unowned-range
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { ChangingCluster, KEYS } from '../../support/cluster/changing-cluster.js';
 import { inMethod } from '../../support/sim/find-violation.js';
-import { keepNoHints } from '../../support/sim/keep-no-hints.js';
+import { keepNoHints } from '../keep-no-hints.js';
 
 /**
  * The owners last passed to `isCovered`. The planted bugs use them to find which node gains a

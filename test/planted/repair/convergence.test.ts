@@ -4,7 +4,7 @@ import { LogPuller } from '../../../src/node/metadata/log-puller.js';
 import { RepairCycle } from '../../../src/node/repair/repair-cycle.js';
 import { Store } from '../../../src/node/store/store.js';
 import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
-import { keepNoHints } from '../../support/sim/keep-no-hints.js';
+import { keepNoHints } from '../keep-no-hints.js';
 
 type Mistake = 'down is for ever';
 

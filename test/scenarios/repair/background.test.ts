@@ -1,11 +1,11 @@
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import { HintService } from '../../../src/node/hints/hint-service.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
 
@@ -20,20 +20,9 @@ function disks(cluster: BootedCluster): readonly string[] {
   });
 }
 
-function keepNoHints(): void {
-  vi.spyOn(HintService.prototype, 'keep').mockImplementation((_, done) => {
-    done?.(false);
-  });
-}
-
-afterEach(() => {
-  vi.restoreAllMocks();
-});
-
 describe('three nodes without hints', () => {
   it('converge without reads soon after a stopped node returns', async () => {
-    keepNoHints();
-    const cluster = await BootedCluster.of(3, 41);
+    const cluster = await BootedCluster.of(3, 41, faultyLinks(loseHints));
     await cluster.execute('n1', { kind: 'put', key: 'before', value: 'v' });
     cluster.kill('n3');
     for (let i = 0; i < 40; i++)
@@ -53,11 +42,10 @@ describe('three nodes without hints', () => {
   it.each([
     ['has a full disk', (disk: MemoryDisk) => disk.setFreeBytes(1_000)],
     ['fails all writes', (disk: MemoryDisk) => disk.failWrites(SHARD_FOLDER)],
-  ])('repair two replicas while the third is up but %s', async (_, damaged) => {
-    keepNoHints();
-    const cluster = await BootedCluster.of(3, 42);
+  ])('repair two replicas while the third is up but %s', async (_, damage) => {
+    const cluster = await BootedCluster.of(3, 42, faultyLinks(loseHints));
     await cluster.execute('n1', { kind: 'put', key: 'before', value: 'v', level: 'all' });
-    damaged(cluster.machine('n3').disk);
+    damage(cluster.machine('n3').disk);
     await cluster.scheduler.advance(STORE_LIMITS.diskPollMs + 1);
     cluster.kill('n2');
     for (let i = 0; i < 100; i++)

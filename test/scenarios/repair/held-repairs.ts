@@ -1,37 +1,41 @@
-import { vi } from 'vitest';
+import type { RepairRequest } from '../../../src/core/repair/repair-messages.js';
 import type {
   RepairCall,
   RepairJobView,
   RepairScope,
 } from '../../../src/core/repair/repair-views.js';
+import { SLOT_SIZE } from '../../../src/core/ring/token.js';
 import type { NamespaceChange } from '../../../src/core/views/namespace-views.js';
-import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
-import type { RepairGroup } from '../../../src/node/repair/repair-groups.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
+import type { NodeRun } from '../../../src/sim/node-run.js';
+import { Scheduler } from '../../../src/sim/scheduler.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { faultyLinks, type LinkFault } from '../../support/cluster/link-faults.js';
 
 /** The time after which a repair's progress has been persisted. */
 export const KEPT_MS = REPAIR_LIMITS.jobKeepMs + 500;
 
 /**
- * A four-node cluster with four range groups. Repair jobs on n1 block before each group until the
- * test releases them.
+ * A four-node cluster with four range groups. The network holds the first request that a repair job
+ * on n1 sends for each group, until the test releases it.
  */
 export class HeldRepairs {
-  readonly cluster: BootedCluster;
-  /** The groups that repair jobs have finished. */
-  ended: RepairGroup[] = [];
+  readonly cluster = new BootedCluster(new Scheduler(eachTurn), 5);
+  /** The groups that repair jobs have completed on all owners, as a job's `at` shows them. */
+  ended: string[] = [];
+  /** The nodes that took part in a group although they did not own it when the job was planned. */
+  readonly unplanned: string[] = [];
   waiting: (() => void)[] = [];
   isHeld = true;
-
-  private constructor(cluster: BootedCluster) {
-    this.cluster = cluster;
-  }
+  /** The steps of each group for which a run of n1 has already sent a request. */
+  readonly #sent = new WeakMap<NodeRun, Set<string>>();
 
   static async open(): Promise<HeldRepairs> {
-    const held = new HeldRepairs(await BootedCluster.of(4, 5));
+    const held = new HeldRepairs();
+    faultyLinks(held.#steer)(held.cluster);
+    await held.cluster.boot(4);
     await held.cluster.execute('n1', { kind: 'put', key: 'before', value: 'v' });
-    held.#hold();
     return held;
   }
 
@@ -76,10 +80,10 @@ export class HeldRepairs {
   /** Lets the repair finish this many groups and persist its progress. */
   async goOver(groups: number): Promise<void> {
     for (let i = 0; i < groups; i++) {
-      const before = this.ended.length;
       await this.cluster.until(() => this.waiting.length > 0, 120_000);
+      const { done } = await this.only();
       this.letGo();
-      await this.cluster.until(() => this.ended.length > before);
+      while ((await this.only()).done === done) await this.cluster.scheduler.advance(100);
       await this.cluster.scheduler.advance(KEPT_MS);
     }
   }
@@ -122,23 +126,30 @@ export class HeldRepairs {
     return told.map(({ message }) => message);
   }
 
-  #hold(): void {
-    const hold = async (): Promise<void> => {
-      if (this.isHeld) await new Promise<void>((resolve) => this.waiting.push(resolve));
-    };
-    const ended = (group: RepairGroup): void => void this.ended.push(group);
-    const run: GroupRepairs['run'] = Reflect.get(GroupRepairs.prototype, 'run');
-    vi.spyOn(GroupRepairs.prototype, 'run').mockImplementation(async function (
-      this: GroupRepairs,
-      group,
-      order,
-    ) {
-      // Only repair jobs and plans set `onDone`, and only plans set `isEnough`.
-      const isAsked = order.onDone !== undefined && order.isEnough === undefined;
-      if (isAsked) await hold();
-      const end = await run.call(this, group, order);
-      if (isAsked) ended(group);
-      return end;
-    });
-  }
+  readonly #steer: LinkFault = (link, run) => ({
+    repair: async (request, remainingMs) => {
+      const job = run.machine.name === 'n1' ? await jobOf(run, request) : undefined;
+      if (job === undefined) return await link.repair(request, remainingMs);
+      const sent = this.#sent.get(run) ?? new Set<string>();
+      const step = `${job.id} ${request.namespace} ${job.at} ${job.step}`;
+      const isFirst = !sent.has(step);
+      this.#sent.set(run, sent.add(step));
+      if (isFirst && job.step === 'begin' && this.isHeld)
+        await new Promise<void>((resolve) => this.waiting.push(resolve));
+      const reply = await link.repair(request, remainingMs);
+      if (job.step === 'complete') {
+        if (isFirst) this.ended.push(job.at);
+        if (!job.at.split(' ').includes(link.address.host)) this.unplanned.push(link.address.host);
+      }
+      return reply;
+    },
+  });
+}
+
+/** Returns the job that begins or completes a group with this request, if there is one. */
+async function jobOf(run: NodeRun, { body }: RepairRequest): Promise<RepairJobView | undefined> {
+  if (!run.isUp() || (body.kind !== 'begin' && body.kind !== 'complete')) return undefined;
+  const token = (body.runs[0]?.from ?? 0) * SLOT_SIZE;
+  const { jobs } = await run.node.admin.repair({ action: 'jobs', job: undefined });
+  return jobs.find(({ at, step }) => step === body.kind && Number.parseInt(at, 16) === token);
 }

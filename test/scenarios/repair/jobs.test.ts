@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type {
   RepairCall,
@@ -6,18 +6,30 @@ import type {
   RepairScope,
 } from '../../../src/core/repair/repair-views.js';
 import { SLOT_SIZE } from '../../../src/core/ring/token.js';
-import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
-import { RepairTimes } from '../../../src/node/repair/repair-times.js';
+import { unsealRuns } from '../../../src/node/store/sealed-runs.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import { repairTimesKey } from '../../../src/node/store/system-keys.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { Deferred } from '../../../src/stdx/deferred.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
+import { faultyLinks, loseHints, type LinkFault } from '../../support/cluster/link-faults.js';
 
 let cluster: BootedCluster;
+/** Runs before a node sends a repair request, and may delay or fail it. */
+let beforeRequest: ((from: string, kind: string) => Promise<void>) | undefined;
+
+const steerRepairs: LinkFault = (link, { machine }) => ({
+  repair: async (request, remainingMs) => {
+    await beforeRequest?.(machine.name, request.body.kind);
+    return await link.repair(request, remainingMs);
+  },
+});
 
 beforeEach(async () => {
-  cluster = await BootedCluster.of(4, 5);
+  beforeRequest = undefined;
+  cluster = await BootedCluster.of(4, 5, faultyLinks(loseHints, steerRepairs));
   await put('before');
 });
 
@@ -111,8 +123,6 @@ describe('a repair job', () => {
     const [owner = ''] = cluster.replicas('n1', key);
     await lose(owner);
     await put(key);
-    const { hints } = cluster.at('n1').node;
-    await cluster.run(hints.purge(hints.report()[0]?.target ?? ''));
     await cluster.start(owner);
     await cluster.until(() => cluster.sees('n1', owner) === 'up');
     const end = await repaired('n1', { key: utf8Encode(key) });
@@ -122,25 +132,33 @@ describe('a repair job', () => {
   });
 
   it('reports transfers within a range and keeps the counts if the range fails', async () => {
-    const moved = { differing: 1, sent: 2, sentBytes: 30, dropped: 0 };
-    let fail: () => void = () => undefined;
-    const run = vi.spyOn(GroupRepairs.prototype, 'run').mockImplementation(async (_, order) => {
-      if (order.onDone === undefined) return 'alone';
-      order.onDone(moved);
-      await new Promise<void>((resolve) => (fail = resolve));
-      throw new KvError('KV_UNAVAILABLE', 'n2 is gone');
+    const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n1'));
+    const [owner = ''] = cluster.replicas('n1', key);
+    const outage = new Deferred<void>();
+    // Only n1 can repair, and its last request waits for the outage.
+    beforeRequest = async (from, kind) => {
+      if (from === 'n1' && kind !== 'complete') return;
+      if (from === 'n1') await outage.promise;
+      throw new KvError('KV_UNAVAILABLE', 'the owner is gone');
+    };
+    await lose(owner);
+    await put(key);
+    await cluster.start(owner);
+    await cluster.until(() => cluster.sees('n1', owner) === 'up');
+    const [begun] = (await send('n1', { action: 'start', scope: { key: utf8Encode(key) } })).jobs;
+    const id = begun?.id ?? '';
+    await cluster.scheduler.advance(20_000);
+    const { sentBytes, ...running } = await job('n1', id);
+    expect(running).toMatchObject({ state: 'running', done: 0, differing: 1, sent: 1 });
+    expect(sentBytes).toBeGreaterThan(0);
+    outage.resolve();
+    await cluster.scheduler.advance(500);
+    expect(await job('n1', id)).toMatchObject({
+      state: 'failed',
+      differing: 1,
+      sent: 1,
+      sentBytes,
     });
-    try {
-      const scope = { key: utf8Encode('before') };
-      const [begun] = (await send('n1', { action: 'start', scope })).jobs;
-      const id = begun?.id ?? '';
-      expect(await job('n1', id)).toMatchObject({ state: 'running', done: 0, ...moved });
-      fail();
-      await cluster.scheduler.advance(500);
-      expect(await job('n1', id)).toMatchObject({ state: 'failed', ...moved });
-    } finally {
-      run.mockRestore();
-    }
   });
 
   it('reports partial ranges and the missing owner', async () => {
@@ -182,7 +200,6 @@ describe('a repair job', () => {
     const namespace = { ...r1, defaultTtlMs: undefined, defaultLevel: 'one' } as const;
     const { namespaces } = cluster.at('n1').node.admin;
     await cluster.run(namespaces.change({ action: 'create', namespace }, 5_000));
-    const noted = vi.spyOn(RepairTimes.prototype, 'note');
     await lose('n3');
     const { plan } = await send('n1', { action: 'plan', scope: { namespace: 'r1' } });
     const blocked = plan?.owners.find(({ node }) => node === 'n3')?.ranges ?? 0;
@@ -203,12 +220,15 @@ describe('a repair job', () => {
     const r1Now = view?.metadata.namespaces.find(({ name }) => name === 'r1');
     assert(view !== undefined && r1Now !== undefined, 'the namespace exists');
     const away = view.metadata.members.find(({ name }) => name === 'n3')?.nodeId;
-    const owners = noted.mock.calls
-      .filter(([of]) => of === r1Now.id)
-      .flatMap(([, runs]) => runs.map(({ from }) => view.ownersOf(r1Now, from * SLOT_SIZE).write));
+    const timesKey = repairTimesKey(r1Now.id);
+    const owners = cluster.running().flatMap(({ machine }) => {
+      const sealed = machine.disk.valueOf(SHARD_FOLDER, timesKey);
+      const runs = (sealed && unsealRuns(timesKey, sealed)) ?? [];
+      const noted = runs.filter(({ value }) => value > 0);
+      return noted.map(({ from }) => view.ownersOf(r1Now, from * SLOT_SIZE).write);
+    });
     expect(owners.length).toBeGreaterThan(0);
     expect(owners.flat()).not.toContain(away);
-    noted.mockRestore();
   });
 
   it('can be cancelled, and an unknown id matches no job', async () => {

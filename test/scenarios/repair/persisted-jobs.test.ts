@@ -1,7 +1,5 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { KvError } from '../../../src/core/errors.js';
+import { beforeEach, describe, expect, it } from 'vitest';
 import type { RepairJobView } from '../../../src/core/repair/repair-views.js';
-import { RepairJobStore } from '../../../src/node/repair/repair-job-store.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { MARKERS, REPAIR_JOBS } from '../../../src/node/store/system-keys.js';
@@ -11,10 +9,6 @@ let held: HeldRepairs;
 
 beforeEach(async () => {
   held = await HeldRepairs.open();
-});
-
-afterEach(() => {
-  vi.restoreAllMocks();
 });
 
 describe('a persisted repair job', () => {
@@ -55,26 +49,24 @@ describe('a persisted repair job', () => {
 });
 
 describe('a repair job that cannot be persisted', () => {
-  const full = new KvError('KV_OVERLOADED', 'the store queue on this node is full');
-  /** Makes job writes fail until the mock is restored. */
-  const refused = (): { readonly mockRestore: () => void } =>
-    vi.spyOn(RepairJobStore.prototype, 'put').mockRejectedValue(full);
+  /** Fails the driver's writes until it restarts. */
+  const failDisk = (): void => {
+    held.cluster.machine('n1').disk.failWrites(SHARD_FOLDER, 'write');
+  };
 
   it('does not start', async () => {
-    const put = refused();
+    failDisk();
     const start = held.cluster.at('n1').node.admin.repair({ action: 'start', scope: {} });
-    expect(await held.cluster.failure(start)).toMatchObject({ code: 'KV_OVERLOADED' });
-    put.mockRestore();
+    expect(await held.cluster.failure(start)).toMatchObject({ code: 'KV_STORE_FAILED' });
     expect(await held.jobs()).toEqual([]);
     expect(held.waiting).toEqual([]);
   });
 
   it('keeps running, and resumes from its last checkpoint after a crash', async () => {
     await held.cutOff(1);
-    const put = refused();
+    failDisk();
     await held.goOver(2);
     expect((await held.only()).done).toBeGreaterThan(0);
-    put.mockRestore();
     held.ended = [];
     await held.killed();
     expect(await held.toItsEnd()).toMatchObject({ state: 'done', failed: 0, restarts: 1 });
@@ -83,16 +75,18 @@ describe('a repair job that cannot be persisted', () => {
 
   it('reports that a cancellation is not durable, until a retry succeeds', async () => {
     const { id } = await held.begin();
-    const put = refused();
+    failDisk();
     const cancel = (): Promise<unknown> =>
       held.cluster.at('n1').node.admin.repair({ action: 'cancel', job: id });
     const first = cancel();
     held.letGo();
-    const { message } = await held.cluster.failure(first);
-    expect(message).toBe(
-      `repair ${id} has stopped, but will resume after a restart: the store queue on this node is full`,
-    );
-    put.mockRestore();
+    // The retry must not report success either, although the job has stopped.
+    for (const error of [await held.cluster.failure(first), await held.cluster.failure(cancel())]) {
+      expect(error.code).toBe('KV_STORE_FAILED');
+      expect(error.message).toMatch(new RegExp(`${id} .*will resume after a restart`));
+    }
+    await held.killed();
+    expect(await held.only()).toMatchObject({ id, state: 'running' });
     await held.cluster.run(cancel());
     await held.killed();
     expect(await held.only()).toMatchObject({ id, state: 'cancelled' });

@@ -1,16 +1,16 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { RangeRepair } from '../../../src/node/repair/range-repair.js';
 import { repairGroups } from '../../../src/node/repair/repair-groups.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { faultyLinks, type LinkFault } from '../../support/cluster/link-faults.js';
 
 /** The repair cycle of the simulated nodes. Every range is repaired within this time. */
 const CYCLE_MS = 60_000;
 
 const RANGES = 'kv_node_repair_ranges_total';
 
-async function openedCluster(size: number): Promise<BootedCluster> {
-  const cluster = await BootedCluster.of(size, 7);
+async function openedCluster(size: number, ...faults: LinkFault[]): Promise<BootedCluster> {
+  const cluster = await BootedCluster.of(size, 7, faultyLinks(...faults));
   await cluster.execute('n1', { kind: 'put', key: 'k', value: 'v' });
   return cluster;
 }
@@ -53,7 +53,13 @@ describe('background repairs', () => {
   });
 
   it('emit events on repeated failure and on recovery', async () => {
-    const cluster = await openedCluster(3);
+    let isBroken = true;
+    const cluster = await openedCluster(3, (link) => ({
+      repair: async (request, remainingMs) => {
+        if (isBroken) throw new KvError('KV_UNREACHABLE', 'connection reset');
+        return await link.repair(request, remainingMs);
+      },
+    }));
     const repairs = (): readonly string[] =>
       cluster.running().flatMap(({ node }) =>
         node.events
@@ -61,17 +67,14 @@ describe('background repairs', () => {
           .filter(({ kind }) => kind === 'repair')
           .map(({ message }) => message),
       );
-    const broken = vi.spyOn(RangeRepair.prototype, 'run').mockImplementation(async () => {
-      throw new KvError('KV_OVERLOADED', 'the queue of n2 is full');
-    });
     await cluster.scheduler.advance(50_000);
     expect(repairs()).toEqual([]);
     await cluster.scheduler.advance(300_000);
     const owners = expect.stringMatching(
-      /^repair of ranges on n\d n\d n\d has failed 5 times: the queue of n2 is full$/,
+      /^repair of ranges on n\d n\d n\d has failed 5 times: n\d is unreachable$/,
     ) as unknown;
     expect(repairs()).toEqual([owners]);
-    broken.mockRestore();
+    isBroken = false;
     await cluster.until(() => repairs().length === 2);
     expect(repairs()[1]).toMatch(/^repair of ranges on n\d n\d n\d is working again$/);
   });

@@ -1,9 +1,9 @@
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import { HintService } from '../../../src/node/hints/hint-service.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
 
 const MAX = REPAIR_LIMITS.bytesPerSecond;
 const SLOW_MS = REPAIR_LIMITS.slowestMs + 200;
@@ -19,10 +19,7 @@ function recordsOf(cluster: BootedCluster, name: string): number {
 }
 
 it('repair slows down but completes for a node that serves clients from a slow disk', async () => {
-  const keep = vi.spyOn(HintService.prototype, 'keep').mockImplementation((_, done) => {
-    done?.(false);
-  });
-  const cluster = await BootedCluster.of(3, 41);
+  const cluster = await BootedCluster.of(3, 41, faultyLinks(loseHints));
   cluster.kill('n3');
   for (let i = 0; i < 60; i++)
     await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: 'v' });
@@ -37,5 +34,4 @@ it('repair slows down but completes for a node that serves clients from a slow d
   expect(isSlowed()).toBe(true);
   await cluster.until(() => recordsOf(cluster, 'n3') === 60, 600_000);
   expect(rateOf(cluster)).toBeGreaterThanOrEqual(REPAIR_LIMITS.minBytesPerSecond);
-  keep.mockRestore();
 });

@@ -1,5 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { RepairGroup } from '../../../src/node/repair/repair-groups.js';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { HeldRepairs, KEPT_MS } from './held-repairs.js';
 
@@ -9,17 +8,10 @@ beforeEach(async () => {
   held = await HeldRepairs.open();
 });
 
-afterEach(() => {
-  vi.restoreAllMocks();
-});
-
-const named = (groups: readonly RepairGroup[]): readonly string[] =>
-  groups.map((group) => JSON.stringify(group)).sort();
-
 describe('a repair whose driver crashes', () => {
   it.each([0, 1, 2, 3, 4])('resumes with the remaining groups after %i of four', async (groups) => {
     const begun = await held.cutOff(groups);
-    const before = named(held.ended);
+    const before = held.ended;
     held.ended = [];
     await held.killed();
 
@@ -35,7 +27,7 @@ describe('a repair whose driver crashes', () => {
     expect(end.restarts).toBe(1);
     expect(end.resumedAtMs).toBeGreaterThanOrEqual(startedAtMs);
     // No group is repeated or skipped.
-    expect(new Set([...before, ...named(held.ended)]).size).toBe(4);
+    expect(new Set([...before, ...held.ended]).size).toBe(4);
     expect(held.ended.length + before.length).toBe(4);
     expect(held.events()[0]).toMatch(
       new RegExp(`^repair ${id} of every range resumed after a restart`),
@@ -54,8 +46,8 @@ describe('a repair whose driver crashes', () => {
       await held.cluster.scheduler.advance(10_000);
       const job = (await held.jobs()).find((one) => one.id === id);
       expect(job).toMatchObject({ state: 'done', failed: 0, partial: 0, done: job?.ranges });
-      for (const group of named(held.ended)) wanted.add(group);
-      expect(new Set(named(held.ended)).size).toBe(wanted.size);
+      for (const group of held.ended) wanted.add(group);
+      expect(new Set(held.ended).size).toBe(wanted.size);
     }
     expect(wanted.size).toBe(4);
   });
@@ -97,7 +89,8 @@ describe('a repair whose driver crashes', () => {
     for (const name of ['n2', 'n3']) held.cluster.kill(name);
     for (const name of ['n2', 'n3'])
       await held.cluster.until(() => held.cluster.sees('n1', name) === 'down');
-    await held.cutOff(3);
+    // Groups with one live owner fail without a request, so the network does not hold them.
+    await held.cutOff(1);
     const { failed, partial, done } = await held.only();
     expect({ failed: failed > 0, partial: partial > 0 }).toEqual({ failed: true, partial: true });
     for (const name of ['n2', 'n3']) await held.cluster.start(name);
@@ -141,7 +134,7 @@ describe('a repair whose ranges gain an owner', () => {
     await replicate(3);
     expect(await held.toItsEnd()).toMatchObject({ state: 'done', failed: 0, partial: 0 });
     expect(held.ended.length).toBeGreaterThan(1);
-    for (const { owners } of held.ended) expect(owners).toHaveLength(3);
+    expect(held.unplanned).not.toEqual([]);
   });
 });
 

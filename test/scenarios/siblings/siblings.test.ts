@@ -17,7 +17,7 @@ import { Scheduler } from '../../../src/sim/scheduler.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
-import { keepNoHints } from '../../support/sim/keep-no-hints.js';
+import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const KEY = utf8Encode('cart');
@@ -213,8 +213,10 @@ describe('diverged sets are merged by', () => {
   });
 
   it('a rebalance, before the other replicas are dropped', async () => {
-    keepNoHints();
-    await boot(3, () => (cluster.startOptions = { repairCycleMs: 86_400_000 }));
+    await boot(3, () => {
+      cluster.startOptions = { repairCycleMs: 86_400_000 };
+      faultyLinks(loseHints)(cluster);
+    });
     await cluster.scheduler.advance(30_000);
     await diverge();
     await replicate(1);

@@ -16,8 +16,13 @@ const LIMIT_MS = 60_000;
 
 /** A cluster of complete nodes n1..nN on virtual time, with convenience methods for tests. */
 export class BootedCluster extends SimCluster {
-  static async of(size: number, seed = 1): Promise<BootedCluster> {
+  static async of(
+    size: number,
+    seed = 1,
+    prepare?: (cluster: SimCluster) => void,
+  ): Promise<BootedCluster> {
     const cluster = new BootedCluster(new Scheduler(eachTurn), seed);
+    prepare?.(cluster);
     await cluster.boot(size);
     return cluster;
   }

@@ -5,6 +5,7 @@ import { formatOf } from '../../../src/core/metadata/metadata-format.js';
 import type { NodeEnv } from '../../../src/env/env.js';
 import type { PeerHandler, PeerLink, Transport } from '../../../src/env/transport.js';
 import type { ClusterObserver } from '../../../src/sim/sim-cluster.js';
+import { delegatingLink } from './link-faults.js';
 
 /** The wire versions and metadata format that an older node advertises. */
 export type Known = Pick<Hello, 'wireMin' | 'wireMax' | 'format'>;
@@ -60,19 +61,7 @@ function olderHandler(handler: PeerHandler, known: Known): PeerHandler {
 
 function olderLink(link: PeerLink, known: Known): PeerLink {
   return {
-    address: link.address,
-    state: () => link.state(),
-    remote: () => link.remote(),
-    roundTripMs: () => link.roundTripMs(),
-    queuedBytes: () => link.queuedBytes(),
-    data: (request, remainingMs, done) => {
-      link.data(request, remainingMs, done);
-    },
-    control: (request, remainingMs) => link.control(request, remainingMs),
-    repair: (request, remainingMs) => link.repair(request, remainingMs),
-    close: () => {
-      link.close();
-    },
+    ...delegatingLink(link),
     meta: async (request, remainingMs) => {
       const reply: MetaReply = await link.meta(withoutNews(request), remainingMs);
       if (reply.kind === 'log') read(reply.entries, known, reply.snapshot?.minFormat);

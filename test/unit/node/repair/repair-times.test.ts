@@ -1,18 +1,21 @@
-import { expect, it, vi } from 'vitest';
-import { KvError } from '../../../../src/core/errors.js';
+import { expect, it } from 'vitest';
 import { RepairTimes } from '../../../../src/node/repair/repair-times.js';
+import { repairTimesKey } from '../../../../src/node/store/system-keys.js';
+import { BadBlockDisk } from '../../../support/store/bad-block-disk.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';
 
 it('repair times are read again after a failed read', async () => {
-  const { store, clock, log } = await StoreUnderTest.open();
+  const disk = new BadBlockDisk();
+  const under = Object.assign(new StoreUnderTest(), { disk });
+  const store = await under.reopen();
+  const { clock, log } = under;
   const parts = { store, clock, log: log.logger('repair') };
   const runs = [{ from: 0, to: 8 }];
   await new RepairTimes(parts).note(1, runs, 5);
-  vi.spyOn(store, 'scan').mockImplementationOnce(() => {
-    throw new KvError('KV_STORE_FAILED', 'too many open files');
-  });
+  disk.badKey = repairTimesKey(1);
   const times = new RepairTimes(parts);
-  await expect(times.recover()).rejects.toThrow('too many open files');
+  await expect(times.recover()).rejects.toThrow('a bad block');
+  disk.badKey = undefined;
   await times.recover();
   expect(times.oldest(1, runs)).toBe(5);
 });

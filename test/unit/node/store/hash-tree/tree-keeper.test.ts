@@ -1,9 +1,7 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { leafOf } from '../../../../../src/core/hash-tree/leaf.js';
-import { StoreDamage } from '../../../../../src/env/store-damage.js';
 import { pageIdOf } from '../../../../../src/node/store/hash-tree/tree-keys.js';
-import { MemoryStorage } from '../../../../../src/sim/memory-storage.js';
-import { equalBytes } from '../../../../../src/stdx/bytes.js';
+import { BadBlockDisk } from '../../../../support/store/bad-block-disk.js';
 import { coordinates, dataKeyOf, StoreUnderTest } from '../../../../support/store/store-harness.js';
 import { TreeUnderTest } from '../../../../support/store/tree-harness.js';
 
@@ -14,19 +12,14 @@ const DAMAGED = 'k3';
 const OTHERS = TOKENS.filter((token) => token !== coordinates(DAMAGED).token);
 
 let under: TreeUnderTest;
+let disk: BadBlockDisk;
 
-/** Makes every scan fail at the damaged key. */
-function damage(): void {
-  const read: MemoryStorage['iterate'] = Reflect.get(MemoryStorage.prototype, 'iterate');
-  vi.spyOn(MemoryStorage.prototype, 'iterate').mockImplementation(async function* (
-    this: MemoryStorage,
-    range,
-  ) {
-    for await (const entry of read.call(this, range)) {
-      if (equalBytes(entry.key, dataKeyOf(DAMAGED))) throw new StoreDamage('a bad block');
-      yield entry;
-    }
-  });
+/** Opens a store whose disk can fail scans, and writes all keys. */
+async function filled<T extends StoreUnderTest>(store: T): Promise<T> {
+  store.disk = disk = new BadBlockDisk();
+  await store.reopen();
+  for (const key of KEYS) await store.apply({ key, ms: 1 });
+  return store;
 }
 
 async function expectOthersKnown(): Promise<void> {
@@ -37,16 +30,15 @@ async function expectOthersKnown(): Promise<void> {
 }
 
 async function expectAllKnownOnceHealed(): Promise<void> {
-  vi.restoreAllMocks();
+  disk.badKey = undefined;
   await under.complete();
   expect(await under.held(1, TOKENS)).toEqual(under.naive());
 }
 
 describe('a page whose records cannot be read', () => {
   it('does not block recomputing other pages', async () => {
-    under = await TreeUnderTest.open();
-    for (const key of KEYS) await under.apply({ key, ms: 1 });
-    damage();
+    under = await filled(new TreeUnderTest());
+    disk.badKey = dataKeyOf(DAMAGED);
     const lost = [coordinates(DAMAGED).token, ...OTHERS].map(leafOf);
     under.hashTree.recompute(lost.map((leaf) => pageIdOf(1, leaf)));
     await expectOthersKnown();
@@ -54,9 +46,8 @@ describe('a page whose records cannot be read', () => {
   });
 
   it('does not block building other pages, even after a crash', async () => {
-    const before = await StoreUnderTest.open();
-    for (const key of KEYS) await before.apply({ key, ms: 1 });
-    damage();
+    const before = await filled(new StoreUnderTest());
+    disk.badKey = dataKeyOf(DAMAGED);
     under = await TreeUnderTest.openOn(before);
     await expectOthersKnown();
     await under.crash();

@@ -1,5 +1,5 @@
 import { vi } from 'vitest';
-import { HintService } from '../../../src/node/hints/hint-service.js';
+import { HintService } from '../../src/node/hints/hint-service.js';
 
 /**
  * Disables hints, which would hide a planted bug by delivering most missed writes.
