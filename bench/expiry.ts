@@ -6,7 +6,7 @@ import { DEFAULT_SETTINGS } from '../src/core/settings.js';
 import { encodeDataKey, type DataKey } from '../src/core/version/data-key.js';
 import { encodeRecord } from '../src/core/version/record-codec.js';
 import { LevelDisk } from '../src/node/io/level/level-disk.js';
-import { letHeapGrow } from '../src/node/io/process/heap.js';
+import { tuneHeap } from '../src/node/io/process/heap.js';
 import { openStore } from '../src/node/store/open-store.js';
 import type { Store } from '../src/node/store/store.js';
 import { Sweeper } from '../src/node/store/expiry-sweeper.js';
@@ -24,7 +24,7 @@ import { benchEnv } from './store.js';
  */
 
 // Use the same heap settings as a node.
-letHeapGrow();
+tuneHeap();
 
 const flags = process.argv.slice(2);
 const KEYS = numberFlag('--keys', 1_000_000);

@@ -7,7 +7,7 @@ import type { RawSettings } from './config/gather-settings.js';
 import { namedTilde, nodeConfig, type NodeConfig } from './config/node-config.js';
 import { LevelDisk } from './level/level-disk.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from './process/daemon.js';
-import { letHeapGrow } from './process/heap.js';
+import { tuneHeap } from './process/heap.js';
 import { logLines } from './process/log-lines.js';
 import { loadNativeSnappy } from './process/native-snappy.js';
 import { PinoLogger } from './process/pino-logger.js';
@@ -36,7 +36,7 @@ export interface RunOptions {
  * @throws KvError if the node cannot start
  */
 export async function runNode(options: RunOptions): Promise<DaemonEnd> {
-  letHeapGrow();
+  tuneHeap();
   const settings = options.settings();
   const config = nodeConfig(settings);
   const known = await readIdentity(new LevelDisk(config.dataDir));

@@ -9,6 +9,7 @@ import { startNode, type RealNode } from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
 
 const PACKAGE_ENTRY = new URL('../../../dist/client/package-entry.js', import.meta.url).href;
+const HEAP = new URL('../../../dist/node/io/process/heap.js', import.meta.url).href;
 
 let stage: Stage;
 let node: RealNode;
@@ -47,6 +48,28 @@ it('a node that serves 10 KB values rarely runs a full garbage collection', asyn
   client.close();
   // With default settings, V8 runs about 30.
   expect((await collections()) - before).toBeLessThan(10);
+});
+
+it('a backlog does not send later requests to the old generation', async () => {
+  const program = `
+    import { getHeapSpaceStatistics } from 'node:v8';
+    (await import(${JSON.stringify(HEAP)})).tuneHeap();
+    const oldBytes = () =>
+      getHeapSpaceStatistics().find((space) => space.space_name === 'old_space').space_used_size;
+    const request = (id) => ({ id, key: 'k', level: 'one', trace: false });
+    const backlog = [];
+    for (let id = 0; id < 1_000_000; id++) backlog.push(request(id));
+    const serve = (count) => {
+      for (let id = 0; id < count; id++) globalThis.current = request(id);
+    };
+    serve(1_000_000);
+    const before = oldBytes();
+    serve(200_000);
+    console.log(oldBytes() - before, backlog.length);`;
+  const flags = ['--min-semi-space-size=16', '--max-semi-space-size=16', '--input-type=module'];
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program]);
+  // Left alone, V8 puts all 11 MB there.
+  expect(Math.abs(parseInt(stdout))).toBeLessThan(1024 * 1024);
 });
 
 it('a program that reads 10 KB values frees them before they start a full collection', async () => {

@@ -7,10 +7,12 @@ import v8 from 'node:v8';
 const GROWING_PERCENT = 300;
 
 /**
- * Lets the heap grow further between full garbage collections (ADR 0015). A node's live heap
- * is small, so under load V8 would otherwise run several per second, each stalling all requests for
- * tens of milliseconds.
+ * Makes full garbage collections rare (docs/internals/adr/0015). A node's live heap is small, so under
+ * load V8 would otherwise run several per second, each stalling all requests for tens of milliseconds.
  */
-export function letHeapGrow(): void {
+export function tuneHeap(): void {
   v8.setFlagsFromString(`--heap-growing-percent=${GROWING_PERCENT}`);
+  // From one backlog V8 concludes that requests live long. It then allocates all later ones in the
+  // old generation, where they also keep their buffers alive.
+  v8.setFlagsFromString('--no-allocation-site-pretenuring');
 }
