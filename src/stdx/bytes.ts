@@ -6,6 +6,9 @@ const U16 = 0x1_0000;
 const U32 = 0x1_0000_0000;
 const U48 = 0x1_0000_0000_0000;
 
+/** V8 allocates arrays up to this size on its heap, far faster than the encoder allocates. */
+const ON_HEAP_BYTES = 64;
+
 const encoder = new TextEncoder();
 // `ignoreBOM` keeps a leading U+FEFF: decoding must be the exact inverse of encoding.
 const lossyDecoder = new TextDecoder('utf-8', { ignoreBOM: true });
@@ -13,7 +16,14 @@ const strictDecoder = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true })
 
 /** The UTF-8 bytes of `text`. */
 export function utf8Encode(text: string): Uint8Array {
-  return encoder.encode(text);
+  if (text.length > ON_HEAP_BYTES) return encoder.encode(text);
+  const bytes = new Uint8Array(text.length);
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    if (code > 0x7f) return encoder.encode(text);
+    bytes[i] = code;
+  }
+  return bytes;
 }
 
 /** Decodes UTF-8 for display. Invalid bytes become U+FFFD, so the result may not round-trip. */

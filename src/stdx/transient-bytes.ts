@@ -43,12 +43,21 @@ export function ownBytes(length: number): Uint8Array {
 /** A view that is kept holds a buffer of at most this many times its own size. */
 const KEPT_RATIO = 8;
 
+/** Slabs for copies of more than 2^(i-1) and at most 2^i bytes, which stay within that ratio. */
+const keptSlabs: Slabs[] = [];
+
 /**
  * Returns bytes that may be kept for long: `view`, or a copy of the same class if the view holds a
  * much larger buffer.
  */
 export function keptBytes(view: Uint8Array): Uint8Array {
-  if (view.buffer.byteLength <= KEPT_RATIO * view.length) return view;
+  const { length } = view;
+  if (view.buffer.byteLength <= KEPT_RATIO * length) return view;
   // The `slice` of a Buffer does not copy.
-  return Uint8Array.prototype.slice.call(view);
+  if (view.constructor !== Uint8Array || length === 0 || length > POOLED_BYTES)
+    return Uint8Array.prototype.slice.call(view);
+  const bits = 32 - Math.clz32(length - 1);
+  const copy = (keptSlabs[bits] ??= new Slabs((KEPT_RATIO << bits) / 2)).take(length);
+  copy.set(view);
+  return copy;
 }

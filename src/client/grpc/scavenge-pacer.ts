@@ -3,6 +3,10 @@ const HEAP_PER_BUFFER_BYTE = 3;
 /** Small enough for V8 to allocate it in the young generation. */
 const STEP_BYTES = 64 * 1024;
 const SLOT_BYTES = 8;
+/** What an operation allocates on the heap anyway. Small values therefore need no pacing. */
+const OPERATION_HEAP_BYTES = 4 * 1024;
+/** Enough for the replies to a full window of small operations. */
+const CREDIT_BYTES = 1024 * 1024;
 const WINDOW_MS = 1_000;
 /** Above this many bytes in a window, pacing costs more CPU time than the collections that it saves. */
 const WINDOW_MAX_BYTES = 48 * 1024 * 1024;
@@ -22,6 +26,11 @@ export class ScavengePacer {
   #windowEndMs = 0;
   #windowBytes = 0;
   #wasBusy = false;
+
+  /** Reports the start of an operation. */
+  started(): void {
+    this.#pendingBytes = Math.max(-CREDIT_BYTES, this.#pendingBytes - OPERATION_HEAP_BYTES);
+  }
 
   /** Reports buffers that will soon be garbage. */
   allocated(bufferBytes: number, nowMs: number): void {

@@ -239,6 +239,7 @@ export class SessionStream {
     const remainingMs = operation.remainingMs(operation.sentMs);
     const { id, request } = operation;
     writeClientOp(writer, { id, request, remainingMs });
+    pacer.started();
     pacer.allocated(operation.bytes, operation.sentMs);
   }
 

@@ -66,6 +66,8 @@ interface Replica {
 export class ReadQuorum {
   readonly #plan: ReadPlan;
   readonly #replicas: Replica[] = [];
+  /** Lets the usual read skip the rules for late replicas. */
+  #wasAnyLate = false;
 
   constructor(plan: ReadPlan, replicas: number) {
     this.#plan = plan;
@@ -117,7 +119,9 @@ export class ReadQuorum {
 
   /** Marks an awaited replica as late, so that the next step queries another. */
   markLate(replica: number): void {
-    if (this.isAwaited(replica)) this.#replicas[replica]!.late = true;
+    if (!this.isAwaited(replica)) return;
+    this.#replicas[replica]!.late = true;
+    this.#wasAnyLate = true;
   }
 
   /** Whether a late replica has still not replied. */
@@ -140,19 +144,23 @@ export class ReadQuorum {
     const toSend: ReadToSend[] = [];
     for (const group of this.#plan.requirement.groups) this.#recruit(group, toSend);
     if (toSend.length > 0) return { kind: 'ask', toSend };
-    this.#passOver();
+    if (this.#wasAnyLate) this.#passOver();
     let satisfied = true;
     for (const group of this.#plan.requirement.groups) {
-      const replied = this.#count(group, hasReplied);
+      const replied = this.#count(group, 'answered');
       if (replied >= group.needed) continue;
-      if (replied + this.#count(group, isPending) < group.needed) return { kind: 'impossible' };
+      if (replied + this.#count(group, 'asked') < group.needed) return { kind: 'impossible' };
       satisfied = false;
     }
     return satisfied ? this.#compare() : WAIT;
   }
 
   #recruit(group: QuorumGroup, toSend: ReadToSend[]): void {
-    let short = group.needed - this.#count(group, isPrompt) - this.#count(group, mayReplyInTime);
+    let short = group.needed;
+    for (const member of group.members) {
+      const state = this.#replicas[member]!;
+      if (isPrompt(state) || mayReplyInTime(state)) short -= 1;
+    }
     if (short <= 0) return;
     for (const replica of this.#plan.order) {
       if (short <= 0) return;
@@ -182,7 +190,8 @@ export class ReadQuorum {
    */
   #passOver(): void {
     const { groups } = this.#plan.requirement;
-    if (!groups.every((group) => this.#count(group, isPrompt) >= group.needed)) return;
+    for (const { members, needed } of groups)
+      if (members.filter((member) => isPrompt(this.#replicas[member]!)).length < needed) return;
     for (const state of this.#replicas) {
       if (!isLateWithRecord(state)) continue;
       state.status = 'asked';
@@ -260,9 +269,9 @@ export class ReadQuorum {
     return this.#replicas[replica]!.read?.digest;
   }
 
-  #count({ members }: QuorumGroup, matches: (replica: Replica) => boolean): number {
+  #count({ members }: QuorumGroup, status: Status): number {
     let count = 0;
-    for (const member of members) if (matches(this.#replicas[member]!)) count += 1;
+    for (const member of members) if (this.#replicas[member]!.status === status) count += 1;
     return count;
   }
 }
@@ -272,7 +281,6 @@ const hasReplied = ({ status }: Replica): boolean => status === 'answered';
 const isLateWithRecord = ({ status, awaitsRecord, late }: Replica): boolean =>
   status === 'answered' && awaitsRecord && late;
 const isPrompt = (replica: Replica): boolean => hasReplied(replica) && !isLateWithRecord(replica);
-const isPending = ({ status }: Replica): boolean => status === 'asked';
 const mayReplyInTime = ({ status, late }: Replica): boolean => status === 'asked' && !late;
 const providesRecord = ({ awaitsRecord, late, read }: Replica): boolean =>
   read?.full === true || (awaitsRecord && !late);

@@ -245,10 +245,11 @@ export class ReadOperation implements Timed, Waiter {
       stamp: hlc.read(),
       skipsCache,
     };
-    attempt.sentAtMs[replica] = clock.monotonicMs();
+    const nowMs = clock.monotonicMs();
+    attempt.sentAtMs[replica] = nowMs;
     const what = mode === 'value' ? 'full read' : 'digest';
     const step = trace?.begin(router.nameOf(nodeId), what);
-    router.send(nodeId, { request, remainingMs: this.#remainingMs() }, (reply) => {
+    router.send(nodeId, { request, remainingMs: this.#task.deadlineMs - nowMs, nowMs }, (reply) => {
       observeReply(context, reply);
       const verified = verifyReply(attempt.dataKey, reply);
       if (verified.reply.kind === 'corrupt')

@@ -11,6 +11,13 @@ export type RequestKind = 'read' | 'write' | 'page';
 type Delays = Readonly<Record<RequestKind, HedgeDelay>>;
 type Done = (reply: DataReply) => void;
 
+interface SentRequest {
+  readonly nodeId: NodeId;
+  readonly kind: RequestKind;
+  /** Monotonic time. */
+  readonly sentMs: number;
+}
+
 /** What this node has seen of one member. */
 interface Observed extends Readonly<Record<RequestKind, ReplyTimes>> {
   readonly dc: string;
@@ -66,11 +73,10 @@ export class ReplicaMonitor {
   }
 
   /** Starts timing a request. Returns the callback to use in place of `done`. */
-  timed(nodeId: NodeId, kind: RequestKind, done: Done): Done {
+  timed({ nodeId, kind, sentMs }: SentRequest, done: Done): Done {
     const observed = this.#of(nodeId);
     if (observed === undefined) return done;
     const times = observed[kind];
-    const sentMs = this.#clock.monotonicMs();
     times.pending += 1;
     observed.silentSinceMs = Math.min(observed.silentSinceMs, sentMs);
     return (reply) => {

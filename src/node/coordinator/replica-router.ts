@@ -33,6 +33,13 @@ interface Candidates {
   readonly preferred: readonly number[] | undefined;
 }
 
+interface Envelope {
+  readonly request: DataRequest;
+  readonly remainingMs: number;
+  /** The monotonic time, if the caller has just read it. */
+  readonly nowMs?: number;
+}
+
 /** Ranking penalties, in milliseconds added to a replica's round-trip time. They are cumulative. */
 const PENALTY_MS = {
   countsOnce: 4_000,
@@ -123,14 +130,11 @@ export class ReplicaRouter {
   }
 
   /** Sends a request to a replica, and times it. Calls `done` exactly once, possibly synchronously. */
-  send(
-    nodeId: NodeId,
-    envelope: { readonly request: DataRequest; readonly remainingMs: number },
-    done: (reply: DataReply) => void,
-  ): void {
+  send(nodeId: NodeId, envelope: Envelope, done: (reply: DataReply) => void): void {
     const { request, remainingMs } = envelope;
     const kind = kindOf(request);
-    const timed = kind === undefined ? done : this.monitor.timed(nodeId, kind, done);
+    const sentMs = envelope.nowMs ?? this.#parts.clock.monotonicMs();
+    const timed = kind === undefined ? done : this.monitor.timed({ nodeId, kind, sentMs }, done);
     if (nodeId === this.ownId) {
       this.#parts.replica.handle(request, remainingMs, timed);
       return;

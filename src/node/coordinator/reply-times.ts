@@ -13,6 +13,7 @@ const AGEING = { ms: 500, medians: 8 };
 const FALL_MS = 250;
 /** With fewer nodes, no majority shows which of them is slow. */
 const MAJORITY_NODES = 3;
+const INSERTION_SORT_MAX = 16;
 
 /**
  * The time after which the replicas of one data centre are late with one kind of request. It follows
@@ -51,7 +52,7 @@ export class HedgeDelay {
     const averages: number[] = [];
     for (const { averageMs } of this.replicas)
       if (averageMs !== undefined) averages.push(averageMs);
-    averages.sort((a, b) => a - b);
+    sortNumbers(averages);
     this.#replies = 0;
     this.#measured = averages.length;
     const fallenMs = this.#ms / (1 + (nowMs - this.#computedAtMs) / FALL_MS);
@@ -68,6 +69,18 @@ export class HedgeDelay {
     // The only replica in use may be the slow one. The first hedge measures a second.
     return averages.length < 2 ? 0 : averages[(averages.length - 1) >> 1]!;
   }
+}
+
+/** `Array.sort` has a fixed cost that would dominate in a small cluster. */
+function sortNumbers(numbers: number[]): void {
+  if (numbers.length > INSERTION_SORT_MAX) numbers.sort((a, b) => a - b);
+  else
+    for (let i = 1; i < numbers.length; i++) {
+      const next = numbers[i]!;
+      let at = i;
+      for (; at > 0 && numbers[at - 1]! > next; at--) numbers[at] = numbers[at - 1]!;
+      numbers[at] = next;
+    }
 }
 
 /** One replica's replies to one kind of request, and whether it is late. Times are monotonic. */

@@ -22,6 +22,8 @@ const bytes = (...values: number[]): Uint8Array => Uint8Array.from(values);
 
 describe('text', () => {
   it('round-trips through UTF-8, keeping a leading U+FEFF', () => {
+    expect(utf8Encode('a\x7f')).toEqual(bytes(0x61, 0x7f));
+    expect(utf8Encode('a\x80')).toEqual(bytes(0x61, 0xc2, 0x80));
     expect(utf8Encode('é€')).toEqual(bytes(0xc3, 0xa9, 0xe2, 0x82, 0xac));
     expect(utf8Decode(utf8Encode('\ufeffkey'))).toBe('\ufeffkey');
     expect(utf8DecodeStrict(utf8Encode('\ufeffkey'))).toBe('\ufeffkey');
