@@ -20,7 +20,7 @@ import { PortSecurity } from '../security/io/port-security.js';
 import { keepMetadataPrivate } from '../security/io/private-metadata.js';
 import { serveRecoveries } from '../security/io/user-recovery.js';
 import { LogDisk } from '../store/log/log-disk.js';
-import { adminFacade } from './admin-calls.js';
+import { adminFacade } from './admin-facade.js';
 import { tlsDirOf, type NodeConfig } from './config/node-config.js';
 import type { NodeSizes } from './config/node-sizes.js';
 import { memoryWarning, sizeNode, sizesText, type SizedNode } from './config/size-node.js';

@@ -3,7 +3,7 @@ import type { StatusCluster } from '../../../bench/size/status-cluster.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { Member } from '../../../src/core/metadata/cluster-metadata.js';
-import { adminFacade } from '../../../src/node/io/admin-calls.js';
+import { adminFacade } from '../../../src/node/io/admin-facade.js';
 import { GrpcClientServer } from '../../../src/node/io/grpc/grpc-client-server.js';
 import type { KvNode } from '../../../src/node/node.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
