@@ -123,7 +123,7 @@ export function stagedCommands(found: readonly PlanCheck[], checks: PlanChecks):
 /** A plan report with its node's name. */
 export interface NodePlanReport {
   readonly node: string;
-  readonly report: PlanReport | undefined;
+  readonly report?: PlanReport | undefined;
 }
 
 /** Returns what blocks a plan, as reported by its driver or else by the nodes. */

@@ -35,10 +35,10 @@ export interface PlanNodeView {
   /** Record bytes that the node gains, estimated from current loads. */
   readonly gainsBytes: number;
   /** Stored bytes and free disk space; undefined if the node did not respond. */
-  readonly loadBytes: number | undefined;
-  readonly diskFreeBytes: number | undefined;
+  readonly loadBytes?: number | undefined;
+  readonly diskFreeBytes?: number | undefined;
   /** Progress in the running plan; undefined if not reported. */
-  readonly report: PlanReport | undefined;
+  readonly report?: PlanReport | undefined;
 }
 
 /** A precondition for starting a plan. `maintenance` and `nodes` only warn. */

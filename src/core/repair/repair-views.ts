@@ -4,11 +4,11 @@ export interface RepairReport {
    * Time since the least recently repaired range was in sync. Undefined if there is nothing to
    * repair.
    */
-  readonly repairOldestAgeMs: number | undefined;
+  readonly repairOldestAgeMs?: number | undefined;
   /** The period in which every range should be repaired once. */
   readonly repairCycleMs: number;
   /** Set only while the node is recovering from an accepted data loss. */
-  readonly recovery: RecoveryReport | undefined;
+  readonly recovery?: RecoveryReport | undefined;
 }
 
 /**
@@ -84,7 +84,7 @@ export interface RepairJobView {
   readonly tookMs: number;
   /** How many times the job resumed after a restart, and when it last did, if ever. */
   readonly restarts: number;
-  readonly resumedAtMs: number | undefined;
+  readonly resumedAtMs?: number | undefined;
   readonly ranges: number;
   /** Ranges processed, successfully or not. */
   readonly done: number;

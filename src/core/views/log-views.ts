@@ -22,9 +22,9 @@ export interface LogFigures {
   readonly stuckSegments: number;
   readonly stuckBytes: number;
   /** Undefined once all values are in the log, so that the index can be rebuilt from it. */
-  readonly migration: MigrationFigures | undefined;
+  readonly migration?: MigrationFigures | undefined;
   /** Why the index was rebuilt from the log on open. A rebuild loses no data. */
-  readonly rebuilt: string | undefined;
+  readonly rebuilt?: string | undefined;
 }
 
 /** Progress of migrating an older store's values into the record log. */

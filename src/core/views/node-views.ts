@@ -36,17 +36,17 @@ export interface PeerLivenessView {
   readonly boot: number;
   readonly heartbeat: number;
   readonly heartbeatAgeMs: number;
-  readonly phi: number | undefined;
-  readonly roundTripMs: number | undefined;
-  readonly clockOffsetMs: number | undefined;
+  readonly phi?: number | undefined;
+  readonly roundTripMs?: number | undefined;
+  readonly clockOffsetMs?: number | undefined;
   readonly release: string;
 }
 
 /** Latency and rate of one kind of operation over the last 5 seconds. */
 export interface OperationView {
   readonly perSecond: number;
-  readonly p50Ms: number | undefined;
-  readonly p99Ms: number | undefined;
+  readonly p50Ms?: number | undefined;
+  readonly p99Ms?: number | undefined;
 }
 
 /** Whether a node is drained, and the bytes of client requests still in flight. */
@@ -74,7 +74,7 @@ export interface NodeReport extends RepairReport {
   /** Bytes of all records, with their keys. */
   readonly loadBytes: number;
   /** Approximate size of the records on disk; undefined if not reported. */
-  readonly diskBytes: number | undefined;
+  readonly diskBytes?: number | undefined;
   /** Client operations that this node coordinated. */
   readonly reads: OperationView;
   readonly writes: OperationView;
@@ -85,8 +85,8 @@ export interface NodeReport extends RepairReport {
   readonly rssBytes: number;
   readonly heapBytes: number;
   readonly eventLoopDelayP99Ms: number;
-  readonly clockOffsetMs: number | undefined;
-  readonly diskFreeBytes: number | undefined;
+  readonly clockOffsetMs?: number | undefined;
+  readonly diskFreeBytes?: number | undefined;
   /** Absent from older nodes. */
   readonly diskReserveBytes?: number | undefined;
   /** Space that the node holds besides its records, largest first. */
@@ -180,11 +180,11 @@ export interface NodeView {
   readonly primary: number;
   /** Share of the keys that the node replicates. */
   readonly holds: number;
-  readonly phi: number | undefined;
-  readonly heartbeatAgeMs: number | undefined;
+  readonly phi?: number | undefined;
+  readonly heartbeatAgeMs?: number | undefined;
   /** Undefined if the node did not respond. */
-  readonly report: NodeReport | undefined;
-  readonly error: RequestError | undefined;
+  readonly report?: NodeReport | undefined;
+  readonly error?: RequestError | undefined;
   /** In maintenance mode, the node takes no clients and raises no alarm when down. */
   readonly maintenance: boolean;
 }
@@ -203,9 +203,9 @@ export interface NodeDetailView {
   /** How the other nodes see it. */
   readonly seenBy: readonly {
     readonly node: string;
-    readonly liveness: LivenessState | undefined;
-    readonly phi: number | undefined;
-    readonly heartbeatAgeMs: number | undefined;
+    readonly liveness?: LivenessState | undefined;
+    readonly phi?: number | undefined;
+    readonly heartbeatAgeMs?: number | undefined;
     readonly roundTripMs?: number | undefined;
     readonly reason?: string | undefined;
   }[];

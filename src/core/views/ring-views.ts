@@ -24,7 +24,7 @@ export interface RingNodeView {
 export interface BalanceView {
   readonly dc: string;
   /** Undefined for the whole data centre. */
-  readonly rack: string | undefined;
+  readonly rack?: string | undefined;
   /** Largest replicated share divided by the mean. */
   readonly maxOverMean: number;
 }
@@ -57,13 +57,13 @@ export interface OwnerView {
   readonly forMs: number;
   /** `unknown` if the owner did not respond. */
   readonly copy: 'present' | 'tombstone' | 'missing' | 'corrupt' | 'unknown';
-  readonly sizeBytes: number | undefined;
-  readonly version: string | undefined;
+  readonly sizeBytes?: number | undefined;
+  readonly version?: string | undefined;
   /** The time, in ms since 1970, from which the record counts as deleted. */
-  readonly expiresAtMs: number | undefined;
+  readonly expiresAtMs?: number | undefined;
   /** `siblings` only: equal on owners with the same set. `expiresAtMs` is then the first expiry. */
   readonly setChecksum?: number | undefined;
-  readonly error: RequestError | undefined;
+  readonly error?: RequestError | undefined;
 }
 
 /**

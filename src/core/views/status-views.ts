@@ -9,7 +9,7 @@ export interface AlertView {
   readonly severity: 'warn' | 'bad';
   /** `KV_NODE_DOWN`, `KV_CLOCK_SKEW`, `KV_NO_VOTER_MAJORITY` ... */
   readonly code: string;
-  readonly node: string | undefined;
+  readonly node?: string | undefined;
   readonly message: string;
   /** Suggested commands. */
   readonly hints: readonly string[];

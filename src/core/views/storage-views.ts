@@ -7,7 +7,7 @@ import type { PinnedSpace } from './pinned-views.js';
 export interface StorageView {
   readonly node: string;
   readonly shards: readonly ShardView[];
-  readonly diskFreeBytes: number | undefined;
+  readonly diskFreeBytes?: number | undefined;
   readonly diskReserveBytes: number;
   /** Space that the node holds besides its records, largest first. */
   readonly pinned: readonly PinnedSpace[];
@@ -15,13 +15,13 @@ export interface StorageView {
   readonly writesRefused: string;
   readonly jobs: readonly StorageJobView[];
   /** Set only while the node is recovering from an accepted data loss. */
-  readonly recovery: RecoveryReport | undefined;
+  readonly recovery?: RecoveryReport | undefined;
 }
 
 export interface ShardView {
   readonly name: string;
   /** Record log statistics; undefined for a release without a record log. */
-  readonly log: LogFigures | undefined;
+  readonly log?: LogFigures | undefined;
   /** The table levels. With a record log, the tables hold the index. */
   readonly levels: readonly LevelView[];
   readonly memoryBytes: number;
@@ -30,12 +30,12 @@ export interface ShardView {
   /** Key and value bytes written since startup. */
   readonly writtenBytes: number;
   /** Disk bytes written per byte of `writtenBytes`. Undefined until there is enough data. */
-  readonly writeAmplification: number | undefined;
+  readonly writeAmplification?: number | undefined;
   /**
    * Share of records that are tombstones, estimated from the size of the tombstone index. Undefined
    * while there are no tables.
    */
-  readonly tombstoneShare: number | undefined;
+  readonly tombstoneShare?: number | undefined;
   readonly sequence: number;
   readonly gridComplete: boolean;
   readonly scrub: ScrubView;
@@ -59,7 +59,7 @@ export interface ScrubView {
   /** Target duration of one pass. */
   readonly cycleMs: number;
   /** When the last full pass ended; undefined before the first. */
-  readonly endedAtMs: number | undefined;
+  readonly endedAtMs?: number | undefined;
   /** Records read in that pass. */
   readonly endedRecords: number;
   /** Counted since the process started. */
@@ -93,7 +93,7 @@ export interface StorageJobView {
   readonly kind: StorageJobKind;
   /** `none`: no such job has run since startup. */
   readonly state: 'none' | 'running' | 'done' | 'stopped' | 'failed';
-  readonly range: TokenSpan | undefined;
+  readonly range?: TokenSpan | undefined;
   readonly beganAtMs: number;
   readonly tookMs: number;
   /** Approximate total and completed bytes. Both are 0 if the store is too small to estimate. */
@@ -107,7 +107,7 @@ export interface StorageJobView {
   readonly afterBytes: number;
   /** Why it failed, or empty. */
   readonly reason: string;
-  readonly verdict: VerdictView | undefined;
+  readonly verdict?: VerdictView | undefined;
 }
 
 /** The result of verifying the hash tree against the records. */
@@ -137,7 +137,7 @@ export interface NamespaceTombstones {
   /** False if counting timed out, which makes `tombstones` a lower bound. */
   readonly isCounted: boolean;
   /** Timestamp of the oldest counted tombstone, if any. */
-  readonly oldestMs: number | undefined;
+  readonly oldestMs?: number | undefined;
   /** Slots that the node owns, and how many have a purge watermark of 0. */
   readonly slots: number;
   readonly slotsAtZero: number;
@@ -168,5 +168,5 @@ export interface HeldRange {
   /** Unavailable owners. */
   readonly away: readonly string[];
   /** When the owners were last in sync, or first known to this node. Undefined if unknown. */
-  readonly repairedAtMs: number | undefined;
+  readonly repairedAtMs?: number | undefined;
 }

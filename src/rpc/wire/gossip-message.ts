@@ -3,7 +3,7 @@ import { observersOf, type GossipView } from '../../core/views/gossip-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { GossipResponse, WatchTick as TickMessage } from '../../generated/kv/v1/admin.js';
-import { livenessOf, shownStateOf, peerLivenessFromMessage } from './report-message.js';
+import { livenessOf, shownStateOf } from './report-message.js';
 import { required } from './required.js';
 import { ringFromMessage } from './ring-message.js';
 import { eventFromMessage, statusFromMessage } from './status-message.js';
@@ -27,11 +27,9 @@ export function gossipFromMessage(message: GossipResponse): GossipView {
     ...rest,
     ring: required(message.ring),
     nodes: message.nodes.map((node) => ({
-      ...peerLivenessFromMessage(node),
+      ...node,
+      liveness: livenessOf(node.liveness),
       state: shownStateOf(node.state),
-      self: node.self,
-      upIn: node.upIn,
-      askedIn: node.askedIn,
     })),
     observers: message.observers.map(({ node, sees }) => ({
       node,

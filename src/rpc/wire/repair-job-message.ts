@@ -55,7 +55,7 @@ export function repairResultFromMessage({ node, plan, jobs }: ResponseMessage): 
 }
 
 function jobFromMessage(job: ResponseMessage['jobs'][number]): RepairJobView {
-  return { ...job, state: stateOf(job.state), resumedAtMs: job.resumedAtMs };
+  return { ...job, state: stateOf(job.state) };
 }
 
 function scopeOf({ node, range, key, namespace }: RequestMessage): RepairScope {

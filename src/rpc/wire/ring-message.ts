@@ -29,7 +29,6 @@ export function ringFromMessage(message: RingResponse): RingView {
   return {
     ...message,
     nodes: message.nodes.map((node) => ({ ...node, state: shownStateOf(node.state) })),
-    balance: message.balance.map((balance) => ({ ...balance, rack: balance.rack })),
     replicaSets: required(message.replicaSets),
   };
 }
@@ -44,10 +43,6 @@ export function ownersFromMessage(message: OwnersResponse): OwnersView {
       role: roleOf(owner.role),
       state: shownStateOf(owner.state),
       copy: copyOf(owner.copy),
-      sizeBytes: owner.sizeBytes,
-      version: owner.version,
-      expiresAtMs: owner.expiresAtMs,
-      error: owner.error,
     })),
   };
 }

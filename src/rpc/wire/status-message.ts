@@ -36,7 +36,6 @@ export function statusFromMessage(message: StatusResponse): StatusView {
     alerts: message.alerts.map((alert) => ({
       ...alert,
       severity: alertSeverityOf(alert.severity),
-      node: alert.node,
     })),
     backup: message.backup && scheduleFromMessage(message.backup),
     ...plannedFromMessage(message),
@@ -49,12 +48,8 @@ export function nodeDetailFromMessage(message: NodeResponse): NodeDetailView {
     ...message,
     node: nodeFromMessage(required(message.node)),
     seenBy: message.seenBy.map((seen) => ({
-      node: seen.node,
+      ...seen,
       liveness: seen.liveness === undefined ? undefined : livenessOf(seen.liveness),
-      phi: seen.phi,
-      heartbeatAgeMs: seen.heartbeatAgeMs,
-      roundTripMs: seen.roundTripMs,
-      reason: seen.reason,
     })),
   };
 }

@@ -10,7 +10,6 @@ import type {
   StorageResponse,
   TombstonesResponse,
 } from '../../generated/kv/v1/admin.js';
-import { logFromMessage } from './report-message.js';
 import { required } from './required.js';
 import { choiceOf, wordOf } from './words.js';
 
@@ -26,20 +25,11 @@ const heldByOf = wordOf('owner-away', 'not-repaired', 'grace');
 export function storageFromMessage(message: StorageResponse): StorageView {
   return {
     ...message,
-    diskFreeBytes: message.diskFreeBytes,
-    recovery: message.recovery,
-    shards: message.shards.map((shard) => {
-      const { writeAmplification, tombstoneShare } = shard;
-      const scrub = required(shard.scrub);
-      return {
-        ...shard,
-        writeAmplification,
-        tombstoneShare,
-        log: logFromMessage(shard.log),
-        scrub: { ...scrub, endedAtMs: scrub.endedAtMs },
-        rotten: shard.rotten ?? { rotten: 0, unhealed: 0 },
-      };
-    }),
+    shards: message.shards.map((shard) => ({
+      ...shard,
+      scrub: required(shard.scrub),
+      rotten: shard.rotten ?? { rotten: 0, unhealed: 0 },
+    })),
     jobs: message.jobs.map(storageJobFromMessage),
   };
 }
@@ -62,12 +52,7 @@ export function tombstonesFromMessage(message: TombstonesResponse): TombstonesVi
     namespaces: message.namespaces.map(({ counted, ...namespace }) => ({
       ...namespace,
       isCounted: counted,
-      oldestMs: namespace.oldestMs,
-      ranges: namespace.ranges.map((range) => ({
-        ...range,
-        heldBy: heldByOf(range.heldBy),
-        repairedAtMs: range.repairedAtMs,
-      })),
+      ranges: namespace.ranges.map((range) => ({ ...range, heldBy: heldByOf(range.heldBy) })),
     })),
   };
 }
@@ -83,6 +68,5 @@ export function storageJobRequestFromMessage({
 
 /** Parses a `StorageJob` response. @throws BadFrame if it is invalid */
 export function storageJobFromMessage(message: StorageJobResponse): StorageJobView {
-  const { kind, state, range, verdict } = message;
-  return { ...message, kind: kindOf(kind), state: stateOf(state), range, verdict };
+  return { ...message, kind: kindOf(message.kind), state: stateOf(message.state) };
 }

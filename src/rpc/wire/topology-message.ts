@@ -89,9 +89,6 @@ function previewFromMessage(message: PlanPreviewMessage): PlanPreview {
       ...node,
       membership: membershipOf(node.membership),
       liveness: livenessOf(node.liveness),
-      loadBytes: node.loadBytes,
-      diskFreeBytes: node.diskFreeBytes,
-      report: node.report,
     })),
     checks: message.checks.map((check) => ({ ...check, name: checkOf(check.name) })),
   };
