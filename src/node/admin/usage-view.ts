@@ -20,15 +20,20 @@ export function localUsage(
 
 /** Registers the gauges of `localUsage`. */
 export function usageMetrics(metrics: Metrics, usage: () => UsageView | undefined): void {
-  const gauges = [
-    ['keys', 'kv_namespace_keys', 'Live keys that this node stores.'],
-    ['bytes', 'kv_namespace_bytes', 'Bytes of the live keys and values that this node stores.'],
-  ] as const;
-  for (const [field, name, help] of gauges)
-    metrics.gaugesFrom(
-      { name, help, label: 'namespace' },
-      () => new Map(usage()?.namespaces.map((one) => [one.name, one[field]])),
-    );
+  const byNamespace = (field: 'keys' | 'bytes') => (): ReadonlyMap<string, number> =>
+    new Map(usage()?.namespaces.map((one) => [one.name, one[field]]));
+  metrics.gaugesFrom(
+    { name: 'kv_namespace_keys', help: 'Live keys that this node stores.', label: 'namespace' },
+    byNamespace('keys'),
+  );
+  metrics.gaugesFrom(
+    {
+      name: 'kv_namespace_bytes',
+      help: 'Bytes of the live keys and values that this node stores.',
+      label: 'namespace',
+    },
+    byNamespace('bytes'),
+  );
 }
 
 /**

@@ -71,39 +71,47 @@ export function storeMetrics(
 /** Registers the record log metrics, which are 0 for a store without a log. */
 function logMetrics(metrics: Metrics, read: () => LogFigures | undefined): void {
   const gauge = (name: string, help: string, of: (log: LogFigures) => number): void => {
-    metrics.gaugeFrom({ name: `kv_store_log_${name}`, help }, () => valueOf(read(), of));
+    metrics.gaugeFrom({ name, help }, () => valueOf(read(), of));
   };
   const counter = (name: string, help: string, of: (log: LogFigures) => number): void => {
-    metrics.counterFrom({ name: `kv_store_log_${name}_total`, help }, () => valueOf(read(), of));
+    metrics.counterFrom({ name, help }, () => valueOf(read(), of));
   };
-  gauge('bytes', 'Size of the record log.', ({ bytes }) => bytes);
+  gauge('kv_store_log_bytes', 'Size of the record log.', ({ bytes }) => bytes);
   gauge(
-    'needed_bytes',
+    'kv_store_log_needed_bytes',
     'Live bytes in the record log. The rest is garbage.',
     ({ neededBytes }) => neededBytes,
   );
   gauge(
-    'stuck_segments',
+    'kv_store_log_stuck_segments',
     'Log segments that cannot be freed because they are partly damaged.',
     ({ stuckSegments }) => stuckSegments,
   );
   gauge(
-    'migration_bytes',
+    'kv_store_log_migration_bytes',
     'Bytes of format 1 values still to be moved into the record log.',
     ({ migration }) => migration?.leftBytes ?? 0,
   );
   gauge(
-    'index_rebuilt',
+    'kv_store_log_index_rebuilt',
     '1 if a damaged index was rebuilt from the log at startup.',
     ({ rebuilt }) => Number(rebuilt !== undefined),
   );
-  counter('written_bytes', 'Bytes written to the log.', ({ writtenBytes }) => writtenBytes);
   counter(
-    'moved_bytes',
+    'kv_store_log_written_bytes_total',
+    'Bytes written to the log.',
+    ({ writtenBytes }) => writtenBytes,
+  );
+  counter(
+    'kv_store_log_moved_bytes_total',
     'Bytes rewritten by garbage collection to free log segments.',
     ({ movedBytes }) => movedBytes,
   );
-  counter('freed_bytes', 'Bytes of log segments freed.', ({ freedBytes }) => freedBytes);
+  counter(
+    'kv_store_log_freed_bytes_total',
+    'Bytes of log segments freed.',
+    ({ freedBytes }) => freedBytes,
+  );
 }
 
 function valueOf(log: LogFigures | undefined, of: (log: LogFigures) => number): number {

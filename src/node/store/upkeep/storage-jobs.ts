@@ -51,12 +51,8 @@ export class StorageJobs {
       help: 'Slots whose hash did not match their records in a manual verification.',
     });
     for (const kind of KINDS)
-      metrics.gaugeFrom(
-        {
-          name: `kv_store_${kind}_running`,
-          help: `1 while ${WORDS[kind]} requested by an operator is running.`,
-        },
-        () => Number(this.#jobs.get(kind)?.isRunning ?? false),
+      metrics.gaugeFrom(RUNNING_GAUGES[kind], () =>
+        Number(this.#jobs.get(kind)?.isRunning ?? false),
       );
   }
 
@@ -151,6 +147,21 @@ function refuseOther(
   }[kind];
   throw new KvError('KV_NOT_READY', `${WORDS[kind]} of ${what} is running on ${node}: ${next}`);
 }
+
+const RUNNING_GAUGES = {
+  flush: {
+    name: 'kv_store_flush_running',
+    help: '1 while a flush requested by an operator is running.',
+  },
+  compact: {
+    name: 'kv_store_compact_running',
+    help: '1 while a compaction requested by an operator is running.',
+  },
+  verify: {
+    name: 'kv_store_verify_running',
+    help: '1 while a verification requested by an operator is running.',
+  },
+};
 
 const WORDS: Readonly<Record<StorageJobKind, string>> = {
   flush: 'a flush',

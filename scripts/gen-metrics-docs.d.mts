@@ -1,0 +1,1 @@
+export function renderMetricsDocs(page: string): Promise<string>;

@@ -1,0 +1,70 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const root = fileURLToPath(new URL('../../..', import.meta.url));
+const FENCED = /^```(\w*)\n(.*?)^```$/gms;
+
+export const SOURCE_FOLDERS = 'bench bin docs examples proto scripts src test'.split(' ');
+
+/** The files and folders of the project, relative to its root. */
+export const PATHS: readonly string[] = [
+  ...readdirSync(root),
+  ...SOURCE_FOLDERS.flatMap((folder) =>
+    readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map(
+      (path) => `${folder}/${path}`,
+    ),
+  ),
+];
+
+export const PAGES = PATHS.filter((path) => path.endsWith('.md'));
+export const USER_PAGES = PAGES.filter((page) => /^(?:README|docs\/[\w-]+)\.md$/.test(page));
+
+export function textOf(path: string): string {
+  return readFileSync(join(root, path), 'utf8');
+}
+
+/** Returns a page without its fenced blocks. */
+export function proseOf(page: string): string {
+  return textOf(page).replace(FENCED, '');
+}
+
+/** Returns the anchors of a text's headings, as GitHub derives them. */
+export function anchorsOf(prose: string): readonly string[] {
+  return [...prose.matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
+    heading
+      .toLowerCase()
+      .replace(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  );
+}
+
+/** A fenced block of shell commands. */
+export interface ShellBlock {
+  /** The page and the anchor of the heading above the block. */
+  readonly section: string;
+  /** False for a transcript, which shows one state of a cluster. */
+  readonly isScript: boolean;
+  /** Whole commands with their comments. Those that span lines are joined. */
+  readonly lines: readonly string[];
+}
+
+export function shellBlocksOf(page: string): readonly ShellBlock[] {
+  const text = textOf(page);
+  return [...text.matchAll(FENCED)].flatMap(({ 1: language, 2: code = '', index }) => {
+    const anchor = anchorsOf(text.slice(0, index).replace(FENCED, '')).at(-1) ?? '';
+    const all = code.replace(/(?:\\|(?<=\|))\n\s*/g, ' ').split('\n');
+    const isScript = language === 'sh';
+    const prompt = language === 'console' ? /^\$ (.*)/ : isScript ? /^([^#].*)/ : /^(kv [a-z].*)/;
+    const lines = all.flatMap((line) => prompt.exec(line)?.[1] ?? []);
+    const hasKv = lines.some((line) => kvCommandsIn(line).length > 0);
+    return hasKv ? [{ section: `${page}#${anchor}`, isScript, lines }] : [];
+  });
+}
+
+/** Returns the `kv` commands of a shell line, without redirections and comments. */
+export function kvCommandsIn(line: string): readonly string[] {
+  const command =
+    /(?:^|[|;&(] *)(?:\w+=\S+ )*(?:npx )?(kv(?: +(?:'[^']*'|"[^"]*"|[^\s'"|;&()<>#])+)*)/g;
+  return [...line.replace(/ \d>/g, ' >').matchAll(command)].map(([, found = '']) => found);
+}
