@@ -1,10 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { Parser, type Command } from '@oclif/core';
 import ts from 'typescript';
 import { describe, expect, it } from 'vitest';
 import { isHarmless } from '../../../src/cli/errors/advice.js';
-import { shellWords } from '../../../src/stdx/shell-words.js';
+import { COMMAND_FILES as ids, parseCommand } from '../../support/cli/parse-command.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -84,7 +83,7 @@ function textsIn(file: string): readonly Text[] {
 const COMMAND = /^(?:try: | {5})?((?:npx )?kv .*)$/;
 
 /** A failed handshake is explained in one line, because programs and peers log only the message. */
-const ONE_LINE = /^(?:rpc\/handshake-problem|core\/access\/tls-required)\.ts/;
+const ONE_LINE = /^(?:rpc\/handshake-problem|core\/security\/tls-required)\.ts/;
 
 const lines = readdirSync(`${root}src`, { recursive: true, encoding: 'utf8' })
   // Skip generated code and the dashboard's confirmation prompts, which contain no advice.
@@ -94,38 +93,8 @@ const lines = readdirSync(`${root}src`, { recursive: true, encoding: 'utf8' })
 const advice = lines.flatMap(({ place, line }) => {
   const command = COMMAND.exec(line)?.[1];
   // Skip `kv ${name}`, where the command is only known at run time.
-  return command === undefined || /^kv n1/.test(command) ? [] : [{ place, command }];
+  return command === undefined || /^kv (?:help )?n1/.test(command) ? [] : [{ place, command }];
 });
-
-interface Loaded {
-  readonly default: typeof Command;
-}
-
-/** Parses a command line as the program would, without running it. Throws if it is invalid. */
-async function parse(command: string): Promise<void> {
-  const words = shellWords(command) ?? [];
-  const typed = words.slice(words.indexOf('kv') + 1);
-  if (typed[0] === '--version') return;
-  const asksHelp = typed[0] === 'help';
-  const names = asksHelp ? typed.slice(1) : typed;
-  if (asksHelp && (names.length === 0 || names[0] === 'n1')) return;
-  const count = [2, 1].find((length) => ids.has(names.slice(0, length).join(':')));
-  if (count === undefined) {
-    expect(asksHelp && topics.has(names.join(':')), command).toBe(true);
-    return;
-  }
-  const id = names.slice(0, count).join(':');
-  const { default: found } = (await import(`${root}src/commands/${ids.get(id)}`)) as Loaded;
-  const flags = { ...found.baseFlags, ...found.flags };
-  if (!asksHelp) await Parser.parse(names.slice(count), { args: found.args, flags });
-}
-
-const ids = new Map(
-  readdirSync(`${root}src/commands`, { recursive: true, encoding: 'utf8' })
-    .filter((file) => file.endsWith('.ts'))
-    .map((file) => [file.replace(/(?:\/index)?\.ts$/, '').replaceAll('/', ':'), file]),
-);
-const topics = new Set([...ids.keys()].map((id) => id.split(':')[0]));
 
 describe('printed advice', () => {
   it('is found in the sources', () => {
@@ -133,7 +102,7 @@ describe('printed advice', () => {
   });
 
   it.each(advice)('at $place is a valid command: $command', async ({ command }) => {
-    await expect(parse(command)).resolves.toBeUndefined();
+    await expect(parseCommand(command)).resolves.toBeUndefined();
   });
 
   it('never deletes, stops or cancels anything', () => {
