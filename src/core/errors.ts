@@ -57,7 +57,7 @@ export const ERRORS = {
   KV_LEVEL_UNKNOWN: row(
     [2, 'INVALID_ARGUMENT', false],
     'The consistency level is unknown.',
-    'Use one of: one two three quorum all any local-one local-quorum each-quorum.',
+    'Use one of: one two three quorum all any local-one local-quorum each-quorum serial local-serial.',
   ),
   KV_LEVEL_NOT_HERE: row(
     [2, 'INVALID_ARGUMENT', false],
@@ -191,7 +191,7 @@ export const ERRORS = {
   ),
   KV_CORRUPT: row(
     [74, 'DATA_LOSS', false],
-    'The record fails its checksum on every replica that replied.',
+    'A record fails its checksum, and too few intact replicas are left for the level.',
     "Retry at quorum so that an intact replica heals it; check the named node's disk.",
   ),
   KV_BACKUP_DAMAGED: row(

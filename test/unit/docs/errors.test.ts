@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { EXIT } from '../../../src/cli/errors/exit-codes.js';
 import { nextCommands } from '../../../src/cli/errors/next-commands.js';
 import { ALERTS, type AlertCode, type AlertRow } from '../../../src/core/alert-codes.js';
+import { CONSISTENCY_LEVELS } from '../../../src/core/consistency-level.js';
 import { ERRORS, type ErrorCode, type ErrorRow } from '../../../src/core/errors.js';
 
 const page = readFileSync(new URL('../../../docs/errors.md', import.meta.url), 'utf8');
@@ -39,6 +40,10 @@ describe('docs/errors.md', () => {
       row.means,
       `Next: ${row.next}${commandsOf(code)}`,
     ]);
+  });
+
+  it('offers every consistency level in place of an unknown one', () => {
+    expect(ERRORS.KV_LEVEL_UNKNOWN.next).toContain(CONSISTENCY_LEVELS.join(' '));
   });
 
   it('explains every exit code', () => {
