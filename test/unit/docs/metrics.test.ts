@@ -12,6 +12,7 @@ describe('docs/metrics.md', () => {
   it('lists every metric that the documentation names', () => {
     const listed = new Set(page.split('## All metrics')[1]?.match(/(?<=^\| `)kv_\w+/gm));
     const named = PAGES.flatMap((one) => textOf(one).match(/(?<=`)kv_\w+(?=[`{])/g) ?? []);
-    expect(named.filter((name) => !listed.has(name))).toEqual([]);
+    // `kv import` adds the column `kv_rejected` to its file of rejected rows.
+    expect(named.filter((name) => !listed.has(name) && name !== 'kv_rejected')).toEqual([]);
   });
 });
