@@ -7,7 +7,7 @@ import v8 from 'node:v8';
 const GROWING_PERCENT = 300;
 
 /**
- * Makes full garbage collections rare (docs/internals/adr/0015). A node's live heap is small, so under
+ * Makes full garbage collections rare (ADR 0015). A node's live heap is small, so under
  * load V8 would otherwise run several per second, each stalling all requests for tens of milliseconds.
  */
 export function tuneHeap(): void {
