@@ -10,8 +10,8 @@ import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
-import { pause } from '../../env/pause.js';
 import type { HlcService } from '../services.js';
+import { BackgroundLoop } from './background-loop.js';
 import {
   dropEntry,
   keyAfter,
@@ -46,19 +46,19 @@ export interface SweeperParts {
  * restarts. The sweeper is throttled by time and bytes, and its changes use the writer's background
  * lane, behind client writes.
  */
-export class Sweeper {
+export class Sweeper extends BackgroundLoop {
   readonly #parts: SweeperParts;
   readonly #metrics: SweepMetrics;
   readonly #pace: Pace;
-  readonly #abort = new AbortController();
   /** Where the scan resumes. LevelDB is slow to skip deleted entries until it compacts them. */
   #cursor = START;
   #begunMs = Number.NEGATIVE_INFINITY;
   /** How long the oldest value of the last page had been due. */
   #behindMs = 0;
-  #running: Promise<void> | undefined;
+  #isIndexed = false;
 
   constructor(parts: SweeperParts) {
+    super(parts.env, 'could not sweep expired values; will retry');
     this.#parts = parts;
     this.#metrics = sweepMetrics(parts.env.metrics);
     const { sweepBehindMs, sweepUrgentMs, expiredIdleRatio } = STORE_LIMITS;
@@ -72,33 +72,15 @@ export class Sweeper {
     }));
   }
 
-  start(): void {
-    this.#running ??= this.#run();
-  }
-
-  /** Resolves when all work in progress has stopped. */
-  async stop(): Promise<void> {
-    this.#abort.abort();
-    await this.#running;
-  }
-
-  async #run(): Promise<void> {
-    const { clock } = this.#parts.env;
-    const { signal } = this.#abort;
-    let isIndexed = false;
-    while (!signal.aborted) {
-      let restMs: number = STORE_LIMITS.sweepEveryMs;
-      try {
-        if (!isIndexed) await this.#index();
-        isIndexed = true;
-        await this.#walk();
-      } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        this.#failed(error);
-        restMs = STORE_LIMITS.sweepAfterFailureMs;
-      }
-      await pause(clock, restMs, signal);
-    }
+  protected run(): Promise<void> {
+    return this.repeat(
+      () => this.#walk(),
+      (outcome) => {
+        if (!(outcome instanceof KvError)) return STORE_LIMITS.sweepEveryMs;
+        this.#metrics.failures.inc();
+        return STORE_LIMITS.sweepAfterFailureMs;
+      },
+    );
   }
 
   async #index(): Promise<void> {
@@ -107,12 +89,14 @@ export class Sweeper {
       idleRatio: STORE_LIMITS.sweepIdleRatio,
       bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
     });
-    await buildIndexes({ store, clock: env.clock, pace }, this.#abort.signal);
+    await buildIndexes({ store, clock: env.clock, pace }, this.stopping);
   }
 
   async #walk(): Promise<void> {
+    if (!this.#isIndexed) await this.#index();
+    this.#isIndexed = true;
     const { store, env } = this.#parts;
-    const { signal } = this.#abort;
+    const signal = this.stopping;
     const parts = { store, clock: env.clock, metrics: this.#metrics };
     const dueMs = this.#dueMs();
     let entries = entriesWhenBehind(0);
@@ -150,11 +134,6 @@ export class Sweeper {
     // there into every peer's.
     const nowMs = hlc.ownMs();
     return nowMs - settings().clockSkewMaxMs - LIMITS.clientTotalMs;
-  }
-
-  #failed(error: KvError): void {
-    this.#metrics.failures.inc();
-    this.#parts.env.log.warn('could not sweep expired values; will retry', { error });
   }
 }
 

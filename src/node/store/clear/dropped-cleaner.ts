@@ -4,8 +4,8 @@ import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey } from '../../../core/version/data-key.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type { Counter } from '../../../env/metrics.js';
-import { pause } from '../../../env/pause.js';
 import type { ClusterView } from '../../services.js';
+import { BackgroundLoop } from '../background-loop.js';
 import { takeHeads, type BackgroundStore } from '../background-store.js';
 import { removeData } from './remove-data.js';
 import { dataBound } from '../data-range.js';
@@ -29,14 +29,13 @@ export interface DroppedCleanerParts {
  * A namespace counts as dropped when its id is an epoch that this node has applied and no current
  * namespace has that id. A higher id belongs to a namespace that this node has not learned of yet.
  */
-export class DroppedCleaner {
+export class DroppedCleaner extends BackgroundLoop {
   readonly #parts: DroppedCleanerParts;
   readonly #pace: Pace;
-  readonly #abort = new AbortController();
   readonly #removed: Counter;
-  #running: Promise<void> | undefined;
 
   constructor(parts: DroppedCleanerParts) {
+    super(parts.env, 'could not remove the records of a dropped namespace; will retry');
     const { clock, metrics } = parts.env;
     this.#parts = parts;
     this.#pace = new Pace(clock, {
@@ -50,33 +49,13 @@ export class DroppedCleaner {
     });
   }
 
-  start(): void {
-    this.#running ??= this.#run();
-  }
-
-  /** Resolves when all work in progress has stopped. */
-  async stop(): Promise<void> {
-    this.#abort.abort();
-    await this.#running;
-  }
-
-  async #run(): Promise<void> {
-    const { clock, log } = this.#parts.env;
-    const { signal } = this.#abort;
-    while (!signal.aborted) {
-      let searchMs = 0;
-      try {
-        searchMs = await this.#search();
-      } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        if (!this.#abort.signal.aborted)
-          log.warn('could not remove the records of a dropped namespace; will retry', {
-            error,
-          });
-      }
-      const { droppedEveryMs, droppedIdleRatio } = STORE_LIMITS;
-      await pause(clock, Math.max(droppedEveryMs, searchMs * droppedIdleRatio), signal);
-    }
+  protected run(): Promise<void> {
+    const { droppedEveryMs, droppedIdleRatio } = STORE_LIMITS;
+    return this.repeat(
+      () => this.#search(),
+      (searchMs) =>
+        Math.max(droppedEveryMs, searchMs instanceof KvError ? 0 : searchMs * droppedIdleRatio),
+    );
   }
 
   /** Returns how long the search took, in ms. */
@@ -104,7 +83,7 @@ export class DroppedCleaner {
     };
     const parts = { store, clock: env.clock, pace: this.#pace, onRemoved };
     env.log.info('removing the records of a dropped namespace', { namespace });
-    await removeData(parts, { namespace, runs: [WHOLE_RING] }, this.#abort.signal);
+    await removeData(parts, { namespace, runs: [WHOLE_RING] }, this.stopping);
   }
 }
 

@@ -17,6 +17,7 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { toHex } from '../../../stdx/bytes.js';
 import { midSentence } from '../../../stdx/wording.js';
 import type { EventSink } from '../../services.js';
+import { BackgroundLoop } from '../background-loop.js';
 import { keyAfter, readCopy, writeBeside, type BackgroundStore } from '../background-store.js';
 import { Pace, idleRatioWhenLate, type PaceBounds } from '../pace.js';
 import type { PurgeWatermarks } from '../purge-watermarks.js';
@@ -60,11 +61,10 @@ const CATCH_UP = 2;
  * are sequential. It spreads them over a cycle, rests less when it falls behind, and resumes after
  * a restart.
  */
-export class Scrubber {
+export class Scrubber extends BackgroundLoop {
   readonly #parts: ScrubberParts;
   readonly #metrics: ScrubMetrics;
   readonly #pace: Pace;
-  readonly #abort = new AbortController();
   readonly #pending = new Map<string, DataKey>();
   readonly #found = { records: 0, rotten: 0, unreadable: 0 };
   #place: ScrubPlace;
@@ -75,25 +75,15 @@ export class Scrubber {
   #notedMs = 0;
   #notedPlace: ScrubPlace | undefined;
   #checkedMs = 0;
-  #running: Promise<void> | undefined;
 
   constructor(parts: ScrubberParts) {
+    super(parts.env, 'the scrub was interrupted; will retry');
     const { clock, metrics } = parts.env;
     this.#parts = parts;
     this.#place = placeAtStart(clock.wallMs());
     this.#metrics = scrubMetrics(metrics, () => this.#ageSeconds());
     this.#logPass = new LogPass(parts.log);
     this.#pace = new Pace(clock, () => this.#bounds());
-  }
-
-  start(): void {
-    this.#running ??= this.#run();
-  }
-
-  /** Resolves when all work in progress has stopped. */
-  async stop(): Promise<void> {
-    this.#abort.abort();
-    await this.#running;
   }
 
   /** Queues a record to be checked ahead of the scan, and healed if it is corrupt. */
@@ -124,28 +114,16 @@ export class Scrubber {
     };
   }
 
-  async #run(): Promise<void> {
+  protected async run(): Promise<void> {
     const { env, cycleMs } = this.#parts;
-    const { signal } = this.#abort;
     // Load the positions at once too, so that the status shows them during the delay.
-    await this.#attempt(() => this.#resume());
-    await pause(env.clock, Math.min(STORE_LIMITS.scrubFirstMs, cycleMs / 100), signal);
-    while (!signal.aborted) {
-      const restMs = await this.#attempt(() => this.#turn());
-      await pause(env.clock, restMs ?? STORE_LIMITS.scrubAgainMs, signal);
-    }
+    await this.#resume().catch((error: unknown) => this.logFailure(error));
+    await pause(env.clock, Math.min(STORE_LIMITS.scrubFirstMs, cycleMs / 100), this.stopping);
+    await this.repeat(
+      () => this.#turn(),
+      (restMs) => (restMs instanceof KvError ? STORE_LIMITS.scrubAgainMs : restMs),
+    );
     if (this.#isPlaced) await this.#end();
-  }
-
-  async #attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
-    try {
-      return await work();
-    } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      if (!this.#abort.signal.aborted)
-        this.#parts.env.log.warn('the scrub was interrupted; will retry', { error });
-      return undefined;
-    }
   }
 
   /** Loads the positions of an earlier run. */
@@ -203,18 +181,18 @@ export class Scrubber {
     // A new object also marks the position in the log as unsaved.
     this.#place = { ...this.#place, ...(this.#isDone() ? end : {}) };
     for (const key of suspects)
-      if (!this.#abort.signal.aborted) await this.#heal(decodeDataKey(key), true);
+      if (!this.stopping.aborted) await this.#heal(decodeDataKey(key), true);
   }
 
   async #readLog(): Promise<readonly Uint8Array[]> {
-    const page = await this.#pace.work(this.#abort.signal, () => this.#logPass.read());
+    const page = await this.#pace.work(this.stopping, () => this.#logPass.read());
     this.#metrics.bytes.inc(page.sizeBytes);
     return page.suspects;
   }
 
   async #readIndex(from: Uint8Array): Promise<readonly Uint8Array[]> {
     const { store, log } = this.#parts;
-    const { signal } = this.#abort;
+    const signal = this.stopping;
     try {
       const page = await this.#pace.work(signal, () => scrubPage(store, from, this.#limit));
       this.#limit = Math.min(2 * this.#limit, PAGE_RECORDS);
@@ -260,7 +238,7 @@ export class Scrubber {
     }
     if (this.#pending.size < STORE_LIMITS.scrubMaxPending) this.#pending.set(name, copy);
     heal(copy);
-    await pause(env.clock, HEAL_STEP_MS, this.#abort.signal);
+    await pause(env.clock, HEAL_STEP_MS, this.stopping);
   }
 
   async #recheck(): Promise<void> {
@@ -268,7 +246,7 @@ export class Scrubber {
     if (nowMs - this.#checkedMs < STORE_LIMITS.scrubAgainMs) return;
     this.#checkedMs = nowMs;
     for (const copy of [...this.#pending.values()]) {
-      if (this.#abort.signal.aborted) return;
+      if (this.stopping.aborted) return;
       await this.#heal(copy, false);
     }
   }

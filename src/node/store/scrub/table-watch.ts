@@ -1,7 +1,7 @@
-import { KvError } from '../../../core/errors.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import type { NodeEnv } from '../../../env/env.js';
 import { pause } from '../../../env/pause.js';
+import { BackgroundLoop } from '../background-loop.js';
 import { damageText } from '../loss/check-tables.js';
 import { Pace, idleRatioWhenLate, type PaceBounds } from '../pace.js';
 
@@ -28,13 +28,12 @@ const URGENT_SHARE = 1 / 8;
  * silently or aborts the process, and a compaction then hides the loss permanently. The scrub
  * cannot detect this, because it sees only the records that LevelDB returns.
  */
-export class TableWatch {
+export class TableWatch extends BackgroundLoop {
   readonly #parts: TableWatchParts;
-  readonly #abort = new AbortController();
   readonly #damaged = new Set<string>();
-  #running: Promise<void> | undefined;
 
   constructor(parts: TableWatchParts) {
+    super(parts.env, "could not check the store's tables; will retry");
     this.#parts = parts;
     parts.env.metrics.gaugeFrom(
       {
@@ -45,30 +44,17 @@ export class TableWatch {
     );
   }
 
-  start(): void {
-    this.#running ??= this.#run();
-  }
-
-  /** Resolves when all work in progress has stopped. */
-  async stop(): Promise<void> {
-    this.#abort.abort();
-    await this.#running;
-  }
-
-  async #run(): Promise<void> {
-    const { clock, log } = this.#parts.env;
-    const { signal } = this.#abort;
-    await pause(clock, STORE_LIMITS.scrubFirstMs, signal);
-    while (!signal.aborted) {
-      const dueMs = clock.monotonicMs() + this.#parts.everyMs;
-      try {
-        await this.#walk(signal);
-      } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        log.warn("could not check the store's tables; will retry", { error });
-      }
-      await pause(clock, Math.max(STORE_LIMITS.scrubAgainMs, dueMs - clock.monotonicMs()), signal);
-    }
+  protected async run(): Promise<void> {
+    const { env, everyMs } = this.#parts;
+    await pause(env.clock, STORE_LIMITS.scrubFirstMs, this.stopping);
+    let dueMs = 0;
+    await this.repeat(
+      () => {
+        dueMs = env.clock.monotonicMs() + everyMs;
+        return this.#walk(this.stopping);
+      },
+      () => Math.max(STORE_LIMITS.scrubAgainMs, dueMs - env.clock.monotonicMs()),
+    );
   }
 
   async #walk(signal: AbortSignal): Promise<void> {
