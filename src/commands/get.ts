@@ -13,6 +13,7 @@ import { keyCommand, showKey } from '../cli/output/show-key.js';
 import type { ReadResult } from '../client/client.js';
 import type { GetResult } from '../client/get-result.js';
 import { KvError } from '../core/errors.js';
+import { errorMessage } from '../stdx/as-error.js';
 
 /** Reads keys and prints their values byte for byte. */
 export default class Get extends OperationCommand {
@@ -134,7 +135,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     try {
       await writeFile(file, printableValue(item, form));
     } catch (cause) {
-      const message = cause instanceof Error ? cause.message : String(cause);
+      const message = errorMessage(cause);
       throw new KvError('KV_IO_FAILED', `cannot write ${file}: ${message}`, { cause });
     }
   }

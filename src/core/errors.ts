@@ -1,4 +1,5 @@
 import { abridge } from '../stdx/abridge.js';
+import { errorMessage } from '../stdx/as-error.js';
 import type { Version } from './version/version.js';
 import type { TraceView } from './views/trace-views.js';
 
@@ -397,6 +398,12 @@ export class KvError extends Error {
     const { code, unsafeRetry: next } = this;
     return next === undefined ? ERRORS[code] : { ...ERRORS[code], retryable: false, next };
   }
+}
+
+/** Returns a KvError unchanged. Any other thrown value is a bug and becomes KV_INTERNAL. */
+export function asKvError(error: unknown): KvError {
+  if (error instanceof KvError) return error;
+  return new KvError('KV_INTERNAL', errorMessage(error), { cause: error });
 }
 
 /** Returns a caught KvError. Any other error is a bug and is rethrown. */

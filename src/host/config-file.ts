@@ -1,5 +1,6 @@
 import { parse, TomlError } from 'smol-toml';
 import { KvError } from '../core/errors.js';
+import { errorMessage } from '../stdx/as-error.js';
 import { decodeText, type DecodedText } from '../stdx/decode-text.js';
 import { readAtMost } from './secret-file.js';
 import { keyPlaces, parsed, type KeyPlace, type Place } from './toml-places.js';
@@ -53,7 +54,7 @@ export class ConfigFile {
     try {
       bytes = readAtMost(path, FILE_BYTES + 1);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorMessage(error);
       throw new KvError('KV_CONFIG_INVALID', `cannot read ${path}: ${reason}`, { cause: error });
     }
     if (bytes.length > FILE_BYTES)

@@ -1,5 +1,6 @@
 import { mkdir, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { errorCode } from '../stdx/as-error.js';
 
 /** Errors that mean a system cannot sync directories: EPERM on Windows, EINVAL on some mounts. */
 const UNSUPPORTED: readonly unknown[] = ['EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF', 'EISDIR'];
@@ -9,7 +10,7 @@ export class SyncUnsupported extends Error {
   override readonly name = 'SyncUnsupported';
 
   constructor(path: string, cause: unknown) {
-    const code = String(codeOf(cause));
+    const code = String(errorCode(cause));
     super(`this system cannot sync ${path} (${code}), so a power cut could lose files`, { cause });
   }
 }
@@ -24,14 +25,14 @@ export async function makeDirectory(path: string, sync = syncDirectory): Promise
   try {
     await mkdir(path);
   } catch (error) {
-    const isMissing = codeOf(error) === 'ENOENT';
+    const isMissing = errorCode(error) === 'ENOENT';
     // For the root of a drive, Windows reports EPERM instead of EEXIST.
     if (!isMissing && (await stat(path).catch(() => undefined))?.isDirectory() === true) return;
     if (!isMissing || parent === path) throw error;
     await makeDirectory(parent, sync);
     await mkdir(path).catch((again: unknown) => {
       // Nodes that share a backup directory create it at the same time.
-      if (codeOf(again) !== 'EEXIST') throw again;
+      if (errorCode(again) !== 'EEXIST') throw again;
     });
   }
   await sync(parent);
@@ -43,17 +44,13 @@ export async function syncDirectory(path: string): Promise<void> {
     const directory = await open(path, 'r');
     await directory.sync().finally(() => directory.close());
   } catch (error) {
-    throw UNSUPPORTED.includes(codeOf(error)) ? new SyncUnsupported(path, error) : error;
+    throw UNSUPPORTED.includes(errorCode(error)) ? new SyncUnsupported(path, error) : error;
   }
 }
 
 /** Syncs a directory if the system can, and this user may read it. Never use it for a node's data. */
 export async function trySyncDirectory(path: string): Promise<void> {
   await syncDirectory(path).catch((error: unknown) => {
-    if (!(error instanceof SyncUnsupported) && codeOf(error) !== 'EACCES') throw error;
+    if (!(error instanceof SyncUnsupported) && errorCode(error) !== 'EACCES') throw error;
   });
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined;
 }

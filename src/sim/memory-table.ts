@@ -1,5 +1,6 @@
 import type { BatchOperation, StorageEntry } from '../env/storage.js';
 import { byteText } from '../stdx/byte-text.js';
+import { compareText } from '../stdx/compare-names.js';
 import type { Survivors } from './survivors.js';
 
 interface Batch {
@@ -149,11 +150,11 @@ export class MemoryTable {
   #sortedKeys(): readonly string[] {
     const added = this.#added;
     if (this.#gone.size > GONE_KEPT + this.#entries.size) {
-      this.#sorted = [...this.#entries.keys()].sort(inOrder);
+      this.#sorted = [...this.#entries.keys()].sort(compareText);
       this.#gone.clear();
     } else if (added.length <= INSERTED_SINGLY) {
       for (const text of added) this.#sorted.splice(lowerBound(this.#sorted, text), 0, text);
-    } else this.#sorted = merged(this.#sorted, added.sort(inOrder));
+    } else this.#sorted = merged(this.#sorted, added.sort(compareText));
     if (added.length > 0) this.#added = [];
     return this.#sorted;
   }
@@ -163,11 +164,6 @@ export class MemoryTable {
 const GONE_KEPT = 64;
 /** Up to this many new keys are cheaper to insert individually than to merge. */
 const INSERTED_SINGLY = 16;
-
-function inOrder(a: string, b: string): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
-}
 
 /** Merges two sorted lists. */
 function merged(some: readonly string[], others: readonly string[]): string[] {

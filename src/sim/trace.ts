@@ -1,3 +1,5 @@
+import { rotateLeft } from '../stdx/prng.js';
+
 /**
  * A running hash of a simulation's events. Runs with equal hashes executed the same steps. It uses
  * two 32-bit lanes of the Murmur3 mixing step and does not depend on the engine's floating-point
@@ -34,10 +36,6 @@ export class Trace {
 }
 
 function mix(lane: number, value: number, factor: number): number {
-  const scrambled = Math.imul(rotate(Math.imul(value, factor), 15), 0x1b873593);
-  return (Math.imul(rotate(lane ^ scrambled, 13), 5) + 0xe6546b64) | 0;
-}
-
-function rotate(value: number, bits: number): number {
-  return (value << bits) | (value >>> (32 - bits));
+  const scrambled = Math.imul(rotateLeft(Math.imul(value, factor), 15), 0x1b873593);
+  return (Math.imul(rotateLeft(lane ^ scrambled, 13), 5) + 0xe6546b64) | 0;
 }

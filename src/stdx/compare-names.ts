@@ -3,6 +3,12 @@ export function compareNames(a: string, b: string): number {
   return compareParts(partsOf(a), partsOf(b));
 }
 
+/** Compares UTF-16 code units, so the order does not depend on the locale. */
+export function compareText(a: string, b: string): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
+}
+
 /** Sorts items by name in natural order. It splits each name only once. */
 export function sortedByName<T>(items: readonly T[], nameOf: (item: T) => string): T[] {
   return items

@@ -1,4 +1,5 @@
 import { formatDuration } from './duration.js';
+import { formatSize } from './size.js';
 
 /** The placeholder for an unknown value. */
 export const UNKNOWN = '-';
@@ -35,4 +36,14 @@ export function formatAge(ms: number): string {
 /** Formats an elapsed time in whole seconds: `4s`, `3m12s`, `41d`. */
 export function formatLasting(ms: number): string {
   return formatDuration(Math.max(1000, Math.floor(ms / 1000) * 1000)).replace('.0s', 's');
+}
+
+/** Formats a size that may be unknown. */
+export function formatKnownSize(bytes: number | undefined): string {
+  return bytes === undefined ? UNKNOWN : formatSize(bytes);
+}
+
+/** A latency in five characters: `2.9ms`, `14ms`, `1.2s`. */
+export function formatLatency(ms: number | undefined): string {
+  return ms === undefined ? UNKNOWN : formatDuration(ms);
 }

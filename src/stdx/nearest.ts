@@ -47,3 +47,8 @@ export function editDistance(a: string, b: string): number {
   }
   return last[b.length]!;
 }
+
+/** Quotes the user's text for a one-line message. */
+export function quoted(text: string): string {
+  return JSON.stringify(shortened(text));
+}

@@ -75,7 +75,7 @@ export class Prng {
   }
 }
 
-function rotateLeft(value: number, bits: number): number {
+export function rotateLeft(value: number, bits: number): number {
   return (value << bits) | (value >>> (32 - bits));
 }
 

@@ -1,3 +1,5 @@
+import { errorMessage } from '../stdx/as-error.js';
+
 /** Settles as the promise does, or rejects after `ms`, whichever is first. */
 export async function withDeadline<T>(promise: Promise<T>, ms: number, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
@@ -34,6 +36,6 @@ export async function unlessAborted<T>(
 
 /** Returns the first line of an error's message. */
 export function messageOf(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = errorMessage(error);
   return text.split('\n', 1)[0] ?? '';
 }

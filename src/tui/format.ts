@@ -1,4 +1,3 @@
-import { formatDuration } from '../stdx/duration.js';
 import { formatCount, UNKNOWN } from '../stdx/figures.js';
 
 /** A rate per second in five characters: `0`, `4.2`, `312`, `4.1k`, `12.4k`, `1.5M`. */
@@ -8,11 +7,6 @@ export function formatRate(perSecond: number | undefined): string {
   if (perSecond < 9.95) return perSecond.toFixed(1);
   if (perSecond < 999.5) return perSecond.toFixed(0);
   return perSecond < 99_950 ? `${(perSecond / 1000).toFixed(1)}k` : formatCount(perSecond);
-}
-
-/** A latency in five characters: `2.9ms`, `14ms`, `1.2s`. */
-export function formatLatency(ms: number | undefined): string {
-  return ms === undefined ? UNKNOWN : formatDuration(ms);
 }
 
 const two = (value: number): string => String(value).padStart(2, '0');

@@ -2,14 +2,8 @@ import { planProgress } from '../core/rebalance/plan-progress.js';
 import { percent } from '../core/rebalance/plan-text.js';
 import { refusedWritesText } from '../core/views/refused-writes.js';
 import type { StatusView } from '../core/views/status-views.js';
-import { formatAge, formatLasting } from '../stdx/figures.js';
-import {
-  formatClock,
-  formatInterval,
-  formatLatency,
-  formatRate,
-  formatStopwatch,
-} from './format.js';
+import { formatAge, formatLasting, formatLatency } from '../stdx/figures.js';
+import { formatClock, formatInterval, formatRate, formatStopwatch } from './format.js';
 import { MIN_WIDE_COLUMNS } from './layout.js';
 import {
   clean,

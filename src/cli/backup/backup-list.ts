@@ -2,9 +2,9 @@ import { addedBytesOf } from '../../host/backup/added-bytes.js';
 import type { StoredBackup } from '../../host/backup/read-backups.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
+import { timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
-import { timeText } from './render-backup.js';
 
 /** One backup in `kv backup list`. Sizes count the parts in the directory. */
 interface BackupRow {

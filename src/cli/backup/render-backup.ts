@@ -10,6 +10,7 @@ import { formatLasting } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { Warning } from '../output/envelope.js';
+import { timeText } from '../output/lines.js';
 import { isTooLong, renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
@@ -23,11 +24,6 @@ const PART_COLUMNS: readonly Column<BackupPartView>[] = [
   { title: 'COPIED', align: 'right', cell: ({ copiedBytes }) => formatSize(copiedBytes) },
   { title: 'ALREADY THERE', align: 'right', cell: ({ reusedBytes }) => formatSize(reusedBytes) },
 ];
-
-/** Formats a time in UTC, rounded down to the second. */
-export function timeText(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
-}
 
 /** Renders a backup's outcome or progress, with a row per node. */
 export function jobLines(job: BackupJobView, options: RenderOptions): readonly string[] {

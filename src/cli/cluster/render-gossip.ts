@@ -4,7 +4,7 @@ import {
   type GossipView,
 } from '../../core/views/gossip-views.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { formatAge, UNKNOWN } from '../../stdx/figures.js';
+import { formatAge, formatLatency, UNKNOWN } from '../../stdx/figures.js';
 import { livenessMark, stateMark, stateRole, stateText } from '../node/render-node-state.js';
 import { document, flow } from '../output/lines.js';
 import { fewOf, isTooLong, renderLongTable } from '../output/many-rows.js';
@@ -76,7 +76,12 @@ function columns({ suspectPhi }: GossipView): readonly Column<GossipNodeView>[] 
       cell: ({ phi }) => (phi === undefined ? UNKNOWN : phiText(phi, suspectPhi)),
       role: ({ phi }) => (phi !== undefined && phi >= suspectPhi ? 'bad' : undefined),
     },
-    { title: 'RTT', align: 'right', cell: ({ roundTripMs }) => latency(roundTripMs), drop: 1 },
+    {
+      title: 'RTT',
+      align: 'right',
+      cell: ({ roundTripMs }) => formatLatency(roundTripMs),
+      drop: 1,
+    },
     { title: 'UP IN', align: 'right', cell: ({ upIn, askedIn }) => `${upIn}/${askedIn}` },
     { title: 'VERSION', cell: ({ release }) => release, drop: 4 },
     {
@@ -96,10 +101,6 @@ function phiText(phi: number, suspectPhi: number): string {
   const filled = Math.ceil(share * BAR);
   const bar = '#'.repeat(filled).padEnd(BAR, '.');
   return `${phi.toFixed(2).padStart(5)} [${bar}]${phi >= suspectPhi ? '!' : ''}`;
-}
-
-function latency(ms: number | undefined): string {
-  return ms === undefined ? UNKNOWN : formatDuration(ms);
 }
 
 function signed(ms: number | undefined): string {

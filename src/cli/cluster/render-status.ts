@@ -9,7 +9,7 @@ import { refusedWritesText } from '../../core/views/refused-writes.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts } from '../../core/views/usage-views.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
+import { formatKnownSize, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { countStates, nodeMark, nodeRole, nodeStateText } from '../node/render-node-state.js';
@@ -18,7 +18,7 @@ import { adviceLines, document, flow } from '../output/lines.js';
 import { isTooLong } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
-import { renderTable, type Column } from '../output/table.js';
+import { renderTable, rightColumn, type Column } from '../output/table.js';
 import { wrapText } from '../output/text-width.js';
 import { planChangeCommands, planChangeLines } from '../rebalance/render-plan-change.js';
 import { securityLines } from '../security/render-security.js';
@@ -196,14 +196,18 @@ function nodeColumns({ nodes }: StatusView): readonly Column<NodeView>[] {
     { title: 'ADDRESS', cell: (node) => node.address, drop: 1 },
     { title: 'DC', cell: (node) => node.dc, drop: 2, wide: isSame(nodes, (node) => node.dc) },
     { title: 'RACK', cell: (node) => node.rack, drop: 3, wide: isSame(nodes, (node) => node.rack) },
-    right('LOAD', (node) => sizeOf(node.report?.loadBytes)),
-    right('HOLDS', (node) => formatShare(node.holds)),
-    { ...right('R p99', (node) => latencyOf(node.report?.reads)), drop: 5 },
-    { ...right('W p99', (node) => latencyOf(node.report?.writes)), drop: 4 },
+    rightColumn('LOAD', (node) => formatKnownSize(node.report?.loadBytes)),
+    rightColumn('HOLDS', (node) => formatShare(node.holds)),
+    { ...rightColumn('R p99', (node) => latencyOf(node.report?.reads)), drop: 5 },
+    { ...rightColumn('W p99', (node) => latencyOf(node.report?.writes)), drop: 4 },
     ...(kept.size === 0
       ? []
-      : [right('HINTS FOR', (node) => keptText(kept.get(node.nodeId), atLeast, node))]),
-    { ...right('UP', upOf), drop: 2 },
+      : [
+          rightColumn('HINTS FOR', (node: NodeView) =>
+            keptText(kept.get(node.nodeId), atLeast, node),
+          ),
+        ]),
+    { ...rightColumn('UP', upOf), drop: 2 },
     ...wideColumns(isGrouped ? [] : host),
   ];
 }
@@ -213,23 +217,19 @@ function wideColumns(host: readonly Column<NodeView>[]): readonly Column<NodeVie
     { title: 'PEER', cell: (node) => node.peerAddress },
     { title: 'HTTP', cell: (node) => node.httpAddress },
     ...host,
-    right('VNODES', (node) => String(node.vnodes)),
-    right('PRIMARY', (node) => formatShare(node.primary)),
+    rightColumn('VNODES', (node) => String(node.vnodes)),
+    rightColumn('PRIMARY', (node) => formatShare(node.primary)),
     { title: 'VOTER', cell: (node) => (node.voter ? 'yes' : 'no') },
-    right('PHI', (node) => node.phi?.toFixed(2) ?? UNKNOWN),
-    right('READS/s', (node) => rateOf(node.report?.reads)),
-    right('WRITES/s', (node) => rateOf(node.report?.writes)),
-    right('BOOT', (node) => String(node.report?.boot ?? UNKNOWN)),
-    right('PID', (node) => String(node.report?.pid ?? UNKNOWN)),
-    right('RSS', (node) => sizeOf(node.report?.rssBytes)),
+    rightColumn('PHI', (node) => node.phi?.toFixed(2) ?? UNKNOWN),
+    rightColumn('READS/s', (node) => rateOf(node.report?.reads)),
+    rightColumn('WRITES/s', (node) => rateOf(node.report?.writes)),
+    rightColumn('BOOT', (node) => String(node.report?.boot ?? UNKNOWN)),
+    rightColumn('PID', (node) => String(node.report?.pid ?? UNKNOWN)),
+    rightColumn('RSS', (node) => formatKnownSize(node.report?.rssBytes)),
     { title: 'VERSION', cell: (node) => node.report?.release ?? UNKNOWN },
     { title: 'ERROR', cell: (node) => node.error?.message ?? UNKNOWN },
   ];
   return columns.map((column) => ({ ...column, wide: true }));
-}
-
-function right(title: string, cell: (node: NodeView) => string): Column<NodeView> {
-  return { title, align: 'right', cell };
 }
 
 function keptText(kept: TargetHints | undefined, atLeast: string, { liveness }: NodeView): string {
@@ -248,10 +248,6 @@ function latencyOf(view: OperationView | undefined): string {
 
 function rateOf(view: OperationView | undefined): string {
   return view === undefined ? UNKNOWN : formatRate(view.perSecond);
-}
-
-function sizeOf(bytes: number | undefined): string {
-  return bytes === undefined ? UNKNOWN : formatSize(bytes);
 }
 
 function upOf(node: NodeView): string {

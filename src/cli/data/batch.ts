@@ -4,6 +4,7 @@ import { KvError } from '../../core/errors.js';
 import { parseVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
 import { fromHex } from '../../stdx/bytes.js';
+import { quoted } from '../../stdx/nearest.js';
 import { countOf } from '../../stdx/wording.js';
 import { EXIT, failureOf, Interrupted } from '../errors/exit-codes.js';
 import { deleteKey } from '../keys/delete-key.js';
@@ -11,7 +12,7 @@ import { encodeKey, type KeyEncoding } from '../keys/keys.js';
 import { getItem, writeWarnings, writtenItem } from '../output/results.js';
 import { openBatch, type BatchSource } from './batch-source.js';
 import { clusterClock } from './cluster-clock.js';
-import { invalidInput, quoted, RowError } from './file-errors.js';
+import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
 import { Pipeline, type Settled, type Task } from './pipeline.js';
 import {

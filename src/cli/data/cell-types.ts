@@ -1,4 +1,5 @@
-import { quoted, RowError } from './file-errors.js';
+import { quoted } from '../../stdx/nearest.js';
+import { RowError } from './file-errors.js';
 
 type DecimalMark = 'point' | 'comma';
 type DateOrder = 'dmy' | 'mdy';

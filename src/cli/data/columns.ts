@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
-import { nearest } from '../../stdx/nearest.js';
-import { quoted, RowError } from './file-errors.js';
+import { nearest, quoted } from '../../stdx/nearest.js';
+import { RowError } from './file-errors.js';
 import type { Fields } from './rows.js';
 
 /** Maximum number of columns listed in a message. */

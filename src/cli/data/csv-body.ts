@@ -1,6 +1,7 @@
+import { quoted } from '../../stdx/nearest.js';
 import type { CsvLayout, CsvOptions } from './csv-layout.js';
 import { filledCells } from './csv-splitter.js';
-import { invalidInput, quoted } from './file-errors.js';
+import { invalidInput } from './file-errors.js';
 import type { Input } from './input.js';
 import type { Row } from './rows.js';
 

@@ -1,6 +1,7 @@
+import { quoted } from '../../stdx/nearest.js';
 import { findColumn } from './columns.js';
 import { CsvSplitter, filledCells, type Dialect } from './csv-splitter.js';
-import { invalidInput, quoted } from './file-errors.js';
+import { invalidInput } from './file-errors.js';
 import type { Input } from './input.js';
 import { peekRows, type Row } from './rows.js';
 

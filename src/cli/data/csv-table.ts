@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { quoted } from '../../stdx/nearest.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { converter, DATE, NUMBER, spellingNote, type TypeOptions } from './cell-types.js';
@@ -7,7 +8,7 @@ import { findColumn, requireColumn } from './columns.js';
 import { CsvBody, type BodyOptions } from './csv-body.js';
 import { detectLayout, hasWidth } from './csv-layout.js';
 import { CsvSplitter, type Dialect } from './csv-splitter.js';
-import { invalidInput, quoted, RowError } from './file-errors.js';
+import { invalidInput, RowError } from './file-errors.js';
 import { guardFormula, unguardFormula } from './formula-guard.js';
 import type { Input } from './input.js';
 import { splitRows, type Fields, type Row } from './rows.js';

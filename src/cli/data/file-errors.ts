@@ -1,6 +1,5 @@
 import { KvError } from '../../core/errors.js';
 import { asError } from '../../stdx/as-error.js';
-import { shortened } from '../../stdx/nearest.js';
 
 /** Thrown for a problem with one row. The other rows are still processed. */
 export class RowError extends Error {
@@ -29,9 +28,4 @@ export async function unlessMissing<T>(operation: Promise<T>): Promise<T | undef
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
     throw error;
   }
-}
-
-/** Quotes text from the input for a one-line message. */
-export function quoted(text: string): string {
-  return JSON.stringify(shortened(text));
 }

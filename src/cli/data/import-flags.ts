@@ -1,6 +1,6 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
-import { quoted } from './file-errors.js';
+import { quoted } from '../../stdx/nearest.js';
 import type { SourceOptions } from './import-source.js';
 import { FILE_FORMATS } from './table.js';
 import { encodingNamed } from './transcoder.js';

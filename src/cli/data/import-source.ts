@@ -1,7 +1,8 @@
 import { KvError } from '../../core/errors.js';
+import { quoted } from '../../stdx/nearest.js';
 import { hasTwoMeanings, listColumns, locate, requirePath, type Path } from './columns.js';
 import { openCsv, type CsvTableOptions } from './csv-table.js';
-import { invalidInput, quoted, RowError } from './file-errors.js';
+import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
 import { jsonFormatOf } from './json-layout.js';
 import { openJson } from './json-table.js';

@@ -1,4 +1,5 @@
-import { quoted, RowError } from './file-errors.js';
+import { quoted } from '../../stdx/nearest.js';
+import { RowError } from './file-errors.js';
 import { compact, eachEntry, requireEnd, skipSpace, stringOf, valueEnd } from './json-syntax.js';
 import { FIELDS_MAX, TOO_MANY_FIELDS, type Fields } from './rows.js';
 

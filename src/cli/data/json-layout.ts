@@ -1,3 +1,4 @@
+import { quoted } from '../../stdx/nearest.js';
 import {
   findColumn,
   findPath,
@@ -8,7 +9,7 @@ import {
   unlessInvalid,
   type Path,
 } from './columns.js';
-import { invalidInput, quoted } from './file-errors.js';
+import { invalidInput } from './file-errors.js';
 import type { Input } from './input.js';
 import { JsonFields } from './json-fields.js';
 import { JsonSplitter, type Wrapper } from './json-splitter.js';

@@ -1,5 +1,6 @@
+import { quoted } from '../../stdx/nearest.js';
 import { formatPath, locate, type Path } from './columns.js';
-import { quoted, RowError } from './file-errors.js';
+import { RowError } from './file-errors.js';
 import type { Fields } from './rows.js';
 
 /** The innermost braces name a column, so `{{user}}:cart` puts a hash tag around one. */

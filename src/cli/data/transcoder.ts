@@ -1,7 +1,8 @@
 import { isAscii, isUtf8 } from 'node:buffer';
 import { TextDecoder } from 'node:util';
 import { KvError } from '../../core/errors.js';
-import { invalidInput, quoted } from './file-errors.js';
+import { quoted } from '../../stdx/nearest.js';
+import { invalidInput } from './file-errors.js';
 
 const NOTHING = Buffer.alloc(0);
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { LevelDisk } from '../../node/io/level/level-disk.js';
+import { errorMessage } from '../../stdx/as-error.js';
 import { callSupervisor, serveControl, type ControlRequest } from './control-socket.js';
 import { nodePaths, type DevPaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
@@ -78,7 +79,7 @@ function taken(dir: string, message: string): KvError {
 }
 
 function unusable(dir: string, cause: unknown): KvError {
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = errorMessage(cause);
   return new KvError('KV_DATA_DIR_UNUSABLE', `cannot use ${dir}: ${reason}`, { cause });
 }
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { parseAddress } from '../../host/host-port.js';
 import { connect } from '../connect.js';
@@ -28,7 +28,7 @@ export const clusterProbe = (dir: string): ClusterProbe => ({
     let last: StatusView | KvError | undefined;
     try {
       while (performance.now() < deadlineMs && !signal.aborted) {
-        last = await client.status().catch(onlyKvError);
+        last = await client.status().catch(expected);
         if (!(last instanceof KvError)) {
           if (accept(last)) return last;
           if (last.plan !== undefined)
@@ -56,12 +56,6 @@ function clientOf(dir: string, endpoints: readonly string[]): ReturnType<typeof 
     security,
     clusterChoice: 'first',
   });
-}
-
-/** Tolerates errors from a node that is still starting. Any other error is a bug. */
-function onlyKvError(error: unknown): KvError {
-  if (error instanceof KvError) return error;
-  throw error;
 }
 
 function notAgreed(

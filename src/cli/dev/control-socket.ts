@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { isErrorCode, KvError } from '../../core/errors.js';
+import { errorMessage } from '../../stdx/as-error.js';
 import type { DevState } from './dev-state.js';
 
 /** A request from `kv dev ...` to the running supervisor. */
@@ -105,7 +106,7 @@ async function respond(
   } catch (error) {
     const { code, hints } =
       error instanceof KvError ? error : { code: 'KV_INTERNAL', hints: [] as const };
-    const message = error instanceof Error ? error.message : String(error);
+    const message = errorMessage(error);
     return { ok: false, code, message, hints };
   }
 }

@@ -1,5 +1,6 @@
 import { Errors } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
+import { errorMessage } from '../../stdx/as-error.js';
 
 /** Exit codes that have no error code. The error table defines the rest. */
 export const EXIT = {
@@ -66,7 +67,7 @@ export interface Failure {
 export function failureOf(thrown: unknown): Failure {
   if (thrown instanceof ExitWith) return { error: thrown.cause, exit: thrown.exit };
   if (thrown instanceof KvError) return { error: thrown, exit: thrown.row.exit };
-  const message = thrown instanceof Error ? thrown.message : String(thrown);
+  const message = errorMessage(thrown);
   // Errors from oclif are usage errors.
   const code = thrown instanceof Errors.CLIError ? 'KV_USAGE' : 'KV_INTERNAL';
   const error = new KvError(code, message, { cause: thrown });

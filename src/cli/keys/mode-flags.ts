@@ -10,7 +10,7 @@ import {
 } from '../../core/transaction.js';
 import { parseVersion, type Version } from '../../core/version/version.js';
 import { fromHex } from '../../stdx/bytes.js';
-import { shortened } from '../../stdx/nearest.js';
+import { quoted } from '../../stdx/nearest.js';
 import { argumentBytes, parseKey, type KeyEncoding } from './keys.js';
 
 const SERIAL = 'SERIAL MODE';
@@ -192,8 +192,4 @@ function versionIn(text: string): Version {
 
 function comparedValue(text: string): Uint8Array {
   return argumentBytes(text, 'compare a binary value with --if-version');
-}
-
-function quoted(text: string): string {
-  return JSON.stringify(shortened(text));
 }

@@ -4,6 +4,7 @@ import { formatVersion } from '../../core/version/version.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { inertJson } from '../../stdx/inert-text.js';
 import { formatSize } from '../../stdx/size.js';
+import { timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { isPrintable, showKey } from '../output/show-key.js';
 import { clipText, padText, textWidth } from '../output/text-width.js';
@@ -105,10 +106,6 @@ function timesOf({ version, expiresAtMs }: Sibling): object {
     writtenAt: new Date(version.ms).toISOString(),
     expiresAt: expiresAtMs === undefined ? undefined : new Date(expiresAtMs).toISOString(),
   };
-}
-
-function timeText(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
 }
 
 /** Keeps a value on one line, and keeps it from controlling the terminal. */

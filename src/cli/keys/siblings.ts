@@ -3,6 +3,7 @@ import type { GetResult } from '../../client/get-result.js';
 import { KvError } from '../../core/errors.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
+import { timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { showKey } from '../output/show-key.js';
 
@@ -48,8 +49,4 @@ export function siblingLines(
       ...(isText ? text.split('\n') : [toHex(value)]).map((line) => `  ${line}`),
     ];
   });
-}
-
-function timeText(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
 }

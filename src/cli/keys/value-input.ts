@@ -2,6 +2,7 @@ import { createReadStream, fstatSync, readFileSync, type Stats } from 'node:fs';
 import { isatty } from 'node:tty';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { errorCode, errorMessage } from '../../stdx/as-error.js';
 import { formatSize } from '../../stdx/size.js';
 import { argumentBytes } from './keys.js';
 
@@ -162,7 +163,7 @@ function checkSize(value: Uint8Array, what: string): Uint8Array {
 }
 
 function unreadable(what: string, error: unknown): KvError {
-  const code = error instanceof Error && 'code' in error ? error.code : undefined;
+  const code = errorCode(error);
   if (code === 'ENOENT' || code === 'EISDIR' || code === 'EACCES') {
     const why = {
       ENOENT: 'no such file',
@@ -171,6 +172,6 @@ function unreadable(what: string, error: unknown): KvError {
     };
     return new KvError('KV_USAGE', `cannot read ${what}: ${why[code]}`, { cause: error });
   }
-  const message = error instanceof Error ? error.message : String(error);
+  const message = errorMessage(error);
   return new KvError('KV_IO_FAILED', `cannot read ${what}: ${message}`, { cause: error });
 }

@@ -35,3 +35,8 @@ export function adviceLines(
     ? []
     : [`try: ${first}`, ...others.map((command) => `     ${command}`)];
 }
+
+/** Formats a time in UTC, rounded down to the second. */
+export function timeText(ms: number): string {
+  return new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
+}

@@ -96,3 +96,8 @@ function fit(
 function totalWidth(columns: readonly Fitted[], gap: number): number {
   return columns.reduce((sum, { width }) => sum + width, gap * Math.max(0, columns.length - 1));
 }
+
+/** Returns a right-aligned column. */
+export function rightColumn<Row>(title: string, cell: (row: Row) => string): Column<Row> {
+  return { title, align: 'right', cell };
+}

@@ -12,7 +12,7 @@ import type {
 } from '../../core/rebalance/topology-views.js';
 import { shownStateOf, type ShownState } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { formatShare, UNKNOWN } from '../../stdx/figures.js';
+import { formatKnownSize, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
@@ -20,7 +20,7 @@ import { adviceLines, document, flow } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
-import type { Column } from '../output/table.js';
+import { rightColumn, type Column } from '../output/table.js';
 import { wrapText } from '../output/text-width.js';
 
 /** Context for rendering a plan. */
@@ -159,13 +159,15 @@ export function nodeColumns(plan: PlanView | undefined): readonly Column<PlanNod
       cell: (node) => `${stateMark(stateOf(node))} ${node.node}`,
     },
     { title: 'STATE', cell: stateOf, role: (node) => stateRole(stateOf(node)) },
-    right('LOAD', (node) => sizeOf(node.loadBytes)),
-    right('HOLDS', ({ holds }) => formatShare(holds)),
-    right('AFTER', ({ holdsAfter }) => formatShare(holdsAfter)),
-    right('GETS', ({ gains }) => (gains === 0 ? UNKNOWN : formatShare(gains))),
-    right('BYTES', ({ gains, gainsBytes }) => (gains === 0 ? UNKNOWN : formatSize(gainsBytes))),
+    rightColumn('LOAD', (node) => formatKnownSize(node.loadBytes)),
+    rightColumn('HOLDS', ({ holds }) => formatShare(holds)),
+    rightColumn('AFTER', ({ holdsAfter }) => formatShare(holdsAfter)),
+    rightColumn('GETS', ({ gains }) => (gains === 0 ? UNKNOWN : formatShare(gains))),
+    rightColumn('BYTES', ({ gains, gainsBytes }) =>
+      gains === 0 ? UNKNOWN : formatSize(gainsBytes),
+    ),
     ...(plan === undefined || plan.step === 'prepare' ? [] : progressColumns(plan)),
-    { ...right('DISK FREE', (node) => sizeOf(node.diskFreeBytes)), drop: 2 },
+    { ...rightColumn('DISK FREE', (node) => formatKnownSize(node.diskFreeBytes)), drop: 2 },
   ];
 }
 
@@ -173,14 +175,14 @@ function progressColumns({ id }: PlanView): readonly Column<PlanNodeView>[] {
   const of = (node: PlanNodeView): PlanNodeView['report'] =>
     node.report?.plan === id ? node.report : undefined;
   return [
-    right('RANGES', (node) => {
+    rightColumn('RANGES', (node) => {
       const report = of(node);
       return report === undefined || report.ranges === 0
         ? UNKNOWN
         : `${report.rangesDone}/${report.ranges}`;
     }),
     {
-      ...right('MOVED', (node) => {
+      ...rightColumn('MOVED', (node) => {
         const bytes = of(node)?.movedBytes ?? 0;
         return bytes === 0 ? UNKNOWN : formatSize(bytes);
       }),
@@ -188,14 +190,6 @@ function progressColumns({ id }: PlanView): readonly Column<PlanNodeView>[] {
     },
     { title: 'WAITS FOR', cell: (node) => of(node)?.waitsFor ?? '', wide: true },
   ];
-}
-
-function right(title: string, cell: (node: PlanNodeView) => string): Column<PlanNodeView> {
-  return { title, align: 'right', cell };
-}
-
-function sizeOf(bytes: number | undefined): string {
-  return bytes === undefined ? UNKNOWN : formatSize(bytes);
 }
 
 /**

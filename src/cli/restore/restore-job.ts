@@ -3,9 +3,8 @@
 import { on } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { systemEnv } from '../../client/grpc/system-env.js';
-import { KvError } from '../../core/errors.js';
+import { asKvError, KvError } from '../../core/errors.js';
 import { withBackup, type BackupRequest } from '../../restore/io/open-backup.js';
-import { asError } from '../../stdx/as-error.js';
 import { connect } from '../connect.js';
 import { RestoreWriter } from './restore-writer.js';
 import { writeShare, type WritePlan } from './write-share.js';
@@ -45,7 +44,6 @@ async function run({ request, connections, target, nowMs }: JobSetup): Promise<v
 }
 
 await run(await receive<JobSetup>()).catch((error: unknown) => {
-  const { code, message, hints } =
-    error instanceof KvError ? error : new KvError('KV_INTERNAL', asError(error).message);
+  const { code, message, hints } = asKvError(error);
   process.send?.({ code, message, hints } satisfies JobFailure);
 });

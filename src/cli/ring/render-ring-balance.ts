@@ -1,10 +1,9 @@
-import { formatShare, UNKNOWN } from '../../stdx/figures.js';
-import { formatSize } from '../../stdx/size.js';
+import { formatKnownSize, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
 import { adviceLines, document } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
-import { renderTable, type Column } from '../output/table.js';
+import { renderTable, rightColumn, type Column } from '../output/table.js';
 import type { Balance, BalanceGroup, BalanceNode, Evenness } from './balance-view.js';
 import { frameLines, namespaceArgument } from './render-ring-frame.js';
 import type { RingFrame } from './ring-frame.js';
@@ -72,41 +71,45 @@ function nodeColumns({ racks, dcs, isPlanned }: Shown): readonly Column<BalanceN
     },
     { title: 'DC', cell: ({ dc }) => dc, wide: !dcs, drop: 4 },
     { title: 'RACK', cell: ({ rack }) => rack, wide: !racks, drop: 3 },
-    right('VNODES', ({ vnodes, next }) =>
+    rightColumn('VNODES', ({ vnodes, next }) =>
       next === undefined || next.vnodes === vnodes ? String(vnodes) : `${vnodes}>${next.vnodes}`,
     ),
-    { ...right('PRIMARY', ({ primary }) => formatShare(primary)), drop: 2 },
-    right('HOLDS', ({ holds }) => formatShare(holds)),
-    right('OF MEAN', ({ overMean }) => ratio(overMean)),
+    { ...rightColumn('PRIMARY', ({ primary }) => formatShare(primary)), drop: 2 },
+    rightColumn('HOLDS', ({ holds }) => formatShare(holds)),
+    rightColumn('OF MEAN', ({ overMean }) => ratio(overMean)),
     ...(isPlanned ? NEXT_COLUMNS : []),
-    { ...right('LOAD', ({ loadBytes }) => sizeText(loadBytes)), wide: isPlanned, drop: 1 },
+    {
+      ...rightColumn('LOAD', ({ loadBytes }) => formatKnownSize(loadBytes)),
+      wide: isPlanned,
+      drop: 1,
+    },
   ];
 }
 
 const NEXT_COLUMNS: readonly Column<BalanceNode>[] = [
-  right('AFTER', ({ next }) => formatShare(next?.holds ?? 0)),
-  right('OF MEAN', ({ next }) => ratio(next?.overMean)),
-  right('GAINS', ({ next }) => shareOrNothing(next?.gains)),
-  right('LOSES', ({ next }) => shareOrNothing(next?.loses)),
-  { ...right('PRIMARY AFTER', ({ next }) => formatShare(next?.primary ?? 0)), wide: true },
+  rightColumn('AFTER', ({ next }) => formatShare(next?.holds ?? 0)),
+  rightColumn('OF MEAN', ({ next }) => ratio(next?.overMean)),
+  rightColumn('GAINS', ({ next }) => shareOrNothing(next?.gains)),
+  rightColumn('LOSES', ({ next }) => shareOrNothing(next?.loses)),
+  { ...rightColumn('PRIMARY AFTER', ({ next }) => formatShare(next?.primary ?? 0)), wide: true },
 ];
 
 function groupColumns(dcs: boolean, isPlanned: boolean): readonly Column<BalanceGroup>[] {
   return [
     { title: 'WITHIN', cell: (group) => groupName(group, dcs) },
-    right('NODES', ({ now, next }) =>
+    rightColumn('NODES', ({ now, next }) =>
       next === undefined || next.nodes === now.nodes
         ? `${now.nodes}`
         : `${now.nodes}>${next.nodes}`,
     ),
-    right('MEAN', ({ now }) => formatShare(now.mean)),
-    right('MAX', ({ now }) => formatShare(now.most)),
-    right('MAX/MEAN', ({ now }) => unevenness(now)),
+    rightColumn('MEAN', ({ now }) => formatShare(now.mean)),
+    rightColumn('MAX', ({ now }) => formatShare(now.most)),
+    rightColumn('MAX/MEAN', ({ now }) => unevenness(now)),
     ...(isPlanned
       ? [
-          right<BalanceGroup>('MEAN AFTER', ({ next }) => formatShare(next?.mean ?? 0)),
-          right<BalanceGroup>('MAX AFTER', ({ next }) => formatShare(next?.most ?? 0)),
-          right<BalanceGroup>('MAX/MEAN AFTER', ({ next }) => unevenness(next)),
+          rightColumn<BalanceGroup>('MEAN AFTER', ({ next }) => formatShare(next?.mean ?? 0)),
+          rightColumn<BalanceGroup>('MAX AFTER', ({ next }) => formatShare(next?.most ?? 0)),
+          rightColumn<BalanceGroup>('MAX/MEAN AFTER', ({ next }) => unevenness(next)),
         ]
       : []),
   ];
@@ -128,12 +131,4 @@ function ratio(value: number | undefined): string {
 
 function shareOrNothing(share: number | undefined): string {
   return share === undefined || share === 0 ? UNKNOWN : formatShare(share);
-}
-
-function sizeText(bytes: number | undefined): string {
-  return bytes === undefined ? UNKNOWN : formatSize(bytes);
-}
-
-function right<Row>(title: string, cell: (row: Row) => string): Column<Row> {
-  return { title, align: 'right', cell };
 }

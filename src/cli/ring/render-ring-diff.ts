@@ -15,6 +15,7 @@ import {
   namespaceArgument,
   nothingPlanned,
 } from './render-ring-frame.js';
+import { ownersText } from './render-ring-ranges.js';
 
 /** Renders the ownership changes of a staged or running plan, grouped by source and destination. */
 export function renderDiff(
@@ -107,8 +108,4 @@ function movementColumns(movements: readonly Movement[]): readonly Column<Moveme
         ]
       : []),
   ];
-}
-
-function ownersText(names: readonly string[]): string {
-  return names.length === 0 ? UNKNOWN : names.join(' ');
 }

@@ -128,6 +128,6 @@ function kindText(kind: RangeKind | undefined): string {
   return kind === undefined || kind === 'none' ? UNKNOWN : kind;
 }
 
-function ownersText(names: readonly string[]): string {
+export function ownersText(names: readonly string[]): string {
   return names.length === 0 ? UNKNOWN : names.join(' ');
 }

@@ -1,16 +1,15 @@
 import { isIP } from 'node:net';
 import { domainToASCII } from 'node:url';
 import { KvError } from '../../core/errors.js';
-import { NAME_RULE } from '../../core/metadata/names.js';
+import { isStrictName, NAME_RULE } from '../../core/metadata/names.js';
 import { isWildcard } from '../../host/host-port.js';
-import { isName } from '../../node/io/config/setting-values.js';
 import { shortened } from '../../stdx/nearest.js';
 
 const HOST_NAME = /^(\*\.)?(\w[\w-]{0,62}\.)*\w[\w-]{0,62}$/;
 
 /** Checks a name, which also becomes part of a path. @throws KvError KV_USAGE */
 export function checkedName(what: 'cluster' | 'node' | 'context', name: string): string {
-  if (isName(name)) return name;
+  if (isStrictName(name)) return name;
   throw usage(name, `is not a ${what} name: use ${NAME_RULE}, starting with a letter or digit`);
 }
 

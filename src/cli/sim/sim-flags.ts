@@ -13,6 +13,7 @@ import {
   type Scenario,
 } from '../../sim/faults/scenario.js';
 import { parseScenario } from '../../sim/faults/scenario-file.js';
+import { errorCode } from '../../stdx/as-error.js';
 import { decodeText } from '../../stdx/decode-text.js';
 import { nearest } from '../../stdx/nearest.js';
 import { wholeWithin, within } from './within.js';
@@ -94,7 +95,7 @@ async function textOf(word: string): Promise<string> {
 
 function whyNot(word: string, cause: unknown): string {
   const shown = JSON.stringify(word);
-  const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
+  const code = errorCode(cause);
   if (code === 'EISDIR') return `${shown} is a directory`;
   if (code !== 'ENOENT') return `${shown} cannot be read: ${String(cause)}`;
   const suggestion = nearest(word.toLowerCase(), INTENSITIES);

@@ -8,6 +8,7 @@ import type { DevState } from '../../cli/dev/dev-state.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
 import type { UpReport } from '../../cli/dev/up-report.js';
 import { KvError } from '../../core/errors.js';
+import { errorMessage } from '../../stdx/as-error.js';
 
 /** Starts the local cluster in the background. */
 export default class DevUp extends DevCommand {
@@ -60,7 +61,7 @@ function startSupervisor(dir: string, extra: readonly string[]): Promise<DevStat
     mkdirSync(dir, { recursive: true });
     log = openSync(logFile, 'a');
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = errorMessage(error);
     throw new KvError('KV_DATA_DIR_UNUSABLE', `cannot use ${dir}: ${reason}`, { cause: error });
   }
   const child = spawn(process.execPath, [LAUNCHER, 'dev', 'supervise', '--dir', dir, ...extra], {

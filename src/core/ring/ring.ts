@@ -1,5 +1,6 @@
 import { assert } from '../../stdx/assert.js';
 import { hex32, utf8Encode, writeU32be } from '../../stdx/bytes.js';
+import { compareText } from '../../stdx/compare-names.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { upperBound } from '../../stdx/upper-bound.js';
 import { SLOT_SIZE, type Token } from './token.js';
@@ -167,10 +168,4 @@ function hashOf(members: readonly RingMember[]): string {
     hash = crc32c(bytes, hash);
   }
   return hex32(hash);
-}
-
-/** Compares UTF-16 code units, so the order does not depend on the locale. */
-function compareText(a: string, b: string): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
 }

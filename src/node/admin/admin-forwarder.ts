@@ -6,6 +6,7 @@ import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import type { PeerLink } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
+import { joinedView } from '../joined-view.js';
 import type {
   HandleAdminCall,
   LivenessService,
@@ -95,9 +96,7 @@ export class AdminForwarder {
   }
 
   #memberCalled(node: string): Member {
-    const metadata = this.#parts.metadata.current()?.metadata;
-    if (metadata === undefined)
-      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+    const { metadata } = joinedView(this.#parts.metadata);
     const present = metadata.members.filter(({ state }) => state !== 'removed');
     const found =
       present.find(({ nodeId }) => nodeId === node) ?? present.find(({ name }) => name === node);

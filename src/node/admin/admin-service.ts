@@ -26,6 +26,7 @@ import type { ProcessFacts } from '../../env/process-facts.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { Inspection } from '../coordinator/inspect.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
+import { joinedView } from '../joined-view.js';
 import type { TopologyAdmin } from '../rebalance/topology-admin.js';
 import type { RepairJobs } from '../repair/repair-jobs.js';
 import { UserAdmin } from '../security/user-admin.js';
@@ -291,9 +292,7 @@ export class AdminService {
   }
 
   #view(): ClusterView {
-    const view = this.#parts.metadata.current();
-    if (view !== undefined) return view;
-    throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+    return joinedView(this.#parts.metadata);
   }
 
   /**

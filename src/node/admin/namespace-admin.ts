@@ -1,4 +1,3 @@
-import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
   ClusterMetadata,
@@ -16,6 +15,7 @@ import type {
 } from '../../core/views/namespace-views.js';
 import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
+import { joinedView } from '../joined-view.js';
 import { checkReplicasExist } from '../rebalance/check-replicas-remain.js';
 import type { ClusterView, MetadataService } from '../services.js';
 import type { ClusterReports } from './cluster-reports.js';
@@ -39,7 +39,7 @@ export class NamespaceAdmin {
 
   /** @throws KvError KV_NOT_READY if the node has not joined a cluster */
   view(): NamespacesView {
-    const { metadata } = this.#current();
+    const { metadata } = joinedView(this.#parts.metadata);
     return {
       viewedFrom: this.#parts.name,
       cluster: metadata.clusterName,
@@ -84,12 +84,6 @@ export class NamespaceAdmin {
       namespace: viewOf(state, namespace),
       behind: await membersBehind(this.#parts, view, propagationMs),
     };
-  }
-
-  #current(): ClusterView {
-    const view = this.#parts.metadata.current();
-    if (view !== undefined) return view;
-    throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
   }
 }
 

@@ -1,10 +1,10 @@
-import { KvError } from '../../core/errors.js';
 import type {
   StorageJobRequest,
   StorageJobView,
   StorageView,
   TombstonesView,
 } from '../../core/views/storage-views.js';
+import { joinedView } from '../joined-view.js';
 import type { MetadataService, PeerDirectory } from '../services.js';
 import { storageView, type StorageViewParts } from './storage-view.js';
 import { tombstonesView, type TombstonesViewParts } from './tombstones-view.js';
@@ -31,9 +31,7 @@ export class StorageAdmin {
   /** @throws KvError KV_STORE_FAILED, KV_NOT_READY if the node has not joined a cluster */
   async tombstones(): Promise<TombstonesView> {
     const { metadata, peers } = this.#parts;
-    const view = metadata.current();
-    if (view === undefined)
-      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+    const view = joinedView(metadata);
     return await tombstonesView({ ...this.#parts, nameOf: (id) => peers.nameOf(id) }, view);
   }
 

@@ -9,6 +9,7 @@ import type { Requester } from '../../core/security/requester.js';
 import type { Disk } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import type { AdminForwarder } from '../admin/admin-forwarder.js';
+import { joinedView } from '../joined-view.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, PeerDirectory } from '../services.js';
 import { BackupJob, type JobEnv, type JobSpec } from './backup-job.js';
@@ -207,9 +208,6 @@ export class BackupService {
   }
 
   #view(): ClusterView {
-    const view = this.#env.metadata.current();
-    if (view === undefined)
-      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
-    return view;
+    return joinedView(this.#env.metadata);
   }
 }

@@ -41,6 +41,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { hash64 } from '../../stdx/hash64.js';
 import { countOf } from '../../stdx/wording.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
+import { notJoined } from '../joined-view.js';
 import { refuseUnreadable, type OtherMembers } from '../metadata/older-members.js';
 import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type {
@@ -187,7 +188,7 @@ export class RestoreService implements RestoreCalls {
     const refusal = this.#parts.readiness.refusesClients();
     const metadata = this.#parts.metadata.current()?.metadata;
     if (refusal === undefined && metadata !== undefined) return metadata;
-    throw refusal ?? new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+    throw refusal ?? notJoined();
   }
 }
 

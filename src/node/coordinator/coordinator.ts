@@ -12,6 +12,7 @@ import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
 import { assert } from '../../stdx/assert.js';
 import type { ByteBudget } from '../admission/byte-budget.js';
+import { notJoined } from '../joined-view.js';
 import type {
   HintSink,
   HlcService,
@@ -218,8 +219,7 @@ export class Coordinator {
     options: { readonly namespace: string; readonly remainingMs: number },
   ): Promise<ReadonlyMap<NodeId, Inspection>> {
     const plans = this.#currentPlans();
-    if (plans === undefined)
-      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+    if (plans === undefined) throw notJoined();
     const namespace = plans.namespace(options.namespace);
     if (namespace instanceof KvError) throw namespace;
     const plan = plans.planFor(namespace, tokenOf(key));

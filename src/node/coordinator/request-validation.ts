@@ -14,6 +14,7 @@ import { ttlRefusal } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
+import { notJoined } from '../joined-view.js';
 import type { LivenessService, MetadataService, Readiness } from '../services.js';
 
 export interface RequestValidatorParts {
@@ -38,8 +39,7 @@ export class RequestValidator {
     const refusal = this.#parts.readiness.refusesClients();
     if (refusal !== undefined) return refusal;
     const metadata = this.#parts.metadata.current()?.metadata;
-    if (metadata === undefined)
-      return new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+    if (metadata === undefined) return notJoined();
     const { settings, namespaces } = metadata;
     if (this.#namespaces?.all !== namespaces)
       this.#namespaces = {

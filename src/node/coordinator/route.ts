@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { notJoined } from '../joined-view.js';
 import { findUnavailable, unavailable } from './explain.js';
 import type { OperationContext } from './operation-context.js';
 import type { ReplicaPlanCache, PlannedRequest, PlanQuery } from './replica-plan-cache.js';
@@ -21,8 +22,7 @@ export interface Route extends PlannedRequest {
 /** Returns the route for an operation, or the error that rejects it before anything is sent. */
 export function findRoute(context: OperationContext, query: RouteQuery): Route | KvError {
   const planCache = context.plans();
-  if (planCache === undefined)
-    return new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+  if (planCache === undefined) return notJoined();
   const namespace = planCache.namespace(query.namespace);
   if (namespace instanceof KvError) return namespace;
   const planned = planCache.request(namespace, query);

@@ -70,14 +70,14 @@ export class DirtySlots {
 
   /** Starts tracking whether these slots are dirtied again, replacing the previous set. */
   watch(slots: readonly MarkedSlot[]): void {
-    this.#watched = new Set(slots.map(numberOf));
+    this.#watched = new Set(slots.map(slotNumber));
   }
 
   /**
    * Clears repaired slots, except those dirtied again since `watch`. Returns the number cleared.
    */
   async clear(slots: readonly MarkedSlot[]): Promise<number> {
-    const gone = slots.filter((slot) => this.#watched.delete(numberOf(slot)) && this.has(slot));
+    const gone = slots.filter((slot) => this.#watched.delete(slotNumber(slot)) && this.has(slot));
     if (gone.length === 0) return 0;
     // Clear in memory first. A concurrent new marker is then written after this delete, because
     // both use the same queue.
@@ -102,9 +102,9 @@ export class DirtySlots {
 
   /** Marks a slot dirty and persists it asynchronously. */
   markDirty(marked: MarkedSlot): void {
-    this.#watched.delete(numberOf(marked));
+    this.#watched.delete(slotNumber(marked));
     if (this.has(marked)) return;
-    this.#unwritten.add(numberOf(marked));
+    this.#unwritten.add(slotNumber(marked));
     this.#write();
   }
 
@@ -113,8 +113,8 @@ export class DirtySlots {
    * batch is durable.
    */
   operationsFor(slots: readonly MarkedSlot[]): readonly BatchOperation[] {
-    for (const slot of slots) this.#watched.delete(numberOf(slot));
-    const missing = new Set(slots.filter((slot) => !this.has(slot)).map(numberOf));
+    for (const slot of slots) this.#watched.delete(slotNumber(slot));
+    const missing = new Set(slots.filter((slot) => !this.has(slot)).map(slotNumber));
     return [...missing].map((number) => this.#put(slotOfNumber(number)));
   }
 
@@ -164,7 +164,7 @@ export class DirtySlots {
     let bits = this.#durable.get(marked.namespace);
     if (bits === undefined) this.#durable.set(marked.namespace, (bits = new SlotBits()));
     if (bits.set(marked.slot)) this.#count += 1;
-    this.#unwritten.delete(numberOf(marked));
+    this.#unwritten.delete(slotNumber(marked));
   }
 
   #forget({ namespace, slot }: MarkedSlot): void {
@@ -208,7 +208,7 @@ class SlotBits {
   }
 }
 
-function numberOf({ namespace, slot }: MarkedSlot): number {
+export function slotNumber({ namespace, slot }: MarkedSlot): number {
   return namespace * SLOT_COUNT + slot;
 }
 

@@ -4,6 +4,7 @@ import { slotOf } from '../../core/ring/token.js';
 import { isTombstoneRecord } from '../../core/version/record-codec.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
+import { keyAfter } from '../store/background-store.js';
 import type { SpaceUse } from '../store/disk-reserve.js';
 import type { DirtySlots, MarkedSlot } from './dirty-slots.js';
 import { refusalOf, type HintBounds } from './hint-bounds.js';
@@ -129,7 +130,7 @@ export class HintStore {
     { after, sizeBytes }: { readonly after: StoredHint | undefined; readonly sizeBytes: number },
   ): Promise<readonly StoredHint[]> {
     const range = hintsFor(target);
-    const gte = after === undefined ? range.gte : justAfter(after.hintKey);
+    const gte = after === undefined ? range.gte : keyAfter(after.hintKey);
     const page: StoredHint[] = [];
     let left = sizeBytes;
     const limit = LIMITS.hintPage;
@@ -202,11 +203,4 @@ function markOf({ namespace, token }: HintId): MarkedSlot {
 
 function sizeOf(key: Uint8Array, value: { readonly length: number }): number {
   return key.length + value.length + OVERHEAD_BYTES;
-}
-
-/** Returns the smallest key greater than `key`. */
-function justAfter(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
 }

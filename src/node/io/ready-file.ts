@@ -1,12 +1,11 @@
 import { accessSync, constants, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { KvError } from '../../core/errors.js';
+import { asKvError, KvError } from '../../core/errors.js';
 import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
 import type { HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { KvNode } from '../node.js';
 import type { NodeConfig } from './config/node-config.js';
-import { asKvError } from './process/as-kv-error.js';
 
 /** The contents of the ready file: the node's identity and bound addresses. */
 export interface ReadyFacts {

@@ -1,5 +1,5 @@
 import { collectDefaultMetrics } from 'prom-client';
-import { KvError } from '../../core/errors.js';
+import { asKvError, KvError } from '../../core/errors.js';
 import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
 import type { MetadataSource } from '../../core/security/caller.js';
 import { stageOf } from '../../core/security/security-state.js';
@@ -35,7 +35,6 @@ import { metricsGuard } from './http/metrics-access.js';
 import { LevelDisk } from './level/level-disk.js';
 import { PrometheusMetrics } from './metrics/prometheus-metrics.js';
 import { PeerFinder } from './peer-finder.js';
-import { asKvError } from './process/as-kv-error.js';
 import type { PinoLogger } from './process/pino-logger.js';
 import { NodeProcessFacts } from './process/process-facts.js';
 import { clearReadyFile, readyFacts, writeReadyFile, type ReadyFacts } from './ready-file.js';

@@ -22,6 +22,7 @@ import type { Requester } from '../../core/security/requester.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { Clock } from '../../env/clock.js';
 import { namesText } from '../../stdx/wording.js';
+import { joinedView } from '../joined-view.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { RecoveryRequest } from '../metadata/log-recovery.js';
 import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
@@ -228,9 +229,7 @@ export class TopologyAdmin {
   }
 
   #current(): ClusterView {
-    const view = this.#parts.metadata.current();
-    if (view !== undefined) return view;
-    throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+    return joinedView(this.#parts.metadata);
   }
 }
 

@@ -4,7 +4,7 @@ import type { MonotonicTime } from '../../core/repair/repair-messages.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../core/ring/token.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
-import type { MarkedSlot } from '../hints/dirty-slots.js';
+import { slotNumber, type MarkedSlot } from '../hints/dirty-slots.js';
 import type { ClusterView, EventSink, MetadataService } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
@@ -164,11 +164,11 @@ export class DirtySlotRepair {
     if (first < 0) {
       const last = page.at(-1);
       const isEnd = last === undefined || page.length < REPAIR_LIMITS.marksAtOnce;
-      this.#turn = isEnd ? 0 : numberOf(last) + 1;
+      this.#turn = isEnd ? 0 : slotNumber(last) + 1;
       return { owner: undefined, slots: [] };
     }
     const { owner, slot } = found[first]!;
-    this.#turn = numberOf(slot) + 1;
+    this.#turn = slotNumber(slot) + 1;
     const same = found.filter(
       (one) => one.owner === owner && one.slot.namespace === slot.namespace,
     );
@@ -200,10 +200,6 @@ export class DirtySlotRepair {
 function isDropped(metadata: ClusterMetadata | undefined, namespace: number): boolean {
   if (metadata === undefined || namespace > metadata.epoch) return false;
   return metadata.namespaces.every(({ id }) => id !== namespace);
-}
-
-function numberOf({ namespace, slot }: MarkedSlot): number {
-  return namespace * SLOT_COUNT + slot;
 }
 
 function runOf({ slot }: MarkedSlot): { readonly from: number; readonly to: number } {

@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { RepairJobView, RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
 import { inBatches } from '../../env/incremental.js';
 import type { Random } from '../../env/random.js';
-import type { ClusterView } from '../services.js';
+import { joinedView } from '../joined-view.js';
 import { NOTHING_DONE } from './range-result.js';
 import { cursorAt } from './repair-cursor.js';
 import type { RepairGroup } from './repair-groups.js';
@@ -171,7 +171,10 @@ export class RepairJobs {
   }
 
   async #groups(scope: RepairScope): Promise<readonly RepairGroup[]> {
-    return await inBatches(this.#parts.clock, groupsInScope(this.#view(), scope));
+    return await inBatches(
+      this.#parts.clock,
+      groupsInScope(joinedView(this.#parts.metadata), scope),
+    );
   }
 
   #planOf(groups: readonly RepairGroup[]): Promise<RepairPlanView> {
@@ -182,13 +185,6 @@ export class RepairJobs {
       (nodeId) => peers.nameOf(nodeId),
     );
     return inBatches(clock, steps);
-  }
-
-  #view(): ClusterView {
-    const view = this.#parts.metadata.current();
-    if (view === undefined)
-      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
-    return view;
   }
 
   #freshId(): string {

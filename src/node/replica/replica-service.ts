@@ -22,6 +22,7 @@ import {
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
+import { notJoined } from '../joined-view.js';
 import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type { ClusterView, HlcService, MetadataService, ReplicaService } from '../services.js';
 import { assignDot, type AssigningStore } from '../siblings/assign-dot.js';
@@ -102,7 +103,7 @@ export class Replica implements ReplicaService {
     const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs;
     const view = this.#parts.metadata.current();
     if (view === undefined) {
-      done(failure(new KvError('KV_NOT_READY', 'the node has not joined its cluster yet')));
+      done(failure(notJoined()));
       return;
     }
     if (request.epoch > view.metadata.epoch) {

@@ -24,6 +24,7 @@ import { pause } from '../../env/pause.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
 import { anyRead } from '../coordinator/route.js';
+import { notJoined } from '../joined-view.js';
 import { dataBound } from '../store/data-range.js';
 import { entryOf, type Page } from './merge-pages.js';
 import { PageGather, type PageGatherParts } from './page-gather.js';
@@ -100,8 +101,7 @@ export class ScanCoordinator {
     const { context, readiness } = this.#parts;
     const { level, keysOnly, pageSize } = request;
     const plans = context.plans();
-    if (plans === undefined)
-      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+    if (plans === undefined) throw notJoined();
     const { clusterId, settings } = plans.view.metadata;
     const ownRefusal = readiness.refusesClients() ?? this.#validator.ownClockRefusal(settings);
     if (ownRefusal !== undefined) throw ownRefusal;

@@ -21,6 +21,7 @@ import { startedInBatches } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import type { NodeTls } from '../../env/tls.js';
 import { membersHash } from '../admin/brief-report.js';
+import { joinedView } from '../joined-view.js';
 import { clusterWallMs } from '../metadata/cluster-time.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
@@ -71,7 +72,7 @@ export class SecurityAdmin {
     const { clock, metadata } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
     const { stage } = request;
-    const before = this.#current();
+    const before = joinedView(this.#parts.metadata).metadata;
     const from = stageOf(before);
     if (from === stage) return { epoch: before.epoch, skipped: [] };
     if (from !== 'optional' && stage !== 'optional')
@@ -249,12 +250,6 @@ export class SecurityAdmin {
       if (!(error instanceof KvError)) throw error;
       return { failures: [`did not respond: ${error.message}`], plainPeers: [] };
     }
-  }
-
-  #current(): ClusterMetadata {
-    const view = this.#parts.metadata.current();
-    if (view !== undefined) return view.metadata;
-    throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
   }
 }
 

@@ -1,4 +1,3 @@
-import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, MetadataChange } from '../../core/metadata/cluster-metadata.js';
 import type { Caller } from '../../core/security/caller.js';
@@ -24,6 +23,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import type { ViewContext } from '../admin/context.js';
 import { membersBehind } from '../admin/members-behind.js';
 import type { NamespaceAdminParts } from '../admin/namespace-admin.js';
+import { joinedView } from '../joined-view.js';
 import { clusterWallMs, type ClusterClocks } from '../metadata/cluster-time.js';
 import type { ClusterView } from '../services.js';
 
@@ -39,12 +39,12 @@ export class UserAdmin {
   }
 
   whoAmI({ user, auth, address }: Caller): CallerView {
-    const state = this.#current();
+    const state = joinedView(this.#parts.metadata).metadata;
     return { ...this.#source(state), user: viewNamed(state, user), auth, address };
   }
 
   list(): UsersView {
-    const state = this.#current();
+    const state = joinedView(this.#parts.metadata).metadata;
     const users = securityOf(state)
       .users.map((user) => viewOf(state, user))
       .sort((a, b) => compareNames(a.name, b.name));
@@ -76,12 +76,6 @@ export class UserAdmin {
 
   #source(state: ClusterMetadata): UserViewSource {
     return { viewedFrom: this.#parts.name, cluster: state.clusterName, stage: stageOf(state) };
-  }
-
-  #current(): ClusterMetadata {
-    const view = this.#parts.metadata.current();
-    if (view !== undefined) return view.metadata;
-    throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
   }
 }
 

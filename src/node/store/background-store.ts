@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
 import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
-import type { Clock } from '../../env/clock.js';
+import { type Clock } from '../../env/clock.js';
 import type { BatchOperation, HeadEntry, StorageEntry, KeyRange } from '../../env/storage.js';
 import type {
   ApplyOutcome,
@@ -119,4 +120,9 @@ export function keyAfter(key: Uint8Array): Uint8Array {
   const after = new Uint8Array(key.length + 1);
   after.set(key);
   return after;
+}
+
+/** Returns the deadline for a background read or change that starts now. */
+export function backgroundDeadline({ clock }: { readonly clock: Clock }): number {
+  return clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
 }

@@ -13,13 +13,14 @@ import type { Counter, Metrics } from '../../env/metrics.js';
 import type { HlcService } from '../services.js';
 import { BackgroundLoop } from './background-loop.js';
 import {
+  backgroundDeadline,
   dropEntry,
   keyAfter,
+  readCopy,
+  swapCopy,
   takeEntries,
   writeBeside,
   type BackgroundStore,
-  readCopy,
-  swapCopy,
 } from './background-store.js';
 import { buildIndexes } from './indexes/index-builder.js';
 import { expiryBound, readExpiryKey } from './indexes/index-keys.js';
@@ -248,7 +249,7 @@ async function sweepEntry(
           swept.push(held);
           return isSetRecord(held) ? 'keep' : tombstoneOf(entry.dataKey, held);
         },
-        deadlineMs: deadlineOf(parts),
+        deadlineMs: backgroundDeadline(parts),
       }));
   if (needsRetry(outcome)) return 'again';
   const { metrics } = parts;
@@ -270,7 +271,7 @@ async function sweepSet(
 ): Promise<SweepEnd> {
   const { store, metrics } = parts;
   const key = decodeDataKey(dataKey);
-  const read = await readCopy(store, key, deadlineOf(parts));
+  const read = await readCopy(store, key, backgroundDeadline(parts));
   if (read.kind === 'missing') return dataKey.length;
   if (read.kind !== 'found') return needsRetry(read) ? 'again' : dataKey.length;
   const { record } = read;
@@ -278,7 +279,7 @@ async function sweepSet(
   const outcome = await swapCopy(store, {
     expected: record,
     by,
-    deadlineMs: deadlineOf(parts),
+    deadlineMs: backgroundDeadline(parts),
     ...key,
   });
   if (needsRetry(outcome)) return 'again';
@@ -292,12 +293,8 @@ async function sweepSet(
 /** Removes a malformed index key. */
 function removeKey(parts: SweepPageParts, key: Uint8Array): Promise<ApplyOutcome> {
   const operations = [{ type: 'del', key }] as const;
-  const deadlineMs = deadlineOf(parts);
+  const deadlineMs = backgroundDeadline(parts);
   return writeBeside(parts.store, { operations, priority: 'background', deadlineMs });
-}
-
-function deadlineOf({ clock }: SweepPageParts): number {
-  return clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
 }
 
 /** Returns the tombstone that replaces an expired record and shadows the same writes. */

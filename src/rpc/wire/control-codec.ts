@@ -6,9 +6,9 @@ import {
   ControlRequest as RequestMessage,
 } from '../../generated/kv/peer/v1/peer.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import { BadFrame } from './bad-frame.js';
+import { BadFrame, generated } from './bad-frame.js';
 import { errorFromMessage, errorToMessage } from './error-message.js';
-import { generated, type PeerCodec } from './peer-frame.js';
+import { type PeerCodec } from './peer-frame.js';
 
 /** The control stream codec. Its frames are small and infrequent, so it uses generated code. */
 export const controlCodec: PeerCodec<ControlRequest, ControlReply | KvError> = {

@@ -1,7 +1,7 @@
 import type { KvError } from '../../core/errors.js';
 import type { Hello } from '../../core/messages.js';
 import { Hello as HelloMessage } from '../../generated/kv/peer/v1/peer.js';
-import { BadFrame } from './bad-frame.js';
+import { generated } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
 import { decodeError, encodeError } from './error-message.js';
 import { ProtoReader } from './proto-reader.js';
@@ -86,14 +86,4 @@ export function decodePeerFrame<Q, R>(bytes: Uint8Array, codec: PeerCodec<Q, R>)
     }
   }
   return { hello, refused, requests, replies, chunk };
-}
-
-/** Decodes an infrequent message with generated code and converts its errors. @throws BadFrame */
-export function generated<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
-  try {
-    return decode(bytes);
-  } catch (error) {
-    if (error instanceof BadFrame) throw error;
-    throw new BadFrame('a malformed nested message', { cause: error });
-  }
 }

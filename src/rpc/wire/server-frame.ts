@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { resultValueBytes, type ClientResult } from '../../core/operations.js';
 import type { Version } from '../../core/version/version.js';
 import { SerialResult, Siblings, Trace } from '../../generated/kv/v1/kv.js';
-import { BadFrame } from './bad-frame.js';
+import { BadFrame, generated } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
 import { decodeError, encodeError } from './error-message.js';
 import { serialToMessage, siblingsToMessage, withSerial, withSiblings } from './mode-message.js';
@@ -193,7 +193,7 @@ function readResultField(reader: ProtoReader, tag: number, fields: ResultFields)
 
 function resultOf(fields: ResultFields): ClientResult | KvError {
   const { version, coordinator, tookMs } = fields;
-  const trace = fields.trace === undefined ? undefined : parsed(fields.trace, decodeTrace);
+  const trace = fields.trace === undefined ? undefined : generated(fields.trace, decodeTrace);
   switch (fields.kind) {
     case READ: {
       const { found, value, expiresAtMs } = fields;
@@ -206,7 +206,7 @@ function resultOf(fields: ResultFields): ClientResult | KvError {
     }
     case FAILED:
       if (fields.error === undefined) throw new BadFrame('a failed result without an error');
-      return parsed(fields.error, decodeError);
+      return generated(fields.error, decodeError);
     default:
       throw new BadFrame(`a result of unknown kind ${fields.kind}`);
   }
@@ -220,20 +220,10 @@ function withModeFields(
   if (plain instanceof KvError) return plain;
   const result = context === undefined ? plain : { context, ...plain };
   if (result.kind === 'read' && siblings !== undefined)
-    return parsed(siblings, (bytes) => withSiblings(result, Siblings.decode(bytes)));
+    return generated(siblings, (bytes) => withSiblings(result, Siblings.decode(bytes)));
   if (result.kind === 'written' && serial !== undefined)
-    return parsed(serial, (bytes) => withSerial(result, SerialResult.decode(bytes)));
+    return generated(serial, (bytes) => withSerial(result, SerialResult.decode(bytes)));
   return result;
 }
 
 const decodeTrace = (bytes: Uint8Array) => traceFromMessage(Trace.decode(bytes));
-
-/** Decodes an infrequent nested message with generated code and converts its errors to BadFrame. */
-function parsed<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
-  try {
-    return decode(bytes);
-  } catch (error) {
-    if (error instanceof BadFrame) throw error;
-    throw new BadFrame('a malformed nested message', { cause: error });
-  }
-}

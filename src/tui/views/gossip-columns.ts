@@ -1,7 +1,6 @@
 import { scaledMs } from '../../core/gossip-limits.js';
 import type { GossipNodeView } from '../../core/views/gossip-views.js';
-import { formatAge, UNKNOWN } from '../../stdx/figures.js';
-import { formatLatency } from '../format.js';
+import { formatAge, formatLatency, UNKNOWN } from '../../stdx/figures.js';
 import { clean, padText, span, type Line, type Role } from '../line.js';
 import type { Glyphs } from '../theme.js';
 import { bar } from '../widgets/bar.js';

@@ -3,9 +3,15 @@ import type { LivenessState, NodeReport, NodeView } from '../../core/views/node-
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { pinnedTexts } from '../../core/views/pinned-views.js';
-import { formatCount, formatLasting, formatShare, UNKNOWN } from '../../stdx/figures.js';
+import {
+  formatCount,
+  formatLasting,
+  formatLatency,
+  formatShare,
+  UNKNOWN,
+} from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import { formatLatency, formatRate } from '../format.js';
+import { formatRate } from '../format.js';
 import { clean, span, type Line, type Role, type Span } from '../line.js';
 import { nodeWord } from './node-state.js';
 

@@ -1,5 +1,6 @@
 import type { NodeView } from '../../core/views/node-views.js';
-import { formatLatency, formatRate } from '../format.js';
+import { formatLatency } from '../../stdx/figures.js';
+import { formatRate } from '../format.js';
 import { trendOf } from '../history.js';
 import { clean, span, type Line } from '../line.js';
 import { elapsedMs, shownFacts, type State } from '../state.js';

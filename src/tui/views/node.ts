@@ -1,7 +1,6 @@
 import type { NodeView } from '../../core/views/node-views.js';
-import { formatAge, UNKNOWN } from '../../stdx/figures.js';
+import { formatAge, formatLatency, UNKNOWN } from '../../stdx/figures.js';
 import { pasted } from '../advice-line.js';
-import { formatLatency } from '../format.js';
 import { trendOf } from '../history.js';
 import { bodyArea, MIN_WIDE_COLUMNS } from '../layout.js';
 import { clean, clip, pad, span, type Line } from '../line.js';

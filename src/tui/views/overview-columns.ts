@@ -1,8 +1,14 @@
 import { sharesHosts } from '../../core/views/hosts.js';
 import type { NodeView } from '../../core/views/node-views.js';
-import { formatCount, formatLasting, formatShare, UNKNOWN } from '../../stdx/figures.js';
+import {
+  formatCount,
+  formatLasting,
+  formatLatency,
+  formatShare,
+  UNKNOWN,
+} from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import { formatLatency, formatRate } from '../format.js';
+import { formatRate } from '../format.js';
 import type { Trend } from '../history.js';
 import { clean, padText, span, type Line } from '../line.js';
 import { spark, type Sample } from '../widgets/spark.js';

@@ -1,4 +1,5 @@
-import { formatLatency, formatRate } from '../format.js';
+import { formatLatency } from '../../stdx/figures.js';
+import { formatRate } from '../format.js';
 import { padText, span, type Line } from '../line.js';
 import type { Facts } from '../state.js';
 import type { Theme } from '../theme.js';

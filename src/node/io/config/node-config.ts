@@ -3,12 +3,13 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { KvError } from '../../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
+import { isStrictName } from '../../../core/metadata/names.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { isWildcard, parsePort, type HostPort } from '../../../host/host-port.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
 import type { RawSettings } from './gather-settings.js';
 import type { NodeSettingName } from './node-settings.js';
-import { isName, type LogLevel, type SettingValue } from './setting-values.js';
+import { type LogLevel, type SettingValue } from './setting-values.js';
 
 /** The validated configuration of `kv node start`. */
 export interface NodeConfig {
@@ -125,7 +126,7 @@ function offset(listen: HostPort, by: number, name: NodeSettingName): HostPort {
 
 function hostLabel(): string {
   const label = hostname().split('.')[0] ?? '';
-  return isName(label) ? label : 'n1';
+  return isStrictName(label) ? label : 'n1';
 }
 
 function defaultAdvertise(listen: HostPort): string {

@@ -1,5 +1,6 @@
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import { LIMITS } from '../../../core/limits.js';
+import { isStrictName } from '../../../core/metadata/names.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { isWildcard, parseAddress, splitList, type HostPort } from '../../../host/host-port.js';
 import { parsePath } from '../../../host/paths.js';
@@ -22,19 +23,13 @@ export function isWrong(value: unknown): value is Wrong {
 /** Parses a setting's text, or returns advice if it is invalid. */
 type Parse<T> = (text: string) => T | Wrong;
 
-const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const ON: ReadonlySet<string> = new Set(['true', '1', 'yes', 'on']);
 const OFF: ReadonlySet<string> = new Set(['false', '0', 'no', 'off']);
 /** A unitless number this large must mean bytes: as MiB it would be at least 1 TiB. */
 const PLAIN_BYTES_MIN = 1024 * 1024;
 
-/** Whether the text is a valid node, host or rack name. */
-export function isName(text: string): boolean {
-  return NAME.test(text);
-}
-
 const parseName: Parse<string> = (text) =>
-  isName(text)
+  isStrictName(text)
     ? text
     : {
         wanted: `use 1 to ${LIMITS.nodeNameLength} characters from A-Z a-z 0-9 . _ -, starting with a letter or digit`,

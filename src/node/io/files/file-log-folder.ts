@@ -8,6 +8,7 @@ import type { LogFile, LogFolder } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { makeDirectory, syncDirectory } from '../../../host/directories.js';
 import { withLimitAdvice } from '../../../host/full-disk.js';
+import { errorCode, errorMessage } from '../../../stdx/as-error.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import type { Eventually } from '../../../stdx/eventually.js';
 import { withDescriptor } from './descriptors.js';
@@ -140,7 +141,7 @@ export class FileLogFolder implements LogFolder {
     } catch (error) {
       const what = `${join(this.#path, name)} cannot be read`;
       throw isDamage(error)
-        ? new StoreDamage(`${what}: ${textOf(error)}`, error)
+        ? new StoreDamage(`${what}: ${errorMessage(error)}`, error)
         : failure(what, error);
     } finally {
       this.#files.release(file, 'read');
@@ -251,17 +252,13 @@ function readSome(descriptor: number, content: Uint8Array, position: number): Pr
  * errors.
  */
 function isDamage(error: unknown): boolean {
-  const code = error instanceof Error && 'code' in error ? error.code : undefined;
+  const code = errorCode(error);
   return code === 'ENOENT' || code === 'EIO';
 }
 
 function failure(what: string, cause: unknown): KvError {
-  const message = withLimitAdvice(`${what}: ${textOf(cause)}`, cause);
+  const message = withLimitAdvice(`${what}: ${errorMessage(cause)}`, cause);
   return new KvError('KV_STORE_FAILED', message, { cause });
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 /**

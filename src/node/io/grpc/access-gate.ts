@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import type { Metadata } from '@grpc/grpc-js';
-import { KvError } from '../../../core/errors.js';
+import { asKvError, KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
 import { authorize, authorizeNeed } from '../../../core/security/authorize.js';
 import { Caller, type MetadataSource } from '../../../core/security/caller.js';
@@ -17,7 +17,7 @@ import type { Passwords } from '../../security/io/passwords.js';
 import type { Inbound } from '../../security/io/tls-inbound.js';
 import { ACCESS_RULES, needOf } from './access-rules.js';
 import type { CallObserver, ObservedCall } from './call-observer.js';
-import { failure, toKvError } from './failure.js';
+import { failure } from './failure.js';
 import { forwardedCallOf, methodName, outcomeIn, type RequestedCall } from './forwarded-call.js';
 import type { Call, GrpcListener } from './grpc-listener.js';
 import { StreamQuota } from './stream-quota.js';
@@ -172,7 +172,7 @@ export class AccessGate {
       if (arrival.respond === undefined) this.#stream(arrival, requested, admitted);
       else this.#unary(arrival, requested, admitted);
     } catch (error) {
-      fail(arrival, toKvError(error));
+      fail(arrival, asKvError(error));
     }
   }
 
@@ -208,7 +208,7 @@ export class AccessGate {
         ...observed(caller, requested),
         ...(error === null
           ? outcomeOf(requested, response)
-          : { error: toKvError(error.cause ?? error) }),
+          : { error: asKvError(error.cause ?? error) }),
       });
       if (recorded instanceof Promise) void recorded.finally(onResponse);
       else onResponse();

@@ -3,7 +3,7 @@ import type {
   ServiceDefinition,
   UntypedHandleCall,
 } from '@grpc/grpc-js';
-import { KvError } from '../../../core/errors.js';
+import { asKvError, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { AdminCall } from '../../../core/messages.js';
 import { authorOf } from '../../../core/security/caller.js';
@@ -19,7 +19,7 @@ import { errorToMessage } from '../../../rpc/wire/error-message.js';
 import { unreachable } from '../../../stdx/unreachable.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
 import type { ClientServiceEnv } from './client-env.js';
-import { failure, toKvError } from './failure.js';
+import { failure } from './failure.js';
 import { methodKey } from './forwarded-call.js';
 import { prepareResponse, withPreparedResponses } from './large-responses.js';
 import { HANDLER_SHARE, unary } from './unary-handler.js';
@@ -87,7 +87,7 @@ export async function serveForwarded(
     const request = requestDeserialize(Buffer.from(call.request));
     return responseSerialize(await serve(method, request, context));
   } catch (error) {
-    throw toKvError(error);
+    throw asKvError(error);
   }
 }
 

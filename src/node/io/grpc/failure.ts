@@ -16,10 +16,3 @@ export function failure(error: KvError): ServiceError {
     metadata,
   });
 }
-
-/** Returns a KvError unchanged. Any other error is a bug and becomes KV_INTERNAL. */
-export function toKvError(error: unknown): KvError {
-  if (error instanceof KvError) return error;
-  const message = error instanceof Error ? error.message : String(error);
-  return new KvError('KV_INTERNAL', message, { cause: error });
-}

@@ -1,5 +1,5 @@
 import type { handleUnaryCall, sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
-import { KvError } from '../../../core/errors.js';
+import { asKvError, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { errorForCaller, type ClientRequest, type ClientResult } from '../../../core/operations.js';
 import type { Version } from '../../../core/version/version.js';
@@ -22,7 +22,7 @@ import { assert } from '../../../stdx/assert.js';
 import { remainingOf } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
 import { executeAuthorized } from './execute-authorized.js';
-import { failure, toKvError } from './failure.js';
+import { failure } from './failure.js';
 import { rawMethod } from './raw-method.js';
 import { scanHandler } from './scan-serving.js';
 import type { FrameServerCall } from './serving-stream.js';
@@ -97,7 +97,7 @@ function unary<Q, R>(
       });
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      callback(failure(toKvError(error)));
+      callback(failure(asKvError(error)));
     }
   };
 }

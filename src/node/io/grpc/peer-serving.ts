@@ -1,5 +1,5 @@
 import { Metadata, type handleUnaryCall } from '@grpc/grpc-js';
-import { KvError } from '../../../core/errors.js';
+import { asKvError, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type {
   ControlReply,
@@ -37,7 +37,7 @@ import { repairBodyOf, repairReplyBody } from '../../../rpc/wire/repair-message.
 import { required } from '../../../rpc/wire/required.js';
 import { assert } from '../../../stdx/assert.js';
 import type { Sender } from '../../security/io/peer-gate.js';
-import { failure, toKvError } from './failure.js';
+import { failure } from './failure.js';
 import type { Call } from './grpc-listener.js';
 import { rawMethod } from './raw-method.js';
 import {
@@ -79,7 +79,7 @@ export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined
         },
         (error: unknown) => {
           if (error instanceof BadFrame) env.listener.disconnect(call, error.message);
-          callback(failure(toKvError(error)));
+          callback(failure(asKvError(error)));
         },
       );
     };
@@ -114,7 +114,7 @@ function controlProtocol({
     codec: controlCodec,
     serve: (from, { request, remainingMs }, done) => {
       handler.control(from, request, remainingMs).then(done, (error: unknown) => {
-        done(toKvError(error));
+        done(asKvError(error));
       });
     },
   };

@@ -1,5 +1,5 @@
 import type { handleServerStreamingCall, ServerWritableStream } from '@grpc/grpc-js';
-import { KvError } from '../../../core/errors.js';
+import { asKvError, KvError } from '../../../core/errors.js';
 import { DEFAULT_NAMESPACE } from '../../../core/metadata/namespaces.js';
 import type { ScanRequest, ScanResponse } from '../../../generated/kv/v1/kv.js';
 import { scanToMessage } from '../../../rpc/wire/scan-message.js';
@@ -7,7 +7,7 @@ import { onAbort } from '../../../stdx/on-abort.js';
 import { SCAN_LIMITS } from '../../scan/scan-limits.js';
 import { remainingOf } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
-import { failure, toKvError } from './failure.js';
+import { failure } from './failure.js';
 
 type ScanCall = ServerWritableStream<ScanRequest, ScanResponse>;
 
@@ -31,7 +31,7 @@ export function scanHandler(
     void sendPages(env, call, ended.signal)
       .then(
         () => call.end(),
-        (error: unknown) => call.emit('error', failure(toKvError(error))),
+        (error: unknown) => call.emit('error', failure(asKvError(error))),
       )
       .finally(() => {
         streams -= 1;

@@ -1,8 +1,9 @@
 import type { handleUnaryCall } from '@grpc/grpc-js';
+import { asKvError } from '../../../core/errors.js';
 import type { AdmittedCaller } from '../../../core/security/requester.js';
 import { remainingOf } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
-import { failure, toKvError } from './failure.js';
+import { failure } from './failure.js';
 
 /**
  * Fraction of the caller's timeout that a handler may use. The rest is reserved for delivering the
@@ -22,7 +23,7 @@ export function unary<Q, R>(
         callback(null, response);
       },
       (error: unknown) => {
-        callback(failure(toKvError(error)));
+        callback(failure(asKvError(error)));
       },
     );
   };

@@ -1,8 +1,9 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import type { ServedAdminCalls } from '../../../core/admin-calls.js';
+import { asKvError } from '../../../core/errors.js';
 import type { WatchRequest, WatchTick } from '../../../generated/kv/v1/admin.js';
 import { tickToMessage } from '../../../rpc/wire/gossip-message.js';
-import { failure, toKvError } from './failure.js';
+import { failure } from './failure.js';
 import { preparedTick } from './large-responses.js';
 
 const DEFAULT_INTERVAL_MS = 1_000;
@@ -48,7 +49,7 @@ export class WatchServing {
       },
       (error: unknown) => {
         this.#ended();
-        call.emit('error', failure(toKvError(error)));
+        call.emit('error', failure(asKvError(error)));
       },
     );
   }

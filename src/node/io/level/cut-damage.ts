@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { KvError } from '../../../core/errors.js';
 import type { DamageCut, KeyBounds } from '../../../env/storage.js';
 import { syncDirectory } from '../../../host/directories.js';
+import { errorCode, errorMessage } from '../../../stdx/as-error.js';
 import { compareBytes, concatBytes } from '../../../stdx/bytes.js';
 import { crc32c } from '../../../stdx/crc32c.js';
 import { BlockReader } from './tables/block-reader.js';
@@ -67,7 +68,7 @@ async function cutOf(path: string, table: ListedTable): Promise<Cut> {
     });
     return { table, blocks, lost: keysIn(table, index, blocks) };
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    const code = errorCode(error);
     if (!(error instanceof FileDamage) && code !== 'ENOENT' && code !== 'EIO') throw error;
     return { table, blocks: undefined, lost: { gte: table.firstKey, lt: after(table.lastKey) } };
   }
@@ -160,7 +161,7 @@ async function attempt<T>(path: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = errorMessage(cause);
     const message = `The index in ${path} cannot be mended: ${why}. Delete that folder to rebuild all of it`;
     throw new KvError('KV_STORE_FAILED', message, { cause });
   }

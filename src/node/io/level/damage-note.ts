@@ -2,6 +2,7 @@ import { open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { syncDirectory } from '../../../host/directories.js';
+import { errorCode } from '../../../stdx/as-error.js';
 import { failed } from './level-errors.js';
 
 /** LevelDB ignores files with other names than its own. */
@@ -32,7 +33,7 @@ export async function refuseNotedDamage(path: string): Promise<void> {
   try {
     detail = await readFile(join(path, NOTE), 'utf8');
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    const code = errorCode(error);
     // LevelDB itself reports a folder that it cannot use.
     if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'EACCES') return;
     throw failed('look for earlier damage', error);

@@ -1,6 +1,7 @@
 import { readdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../../core/errors.js';
+import { errorMessage } from '../../../stdx/as-error.js';
 import { withDescriptor } from '../files/descriptors.js';
 
 export interface FlushSteps {
@@ -78,7 +79,7 @@ async function logsIn(path: string): Promise<readonly string[]> {
       LOG_FILE.test(name),
     );
   } catch (cause) {
-    throw unproven(path, cause instanceof Error ? cause.message : String(cause), cause);
+    throw unproven(path, errorMessage(cause), cause);
   }
 }
 

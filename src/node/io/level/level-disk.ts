@@ -13,6 +13,7 @@ import type {
 import { StoreDamage } from '../../../env/store-damage.js';
 import { makeDirectory, syncDirectory, SyncUnsupported } from '../../../host/directories.js';
 import { fullDiskAdvice } from '../../../host/full-disk.js';
+import { errorCode, errorMessage } from '../../../stdx/as-error.js';
 import { withDescriptor } from '../files/descriptors.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
 import { volumeOf } from '../files/volume.js';
@@ -77,7 +78,7 @@ export class LevelDisk implements Disk {
     try {
       return new Uint8Array(await readFile(join(this.#path, name)));
     } catch (error) {
-      if (codeOf(error) === 'ENOENT') return undefined;
+      if (errorCode(error) === 'ENOENT') return undefined;
       throw unusable(`${join(this.#path, name)} cannot be read`, error);
     }
   }
@@ -94,7 +95,7 @@ export class LevelDisk implements Disk {
       await replaced;
     } catch (cause) {
       const advice = fullDiskAdvice(cause);
-      const message = `${path} cannot be replaced: ${textOf(cause)}`;
+      const message = `${path} cannot be replaced: ${errorMessage(cause)}`;
       throw new KvError('KV_STORE_FAILED', advice ? `${message}. ${advice}` : message, { cause });
     }
   }
@@ -118,7 +119,7 @@ export class LevelDisk implements Disk {
       await ClassicLevel.repair(path);
       await clearDamageNote(path);
     } catch (cause) {
-      const message = `The store in ${path} cannot be repaired: ${textOf(cause)}`;
+      const message = `The store in ${path} cannot be repaired: ${errorMessage(cause)}`;
       throw new KvError('KV_STORE_FAILED', message, { cause });
     }
   }
@@ -145,7 +146,7 @@ export class LevelDisk implements Disk {
       await rm(path, { recursive: true, force: true });
       await syncDirectory(this.#path);
     } catch (cause) {
-      const message = `The store in ${path} cannot be deleted: ${textOf(cause)}`;
+      const message = `The store in ${path} cannot be deleted: ${errorMessage(cause)}`;
       throw new KvError('KV_STORE_FAILED', message, { cause });
     }
   }
@@ -192,14 +193,6 @@ function unusable(what: string, error: unknown): KvError {
       ? 'a local file system on Linux or macOS'
       : 'a writable directory';
   const advice = fullDiskAdvice(cause) ?? `Set --data-dir to ${wanted}.`;
-  const message = `${what}: ${textOf(cause)}. ${advice}`;
+  const message = `${what}: ${errorMessage(cause)}. ${advice}`;
   return new KvError('KV_DATA_DIR_UNUSABLE', message, { cause });
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined;
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,7 +1,6 @@
-import type { KvError } from '../../../core/errors.js';
+import { asKvError, type KvError } from '../../../core/errors.js';
 import { LeftCluster } from '../../../core/left-cluster.js';
 import type { Logger } from '../../../env/log.js';
-import { asKvError } from './as-kv-error.js';
 
 /** A running node as its host process controls it. */
 export interface Daemon {

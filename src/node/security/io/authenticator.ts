@@ -1,11 +1,10 @@
-import { KvError } from '../../../core/errors.js';
+import { asKvError, KvError } from '../../../core/errors.js';
 import { isName } from '../../../core/metadata/names.js';
 import { Caller, type MetadataSource } from '../../../core/security/caller.js';
 import { findUser, type Proof } from '../../../core/security/rights.js';
 import { stageOf } from '../../../core/security/security-state.js';
 import { TLS_REQUIRED_MESSAGE } from '../../../core/security/tls-required.js';
 import type { Clock } from '../../../env/clock.js';
-import { asKvError } from '../../io/process/as-kv-error.js';
 import type { Passwords } from './passwords.js';
 import type { Inbound } from './tls-inbound.js';
 

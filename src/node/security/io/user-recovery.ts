@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { open, readFile, rename, rm, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isErrorCode, KvError } from '../../../core/errors.js';
+import { asKvError, isErrorCode, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { count, JsonReader, text } from '../../../core/metadata/json-reader.js';
 import { readPasswordHash } from '../../../core/security/security-json.js';
@@ -11,7 +11,6 @@ import type { PasswordHash } from '../../../core/security/security-state.js';
 import type { Logger } from '../../../env/log.js';
 import { asError } from '../../../stdx/as-error.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
-import { asKvError } from '../../io/process/as-kv-error.js';
 import type { UserAdmin } from '../user-admin.js';
 
 /**

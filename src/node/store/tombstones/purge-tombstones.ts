@@ -7,6 +7,7 @@ import { pause } from '../../../env/pause.js';
 import type { StorageEntry } from '../../../env/storage.js';
 import { compareBytes } from '../../../stdx/bytes.js';
 import {
+  backgroundDeadline,
   dropEntry,
   keyAfter,
   swapCopy,
@@ -148,11 +149,11 @@ async function purgeEntry(
   const copy = await copyOf(parts, dataKey);
   if (typeof copy === 'string') return 'gone';
   if (copy?.tombstone !== true) {
-    const stale = { entry: key, belongsTo: isTombstone, deadlineMs: deadlineOf(parts) };
+    const stale = { entry: key, belongsTo: isTombstone, deadlineMs: backgroundDeadline(parts) };
     return endOf(await dropEntry(parts.store, dataKey, stale));
   }
   if (copy.version.ms > upToMs) return 'kept';
-  const deadlineMs = deadlineOf(parts);
+  const deadlineMs = backgroundDeadline(parts);
   const change = { expected: copy, by: undefined, deadlineMs, ...decodeDataKey(dataKey) };
   const outcome = await swapCopy(parts.store, change);
   if (outcome.kind === 'written') return dataKey.length + copy.encoded.length;
@@ -174,7 +175,11 @@ function isTombstone({ tombstone }: RecordHead): boolean {
 
 async function drop(parts: PurgeParts, key: Uint8Array): Promise<PurgeEnd> {
   const operations = [{ type: 'del', key }] as const;
-  const write = { operations, priority: 'background', deadlineMs: deadlineOf(parts) } as const;
+  const write = {
+    operations,
+    priority: 'background',
+    deadlineMs: backgroundDeadline(parts),
+  } as const;
   return endOf(await writeBeside(parts.store, write));
 }
 
@@ -184,8 +189,4 @@ function endOf(outcome: ApplyOutcome): PurgeEnd {
   if (outcome.kind !== 'failed') return 'gone';
   if (outcome.error.code === 'KV_WRITE_TIMEOUT') return 'again';
   throw outcome.error;
-}
-
-function deadlineOf({ clock }: PurgeParts): number {
-  return clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
 }

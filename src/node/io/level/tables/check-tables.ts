@@ -3,6 +3,7 @@ import { basename, join } from 'node:path';
 import { KvError } from '../../../../core/errors.js';
 import type { TableCheck } from '../../../../env/storage.js';
 import { makeDirectory, syncDirectory } from '../../../../host/directories.js';
+import { errorCode, errorMessage } from '../../../../stdx/as-error.js';
 import { crc32c } from '../../../../stdx/crc32c.js';
 import { isHeadless } from '../headless.js';
 import { checkTable, findDamage, type TableBlock } from './check-table.js';
@@ -143,7 +144,7 @@ async function checkFile(
     await runCheck(how(bytes), file.fd, buffer);
     return { name, bytes, damage: undefined, isReadable: true };
   } catch (cause) {
-    const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
+    const code = errorCode(cause);
     if (code === 'ENOENT') return undefined;
     if (cause instanceof FileDamage) {
       const { message: damage, isReadable } = cause;
@@ -161,6 +162,6 @@ async function checkFile(
  * @throws KvError KV_STORE_FAILED rather than reporting damage, because the cause may be transient
  */
 function refuseFile(path: string, cause: unknown): never {
-  const why = cause instanceof Error ? cause.message : String(cause);
+  const why = errorMessage(cause);
   throw new KvError('KV_STORE_FAILED', `${path} cannot be checked: ${why}`, { cause });
 }
