@@ -3,7 +3,6 @@ import { render, type Instance } from 'ink';
 import { Deferred } from '../stdx/deferred.js';
 import { App } from './App.js';
 import { Dashboard } from './dashboard.js';
-import { inkOutput } from './ink-output.js';
 import type { TickSource } from './source.js';
 import { initialState, type Moment, type ViewName } from './state.js';
 import { Store } from './store.js';
@@ -160,4 +159,23 @@ function listen(
     process.off('SIGCONT', continued);
     options.signal?.removeEventListener('abort', close);
   };
+}
+
+/**
+ * Returns a stream that gives Ink the width and discards its output, because `FrameWriter` draws
+ * the frames.
+ */
+function inkOutput(columns: () => number): NodeJS.WriteStream {
+  const output = {
+    // Prevents Ink from using terminal features.
+    isTTY: false,
+    get columns() {
+      return columns();
+    },
+    write: () => true,
+    on: () => output,
+    off: () => output,
+  };
+  // Ink requires a stream type but uses only these members.
+  return output as unknown as NodeJS.WriteStream;
 }

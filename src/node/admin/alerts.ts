@@ -13,6 +13,7 @@ import type { RepairReport } from '../../core/repair/repair-views.js';
 import { securityReports } from '../../core/security/security-summary.js';
 import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
+import { hostsOf } from '../../core/views/hosts.js';
 import { stuckText } from '../../core/views/log-views.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
@@ -21,6 +22,7 @@ import { mapped } from '../../env/incremental.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
+import { shellQuote } from '../../stdx/shell-words.js';
 import type { Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { backupAlerts } from '../backup/schedule-status.js';
@@ -30,7 +32,6 @@ import { securityAlerts } from '../security/security-alerts.js';
 import { recoveredUserAlerts } from '../security/user-admin.js';
 import { agreement, nameOf, type ViewContext } from './context.js';
 import { diskAlerts } from './disk-alerts.js';
-import { hostAlerts } from './host-alerts.js';
 
 /** Returns the active alerts, most severe first. */
 export function* alertsOf(
@@ -431,4 +432,33 @@ function foreignNodeAt(
 
 function bad(rest: Pick<AlertView, 'node' | 'message' | 'hints'>): AlertView {
   return alert('bad', 'KV_CLUSTER_MISMATCH', rest);
+}
+
+/**
+ * Returns one alert for each machine with several nodes of which none is up. It replaces the alerts
+ * of the nodes that it names, and keeps their code, so that monitoring rules still match.
+ */
+function hostAlerts(
+  nodes: readonly NodeView[],
+  hintText: (nodeIds: readonly string[]) => string,
+): readonly AlertView[] {
+  return hostsOf(nodes).flatMap(({ host, nodes: all }): AlertView | [] => {
+    if (all.length < 2 || all.some(({ liveness }) => liveness === 'up')) return [];
+    const silent = all.filter(({ maintenance }) => !maintenance);
+    const names = silent.map(({ name }) => name);
+    // The nodes of a dead machine are declared down one after the other.
+    const down = silent.filter(({ liveness }) => liveness === 'down');
+    const isDown = down.length > 0;
+    const forMs = Math.max(...(isDown ? down : silent).map((node) => node.forMs));
+    if (names.length < 2) return [];
+    const kept = isDown ? hintText(silent.map(({ nodeId }) => nodeId)) : '';
+    return {
+      severity: isDown ? 'bad' : 'warn',
+      code: isDown ? 'KV_NODE_DOWN' : 'KV_NODE_SUSPECT',
+      node: undefined,
+      message: `host ${host} ${isDown ? 'down' : 'suspect'} ${formatDuration(forMs)}: none of its ${all.length} nodes responds (${namesText(names)})${kept}`,
+      hints: [`kv status --host ${shellQuote(host)}`, 'kv gossip'],
+      host: { name: host, nodes: names },
+    };
+  });
 }

@@ -8,11 +8,11 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import { describePlan, describeStep } from '../../core/rebalance/describe-plan.js';
+import type { SecurityChange } from '../../core/security/security-state.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { countOf, namesText } from '../../stdx/wording.js';
-import { describeSecurity } from './describe-security.js';
 
 /** Returns a one-line description of the entry that produced `state`. */
 export function describeEntry(state: ClusterMetadata, entry: MetadataEntry): string {
@@ -117,6 +117,34 @@ function describePlanChange(
       return `plan ${change.plan} is final: it forgets ${namesText(change.nodeIds.map(nameOf))}`;
     case 'revise-plan':
       return `plan ${change.plan} gives the ranges of ${nameOf(change.without)} to other nodes`;
+    default:
+      return unreachable(change);
+  }
+}
+
+const EDITS: Readonly<Record<ChangeOf<'put-user'>['edit'], string>> = {
+  create: 'is created',
+  grant: 'gains a role',
+  revoke: 'loses a role',
+  password: 'has their password changed',
+  disable: 'is disabled',
+  enable: 'is enabled',
+  recover: 'is recovered through a data directory',
+};
+
+/** Describes a security change in one line, without its hashes and secrets. */
+function describeSecurity(change: SecurityChange): string {
+  switch (change.kind) {
+    case 'set-stage':
+      return `security is ${change.stage}`;
+    case 'set-audit':
+      return `data auditing is set to ${change.audit.data}, with ${change.audit.keys} keys`;
+    case 'put-user':
+      return `user ${change.user.name} ${EDITS[change.edit]}`;
+    case 'delete-user':
+      return `user ${change.name} is deleted`;
+    case 'revoke-certs':
+      return `the certificates of ${change.holder} ${change.name} are revoked`;
     default:
       return unreachable(change);
   }

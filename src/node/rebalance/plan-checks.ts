@@ -1,4 +1,5 @@
 import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import { copiesByCentre, effectiveReplication } from '../../core/metadata/replication.js';
 import { isCovered } from '../../core/rebalance/fencing.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
@@ -8,11 +9,10 @@ import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { livenessIn } from '../../core/views/node-views.js';
 import { namesText } from '../../stdx/wording.js';
+import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';
-import { hostChecks } from './host-checks.js';
-import { piecesOf, type MovedPiece, type PlanInputs } from './plan-preview.js';
-import { removalAdvice } from './removal-advice.js';
+import { gainedShares, piecesOf, type MovedPiece, type PlanInputs } from './plan-preview.js';
 
 /** The input to the checks that run before a plan starts. */
 export interface CheckedPlan {
@@ -290,4 +290,63 @@ function releaseCheck({ view }: CheckedPlan, { reports }: PlanInputs): PlanCheck
 
 function nameIn(view: ClusterView, nodeId: NodeId): string {
   return view.metadata.members.find((member) => member.nodeId === nodeId)?.name ?? nodeId;
+}
+
+/**
+ * Warns if a plan puts more replicas of a range on one machine than it had there before. Placement
+ * does that only when there are fewer machines than replicas.
+ */
+function hostChecks(
+  { metadata: { members } }: ClusterView,
+  pieces: readonly MovedPiece[],
+): readonly PlanCheck[] {
+  const hosts = new Map(members.map(({ nodeId, dc, host }) => [nodeId, `${dc}/${host}`]));
+  const shared = (owners: readonly NodeId[]): number =>
+    owners.length - new Set(owners.map((nodeId) => hosts.get(nodeId))).size;
+  // On a single machine, every replica shares it, and the operator knows that.
+  if (new Set(hosts.values()).size === 1) return [];
+  const crowded = pieces.filter((one) => shared(one.next) > shared(one.old));
+  if (crowded.length === 0) return [];
+  const names = [...new Set(crowded.map(({ namespace }) => namespace.name))].join(' ');
+  const message = `${crowded.length} ranges of ${names} will have several replicas on one host: add a host, or its failure takes them all`;
+  return [{ name: 'nodes', passed: false, message }];
+}
+
+/** Removal is advised if it is at least this many times faster. */
+const MIN_SPEED_UP = 2;
+
+/**
+ * Advises removing dead nodes instead of replacing them, if that restores their replicas sooner.
+ * Nodes receive in parallel, so a plan takes as long as its largest gain.
+ */
+function removalAdvice(
+  { metadata }: ClusterView,
+  pieces: readonly MovedPiece[],
+): readonly PlanCheck[] {
+  const { plan, namespaces } = metadata;
+  const dead = plan?.changes.flatMap((one) => (one.kind === 'join' ? (one.replaces ?? []) : []));
+  if (plan === undefined || dead === undefined || dead.length === 0) return [];
+  const changes = plan.changes.map((one): PlannedChange =>
+    one.kind === 'join' && one.replaces !== undefined
+      ? { kind: 'leave', nodeId: one.replaces, isDead: true }
+      : one,
+  );
+  const after = stateAfter(metadata, changes);
+  const keepsReplicas = namespaces.every((namespace) => {
+    const left = effectiveReplication(after, namespace);
+    const now = Object.entries(effectiveReplication(metadata, namespace));
+    return now.every(([dc, count]) => (left[dc] ?? 0) >= count);
+  });
+  if (!keepsReplicas) return [];
+  const removal = gainsOf(piecesOf(clusterViewOf({ ...metadata, plan: { ...plan, changes } })));
+  const times = Math.max(...gainsOf(pieces)) / Math.max(...removal);
+  if (removal.length === 0 || times < MIN_SPEED_UP) return [];
+  const names = namesText(dead.map((nodeId) => memberOf(metadata, nodeId)?.name ?? nodeId));
+  const message = `removing ${names} restores the replicas about ${Math.round(times)} times faster, because ${removal.length} nodes share the work; a new node can join afterwards`;
+  return [{ name: 'nodes', passed: false, message }];
+}
+
+/** Returns the share of the ring that each gaining node receives, summed over the namespaces. */
+function gainsOf(pieces: readonly MovedPiece[]): readonly number[] {
+  return [...gainedShares(pieces).values()];
 }

@@ -3,6 +3,7 @@ import { hasSteps, stepsText } from '../../core/security/security-summary.js';
 import { hintsByTarget } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
+import { usageTexts, type UsageView } from '../../core/views/usage-views.js';
 import { pasted } from '../advice-line.js';
 import { trendOf } from '../history.js';
 import { bodyArea, MIN_WIDE_COLUMNS, type Area } from '../layout.js';
@@ -18,7 +19,6 @@ import { nodeMark } from './node-state.js';
 import { nodeColumns } from './overview-columns.js';
 import { trendLines, TREND_ROWS } from './overview-trends.js';
 import { planLine } from './plan-line.js';
-import { usageLines } from './usage-line.js';
 import { verdictLines } from './verdict.js';
 import {
   ordered,
@@ -187,4 +187,17 @@ function eventLines(state: State, section: Section): readonly Line[] {
     rule(section.width, section.theme.glyphs, { title: [span('events', 'bold')] }),
     ...(lines.length === 0 ? [none] : lines),
   ];
+}
+
+/** Lists as many of the largest namespaces as fit on one line. Returns no line if all are empty. */
+function usageLines(usage: UsageView | undefined, width: number): readonly Line[] {
+  const texts = usageTexts(usage).map(clean);
+  const lineOf = (count: number): Line => [
+    span(' data ', 'dim'),
+    span(texts.slice(0, count).join('   ')),
+    span(count < texts.length ? `   and ${texts.length - count} more` : '', 'dim'),
+  ];
+  let count = 1;
+  while (count < texts.length && lineWidth(lineOf(count + 1)) <= width) count += 1;
+  return texts.length === 0 ? [] : [lineOf(count)];
 }
