@@ -12,7 +12,7 @@ afterAll(async () => {
 /** Writes each metric that has samples as a row of the page. */
 function rowsOf(exposition: string): readonly string[] {
   const family = /^# HELP (kv_\w+) (.*)\n# TYPE \1 (\w+)\n\1\w*(?:\{(.*)\})? /gm;
-  return [...exposition.matchAll(family)].map(([, name, help, type, pairs = '']) => {
+  return [...exposition.matchAll(family)].map(([, name = '', help = '', type = '', pairs = '']) => {
     const labels = pairs.match(/\b(?!le=)\w+(?==")/g) ?? [];
     const braces = labels.length > 0 ? `{${labels.join(',')}}` : '';
     return `| \`${name}${braces}\` | ${type} | ${help} |`;

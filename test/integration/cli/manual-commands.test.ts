@@ -30,7 +30,7 @@ async function checkNames(line: string): Promise<void> {
   const { command, argv } = await invocationOf(line);
   if (command === undefined) return;
   const flags = Object.entries({ ...command.baseFlags, ...command.flags });
-  const known = flags.flatMap(([name, { char }]) => [`--${name}`, `--no-${name}`, `-${char}`]);
+  const known = flags.flatMap(([name, { char = '' }]) => [`--${name}`, `--no-${name}`, `-${char}`]);
   const unknown = argv.find(
     (word) => /^--?[a-z]/.test(word) && ![...known, '--help'].includes(word),
   );
