@@ -40,9 +40,9 @@ const EXPIRES_AT_MS = 10_000_000;
 /** Delay after expiry before a value may be dropped. */
 const DUE_AFTER_MS = DEFAULT_SETTINGS.clockSkewMaxMs + LIMITS.clientTotalMs;
 
-function numberFlag(name: string, usual: number): number {
+function numberFlag(name: string, typical: number): number {
   const at = flags.indexOf(name);
-  return at < 0 ? usual : Number(flags[at + 1]);
+  return at < 0 ? typical : Number(flags[at + 1]);
 }
 
 function keyOf(name: string, i: number): DataKey {

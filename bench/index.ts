@@ -32,7 +32,7 @@ const ALL = [
   'tls',
 ];
 /** The default set. The others take minutes. */
-const USUAL = ['cluster', 'store', 'allocation', 'start'];
+const DEFAULTS = ['cluster', 'store', 'allocation', 'start'];
 
 const words = process.argv.slice(2);
 const isOption = (word: string): boolean => word.startsWith('-');
@@ -47,7 +47,7 @@ if (unknown.length > 0) {
   process.stderr.write(`unknown benchmark ${unknown.join(', ')}; choose from ${ALL.join(', ')}\n`);
   process.exit(2);
 }
-for (const name of named.length > 0 ? named : USUAL) {
+for (const name of named.length > 0 ? named : DEFAULTS) {
   const file = fileURLToPath(new URL(`${name}.ts`, import.meta.url));
   const { status } = spawnSync(process.execPath, ['--import', 'tsx', file, ...options], {
     stdio: 'inherit',

@@ -3,17 +3,17 @@ import type { KvClient } from '../src/client/client.js';
 import { KvError } from '../src/core/errors.js';
 import type { TopologyChange, TopologyView } from '../src/core/rebalance/topology-views.js';
 
-export async function order(client: KvClient, change: TopologyChange): Promise<TopologyView> {
+export async function request(client: KvClient, change: TopologyChange): Promise<TopologyView> {
   return await client.askAny((node, ms) =>
     node.changeTopology({ change, checks: 'enabled', commit: false, dryRun: false }, ms),
   );
 }
 
 /** Retries a change: the cluster refuses it until gossip has seen a new node as up, or a dead one as down. */
-export async function orderWhenAccepted(client: KvClient, change: TopologyChange): Promise<void> {
+export async function changeWhenAccepted(client: KvClient, change: TopologyChange): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {
-      await order(client, change);
+      await request(client, change);
       return;
     } catch (error) {
       if (!(error instanceof KvError) || tries === 60) throw error;

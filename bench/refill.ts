@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { NodeReport } from '../src/core/views/node-views.js';
 import { numberOf, sizeOf } from './flags.js';
-import { order, orderWhenAccepted } from './plans.js';
+import { request, changeWhenAccepted } from './plans.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 import { DataSet, SteadyLoad } from './steady-load.js';
@@ -65,8 +65,8 @@ const REFILLS: Readonly<Record<string, Refill>> = {
     begin: async () => {
       await cluster.kill('n3', 'SIGKILL');
       await cluster.add('n4');
-      await orderWhenAccepted(client, { action: 'replace', node: 'n3', by: 'n4' });
-      await orderWhenAccepted(client, { action: 'commit' });
+      await changeWhenAccepted(client, { action: 'replace', node: 'n3', by: 'n4' });
+      await changeWhenAccepted(client, { action: 'commit' });
     },
     isDone: hasNoPlan,
   },
@@ -74,7 +74,7 @@ const REFILLS: Readonly<Record<string, Refill>> = {
     node: 'n5',
     begin: async () => {
       await cluster.add('n5');
-      await orderWhenAccepted(client, { action: 'commit' });
+      await changeWhenAccepted(client, { action: 'commit' });
     },
     isDone: hasNoPlan,
   },
@@ -104,7 +104,7 @@ async function measure(refill: Refill, load: SteadyLoad, recordBytes: number): P
 try {
   process.stderr.write(`loading ${data.keys} keys\n`);
   await data.load(client);
-  await order(client, { action: 'limit', bytesPerSecond: sizeOf('--limit', flags.limit) });
+  await request(client, { action: 'limit', bytesPerSecond: sizeOf('--limit', flags.limit) });
   const recordBytes = ((await reportOf('n1'))?.loadBytes ?? NaN) / data.keys;
   const load = new SteadyLoad(client, data, { perSecond: rate });
   await sleep(rate > 0 ? 10_000 : 0);

@@ -41,14 +41,14 @@ const NAMESPACE = 1;
 const RUNS = [{ from: 0, to: SLOT_COUNT }];
 const VIEW = clusterViewOf(clusterOfSize(2));
 
-function numberFlag(name: string, usual: number): number {
+function numberFlag(name: string, typical: number): number {
   const at = flags.indexOf(name);
-  return at < 0 ? usual : Number(flags[at + 1]);
+  return at < 0 ? typical : Number(flags[at + 1]);
 }
 
-function listFlag(name: string, usual: readonly number[]): readonly number[] {
+function listFlag(name: string, typical: readonly number[]): readonly number[] {
   const one = numberFlag(name, 0);
-  return one === 0 ? usual : [one];
+  return one === 0 ? typical : [one];
 }
 
 /** Counts the requests to both replicas. */
@@ -127,8 +127,8 @@ class Replica {
     return this.#opened.hashTree.readLimit.total.entries;
   }
 
-  async call(asked: RepairRequestBody): Promise<RepairReply> {
-    const body = this.#effort.sums ? asked : withoutSums(asked);
+  async call(received: RepairRequestBody): Promise<RepairReply> {
+    const body = this.#effort.sums ? received : withoutSums(received);
     const request = { epoch: VIEW.metadata.epoch, namespace: NAMESPACE, body };
     const reply = await this.#replica.handle(request, 60_000);
     this.#effort.asks += 1;

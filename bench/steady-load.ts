@@ -63,7 +63,7 @@ export class SteadyLoad {
   readonly #client: KvClient;
   readonly #data: DataSet;
   readonly #perSecond: number;
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   readonly #timer: NodeJS.Timeout;
   readonly #startMs = performance.now();
   #next = 0;
@@ -95,7 +95,7 @@ export class SteadyLoad {
 
   async stop(): Promise<void> {
     clearInterval(this.#timer);
-    await Promise.all(this.#underWay);
+    await Promise.all(this.#inFlight);
   }
 
   #due(): void {
@@ -103,8 +103,8 @@ export class SteadyLoad {
     while (this.#next < dueCount) {
       const running = this.#one(this.#next, this.#startMs + (this.#next * 1000) / this.#perSecond);
       this.#next += 1;
-      this.#underWay.add(running);
-      void running.finally(() => this.#underWay.delete(running));
+      this.#inFlight.add(running);
+      void running.finally(() => this.#inFlight.delete(running));
     }
   }
 

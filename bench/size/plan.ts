@@ -25,7 +25,7 @@ import { controlCodec } from '../../src/rpc/wire/control-codec.js';
 import { decodePeerFrame } from '../../src/rpc/wire/peer-frame.js';
 import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
 import { idOf } from '../../src/sim/gossip/gossip-members.js';
-import { standingEndpoint } from '../../src/sim/gossip/standing-endpoint.js';
+import { steadyEndpoint } from '../../src/sim/gossip/standing-endpoint.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
 import { assert } from '../../src/stdx/assert.js';
 import { applied, descriptorOf, largeCluster, VNODES } from './large-cluster.js';
@@ -124,7 +124,7 @@ const COLD_ROUND = 100;
  * takes part in six exchanges a second, and does half of the work of each.
  */
 function gossip(members: number): Costs {
-  let states = Array.from({ length: members }, (_, node) => standingEndpoint(node, 1));
+  let states = Array.from({ length: members }, (_, node) => steadyEndpoint(node, 1));
   const [a, b] = [tableOf(states, 0), tableOf(states, 1)];
   const times: number[] = [];
   let sizes: readonly number[] = [];

@@ -128,11 +128,11 @@ class CountedReplica {
   }
 
   /** Sends the request and its reply through the codecs. */
-  async call(asked: RepairRequestBody): Promise<RepairReply> {
+  async call(received: RepairRequestBody): Promise<RepairReply> {
     assert(this.#replica !== undefined, 'the replica is open');
     const about = { epoch: VIEW.metadata.epoch, namespace: NAMESPACE };
     const head = { hello: undefined, remainingMs: REPAIR_LIMITS.requestMs, ...about };
-    const request = RepairRequest.encode({ body: repairRequestBody(asked), ...head }).finish();
+    const request = RepairRequest.encode({ body: repairRequestBody(received), ...head }).finish();
     const query = repairBodyOf(RepairRequest.decode(request).body);
     const body = repairReplyBody(await this.#replica.handle({ body: query, ...about }, 60_000));
     const response = RepairResponse.encode({ hello: undefined, body }).finish();

@@ -204,9 +204,9 @@ export class StatusCluster {
       remainingMs: 1,
       body: metaRequestBody(request),
     });
-    const asked = metaRequestOf(Request.decode(sent.finish()).body);
-    const isBrief = asked.kind === 'report' && this.#shape.isOld?.(at) !== true;
-    const bytes = this.#reply(at, isBrief ? asked.brief : undefined);
+    const received = metaRequestOf(Request.decode(sent.finish()).body);
+    const isBrief = received.kind === 'report' && this.#shape.isOld?.(at) !== true;
+    const bytes = this.#reply(at, isBrief ? received.brief : undefined);
     this.traffic.bytes += bytes.length;
     return await Promise.resolve(metaReplyOf(MetaResponse.decode(bytes).body as MetaReplyBody));
   }

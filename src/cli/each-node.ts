@@ -23,7 +23,7 @@ export interface QueriedNode {
 }
 
 /**
- * Queries all nodes, a few at a time, or only the named node. The answers are in the nodes' order.
+ * Queries all nodes, a few at a time, or only the named node. Responses keep the nodes' order.
  * @throws KvError KV_USAGE for an unknown name; also the named node's error, or any error not
  * specific to one node
  */

@@ -319,7 +319,7 @@ export class KvClient {
       options: this.#options,
       ring: this.#ring,
       pin: this.#pin,
-      order: this.#ranking,
+      ranking: this.#ranking,
     };
     return new Scan({ sources, observe, persistence, ...parts }, options);
   }
@@ -359,7 +359,7 @@ export class KvClient {
    */
   async usableEndpoints(): Promise<readonly Endpoint[]> {
     await this.#pin.choose(LIMITS.clientTotalMs, { freshMs: 0 });
-    return this.#pin.endpoints.filter((endpoint) => !this.#pin.isStranger(endpoint));
+    return this.#pin.endpoints.filter((endpoint) => !this.#pin.isForeign(endpoint));
   }
 
   async status(query: StatusQuery = {}): Promise<StatusView> {
@@ -468,7 +468,7 @@ export class KvClient {
     checkOptions(options, checks, { ignoreUnknown: this.#options.strict !== true });
   }
 
-  /** Like `callAny`, for a question whose answer names its cluster. */
+  /** Like `askAny`, for a request whose response names its cluster. */
   #queryOwnCluster<T extends { readonly clusterId: string }>(query: NodeRequest<T>): Promise<T> {
     const admitted: NodeRequest<T> = async (node, ms) =>
       await this.#pin.admitReply(node.endpoint, await query(node, ms));

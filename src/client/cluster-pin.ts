@@ -80,7 +80,7 @@ export class ClusterPin {
   }
 
   /** Whether a node of another cluster was last seen at this endpoint. */
-  isStranger(endpoint: Endpoint): boolean {
+  isForeign(endpoint: Endpoint): boolean {
     const seen = this.#seen.get(formatAddress(endpoint));
     return seen !== undefined && this.#clusterId !== undefined && seen !== this.#clusterId;
   }
@@ -106,12 +106,12 @@ export class ClusterPin {
 
   /**
    * Returns an error if the node belongs to another cluster. A node that reports no cluster id is
-   * judged by its last description.
+   * classified by its last description.
    */
   admit(address: string, reported: string): KvError | undefined {
     const clusterId = reported === '' ? this.#seen.get(address) : reported;
     if (clusterId === undefined) return undefined;
-    this.#saw(address, clusterId);
+    this.#recordCluster(address, clusterId);
     this.#clusterId ??= clusterId;
     if (clusterId === this.#clusterId) return undefined;
     void this.#follow(clusterId);
@@ -145,7 +145,7 @@ export class ClusterPin {
 
   /**
    * Checks that a key is not missing just because the read went to the wrong cluster. Waits for the
-   * endpoints only on the first call and while there is doubt.
+   * endpoints only on the first call and while the cluster is uncertain.
    * @throws KvError KV_CLUSTER_MISMATCH
    */
   async confirmAbsence(): Promise<void> {
@@ -188,7 +188,7 @@ export class ClusterPin {
     const { options, connect } = this.#parts;
     const connections = [...new Set(options.endpoints.map(connect))].slice(0, POLLED_MAX);
     const poll = new EndpointPoll(options.clock, connections, (vote) => {
-      if (vote !== undefined) this.#saw(vote.address, vote.clusterId);
+      if (vote !== undefined) this.#recordCluster(vote.address, vote.clusterId);
       // A reply that arrives after the decision can still overturn it.
       if (poll === this.#poll && this.#deciding === undefined) this.#evaluate(poll);
     });
@@ -243,7 +243,7 @@ export class ClusterPin {
     const missing = poll.missing();
     this.#isProvisional = missing.length > votes.length && newCluster(poll) !== undefined;
     const rank = (endpoint: Endpoint): number =>
-      this.isStranger(endpoint) ? 2 : Number(missing.includes(formatAddress(endpoint)));
+      this.isForeign(endpoint) ? 2 : Number(missing.includes(formatAddress(endpoint)));
     this.#endpoints = this.#parts.options.endpoints.toSorted((a, b) => rank(a) - rank(b));
     this.#warn(poll);
   }
@@ -287,7 +287,7 @@ export class ClusterPin {
     else void Promise.resolve(warning).then(onWarning);
   }
 
-  #saw(address: string, clusterId: string): void {
+  #recordCluster(address: string, clusterId: string): void {
     if (this.#seen.size >= SEEN_MAX) this.#seen.clear();
     this.#seen.set(address, clusterId);
   }

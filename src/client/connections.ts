@@ -67,7 +67,7 @@ export class Connections {
     const health = this.#health.get(connection);
     const nowMs = this.#clock.monotonicMs();
     if (health === undefined) return true;
-    if (health.rests(nowMs)) return false;
+    if (health.isBackingOff(nowMs)) return false;
     if (nowMs - health.stalledSinceMs <= LIMITS.stallFailoverMs) return true;
     this.#probeIfDue(connection, health);
     return false;
@@ -115,7 +115,7 @@ export class Connections {
     this.#probedMs.set(connection, nowMs);
     connection.describe(LIMITS.silentNodeProbeMs).then(
       () => {
-        health.heard(this.#clock.monotonicMs());
+        health.recordReply(this.#clock.monotonicMs());
       },
       () => {
         // Still unresponsive. A later call probes it again.

@@ -117,12 +117,12 @@ export class NodeCalls {
     for (const node of nodes) {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0 || isClosed()) break;
-      ranking.asked(node);
+      ranking.recordSent(node);
       try {
         const ms = nodes.length > 1 ? Math.min(leftMs, attemptMs) : leftMs;
-        if (pin.isStranger(node.endpoint)) await pin.verify(node, ms);
+        if (pin.isForeign(node.endpoint)) await pin.verify(node, ms);
         const response = await query(node, ms);
-        ranking.answered(node);
+        ranking.recordReply(node);
         return response;
       } catch (error) {
         if (error instanceof KvError) ranking.failed(node, error);
@@ -159,12 +159,12 @@ export class NodeCalls {
     for (const route of this.#routesTo(target, tried)) {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0) break;
-      ranking.asked(route.connection);
+      ranking.recordSent(route.connection);
       try {
         const isDirect = route.calls === route.connection;
         if (isDirect && 'node' in target) await pin.verify(route.connection, leftMs);
         const response = await query(route.calls, isDirect ? leftMs : leftMs * FORWARD_SHARE);
-        ranking.answered(route.connection);
+        ranking.recordReply(route.connection);
         return response;
       } catch (error) {
         tried.failed(route, error);
@@ -212,13 +212,13 @@ export class NodeCalls {
   ): Promise<OpenWatch> {
     const { ranking, pin } = this.#parts;
     for (const route of this.#routesTo(target, tried)) {
-      ranking.asked(route.connection);
+      ranking.recordSent(route.connection);
       const ticks = open(route.calls)[Symbol.asyncIterator]();
       try {
         const first = await ticks.next();
         if (first.done === true) return { first, ticks };
         if ('node' in target) await pin.admitReply(route.connection.endpoint, first.value.status);
-        ranking.answered(route.connection);
+        ranking.recordReply(route.connection);
         return { first, ticks };
       } catch (error) {
         await ticks.return?.();
@@ -241,7 +241,7 @@ export class NodeCalls {
     const others = node === undefined ? [] : ranking.of(routes());
     const forwarding = others.flatMap((connection): NodeRoute | [] => {
       const calls =
-        node === undefined || pin.isStranger(connection.endpoint)
+        node === undefined || pin.isForeign(connection.endpoint)
           ? undefined
           : connection.through?.(node);
       return calls === undefined ? [] : { connection, calls };
@@ -297,9 +297,9 @@ class TriedRoutes {
    */
   failed({ connection, calls }: NodeRoute, error: unknown): void {
     if (!(error instanceof KvError)) throw error;
-    const hasReplied = error instanceof NotForwarded ? error.isSound : calls !== connection;
+    const hasReplied = error instanceof NotForwarded ? error.isHealthy : calls !== connection;
     if (hasReplied) {
-      this.#ranking.answered(connection);
+      this.#ranking.recordReply(connection);
     } else {
       this.#ranking.failed(connection, error);
       this.lost.add(connection);

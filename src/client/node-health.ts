@@ -11,7 +11,7 @@ export class NodeHealth {
   #catchesUpUntilMs = Number.NEGATIVE_INFINITY;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
-  get heardMs(): number {
+  get lastReplyMs(): number {
     return this.#lastReplyMs;
   }
 
@@ -25,7 +25,7 @@ export class NodeHealth {
   }
 
   /** Records a reply, which may be an error or answer a probe. */
-  heard(nowMs: number): void {
+  recordReply(nowMs: number): void {
     this.#lastReplyMs = nowMs;
     if (!this.isStalled) return;
     // A node that wakes up first works through what has queued for it.
@@ -36,7 +36,7 @@ export class NodeHealth {
     this.#stalledSinceMs = Infinity;
   }
 
-  /** Records that the node has owed a reply since `sinceMs`, unless it has replied since then. */
+  /** Records that the node has had a request pending since `sinceMs`, unless it replied later. */
   stalled(sinceMs: number): void {
     if (sinceMs >= this.#lastReplyMs)
       this.#stalledSinceMs = Math.min(this.#stalledSinceMs, sinceMs);
@@ -51,12 +51,12 @@ export class NodeHealth {
   }
 
   /** True during the backoff that follows `declined`. */
-  rests(nowMs: number): boolean {
+  isBackingOff(nowMs: number): boolean {
     return nowMs < this.#pausedUntilMs;
   }
 
-  /** True unless the node rests, or is still catching up after a stall. */
+  /** True unless the node is in backoff, or is still catching up after a stall. */
   isSettled(nowMs: number): boolean {
-    return nowMs >= this.#catchesUpUntilMs && !this.rests(nowMs);
+    return nowMs >= this.#catchesUpUntilMs && !this.isBackingOff(nowMs);
   }
 }

@@ -22,13 +22,13 @@ export class NodeRanking {
   }
 
   /** Records that a request was sent on this connection. */
-  asked(connection: ClientConnection): void {
+  recordSent(connection: ClientConnection): void {
     if (!this.#pendingSinceMs.has(connection))
       this.#pendingSinceMs.set(connection, this.#clock.monotonicMs());
   }
 
   /** Records a reply from the node, which may be an error. */
-  answered(connection: ClientConnection): void {
+  recordReply(connection: ClientConnection): void {
     this.#pendingSinceMs.delete(connection);
     this.#last = connection.endpoint;
   }
@@ -39,7 +39,7 @@ export class NodeRanking {
     // request.
     if (code === 'KV_READ_TIMEOUT') return;
     if (code !== 'KV_UNREACHABLE' && code !== 'KV_ANSWER_LOST') {
-      this.answered(connection);
+      this.recordReply(connection);
       return;
     }
     this.#pendingSinceMs.delete(connection);

@@ -263,7 +263,7 @@ class Operation implements Sendable, AttemptOwner {
       const nowMs = clock.monotonicMs();
       stalls.ended(attempt);
       if (isResponsive(result)) {
-        health.heard(nowMs);
+        health.recordReply(nowMs);
         window.recordReply(result instanceof KvError ? undefined : resultValueBytes(result));
       } else {
         health.stalled(sentMs);
@@ -378,7 +378,7 @@ class Operation implements Sendable, AttemptOwner {
 
   #failed(error: KvError): void {
     const decision = decideRetry(error, this.#attempts);
-    if (decision.kind === 'give-up' || this.#context.isClosed() || this.#nobodyThere(error)) {
+    if (decision.kind === 'give-up' || this.#context.isClosed() || this.#isNoNodeRunning(error)) {
       this.#giveUp(error);
     } else if (decision.kind === 'wait') {
       this.#attempts -= 1;
@@ -423,7 +423,7 @@ class Operation implements Sendable, AttemptOwner {
    * replied and every known node failed its handshake or, with `failFast`, refused a connection,
    * some twice.
    */
-  #nobodyThere(error: KvError): boolean {
+  #isNoNodeRunning(error: KvError): boolean {
     if (error.code !== 'KV_UNREACHABLE' || this.#unknown !== undefined) return false;
     const { window, persistence } = this.#context;
     if (window.hasReply) return false;

@@ -21,7 +21,7 @@ export interface PageSource {
   readonly sources: RouteSources;
   readonly ring: RingCopy;
   readonly pin: ClusterPin;
-  readonly order: NodeRanking;
+  readonly ranking: NodeRanking;
   readonly persistence: Persistence;
   /** Orders the client's later writes after a version that it has read. */
   readonly observe: (version: Version) => void;
@@ -91,7 +91,7 @@ function mayPass({ row, code }: KvError): boolean {
 }
 
 async function routesFor(
-  { options, sources, ring, order, pin }: PageSource,
+  { options, sources, ring, ranking, pin }: PageSource,
   { tag, namespace, level }: ScanRequest,
   leftMs: number,
 ): Promise<readonly ClientConnection[]> {
@@ -105,15 +105,15 @@ async function routesFor(
     tag.length > 0 &&
     best !== undefined &&
     sources.connections.isReady(best) &&
-    !order.isSilent(best)
+    !ranking.isSilent(best)
   )
     return routes;
   // Stay with the node that replied last: the advertised addresses may be out of reach.
-  return order.of(routes).filter((node) => routes.includes(node));
+  return ranking.of(routes).filter((node) => routes.includes(node));
 }
 
 async function attempt(
-  { order, pin, observe }: PageSource,
+  { ranking, pin, observe }: PageSource,
   {
     node,
     request,
@@ -122,17 +122,17 @@ async function attempt(
 ): Promise<ScanResult | KvError> {
   if (node.scan === undefined)
     return new KvError('KV_USAGE', 'the transport of this client cannot scan');
-  order.asked(node);
+  ranking.recordSent(node);
   try {
     const page = await node.scan(request, ms);
     const foreign = pin.admit(formatAddress(node.endpoint), page.clusterId);
     if (foreign !== undefined) return foreign;
-    order.answered(node);
+    ranking.recordReply(node);
     for (const { version } of page.entries) observe(version);
     return page;
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
-    order.failed(node, error);
+    ranking.failed(node, error);
     return error;
   }
 }

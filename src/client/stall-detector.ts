@@ -27,7 +27,7 @@ export interface Attempt extends Linked<Attempt> {
   readonly sentMs: number;
   /** Undefined once the owner needs no more calls. */
   owner: AttemptOwner | undefined;
-  /** When to take a second look, once the attempt has looked late. */
+  /** When to check again, once the attempt has appeared late. */
   confirmMs: number;
 }
 
@@ -109,15 +109,15 @@ export class StallDetector {
 }
 
 /**
- * Marks the attempt's node as stalled, or returns when to look again.
+ * Marks the attempt's node as stalled, or returns when to check again.
  *
- * Timers run before socket reads, so a late attempt needs a second look. If this process itself
+ * Timers run before socket reads, so a late attempt needs a second check. If this process itself
  * could not run for `pausedMs`, the request may not even have left, and the node gets that time back.
  */
 function checkStall(attempt: Attempt, nowMs: number, pausedMs: number): number {
   const { connection, health, replyTime, sentMs } = attempt;
   const { lateMs } = replyTime;
-  const silentSinceMs = Math.max(sentMs, health.heardMs, connection.heardMs?.() ?? sentMs);
+  const silentSinceMs = Math.max(sentMs, health.lastReplyMs, connection.heardMs?.() ?? sentMs);
   const dueMs = silentSinceMs + lateMs;
   if (nowMs < dueMs) return dueMs;
   if (attempt.confirmMs < dueMs) {

@@ -72,12 +72,12 @@ export class NotForwarded extends KvError {
    * True if the forwarding node is healthy and only failed to forward this call. It can still serve
    * direct calls.
    */
-  readonly isSound: boolean;
+  readonly isHealthy: boolean;
 
-  constructor(reason: KvError, { isSound }: { readonly isSound: boolean }) {
+  constructor(reason: KvError, { isHealthy }: { readonly isHealthy: boolean }) {
     const { code, message, hints } = reason;
     super(code, message, { hints, cause: reason });
-    this.isSound = isSound;
+    this.isHealthy = isHealthy;
   }
 }
 

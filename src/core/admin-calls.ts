@@ -59,7 +59,7 @@ export interface AdminCalls {
   changeNamespace(change: NamespaceChange, timeoutMs: number): Promise<NamespaceChanged>;
   topology(timeoutMs: number): Promise<TopologyView>;
   /** Resolves once the change is decided. A plan that it starts keeps running. */
-  changeTopology(order: TopologyChangeRequest, timeoutMs: number): Promise<TopologyView>;
+  changeTopology(request: TopologyChangeRequest, timeoutMs: number): Promise<TopologyView>;
   /** Makes the receiving node redirect clients, or accept them again. */
   drain(drained: boolean, timeoutMs: number): Promise<DrainView>;
   /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
@@ -84,7 +84,7 @@ export interface ServedAdminCalls extends Required<Omit<AdminCalls, 'users' | 's
     by?: Requester,
   ): Promise<NamespaceChanged>;
   changeTopology(
-    order: TopologyChangeRequest,
+    request: TopologyChangeRequest,
     timeoutMs: number,
     by?: Requester,
   ): Promise<TopologyView>;

@@ -257,7 +257,7 @@ export type MetaRequest =
 export interface BriefRequest {
   /** Identifies the sender's list of members. */
   readonly membersHash: number;
-  /** Nodes whose sightings and hints the report must list. */
+  /** Nodes whose liveness and hints the report must list. */
   readonly about: readonly NodeId[];
 }
 

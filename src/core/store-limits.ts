@@ -112,7 +112,7 @@ export const STORE_LIMITS = {
   treeDeltaBytes: 16 * 1024 * 1024,
   /** Retry delay after failing to compute part of the hash tree from its records. */
   treeAgainMs: 5_000,
-  /** How long computing or verifying the hash tree works before it rests for as long. */
+  /** How long computing or verifying the hash tree works before it pauses for as long. */
   treeWorkMs: 20,
   /** The most records of a slot without spans, and of a span. A full slot has 95,000. */
   slotRecords: 4_096,

@@ -13,7 +13,7 @@ export interface Transfer {
   /** Whether a hard link will do instead of a copy. */
   readonly mayLink: boolean;
   readonly signal: AbortSignal;
-  /** Runs one read or write and then rests. */
+  /** Runs one read or write and then pauses. */
   readonly paced: (sizeBytes: number, step: () => Promise<void>) => Promise<void>;
   /** Also shows that the transfer is alive, so `bytes` may be 0. */
   readonly count: (how: keyof PartProgress, bytes: number) => void;

@@ -265,7 +265,7 @@ export class KvNode {
     membership.setFact(FACT.address, formatAddresses(addresses));
     membership.setFact(FACT.release, env.facts.release);
     membership.start();
-    // Only a restart corrects the number downwards, so that one newcomer cannot end the wait early.
+    // Only a restart corrects the number downwards, so that one new node cannot end the wait early.
     const isLower = (initialNodes ?? 0) < (view.metadata.initialNodes ?? 0);
     metadata.start(
       descriptor,

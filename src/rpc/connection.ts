@@ -135,21 +135,21 @@ export class Connection {
    * server's error
    */
   unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
-    return this.#call(method, request, { timeoutMs, isOrder: false });
+    return this.#call(method, request, { timeoutMs, isMutation: false });
   }
 
   /**
    * Makes a mutating unary call.
    * @throws KvError as for `unary`; KV_ANSWER_LOST if it may have been executed
    */
-  order<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
-    return this.#call(method, request, { timeoutMs, isOrder: true });
+  mutate<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
+    return this.#call(method, request, { timeoutMs, isMutation: true });
   }
 
   #call<Q, R>(
     method: MethodDefinition<Q, R>,
     request: Q,
-    { timeoutMs, isOrder }: { readonly timeoutMs: number; readonly isOrder: boolean },
+    { timeoutMs, isMutation }: { readonly timeoutMs: number; readonly isMutation: boolean },
   ): Promise<R> {
     const client = this.#current();
     // gRPC's own deadline would ignore the clock, and expire before a buffered reply is read.
@@ -171,7 +171,7 @@ export class Connection {
           if (error !== null) {
             const { code, details, metadata } = error;
             const status = { code: isLate ? codes.DEADLINE_EXCEEDED : code, details, metadata };
-            reject(this.#failure(client, status, { call, isOrder }));
+            reject(this.#failure(client, status, { call, isMutation }));
           } else if (response === undefined) reject(new KvError('KV_INTERNAL', 'empty response'));
           else resolve(response);
         },
@@ -280,14 +280,14 @@ export class Connection {
   #failure(
     client: Client,
     error: StatusObject,
-    { call, isOrder }: { readonly call: object; readonly isOrder: boolean },
+    { call, isMutation }: { readonly call: object; readonly isMutation: boolean },
   ): KvError {
     const reached = this.#isReached(client);
     // Discard the connection, so that the next call does not wait for gRPC's reconnect backoff.
     if (isConnectionLost(error) && client === this.#client) this.discard();
     const refused = this.#handshakeError(call, error);
     if (refused !== undefined) return refused;
-    if (isOrder) {
+    if (isMutation) {
       const failure = mutationError(this.target, error, reached);
       return failure.code === 'KV_ANSWER_LOST' ? failure : this.errorOf(call, error);
     }

@@ -18,7 +18,7 @@ export interface AdminCaller {
   readonly target: Target;
   unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R>;
   /** Like `unary`, for a mutating call. */
-  order<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R>;
+  mutate<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R>;
   watch(intervalMs: number, signal: AbortSignal): AsyncIterable<WatchTick>;
 }
 
@@ -27,7 +27,7 @@ function directCaller(connection: Connection): AdminCaller {
   return {
     target: connection.target,
     unary: (method, request, timeoutMs) => connection.unary(method, request, timeoutMs),
-    order: (method, request, timeoutMs) => connection.order(method, request, timeoutMs),
+    mutate: (method, request, timeoutMs) => connection.mutate(method, request, timeoutMs),
     watch: (intervalMs, signal) => watchTicks(connection, intervalMs, signal),
   };
 }
@@ -69,10 +69,10 @@ class AdminClient {
   }
 
   describe(timeoutMs: number): Promise<DescribeView> {
-    const answer = this.#tokens.describe((request) =>
+    const response = this.#tokens.describe((request) =>
       this.#caller.unary(AdminService.describe, request, timeoutMs),
     );
-    return this.#read(answer, describeFromMessage);
+    return this.#read(response, describeFromMessage);
   }
 
   watch(options: { readonly intervalMs: number }, signal: AbortSignal): AsyncIterable<WatchTick> {
@@ -87,12 +87,12 @@ class AdminClient {
     const isRepeatable = typeof repeatable === 'boolean' ? repeatable : repeatable(message);
     const response = isRepeatable
       ? this.#caller.unary(definition, message, timeoutMs)
-      : this.#caller.order(definition, message, timeoutMs);
+      : this.#caller.mutate(definition, message, timeoutMs);
     return this.#read(response, result);
   }
 
-  async #read<M, V>(answer: Promise<M>, view: (message: M) => V): Promise<V> {
-    const message = await answer;
+  async #read<M, V>(response: Promise<M>, view: (message: M) => V): Promise<V> {
+    const message = await response;
     try {
       return view(message);
     } catch (cause) {

@@ -10,8 +10,9 @@ export function securityCalls(connection: Connection): SecurityCalls {
     throw explainMissingMethod(error, formatAddress(connection.target), 'security');
   };
   return {
-    setStage: (order, ms) => connection.order(SecurityService.setStage, order, ms).catch(explained),
+    setStage: (request, ms) =>
+      connection.mutate(SecurityService.setStage, request, ms).catch(explained),
     revokeNode: (name, ms, nowMs) =>
-      connection.order(SecurityService.revokeNode, { name, nowMs }, ms).catch(explained),
+      connection.mutate(SecurityService.revokeNode, { name, nowMs }, ms).catch(explained),
   };
 }

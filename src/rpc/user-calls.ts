@@ -8,6 +8,6 @@ export function userCalls(connection: Connection): UserCalls {
     whoAmI: (timeoutMs) => connection.unary(UsersService.whoAmI, {}, timeoutMs),
     list: (timeoutMs) => connection.unary(UsersService.listUsers, {}, timeoutMs),
     change: ({ roles = [], namespaces = [], ...rest }, timeoutMs) =>
-      connection.order(UsersService.changeUser, { roles, namespaces, ...rest }, timeoutMs),
+      connection.mutate(UsersService.changeUser, { roles, namespaces, ...rest }, timeoutMs),
   };
 }

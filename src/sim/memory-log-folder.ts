@@ -19,7 +19,7 @@ export class MemoryLogFolder implements LogFolder {
   readonly #parts: MemoryLogFolderParts;
   /** The change in flight to each file. */
   readonly #changing = new Map<string, Promise<void>>();
-  readonly #underWay = new Set<FileChange>();
+  readonly #inFlight = new Set<FileChange>();
   #failed: KvError | undefined;
   #state: 'open' | 'closed' | 'crashed' = 'open';
 
@@ -77,7 +77,7 @@ export class MemoryLogFolder implements LogFolder {
    */
   crash(): void {
     this.#state = 'crashed';
-    for (const change of this.#underWay) this.#parts.files.apply(change, false);
+    for (const change of this.#inFlight) this.#parts.files.apply(change, false);
   }
 
   /** After a failure, all later changes fail. */
@@ -98,9 +98,9 @@ export class MemoryLogFolder implements LogFolder {
     const { files, faults } = this.#parts;
     const refusal = files.refusal(change);
     if (refusal !== undefined) throw this.#fail(refusal);
-    this.#underWay.add(change);
+    this.#inFlight.add(change);
     await this.#step('sync');
-    this.#underWay.delete(change);
+    this.#inFlight.delete(change);
     if (faults.failing === 'sync') {
       files.apply(change, false);
       throw this.#fail('input/output error');

@@ -34,7 +34,7 @@ export function formatAge(ms: number): string {
 }
 
 /** Formats an elapsed time in whole seconds: `4s`, `3m12s`, `41d`. */
-export function formatLasting(ms: number): string {
+export function formatElapsed(ms: number): string {
   return formatDuration(Math.max(1000, Math.floor(ms / 1000) * 1000)).replace('.0s', 's');
 }
 

@@ -38,7 +38,7 @@ export class Dashboard {
   readonly #follower: Follower;
   readonly #jobs: JobWatch;
   /** The cluster command that is awaiting a reply. */
-  #underWay: string | undefined;
+  #inFlight: string | undefined;
 
   constructor(parts: DashboardParts) {
     this.#parts = parts;
@@ -142,14 +142,14 @@ export class Dashboard {
   }
 
   async #act(act: Act): Promise<void> {
-    if (this.#underWay !== undefined) {
-      this.#note(`wait: ${this.#underWay} is still running`, true);
+    if (this.#inFlight !== undefined) {
+      this.#note(`wait: ${this.#inFlight} is still running`, true);
       return;
     }
-    this.#underWay = commandLine(act);
-    this.#note(`${this.#underWay} ...`);
+    this.#inFlight = commandLine(act);
+    this.#note(`${this.#inFlight} ...`);
     const { text, bad } = await this.#carryOut(act);
-    this.#underWay = undefined;
+    this.#inFlight = undefined;
     this.#note(text, bad);
     this.#follower.refetch();
     this.#jobs.forget();

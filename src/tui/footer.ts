@@ -8,7 +8,7 @@ import {
   joinFitting,
   lineWidth,
   span,
-  spread,
+  justify,
   textWidth,
   type Line,
 } from './line.js';
@@ -94,7 +94,7 @@ function keyLine(state: State, width: number): Line {
   const quit = sorted.at(-1);
   const end = quit === undefined ? [] : [...hintLine(quit), span(' ')];
   const room = width - lineWidth(end) - 3;
-  return spread(
+  return justify(
     [span(' '), ...joinFitting(sorted.slice(0, -1).map(hintLine), room, 2)],
     end,
     width,

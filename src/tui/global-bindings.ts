@@ -116,7 +116,7 @@ const display: readonly Binding[] = [
   ),
 ];
 
-const doing: readonly Binding[] = [
+const actions: readonly Binding[] = [
   {
     keystrokes: ['c'],
     label: 'c',
@@ -145,7 +145,7 @@ const doing: readonly Binding[] = [
 
 /** Keys that work in every view. */
 export function globalBindings(state: State): readonly Binding[] {
-  return [...moving, ...searching, ...switching, ...display, ...doing, quitBinding(state)];
+  return [...moving, ...searching, ...switching, ...display, ...actions, quitBinding(state)];
 }
 
 function eventText(state: State, id: string): string {

@@ -2,7 +2,7 @@ import { planProgress } from '../core/rebalance/plan-progress.js';
 import { percent } from '../core/rebalance/plan-text.js';
 import { refusedWritesText } from '../core/views/refused-writes.js';
 import type { StatusView } from '../core/views/status-views.js';
-import { formatAge, formatLasting, formatLatency } from '../stdx/figures.js';
+import { formatAge, formatElapsed, formatLatency } from '../stdx/figures.js';
 import { formatClock, formatInterval, formatRate, formatStopwatch } from './format.js';
 import { MIN_WIDE_COLUMNS } from './layout.js';
 import {
@@ -12,7 +12,7 @@ import {
   lineWidth,
   pad,
   span,
-  spread,
+  justify,
   type Line,
   type Span,
 } from './line.js';
@@ -45,7 +45,7 @@ function headerLine(state: State, width: number): Line {
   const end = clockParts(state);
   const room = width - lineWidth(end) - 1;
   const { tick } = shownFacts(state);
-  if (tick === undefined) return spread([span(' kv', 'bold')], end, width);
+  if (tick === undefined) return justify([span(' kv', 'bold')], end, width);
   const { cluster, health, viewedFrom, reads, writes } = tick.status;
   const change = changeSpan(tick.status);
   // On narrow screens, plan progress replaces the latencies. Fixed thresholds keep fields from
@@ -69,7 +69,7 @@ function headerLine(state: State, width: number): Line {
     operation('r', reads),
     operation('w', writes),
   ];
-  return spread(
+  return justify(
     [span(' '), ...joinFitting(parts, room - 1, width >= MIN_WIDE_COLUMNS ? 2 : 1)],
     end,
     width,
@@ -100,7 +100,7 @@ function clockParts({ now, frozen, intervalMs }: State): Line {
 function tabsLine({ view }: State, width: number): Line {
   const tabs = TABS.map((tab) => tabSpan(tab.label, tab.view === view));
   const help = tabSpan('?Help', view === 'help');
-  if (lineWidth([...tabs, help]) <= width) return spread(tabs, [help], width);
+  if (lineWidth([...tabs, help]) <= width) return justify(tabs, [help], width);
   // Separate tabs with one space instead of two.
   const close = [...tabs, help].flatMap(({ text, role }) => [span(' '), span(text.trim(), role)]);
   return pad(close, width);
@@ -144,7 +144,7 @@ function bannerText(state: State): string | undefined {
     const who = link.node === undefined ? 'no node reached for' : `lost ${clean(link.node)}`;
     const next = link.trying === undefined ? '' : `, trying ${clean(link.trying)}`;
     const reason = link.reason === '' ? '' : `   ${clean(link.reason)}`;
-    return `${who} ${formatLasting(now.monoMs - link.sinceMs)}${next}${age}${reason}`;
+    return `${who} ${formatElapsed(now.monoMs - link.sinceMs)}${next}${age}${reason}`;
   }
   const waited = link.kind === 'connecting' ? now.monoMs - link.sinceMs : 0;
   if (link.kind === 'connecting' && facts.tick !== undefined && waited > BANNER_DELAY_MS) {

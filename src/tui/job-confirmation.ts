@@ -5,11 +5,11 @@ import type { Command } from './actions.js';
 import { requestConfirmation, refuse } from './confirmation.js';
 import type { JobRow } from './job-rows.js';
 
-const NOT_BEGUN = 'not started: commit or discard it from the command line';
+const NOT_STARTED = 'not started: commit or discard it from the command line';
 
 /** Prompts to pause or resume a job, or explains why that is not possible. */
 export function confirmPause({ of }: JobRow): Command {
-  if (of.kind === 'staged') return refuse(NOT_BEGUN);
+  if (of.kind === 'staged') return refuse(NOT_STARTED);
   if (of.kind === 'repair')
     return refuse(hasEnded(of.job) ?? 'repairs cannot be paused: C cancels');
   const { id, paused } = of.plan;
@@ -27,7 +27,7 @@ export function confirmPause({ of }: JobRow): Command {
 export function confirmCancel({ of }: JobRow): Command {
   switch (of.kind) {
     case 'staged':
-      return refuse(NOT_BEGUN);
+      return refuse(NOT_STARTED);
     case 'plan':
       return cancelPlan(of.plan);
     case 'repair':

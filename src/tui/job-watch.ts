@@ -59,7 +59,7 @@ export class JobWatch {
     if (view === 'jobs') this.#refreshRepairs(status, state.now.monoMs);
   }
 
-  /** Marks the data as stale, so that the next `look()` fetches it. */
+  /** Marks the data as stale, so that the next `refresh()` fetches it. */
   forget(): void {
     this.#lastTopologyRequest = undefined;
     this.#repairsRequestedMs = undefined;

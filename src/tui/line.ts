@@ -101,7 +101,7 @@ export function padText(text: string, width: number, align: 'left' | 'right' = '
 /**
  * Places `left` and `right` at opposite ends of exactly `width` cells. `right` is truncated first.
  */
-export function spread(left: Line, right: Line, width: number): Line {
+export function justify(left: Line, right: Line, width: number): Line {
   const room = width - lineWidth(left);
   if (room <= lineWidth(right))
     return pad(room > 0 ? [...left, ...clip(right, room)] : left, width);

@@ -54,7 +54,7 @@ function rowsOf({ status, ring, gossip }: WatchTick): NodeRows {
     rows.length > VIEW_LIMITS.readableRows
       ? [...rows.filter(isFirst), ...rows.filter((row) => !isFirst(row))]
       : rows;
-  const dissenting = new Set(gossip.groups?.slice(1).flatMap(({ observers }) => observers));
+  const disagreeing = new Set(gossip.groups?.slice(1).flatMap(({ observers }) => observers));
   const silent = new Set(silentObservers(gossip));
   const responded = first(observersOf(gossip), ({ node }) => !silent.has(node));
   return {
@@ -62,7 +62,7 @@ function rowsOf({ status, ring, gossip }: WatchTick): NodeRows {
     status: first(byHost(status.nodes), isUnusual),
     ring: first(ring.nodes, ({ state }) => state !== 'up'),
     gossip: first(gossip.nodes, ({ upIn, askedIn }) => upIn < askedIn),
-    observers: first(responded, ({ node }) => dissenting.has(node)),
+    observers: first(responded, ({ node }) => disagreeing.has(node)),
   };
 }
 

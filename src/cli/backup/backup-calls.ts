@@ -133,7 +133,7 @@ export async function followBackup(
   for (let waitMs = POLL_MS.first; job.state === 'running'; waitMs = Math.min(2 * waitMs, maxMs)) {
     await seen?.(job);
     if (call.action === 'status') await sleep(waitMs, undefined, { signal });
-    const polled: BackupJobView | undefined = (await send(call).catch(unlessPassing))?.job;
+    const polled: BackupJobView | undefined = (await send(call).catch(ignoreTransient))?.job;
     call = { action: polled === undefined ? action : 'status', id: job.id };
     ({ call: send, job } =
       polled === undefined ? await findAgain(client, job, signal) : { call: send, job: polled });
@@ -149,7 +149,7 @@ async function findAgain(
   const endMs = performance.now() + OUTAGE_MS;
   while (performance.now() < endMs) {
     await sleep(SEARCH_EVERY_MS, undefined, { signal });
-    const result = await findBackup(client, signal, id).catch(unlessPassing);
+    const result = await findBackup(client, signal, id).catch(ignoreTransient);
     if (result?.found !== undefined) return result.found;
     if (result?.missing.length === 0) break;
   }
@@ -161,7 +161,7 @@ async function findAgain(
 }
 
 /** Ignores an error that a restarting node causes. */
-function unlessPassing(error: unknown): undefined {
+function ignoreTransient(error: unknown): undefined {
   if (error instanceof KvError && (error.row.retryable || error.code === 'KV_ANSWER_LOST'))
     return undefined;
   throw error;

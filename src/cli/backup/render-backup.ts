@@ -6,7 +6,7 @@ import {
   type ScheduleView,
 } from '../../core/backup/backup-views.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { formatLasting } from '../../stdx/figures.js';
+import { formatElapsed } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { Warning } from '../output/envelope.js';
@@ -86,7 +86,7 @@ export function progressText({ id, parts, order, tookMs, waitingFor }: BackupJob
   const silent = new Set(waitingFor);
   const leftBytes = sum((part) => (silent.has(part.node) ? 0 : bytesLeft(part, order)));
   if (leftBytes === 0 && waits !== '') return `backup ${id}: ${waits}the others have finished`;
-  const left = formatLasting((leftBytes / copied) * tookMs);
+  const left = formatElapsed((leftBytes / copied) * tookMs);
   const rate = formatSize(Math.round((copied / Math.max(1, tookMs)) * 1000));
   return `backup ${id}: ${waits}copied ${formatSize(copied)} of ${formatSize(copied + leftBytes)}, ${rate}/s, ${left} left`;
 }

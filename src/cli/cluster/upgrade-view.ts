@@ -5,7 +5,7 @@ import type { MigrationFigures } from '../../core/views/log-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { namesText } from '../../stdx/wording.js';
 
-/** What tells one version of kv from another. */
+/** What distinguishes one version of kv from another. */
 type Build = Pick<Formats, 'metadata' | 'data'>;
 
 export const FIRST_RELEASE: Build = { metadata: 4, data: 1 };

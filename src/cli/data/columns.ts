@@ -120,7 +120,7 @@ export function locate(row: Fields, path: Path): readonly [Fields | undefined, s
   return [fields, path[path.length - 1]!];
 }
 
-/** For a look at the first rows. A bad one is rejected when its turn comes. */
+/** Previews the first rows. A bad one is rejected later, when it is imported. */
 export function unlessInvalid<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -26,7 +26,7 @@ interface Heading {
   readonly titles: readonly string[];
   /** The position of the first key column, or -1. */
   readonly keyIndex: number;
-  /** A program of ours wrote the file, so its quotes and escapes are not in doubt. */
+  /** kv wrote the file, so its quotes and escapes are known. */
   readonly isOwn: boolean;
 }
 

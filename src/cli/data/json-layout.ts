@@ -52,7 +52,7 @@ export interface RowSearch {
   readonly rows?: string | undefined;
   /** The key columns, or undefined if the rows are records. */
   readonly keys: readonly string[] | undefined;
-  /** The writer may wait for an answer, so only the first object is read ahead. */
+  /** The writer may wait for a response, so only the first object is read ahead. */
   readonly isBatch?: boolean;
 }
 

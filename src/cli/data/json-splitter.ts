@@ -175,7 +175,7 @@ export class JsonSplitter implements Splitter {
       throw new RowError('invalid JSON: a string is not closed on its line');
     if (state === 'object') {
       const isDamaged = object.isDamaged || this.#isInString;
-      // A program that waits for the answer to a bad line sends no further line.
+      // A program that waits for the response to a bad line sends no further line.
       if (isDamaged && object.isFirstLine && !EXPECTING.has(this.#last)) this.#breakObject(offset);
       object.isFirstLine = false;
     } else if (state === 'closed') this.#endRow(object.end, 'between');

@@ -1,4 +1,4 @@
-import { formatLasting, formatRate } from '../../stdx/figures.js';
+import { formatElapsed, formatRate } from '../../stdx/figures.js';
 import { countOf } from '../../stdx/wording.js';
 import type { LiveText } from '../output/live-text.js';
 
@@ -29,7 +29,7 @@ export class ProgressLine {
     const rate = formatRate((1000 * (count - first.count)) / tookMs);
     let line = `${countOf(count, this.#noun)}  ${rate}/s`;
     if (share !== undefined && share > first.share) {
-      const left = formatLasting((tookMs * (1 - share)) / (share - first.share));
+      const left = formatElapsed((tookMs * (1 - share)) / (share - first.share));
       line = `${Math.floor(100 * share)}%  ${line}  ${left} left`;
       const bar = `[${'#'.repeat(Math.floor(BAR * share)).padEnd(BAR, '.')}] `;
       if (bar.length + line.length < this.#width) line = bar + line;

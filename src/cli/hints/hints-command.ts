@@ -8,7 +8,7 @@ import { ClientCommand, type ConnectionFlags } from '../client-command.js';
 import { queryEach, missingExit, nodesNamed } from '../each-node.js';
 import { missingWarnings, type Warning } from '../output/envelope.js';
 
-const WORDS: Readonly<Record<HintsAction, string>> = {
+const LABELS: Readonly<Record<HintsAction, string>> = {
   pause: 'paused',
   resume: 'resumed',
   replay: 'scheduled for replay',
@@ -78,7 +78,7 @@ export abstract class HintsCommand extends ClientCommand {
       text: () =>
         nothing !== undefined
           ? `${nothing}\n`
-          : `${hints === 1 ? '1 hint' : `${hints} hints`} ${WORDS[action]}${on === '' ? '' : ` on ${on}`}\n`,
+          : `${hints === 1 ? '1 hint' : `${hints} hints`} ${LABELS[action]}${on === '' ? '' : ` on ${on}`}\n`,
     });
   }
 

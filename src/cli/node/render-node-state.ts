@@ -1,6 +1,6 @@
 import { percent } from '../../core/rebalance/plan-text.js';
 import type { LivenessState, NodeView, ShownState } from '../../core/views/node-views.js';
-import { formatLasting } from '../../stdx/figures.js';
+import { formatElapsed } from '../../stdx/figures.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { Paint, Role } from '../output/colour.js';
 
@@ -53,7 +53,7 @@ export function stateRole(state: ShownState): Role | undefined {
 
 /** Formats a state, with its duration where relevant: `up`, `down 3m12s`. */
 export function stateText(state: ShownState, forMs: number): string {
-  return state === 'down' || state === 'suspect' ? `${state} ${formatLasting(forMs)}` : state;
+  return state === 'down' || state === 'suspect' ? `${state} ${formatElapsed(forMs)}` : state;
 }
 
 /**
@@ -63,7 +63,7 @@ export function stateText(state: ShownState, forMs: number): string {
 export function nodeMark(node: NodeView): string {
   if (node.maintenance && node.membership === 'normal') return '~';
   if (node.state !== 'up') return stateMark(node.state);
-  if (!isWell(node)) return '!';
+  if (!isHealthy(node)) return '!';
   return node.viewing ? '*' : ' ';
 }
 
@@ -79,7 +79,7 @@ export function nodeStateText(node: NodeView): string {
 
 export function nodeRole(node: NodeView): Role | undefined {
   if (node.maintenance) return 'warn';
-  return node.state === 'up' && !isWell(node) ? 'warn' : stateRole(node.state);
+  return node.state === 'up' && !isHealthy(node) ? 'warn' : stateRole(node.state);
 }
 
 /** `3 nodes: 2 up, 1 down`. */
@@ -97,6 +97,6 @@ export function countStates(
   return `${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'}: ${counts.join(', ')}`;
 }
 
-function isWell(node: NodeView): boolean {
+function isHealthy(node: NodeView): boolean {
   return node.report?.ready !== false && node.error === undefined;
 }

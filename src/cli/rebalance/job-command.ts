@@ -63,12 +63,12 @@ export abstract class JobCommand extends TopologyCommand {
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
       result: topologyResult(view),
-      text: (options) => (this.quiet ? '' : turnedText(jobOf(plan), action, options)),
+      text: (options) => (this.quiet ? '' : pauseText(jobOf(plan), action, options)),
     });
   }
 }
 
-function turnedText(job: string, action: 'pause' | 'resume', options: RenderOptions): string {
+function pauseText(job: string, action: 'pause' | 'resume', options: RenderOptions): string {
   const [text, next] =
     action === 'pause'
       ? [`Paused ${job}: no data moves until you resume it. Reads and writes continue.`, 'resume']

@@ -246,7 +246,7 @@ export abstract class TopologyCommand extends ClientCommand {
       text: (options) => {
         if (plan === undefined) return 'The plan started and has already ended.\n';
         return document([
-          `Plan ${jobOf(plan)} ${begunText(plan)}: ${changesText(plan.changes)}.`,
+          `Plan ${jobOf(plan)} ${startedText(plan)}: ${changesText(plan.changes)}.`,
           ...adviceLines([`kv job watch ${jobOf(plan)}`], options),
         ]);
       },
@@ -258,13 +258,15 @@ export abstract class TopologyCommand extends ClientCommand {
       throw new KvError('KV_NOT_A_KV_NODE', 'the node did not start a plan', {
         hints: ['kv cluster plan', 'kv job list'],
       });
-    await this.note(`Plan ${jobOf(plan)} ${begunText(plan)}. Ctrl-C detaches; the plan continues.`);
+    await this.note(
+      `Plan ${jobOf(plan)} ${startedText(plan)}. Ctrl-C detaches; the plan continues.`,
+    );
     await this.follow(described, plan, signal);
   }
 }
 
 /** A plan is never final when it starts, so the command has forgotten a node in a running one. */
-function begunText({ isFinal }: PlanView): string {
+function startedText({ isFinal }: PlanView): string {
   return isFinal === true ? 'proceeds without the forgotten nodes' : 'started';
 }
 

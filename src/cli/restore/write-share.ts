@@ -15,7 +15,7 @@ export interface WritePlan {
   readonly targets: readonly NamespaceView[];
   readonly version: Version;
   readonly isResumed: boolean;
-  /** Tells this run's results from those of earlier runs. */
+  /** Distinguishes this run's results from those of earlier runs. */
   readonly runId: string;
 }
 

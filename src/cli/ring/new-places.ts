@@ -5,7 +5,7 @@ import type { RingLayout } from '../../core/ring/ring-layout.js';
 import type { Place } from '../../core/ring/topology.js';
 
 /** The requested placement of hypothetical nodes. */
-export interface PlacesWanted {
+export interface RequestedPlaces {
   readonly count: number;
   /** May be undefined if there is only one data centre. */
   readonly dc: string | undefined;
@@ -21,7 +21,7 @@ export interface PlacesWanted {
 export function newPlaces(
   layout: Pick<RingLayout, 'members'>,
   leaving: readonly NodeId[],
-  { count, dc: wanted, racks }: PlacesWanted,
+  { count, dc: wanted, racks }: RequestedPlaces,
 ): readonly (Place & { readonly name: string })[] {
   const dc = dataCentre(layout, wanted);
   const [host, ...otherHosts] = new Set(ringMembers(layout).map((member) => member.host));

@@ -7,14 +7,14 @@ import { layoutAfter } from '../../core/ring/what-if.js';
 import { Prng } from '../../stdx/prng.js';
 import { balanceOf, type Balance } from './balance-view.js';
 import { bytesIn, movesOf, type Moves } from './diff-view.js';
-import { newPlaces, type PlacesWanted } from './new-places.js';
+import { newPlaces, type RequestedPlaces } from './new-places.js';
 import { presentId } from './ranges-view.js';
 import { nameIn, namespaceIn, namespaceRing, type Copies, type RingFrame } from './ring-frame.js';
 import type { RingSnapshot } from './ring-snapshot.js';
 
 /** The change to simulate. */
 export interface Trial {
-  readonly add: PlacesWanted;
+  readonly add: RequestedPlaces;
   /** Node names. */
   readonly remove: readonly string[];
   /** Tokens per added node. Defaults to the most common count. */

@@ -136,7 +136,7 @@ export function sizeOf(flags: SizeFlags, from: ScenarioFile | undefined): Size {
 function checkScenarioFits({ file, scenario }: ScenarioFile, size: Size): void {
   for (const scheduled of scenario.faults) {
     const line = formatFault(scheduled.fault);
-    const missing = machinesOf(scheduled.fault).find((name) => !isThere(name, size));
+    const missing = machinesOf(scheduled.fault).find((name) => !machineExists(name, size));
     if (missing !== undefined)
       throw new KvError(
         'KV_USAGE',
@@ -147,7 +147,7 @@ function checkScenarioFits({ file, scenario }: ScenarioFile, size: Size): void {
   }
 }
 
-function isThere(name: string, { nodes, clients }: Size): boolean {
+function machineExists(name: string, { nodes, clients }: Size): boolean {
   const number = Number(name.slice(1));
   return number <= (name.startsWith('n') ? nodes : clients);
 }

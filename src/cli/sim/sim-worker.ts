@@ -5,12 +5,12 @@ import { withSimHost } from './sim-host.js';
 import { inThisThread } from './sim-runner.js';
 
 /** A message from a worker thread to its parent. */
-export type WorkerWord =
+export type WorkerMessage =
   | { readonly kind: 'passed'; readonly passedMs: number; readonly ofMs: number }
   | { readonly kind: 'ran'; readonly report: SimReport };
 
-function post(word: WorkerWord): void {
-  parentPort?.postMessage(word);
+function post(message: WorkerMessage): void {
+  parentPort?.postMessage(message);
 }
 
 const onProgress = async (passedMs: number, ofMs: number): Promise<void> => {

@@ -3,7 +3,7 @@ import type { SimReport } from '../../sim/run/report.js';
 import type { SimOptions } from '../../sim/run/sim-options.js';
 import { Interrupted } from '../errors/exit-codes.js';
 import type { SimRunner, OnElapsed } from './sim-runner.js';
-import type { WorkerWord } from './sim-worker.js';
+import type { WorkerMessage } from './sim-worker.js';
 
 /** A queued or active run. */
 interface Job {
@@ -71,8 +71,8 @@ class SimWorkers implements SimRunner {
 
   #start(): Worker {
     const worker = new Worker(new URL('./sim-worker.js', import.meta.url));
-    worker.on('message', (word: WorkerWord) => {
-      this.#onMessage(worker, word);
+    worker.on('message', (message: WorkerMessage) => {
+      this.#onMessage(worker, message);
     });
     // A worker error, such as running out of memory, would also have been fatal in the main thread.
     worker.on('error', (error) => {
@@ -81,16 +81,16 @@ class SimWorkers implements SimRunner {
     return worker;
   }
 
-  #onMessage(worker: Worker, word: WorkerWord): void {
+  #onMessage(worker: Worker, message: WorkerMessage): void {
     const job = this.#running.get(worker);
     if (job === undefined) return;
-    if (word.kind === 'passed') {
-      job.onProgress?.(word.passedMs, word.ofMs).catch(job.reject);
+    if (message.kind === 'passed') {
+      job.onProgress?.(message.passedMs, message.ofMs).catch(job.reject);
       return;
     }
     this.#running.delete(worker);
     this.#idle.push(worker);
-    job.resolve(word.report);
+    job.resolve(message.report);
     this.#next();
   }
 

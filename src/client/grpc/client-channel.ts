@@ -79,8 +79,8 @@ export class ClientChannel extends Connection implements AdminCaller {
     );
   }
 
-  /** An order cannot be repeated, so a probe first proves that a used connection still works. */
-  override async order<Q, R>(
+  /** A mutation cannot be repeated, so a probe first proves that a used connection works. */
+  override async mutate<Q, R>(
     method: MethodDefinition<Q, R>,
     request: Q,
     timeoutMs: number,
@@ -91,9 +91,9 @@ export class ClientChannel extends Connection implements AdminCaller {
       if (isNoResponse(reply) || leftMs() <= 0) throw this.#unsent(reply);
       if (this.#closing.signal.aborted) throw clientClosed();
     }
-    // An order that may have been executed fails with KV_ANSWER_LOST, and is not resent.
+    // A mutation that may have been executed fails with KV_ANSWER_LOST, and is not resent.
     return await this.#resending(leftMs, () =>
-      this.#watched(method, (counted) => super.order(counted, request, leftMs())),
+      this.#watched(method, (counted) => super.mutate(counted, request, leftMs())),
     );
   }
 

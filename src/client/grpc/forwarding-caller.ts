@@ -25,11 +25,11 @@ export class ForwardingCaller implements AdminCaller {
   }
 
   unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
-    return this.#forward(method, request, { timeoutMs, order: false });
+    return this.#forward(method, request, { timeoutMs, isMutation: false });
   }
 
-  order<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
-    return this.#forward(method, request, { timeoutMs, order: true });
+  mutate<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
+    return this.#forward(method, request, { timeoutMs, isMutation: true });
   }
 
   watch(intervalMs: number, signal: AbortSignal): AsyncGenerator<WatchTick> {
@@ -39,13 +39,13 @@ export class ForwardingCaller implements AdminCaller {
   async #forward<Q, R>(
     method: MethodDefinition<Q, R>,
     request: Q,
-    { timeoutMs, order }: { readonly timeoutMs: number; readonly order: boolean },
+    { timeoutMs, isMutation }: { readonly timeoutMs: number; readonly isMutation: boolean },
   ): Promise<R> {
     const call = {
       node: this.#node,
       method: method.path.slice(method.path.lastIndexOf('/') + 1),
       request: method.requestSerialize(request),
-      order,
+      order: isMutation,
     };
     return method.responseDeserialize(
       Buffer.from(this.#responseIn(await this.#send(call, timeoutMs))),
@@ -58,7 +58,7 @@ export class ForwardingCaller implements AdminCaller {
   ): Promise<ForwardResponse> {
     try {
       return call.order
-        ? await this.#connection.order(AdminService.forward, call, timeoutMs)
+        ? await this.#connection.mutate(AdminService.forward, call, timeoutMs)
         : await this.#connection.unary(AdminService.forward, call, timeoutMs);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
@@ -66,11 +66,11 @@ export class ForwardingCaller implements AdminCaller {
       if (error.code === 'KV_NOT_A_KV_NODE')
         throw new NotForwarded(
           this.#unreachable('an older kv release that cannot forward calls to other nodes'),
-          { isSound: true },
+          { isHealthy: true },
         );
       // The forwarding node does not know the target, or belongs to another cluster.
-      if (error.code === 'KV_USAGE') throw new NotForwarded(error, { isSound: true });
-      throw error.row.retryable ? new NotForwarded(error, { isSound: false }) : error;
+      if (error.code === 'KV_USAGE') throw new NotForwarded(error, { isHealthy: true });
+      throw error.row.retryable ? new NotForwarded(error, { isHealthy: false }) : error;
     }
   }
 
@@ -86,7 +86,7 @@ export class ForwardingCaller implements AdminCaller {
             'KV_UNREACHABLE',
             `${body.value} runs an older kv release that does not accept forwarded calls`,
           ),
-          { isSound: true },
+          { isHealthy: true },
         );
       case undefined:
         throw new KvError(

@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 
-/** The connection that a StaleWatch looks after. */
+/** The connection that a StaleWatch monitors. */
 export interface Watched {
   readonly clock: Clock;
   /** Aborts when the connection closes. */

@@ -19,7 +19,7 @@ import type { StatusView } from '../../core/views/status-views.js';
 
 const TICK_MS = 1_000;
 
-interface Wanted {
+interface DevRequest {
   readonly dir: string;
   readonly nodes: number | undefined;
   readonly fresh: boolean;
@@ -90,7 +90,7 @@ If the local cluster is already running, this command opens its dashboard and le
   }
 
   /** Runs the cluster until the user quits or the signal aborts. */
-  async #serve(supervisor: Supervisor, wanted: Wanted, signal: AbortSignal): Promise<void> {
+  async #serve(supervisor: Supervisor, wanted: DevRequest, signal: AbortSignal): Promise<void> {
     await this.note(`starting a local cluster in ${wanted.dir}`);
     try {
       await supervisor.start();
@@ -102,7 +102,7 @@ If the local cluster is already running, this command opens its dashboard and le
   }
 
   /** Attaches to another process's cluster, grows it if requested, and leaves it running. */
-  async #attach(running: DevState, wanted: Wanted, signal: AbortSignal): Promise<void> {
+  async #attach(running: DevState, wanted: DevRequest, signal: AbortSignal): Promise<void> {
     const { dir, nodes: count = running.nodes.length } = wanted;
     await this.note(`a local cluster is already running in ${dir} (process ${running.pid})`);
     let state: DevState | undefined = running;

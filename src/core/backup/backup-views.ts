@@ -1,4 +1,4 @@
-import { formatLasting } from '../../stdx/figures.js';
+import { formatElapsed } from '../../stdx/figures.js';
 import type { BackupSpec } from './backup-spec.js';
 import type { BackupSchedule, LastBackup } from './schedule.js';
 
@@ -63,8 +63,8 @@ export interface ScheduleView {
 export function scheduleStateText(view: ScheduleView, nowMs: number): string {
   const { last, runningOn, nextAtMs, problem, overdue } = view;
   const past =
-    last === undefined ? 'none yet' : `last ${formatLasting(Math.max(0, nowMs - last.upToMs))} ago`;
-  const when = nextAtMs > nowMs ? `in ${formatLasting(nextAtMs - nowMs)}` : 'due now';
+    last === undefined ? 'none yet' : `last ${formatElapsed(Math.max(0, nowMs - last.upToMs))} ago`;
+  const when = nextAtMs > nowMs ? `in ${formatElapsed(nextAtMs - nowMs)}` : 'due now';
   const next =
     runningOn === undefined
       ? `${problem === undefined ? 'next' : 'retry'} ${when}`

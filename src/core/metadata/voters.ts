@@ -44,7 +44,7 @@ export function nextVoters(
   );
   if (target.length === 0) return undefined;
   const missing = target.filter((id) => !voters.includes(id)).slice(0, 1);
-  const going = goingVoters({ members, voters }, target, isUp);
+  const going = droppableVoters({ members, voters }, target, isUp);
   if (missing.length + going.length === 0) return undefined;
   // Swap a new voter for an outgoing one, so that an odd count stays odd.
   const choices =
@@ -59,7 +59,7 @@ export function nextVoters(
  * badly placed ones. If a member that is not `normal` cannot be dropped because too few others are
  * up, a voter that is down is dropped first.
  */
-function goingVoters(
+function droppableVoters(
   { members, voters }: Pick<ClusterMetadata, 'members' | 'voters'>,
   target: readonly NodeId[],
   isUp: (nodeId: NodeId) => boolean,

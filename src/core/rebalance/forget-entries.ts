@@ -2,7 +2,7 @@ import { KvError } from '../errors.js';
 import type { ChangeOf, ClusterMetadata, NodeId } from '../metadata/cluster-metadata.js';
 import { requireMember } from '../metadata/member-changes.js';
 import { forgottenMembers } from './forgotten.js';
-import { goingIn, requirePlan } from './plan-entries.js';
+import { departingIn, requirePlan } from './plan-entries.js';
 import type { PlannedChange, TopologyPlan } from './topology-plan.js';
 
 /**
@@ -56,7 +56,7 @@ export function revisePlan(
 
 /** Returns the forgotten members that would still own ranges after the running plan. */
 export function forgottenNextOwners(state: ClusterMetadata): readonly NodeId[] {
-  const going = goingIn(state.plan?.changes ?? []);
+  const going = departingIn(state.plan?.changes ?? []);
   return [...forgottenMembers(state)].filter((nodeId) => !going.has(nodeId));
 }
 

@@ -1,7 +1,7 @@
 import { KvError } from '../errors.js';
 import type { ChangeOf, ClusterMetadata } from '../metadata/cluster-metadata.js';
 import { forgottenBy } from './forgotten.js';
-import { refusedBeside, requirePlan, withLeaving } from './plan-entries.js';
+import { planRunningError, requirePlan, withLeaving } from './plan-entries.js';
 import { isUrgent, jobOf, type TopologyPlan } from './topology-plan.js';
 
 /**
@@ -17,7 +17,7 @@ export function interruptPlan(
 ): ClusterMetadata {
   const plan = requirePlan(state, id);
   const { staged = [], ...rest } = state;
-  if (!staged.some(isUrgent)) throw refusedBeside(plan);
+  if (!staged.some(isUrgent)) throw planRunningError(plan);
   refuseUninterruptible(state, plan);
   const epoch = state.epoch + 1;
   const changes = [...plan.changes, ...staged].filter(isUrgent);

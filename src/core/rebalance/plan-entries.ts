@@ -60,7 +60,7 @@ function checkReplaced(state: ClusterMetadata, nodeId: NodeId, tokens: readonly 
 /** Whether a member owns ranges, and no plan treats it as dead yet. */
 function canBeDeclaredDead({ plan }: ClusterMetadata, { state, nodeId }: Member): boolean {
   if (state !== 'leaving') return state === 'normal';
-  return plan !== undefined && !goingIn(plan.changes.filter(isUrgent)).has(nodeId);
+  return plan !== undefined && !departingIn(plan.changes.filter(isUrgent)).has(nodeId);
 }
 
 /** Stages a member's departure. @throws KvError KV_PLAN_REFUSED */
@@ -89,7 +89,7 @@ export function stageLeave(
 function whyNot({ plan }: ClusterMetadata, { state, name, nodeId }: Member): string {
   if (state === 'removed') return 'it is no longer a member';
   const own = [plan, plan?.interrupted].find((one) =>
-    one?.changes.some((change) => nodeOf(change) === nodeId || goingIn([change]).has(nodeId)),
+    one?.changes.some((change) => nodeOf(change) === nodeId || departingIn([change]).has(nodeId)),
   );
   if (own !== undefined) return `it is part of plan ${jobOf(own)}, which you can cancel`;
   return state === 'joining'
@@ -108,9 +108,9 @@ export function stageReplication(
   const found = state.namespaces.find(({ id }) => id === namespace);
   if (found === undefined)
     throw new KvError('KV_NAMESPACE_UNKNOWN', `no namespace has the id ${namespace}`);
-  const isThere = (one: PlannedChange): boolean =>
+  const machineExists = (one: PlannedChange): boolean =>
     one.kind === 'replication' && one.namespace === namespace;
-  if (state.staged?.some(isThere) === true)
+  if (state.staged?.some(machineExists) === true)
     throw refused(`a replication change for ${found.name} is already staged`);
   checkReplication(afterStaged(state), { name: found.name, replication });
   checkHome(afterStaged(state), { ...found, replication, home: home ?? found.home });
@@ -151,7 +151,7 @@ export function duringPlanOf({ plan }: ClusterMetadata): { readonly duringPlan?:
 }
 
 function stage(state: ClusterMetadata, change: PlannedChange, duringPlan = false): ClusterMetadata {
-  if (state.plan !== undefined && !duringPlan) throw refusedBeside(state.plan);
+  if (state.plan !== undefined && !duringPlan) throw planRunningError(state.plan);
   return { ...state, staged: [...(state.staged ?? []), change] };
 }
 
@@ -176,7 +176,7 @@ export function discardStaged(state: ClusterMetadata, nodeId: NodeId | undefined
 
 /** Starts a plan from all staged changes, in step `prepare`. @throws KvError KV_PLAN_REFUSED */
 export function beginPlan(state: ClusterMetadata): ClusterMetadata {
-  if (state.plan !== undefined) throw refusedBeside(state.plan);
+  if (state.plan !== undefined) throw planRunningError(state.plan);
   const { staged: changes, ...rest } = state;
   if (changes === undefined) throw refused('nothing is staged');
   const epoch = state.epoch + 1;
@@ -195,7 +195,7 @@ export function withLeaving(
   members: readonly Member[],
   changes: readonly PlannedChange[],
 ): readonly Member[] {
-  const going = goingIn(changes);
+  const going = departingIn(changes);
   return members.map((member) => {
     if (going.has(member.nodeId)) return { ...member, state: 'leaving' };
     return member.state === 'leaving' ? { ...member, state: 'normal' } : member;
@@ -230,7 +230,7 @@ export function stepPlan(
   const epoch = state.epoch + 1;
   if (to !== 'done')
     return { ...state, plan: { ...plan, step: to, stepEpoch: epoch }, placementEpoch: epoch };
-  const going = goingIn(plan.changes);
+  const going = departingIn(plan.changes);
   if (state.voters.some((voter) => going.has(voter)))
     throw refused('a leaving node has not handed over its vote yet');
   const { plan: _, ...rest } = state;
@@ -359,11 +359,11 @@ export function requirePlan({ plan }: ClusterMetadata, id: number): TopologyPlan
 }
 
 function isStaged(state: ClusterMetadata, nodeId: NodeId): boolean {
-  return goingIn(state.staged ?? []).has(nodeId);
+  return departingIn(state.staged ?? []).has(nodeId);
 }
 
 /** Returns the nodes that leave or are replaced. */
-export function goingIn(changes: readonly PlannedChange[]): ReadonlySet<NodeId> {
+export function departingIn(changes: readonly PlannedChange[]): ReadonlySet<NodeId> {
   const ids = changes.flatMap((one) => {
     if (one.kind === 'leave') return [one.nodeId];
     return one.kind === 'join' && one.replaces !== undefined ? [one.replaces] : [];
@@ -376,7 +376,7 @@ function nodeOf(change: PlannedChange): NodeId | undefined {
 }
 
 /** Builds the refusal of a change that must wait for the running plan. */
-export function refusedBeside(plan: TopologyPlan): KvError {
+export function planRunningError(plan: TopologyPlan): KvError {
   const job = jobOf(plan);
   return new KvError('KV_PLAN_REFUSED', `plan ${job} is running, and only one can run at a time`, {
     hints: [`kv job watch ${job}`],

@@ -30,7 +30,7 @@ export function imbalanceOf(shares: readonly number[]): number {
 }
 
 /**
- * Returns the worst imbalance of replicated ownership within any rack. Use it to judge an
+ * Returns the worst imbalance of replicated ownership within any rack. Use it to evaluate an
  * allocation when racks of different sizes must hold equal shares.
  */
 export function imbalanceWithinRacks(owners: readonly NodeOwnership[]): number {

@@ -13,7 +13,7 @@ export interface Need {
   readonly owner?: string | undefined;
 }
 
-const WORDS: Readonly<Record<Action, readonly [verb: string, role: Role]>> = {
+const ACTION_TERMS: Readonly<Record<Action, readonly [verb: string, role: Role]>> = {
   describe: ['view', 'reader'],
   'view-cluster': ['view', 'reader'],
   read: ['read from', 'reader'],
@@ -56,7 +56,7 @@ function missingRole({ user }: Caller, action: Action, namespace: string | undef
       'only an admin who has logged in over TLS may manage users and security',
       { hints: ['kv context list', 'kv help cert init'] },
     );
-  const [verb, role] = WORDS[action];
+  const [verb, role] = ACTION_TERMS[action];
   const message = `user ${user} may not ${verb} ${targetOf(namespace)} (missing role: ${role})`;
   return new KvError('KV_FORBIDDEN', message, { hints: ['kv whoami'] });
 }

@@ -66,7 +66,7 @@ export interface Rights {
   readonly everywhere: number;
   /** Further rights, by namespace name. */
   readonly byNamespace: ReadonlyMap<string, number>;
-  /** The answer to every other action, if the reason is not a missing role. */
+  /** The refusal of every other action, if the reason is not a missing role. */
   readonly refusal: KvError | undefined;
 }
 

@@ -24,7 +24,7 @@ export interface HashedUserChange extends Omit<UserChange, 'action' | 'password'
 /** The proposing node's name, and the cluster's time. */
 type Proposer = NonNullable<User['recovered']>;
 
-/** Returns the log entry for an order. @throws KvError KV_USAGE, KV_NAMESPACE_UNKNOWN */
+/** Returns the log entry for a user change. @throws KvError KV_USAGE, KV_NAMESPACE_UNKNOWN */
 export function userEntry(
   state: ClusterMetadata,
   change: HashedUserChange,

@@ -158,7 +158,7 @@ export interface SerialRequest {
   readonly kind: 'serial';
   readonly epoch: number;
   readonly namespace: number;
-  /** The partition; empty for a question about a range. */
+  /** The partition; empty for a request about a range. */
   readonly key: Uint8Array;
   readonly body: SerialRequestBody;
 }
@@ -178,7 +178,7 @@ export function proposalBytes(proposal: Proposal | undefined): number {
   return PART_BYTES + receiptBytes(proposal.receipts) + entryBytes(proposal.records);
 }
 
-/** Estimates the size of a question. It is an upper bound except for a forwarded request. */
+/** Estimates the size of a request. It is an upper bound except for a forwarded request. */
 export function requestBodyBytes(body: SerialRequestBody): number {
   switch (body.kind) {
     case 'inspect':
@@ -201,7 +201,7 @@ export function requestBodyBytes(body: SerialRequestBody): number {
   }
 }
 
-/** Estimates the size of an answer. It is an upper bound except for a forwarded result. */
+/** Estimates the size of a reply. It is an upper bound except for a forwarded result. */
 export function replyBodyBytes(body: SerialReplyBody): number {
   if (body.kind === 'state') {
     const { open, copies, receipts, page } = body;

@@ -23,7 +23,7 @@ export function hostsOf<Node extends Located>(nodes: readonly Node[]): readonly 
   return [...hosts.values()];
 }
 
-/** Whether grouping by host tells anything: there are several, and one has several nodes. */
+/** Whether grouping by host is useful: there are several, and one has several nodes. */
 export function sharesHosts(nodes: readonly Located[]): boolean {
   const { length } = hostsOf(nodes);
   return length > 1 && length < nodes.length;

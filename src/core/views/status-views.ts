@@ -21,7 +21,7 @@ export interface AlertView {
 export interface StatusQuery {
   /** Every peer and hint target, if the cluster has at most 192 members. A client's default. */
   readonly complete?: boolean | undefined;
-  /** Name or id of a node whose sightings and hints every report lists. */
+  /** Name or id of a node whose liveness and hints every report lists. */
   readonly about?: string | undefined;
 }
 

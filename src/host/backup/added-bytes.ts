@@ -10,7 +10,7 @@ const FOLDERS_AT_ONCE = 2;
 
 /**
  * Returns, by id, the bytes of each backup that no older one in the list has. A segment never returns
- * to a log, so each part is compared with the one before it. Its head usually has the answer.
+ * to a log, so each part is compared with the one before it. Its head is usually enough.
  * @throws KvError KV_IO_FAILED
  */
 export async function addedBytesOf(

@@ -32,7 +32,7 @@ export interface StoredPart {
   readonly head: ManifestHead;
 }
 
-/** What a directory holds of one backup, judged by its manifests alone. */
+/** What a directory holds of one backup, according to its manifests alone. */
 export interface StoredBackup {
   readonly id: string;
   /**

@@ -54,7 +54,7 @@ export interface AdminServiceParts {
   readonly liveness: LivenessService;
   readonly peers: PeerDirectory;
   readonly events: EventLog;
-  /** Builds this node's report, with the sightings of these nodes or of all. */
+  /** Builds this node's report, with the liveness of these nodes or of all. */
   readonly report: (listed?: readonly NodeId[]) => NodeReport;
   readonly readiness: Pick<NodeReadiness, 'setDrained'>;
   /** Nodes of other clusters that this node has been in contact with. */

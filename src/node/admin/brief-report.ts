@@ -13,7 +13,7 @@ export type ReportReply = Extract<MetaReply, { readonly kind: 'report' }>;
 export interface ReportReplyParts {
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
-  /** Builds this node's report, with the sightings of these nodes or of all. */
+  /** Builds this node's report, with the liveness of these nodes or of all. */
   readonly report: (listed?: readonly NodeId[]) => NodeReport;
 }
 

@@ -38,7 +38,7 @@ export interface ClusterReportsOptions extends ReportReplyParts {
 
 /** What a caller needs of the reports. It matters only in a large cluster. */
 export interface ReportsQuery {
-  /** Nodes whose sightings and hints every report must list. */
+  /** Nodes whose liveness and hints every report must list. */
   readonly about?: readonly NodeId[] | undefined;
   /** Asks for reports that list every peer. */
   readonly complete?: boolean | undefined;

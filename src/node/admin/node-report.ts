@@ -56,7 +56,7 @@ export interface ReportParts {
   };
 }
 
-/** Returns a function that builds this node's report, with the sightings of the given nodes or of all. */
+/** Returns a builder of this node's report, with the liveness of the given nodes or of all. */
 export function reporter(parts: ReportParts): (listed?: readonly string[]) => NodeReport {
   const startedMs = parts.clock.monotonicMs();
   const { clock, facts, metadata, liveness, readiness, store } = parts;

@@ -40,12 +40,12 @@ export function rangesView(context: ViewContext): Incremental<RangesView> {
 }
 
 /** The nodes that do not serve reads, and those that do not serve writes. */
-interface Lacking {
+interface UnservedBy {
   readonly reads: ReadonlySet<NodeId>;
   readonly writes: ReadonlySet<NodeId>;
 }
 
-function* countRanges(view: ClusterView, lacking: Lacking): Steps<RangesView> {
+function* countRanges(view: ClusterView, lacking: UnservedBy): Steps<RangesView> {
   const alike = (lacking.writes.size === 0 ? [] : servedAlike(view)).map((namespaces) => ({
     namespaces,
     stateAt: rangeStates(view, namespaces[0], lacking),
@@ -92,7 +92,7 @@ function* rangeStarts({ ring, planned }: ClusterView): Generator<Token, void, vo
 function rangeStates(
   view: ClusterView,
   namespace: Namespace,
-  lacking: Lacking,
+  lacking: UnservedBy,
 ): (start: Token) => RangeState {
   const quorumsOf = ownerQuorums(view.metadata);
   const serves = (nodeId: string): boolean => !lacking.reads.has(nodeId);

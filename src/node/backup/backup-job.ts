@@ -67,7 +67,7 @@ export class BackupJob {
   /** Resolves when the job has ended, however it went. */
   readonly ended: Promise<void>;
   readonly #env: JobEnv;
-  readonly #spec: JobSpec;
+  readonly #job: JobSpec;
   readonly #namespaces: readonly Namespace[];
   readonly #upToMs: number;
   readonly #startMs: number;
@@ -93,7 +93,7 @@ export class BackupJob {
     const nowMs = env.clock.wallMs();
     this.id = spec.id;
     this.#env = env;
-    this.#spec = spec;
+    this.#job = spec;
     this.#namespaces = named.length === 0 ? namespaces : named;
     this.#upToMs = 'view' in from ? nowMs : from.upToMs;
     this.#startMs = env.clock.monotonicMs() - Math.max(0, nowMs - this.#upToMs);
@@ -128,7 +128,7 @@ export class BackupJob {
     return {
       id: this.id,
       driver: this.#env.name,
-      order: this.#spec.spec,
+      order: this.#job.spec,
       upToMs: this.#upToMs,
       parts: all.map(({ node, reply }) => {
         const { segments, bytes, linkedBytes, copiedBytes, reusedBytes } = reply;
@@ -149,7 +149,7 @@ export class BackupJob {
   suspend(): void {
     const all = [...this.#participants.values()];
     const canContinue = all.some(({ reply }) => (reply.state?.stage ?? 'prepared') !== 'prepared');
-    if (canContinue || this.#spec.driverTerm.term > 1) this.#handOver();
+    if (canContinue || this.#job.driverTerm.term > 1) this.#handOver();
     else this.#stopped.abort(new KvError('KV_CANCELLED', `${this.#env.name} was stopped`));
   }
 
@@ -202,7 +202,7 @@ export class BackupJob {
 
   async #run(): Promise<void> {
     const { id } = this;
-    const { from } = this.#spec;
+    const { from } = this.#job;
     try {
       if ('view' in from) this.#summary = await this.#seal(from.view, from.isScheduled);
       else this.#emitEvent('info', `${this.#env.name} continues backup ${id}`);
@@ -227,7 +227,7 @@ export class BackupJob {
   }
 
   async #seal(view: ClusterView, isScheduled: boolean): Promise<BackupSummary> {
-    const { id, spec } = this.#spec;
+    const { id, spec } = this.#job;
     const { security, backup, ...metadata } = view.metadata;
     this.#view = view;
     await this.#requireEach({ id, step: 'prepare', driver: this.#env.ownId, order: spec });
@@ -447,7 +447,7 @@ export class BackupJob {
   }
 
   async #send(one: Participant, request: PartRequest): Promise<boolean> {
-    const { driverTerm } = this.#spec;
+    const { driverTerm } = this.#job;
     if (this.#isHandedOver) this.#stopped.signal.throwIfAborted();
     const hasReplied = await one.send({ lead: driverTerm, ...request });
     const followed = one.reply.state?.lead;

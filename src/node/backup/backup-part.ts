@@ -69,7 +69,7 @@ export class BackupPart {
   readonly #stopped = new AbortController();
   #driverTerm: DriverTerm | undefined;
   #progress = { ...NOTHING_YET };
-  /** The progress before the first copy, which tells this backup's copies from older ones. */
+  /** The progress before the first copy, which distinguishes this backup's copies from older ones. */
   #beforeCopies: PartReply | undefined;
   #stage: PartState['stage'] = 'prepared';
   #ticks = 0;

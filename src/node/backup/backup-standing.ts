@@ -19,13 +19,13 @@ export interface NamedNode {
   readonly name: string;
 }
 
-/** What has become of a backup, according to the other nodes. */
+/** The state of a backup, according to the other nodes. */
 interface BackupStanding {
   /**
-   * `led`: another node drives it, or is next in line. `orphaned`: this node should take over.
+   * `driven`: another node drives it, or is next in line. `orphaned`: this node should take over.
    * `over`: it has ended, or goes on without this node. `unknown`: no node replied.
    */
-  readonly kind: 'led' | 'orphaned' | 'over' | 'unknown';
+  readonly kind: 'driven' | 'orphaned' | 'over' | 'unknown';
   /** The highest term that any node knows. */
   readonly term: number;
 }
@@ -36,7 +36,7 @@ interface PeerPart {
   readonly reply: PartReply | undefined;
 }
 
-/** Asks the first live nodes for their part of a backup. Nodes that fail to tell are left out. */
+/** Polls the first live nodes for their part of a backup. Omits nodes that do not reply. */
 export async function pollParts(
   id: string,
   nodes: readonly NamedNode[],
@@ -71,11 +71,11 @@ export async function standingOf(
   const isLeftOut = states.some(({ absent }) => absent.some(({ nodeId }) => nodeId === ownId));
   if (isLeftOut || replies.every(({ reply }) => reply === undefined)) return { kind: 'over', term };
   if (states.some((state) => state.isLed && state.lead.driver !== ownId))
-    return { kind: 'led', term };
+    return { kind: 'driven', term };
   if (driverTerm?.driver === ownId) return { kind: 'orphaned', term };
   const rankOf = (node: NodeId): number => parts.findIndex(({ nodeId }) => nodeId === node);
   const isNext = replies.every(
     ({ nodeId, reply }) => reply?.state?.stage !== 'storing' || rankOf(nodeId) > rankOf(ownId),
   );
-  return { kind: isNext ? 'orphaned' : 'led', term };
+  return { kind: isNext ? 'orphaned' : 'driven', term };
 }

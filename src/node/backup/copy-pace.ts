@@ -25,7 +25,7 @@ export class CopyPace {
     this.#dueMs = bounds.clock.monotonicMs();
   }
 
-  /** Runs one read or write and then rests. @throws the signal's reason */
+  /** Runs one read or write and then pauses. @throws the signal's reason */
   async run(sizeBytes: number, step: () => Promise<void>): Promise<void> {
     const { clock, bytesPerSecond, clients, signal } = this.#bounds;
     const startMs = clock.monotonicMs();

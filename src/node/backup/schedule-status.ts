@@ -3,7 +3,7 @@ import { isOverdue, nextAttemptMs, type ScheduleState } from '../../core/backup/
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import type { NodeEnv } from '../../env/env.js';
-import { formatLasting } from '../../stdx/figures.js';
+import { formatElapsed } from '../../stdx/figures.js';
 
 /** Returns undefined if no backups are scheduled. */
 export function scheduleView(
@@ -29,7 +29,7 @@ export function backupAlerts({ backup }: ClusterMetadata, nowMs: number): readon
   if (isOverdue(backup, nowMs)) {
     const now =
       backup.running === undefined ? '' : ` and is running${why && ' again after a failure'}`;
-    const message = `the scheduled backup is ${formatLasting(nowMs - backup.dueMs)} overdue${now}${why}`;
+    const message = `the scheduled backup is ${formatElapsed(nowMs - backup.dueMs)} overdue${now}${why}`;
     return [{ code: 'KV_BACKUP_OVERDUE', message, ...alert }];
   }
   if (backup.failure === undefined) return [];

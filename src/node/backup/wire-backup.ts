@@ -47,7 +47,7 @@ export function wireBackup(
       if (waitsFor === undefined) return 'is rewriting a damaged log';
       return `is still moving its data into the record log${waitsFor && ` (waiting for ${waitsFor})`}`;
     },
-    settle: settler(resources, parts),
+    settle: lazySettle(resources, parts),
   });
 }
 
@@ -62,7 +62,7 @@ function skewOf(name: string, { liveness, metadata }: BackupParts): KvError | un
 }
 
 /** Settles as a repair does before a purge: without fencing ballots or copying state. */
-function settler(
+function lazySettle(
   { env, stopping }: NodeResources,
   { serial, metadata }: BackupParts,
 ): BackupEnv['settle'] {

@@ -19,7 +19,7 @@ export interface Waiter {
   readonly requestKind: RequestKind;
   /** Set by buggify: every replica is late at once. */
   readonly hedgesAtOnce?: boolean;
-  /** Whether the replica owes a reply, and the step still relies on it. */
+  /** Whether the replica's reply is pending, and the step still relies on it. */
   isAwaited(replica: number): boolean;
   /** Whether the step would send more requests if it stopped relying on a replica. */
   hasSpare(): boolean;
@@ -31,7 +31,7 @@ export interface Lateness {
   readonly late: readonly number[];
   /** Whether the budget paid for that. */
   readonly isHedge: boolean;
-  /** When to judge the other replicas, in monotonic time. */
+  /** When to evaluate the other replicas, in monotonic time. */
   readonly nextMs: number;
 }
 

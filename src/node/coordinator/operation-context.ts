@@ -63,7 +63,7 @@ export function outcomesOf(
     const replied = replies[replica];
     if (sentMs === undefined && alive[replica] !== true)
       return { kind: 'skipped', liveness: context.router.livenessOf(nodeId) };
-    if (sentMs === undefined) return { kind: 'unasked', name };
+    if (sentMs === undefined) return { kind: 'unsent', name };
     if (replied === undefined) return { kind: 'pending', name, waitedMs: nowMs - sentMs };
     return { kind: 'replied', name, reply: replied.reply, tookMs: replied.atMs - sentMs };
   });

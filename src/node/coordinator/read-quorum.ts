@@ -21,7 +21,7 @@ export interface ReplicaRead {
 /** The next action of a read. Replicas are identified by plan position. */
 export type ReadStep =
   | { readonly kind: 'wait' }
-  | { readonly kind: 'ask'; readonly toSend: readonly ReadToSend[] }
+  | { readonly kind: 'send'; readonly toSend: readonly ReadToSend[] }
   /**
    * Enough replicas agree. `from` sent the record, and is undefined if none was requested or none
    * exists.
@@ -46,7 +46,7 @@ export interface ReadPlan {
 
 const WAIT: ReadStep = { kind: 'wait' };
 
-type Status = 'unasked' | 'asked' | 'answered' | 'lost';
+type Status = 'unsent' | 'pending' | 'replied' | 'lost';
 
 interface Replica {
   status: Status;
@@ -73,7 +73,7 @@ export class ReadQuorum {
     this.#plan = plan;
     for (let i = 0; i < replicas; i++)
       this.#replicas.push({
-        status: 'unasked',
+        status: 'unsent',
         awaitsRecord: false,
         late: false,
         read: undefined,
@@ -92,9 +92,9 @@ export class ReadQuorum {
   /** Records a replica's result, replacing any earlier one. */
   recordReply(replica: number, replicaRead: ReplicaRead): void {
     const state = this.#replicas[replica]!;
-    assert(state.status !== 'unasked', 'only queried replicas reply');
+    assert(state.status !== 'unsent', 'only queried replicas reply');
     if (state.status === 'lost') return;
-    state.status = 'answered';
+    state.status = 'replied';
     state.late = false;
     if (replicaRead.full) state.awaitsRecord = false;
     state.read = replicaRead;
@@ -111,10 +111,10 @@ export class ReadQuorum {
     state.read = undefined;
   }
 
-  /** Whether the replica owes a reply and is not yet late. */
+  /** Whether the replica's reply is pending and not yet late. */
   isAwaited(replica: number): boolean {
     const { status, awaitsRecord, late } = this.#replicas[replica]!;
-    return (status === 'asked' || awaitsRecord) && !late;
+    return (status === 'pending' || awaitsRecord) && !late;
   }
 
   /** Marks an awaited replica as late, so that the next step queries another. */
@@ -134,7 +134,7 @@ export class ReadQuorum {
     const { order, requirement } = this.#plan;
     return order.some(
       (replica) =>
-        this.#replicas[replica]!.status === 'unasked' &&
+        this.#replicas[replica]!.status === 'unsent' &&
         requirement.groups.some(({ members }) => members.includes(replica)),
     );
   }
@@ -143,13 +143,13 @@ export class ReadQuorum {
   next(): ReadStep {
     const toSend: ReadToSend[] = [];
     for (const group of this.#plan.requirement.groups) this.#recruit(group, toSend);
-    if (toSend.length > 0) return { kind: 'ask', toSend };
+    if (toSend.length > 0) return { kind: 'send', toSend };
     if (this.#wasAnyLate) this.#passOver();
     let satisfied = true;
     for (const group of this.#plan.requirement.groups) {
-      const replied = this.#count(group, 'answered');
+      const replied = this.#count(group, 'replied');
       if (replied >= group.needed) continue;
-      if (replied + this.#count(group, 'asked') < group.needed) return { kind: 'impossible' };
+      if (replied + this.#count(group, 'pending') < group.needed) return { kind: 'impossible' };
       satisfied = false;
     }
     return satisfied ? this.#compare() : WAIT;
@@ -164,7 +164,7 @@ export class ReadQuorum {
     if (short <= 0) return;
     for (const replica of this.#plan.order) {
       if (short <= 0) return;
-      if (this.#replicas[replica]!.status !== 'unasked' || !group.members.includes(replica))
+      if (this.#replicas[replica]!.status !== 'unsent' || !group.members.includes(replica))
         continue;
       toSend.push(this.#toSend(replica));
       short -= 1;
@@ -173,7 +173,7 @@ export class ReadQuorum {
 
   #toSend(replica: number): ReadToSend {
     const state = this.#replicas[replica]!;
-    state.status = 'asked';
+    state.status = 'pending';
     const lacksRecord =
       this.#replicas.some(isLateWithRecord) ||
       (this.#plan.wantsRecord && !this.#replicas.some(providesRecord));
@@ -194,7 +194,7 @@ export class ReadQuorum {
       if (members.filter((member) => isPrompt(this.#replicas[member]!)).length < needed) return;
     for (const state of this.#replicas) {
       if (!isLateWithRecord(state)) continue;
-      state.status = 'asked';
+      state.status = 'pending';
       state.read = undefined;
     }
   }
@@ -205,7 +205,7 @@ export class ReadQuorum {
     let differ = false;
     for (const replica of this.#plan.order) {
       const { status, read } = this.#replicas[replica]!;
-      if (status !== 'answered') continue;
+      if (status !== 'replied') continue;
       if (read?.full === true) holder ??= replica;
       newest ??= replica;
       const [mine, best] = [read?.digest, this.#digestOf(newest)];
@@ -240,7 +240,7 @@ export class ReadQuorum {
       this.#replicas[queried]!.awaitsRecord = true;
       toSend.push({ replica: queried, mode: 'value' });
     }
-    if (toSend.length > 0) return { kind: 'ask', toSend };
+    if (toSend.length > 0) return { kind: 'send', toSend };
     if (waiting) return WAIT;
     return end === 'differ' ? { kind: end, newest: holders } : { kind: end, from: holders[0] };
   }
@@ -276,11 +276,11 @@ export class ReadQuorum {
   }
 }
 
-const hasReplied = ({ status }: Replica): boolean => status === 'answered';
+const hasReplied = ({ status }: Replica): boolean => status === 'replied';
 /** The replica sent its digest but is late with the full record. */
 const isLateWithRecord = ({ status, awaitsRecord, late }: Replica): boolean =>
-  status === 'answered' && awaitsRecord && late;
+  status === 'replied' && awaitsRecord && late;
 const isPrompt = (replica: Replica): boolean => hasReplied(replica) && !isLateWithRecord(replica);
-const mayReplyInTime = ({ status, late }: Replica): boolean => status === 'asked' && !late;
+const mayReplyInTime = ({ status, late }: Replica): boolean => status === 'pending' && !late;
 const providesRecord = ({ awaitsRecord, late, read }: Replica): boolean =>
   read?.full === true || (awaitsRecord && !late);

@@ -34,7 +34,7 @@ const WRITE_BACK_DELAY_MS = 100;
 /** The result of a write-back. */
 export type ReadRepairEnd =
   /** `taken` lists the replicas that have confirmed the write-back so far. */
-  | { readonly kind: 'spread'; readonly taken: readonly number[] }
+  | { readonly kind: 'written-back'; readonly taken: readonly number[] }
   | { readonly kind: 'fenced'; readonly epoch: number }
   | { readonly kind: 'impossible' };
 
@@ -183,7 +183,7 @@ export class ReadRepair implements Timed, Waiter {
     if (this.#ended) return;
     const verdict = this.#task.writeBack.quorum.verdict();
     if (verdict === 'waiting') return;
-    if (verdict === 'acknowledged') this.#end({ kind: 'spread', taken: this.#taken() });
+    if (verdict === 'acknowledged') this.#end({ kind: 'written-back', taken: this.#taken() });
     else if (this.#spares().length > 0) this.#recruit();
     else this.#end({ kind: 'impossible' });
   }
@@ -196,7 +196,7 @@ export class ReadRepair implements Timed, Waiter {
 
   #spares(): readonly number[] {
     const { attempt, writeBack } = this.#task;
-    return attempt.order.filter((replica) => writeBack.quorum.states[replica] === 'unasked');
+    return attempt.order.filter((replica) => writeBack.quorum.states[replica] === 'unsent');
   }
 
   #taken(): readonly number[] {
@@ -209,7 +209,7 @@ export class ReadRepair implements Timed, Waiter {
 
   #end(end: ReadRepairEnd): void {
     const { targets } = this.#task.writeBack;
-    if (this.#isHedged && end.kind === 'spread' && targets.some((one) => this.isAwaited(one)))
+    if (this.#isHedged && end.kind === 'written-back' && targets.some((one) => this.isAwaited(one)))
       this.#context.hedging.won();
     this.cancel();
     this.#task.onEnd(end);

@@ -204,7 +204,7 @@ export class ReadOperation implements Timed, Waiter {
     switch (step.kind) {
       case 'wait':
         return false;
-      case 'ask':
+      case 'send':
         for (const toSend of step.toSend) {
           if (attempt !== this.#attempt) break;
           this.#sent += 1;
@@ -347,7 +347,7 @@ export class ReadOperation implements Timed, Waiter {
       trace,
       onEnd: (end) => {
         if (end.kind === 'fenced') this.#replan(end.epoch);
-        else if (end.kind === 'spread') onWrittenBack(end.taken);
+        else if (end.kind === 'written-back') onWrittenBack(end.taken);
         else this.#fail();
       },
     });

@@ -21,7 +21,7 @@ interface SentRequest {
 /** What this node has seen of one member. */
 interface Observed extends Readonly<Record<RequestKind, ReplyTimes>> {
   readonly dc: string;
-  /** Since when it has owed a reply and sent none, in monotonic time. Infinity if it owes none. */
+  /** Since when it has been silent with requests pending, in monotonic time, or Infinity. */
   silentSinceMs: number;
 }
 
@@ -88,7 +88,7 @@ export class ReplicaMonitor {
       if (reply.kind === 'failed') {
         if (FAILING.has(reply.code)) times.markLate(nowMs);
       } else if (reply.kind !== 'fenced')
-        times.record(nowMs - sentMs, nowMs, kind === 'read' ? this.#weigh(reply) : 0);
+        times.record(nowMs - sentMs, nowMs, kind === 'read' ? this.#countRecord(reply) : 0);
       done(reply);
     };
   }
@@ -136,7 +136,7 @@ export class ReplicaMonitor {
   }
 
   /** Counts the record in a reply, and returns the time that its size explains. */
-  #weigh(reply: DataReply): number {
+  #countRecord(reply: DataReply): number {
     const bytes = recordBytesOf(reply);
     if (bytes > 0) this.#recordBytes += REPLY_WEIGHT * (bytes - this.#recordBytes);
     return transferMs(bytes);

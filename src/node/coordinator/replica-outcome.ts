@@ -16,7 +16,7 @@ export interface ReplicaLiveness {
 /** The outcome of an operation at one replica. */
 export type ReplicaOutcome =
   | { readonly kind: 'skipped'; readonly liveness: ReplicaLiveness }
-  | { readonly kind: 'unasked'; readonly name: string }
+  | { readonly kind: 'unsent'; readonly name: string }
   | { readonly kind: 'pending'; readonly name: string; readonly waitedMs: number }
   | {
       readonly kind: 'replied';
@@ -55,7 +55,7 @@ function reportOutcome(outcome: ReplicaOutcome): ReplicaReport {
   switch (outcome.kind) {
     case 'skipped':
       return reportLiveness(outcome.liveness);
-    case 'unasked':
+    case 'unsent':
       return { node: outcome.name, state: 'not asked' };
     case 'pending':
       return {
@@ -109,7 +109,7 @@ function reportFailure(
  * applied, or may still apply.
  */
 export function provesNotApplied(outcome: ReplicaOutcome): boolean {
-  if (outcome.kind === 'skipped' || outcome.kind === 'unasked') return true;
+  if (outcome.kind === 'skipped' || outcome.kind === 'unsent') return true;
   if (outcome.kind === 'pending') return false;
   const { reply } = outcome;
   if (reply.kind === 'failed') return REFUSALS.has(reply.code);

@@ -7,7 +7,7 @@ const MEDIAN_REPLIES = 8;
 /** An average ages when this long, and this many computations, have passed without a reply. */
 const AGEING = { ms: 500, medians: 8 };
 /**
- * The delay takes about this long to halve. The replies of one message share their fate, so an
+ * The delay takes about this long to halve. The replies of one message are delayed together, so an
  * average reflects little more than the last message.
  */
 const FALL_MS = 250;

@@ -10,7 +10,7 @@ import type { QuorumGroup, Requirement } from './requirement.js';
  * - `superseded`: the replica kept a newer version.
  * - `failed`: the replica will not confirm, for any reason.
  */
-export type ReplicaWriteState = 'unasked' | 'pending' | 'confirmed' | 'superseded' | 'failed';
+export type ReplicaWriteState = 'unsent' | 'pending' | 'confirmed' | 'superseded' | 'failed';
 
 /**
  * The state of a write, given the replies so far.
@@ -30,7 +30,7 @@ export class WriteQuorum {
 
   constructor(requirement: Requirement, replicas: number) {
     this.#requirement = requirement;
-    this.#states = filled<ReplicaWriteState>(replicas, 'unasked');
+    this.#states = filled<ReplicaWriteState>(replicas, 'unsent');
   }
 
   get states(): readonly ReplicaWriteState[] {
@@ -39,7 +39,7 @@ export class WriteQuorum {
 
   /** Registers a replica that is sent the write, or is already known to hold the record. */
   begin(replica: number, state: 'pending' | 'confirmed'): void {
-    assert(this.#states[replica] === 'unasked', 'a replica is contacted once per attempt');
+    assert(this.#states[replica] === 'unsent', 'a replica is contacted once per attempt');
     this.#states[replica] = state;
   }
 

@@ -101,7 +101,7 @@ export class TargetReplay {
 
   /** Sends hints, oldest first, until none remain or the target stops accepting them. */
   async replay(): Promise<void> {
-    await this.#alone(async () => {
+    await this.#runExclusively(async () => {
       this.#replaying = true;
       let delivered = 0;
       try {
@@ -128,7 +128,7 @@ export class TargetReplay {
 
   async #discard(shouldDiscard: (hint: StoredHint) => boolean): Promise<number> {
     let gone = 0;
-    await this.#alone(async () => {
+    await this.#runExclusively(async () => {
       for (;;) {
         const page = await this.#page(undefined, LIMITS.streamMessageBytes);
         const discarded = page.filter(shouldDiscard);
@@ -151,7 +151,7 @@ export class TargetReplay {
     return (await hints.remove(obsolete, false)) && (await hints.remove(lost, true));
   }
 
-  async #alone(work: () => Promise<void>): Promise<void> {
+  async #runExclusively(work: () => Promise<void>): Promise<void> {
     if (this.#busy || this.#stopped) return;
     this.#busy = true;
     try {
@@ -166,7 +166,7 @@ export class TargetReplay {
     let delivered = 0;
     let refusals = 0;
     let last: StoredHint | undefined;
-    while (this.#goesOn() && refusals < LIMITS.hintRefusals) {
+    while (this.#mayContinue() && refusals < LIMITS.hintRefusals) {
       const page = await this.#page(last, batchBytes(this.#pace));
       last = page.at(-1);
       if (last === undefined) break;
@@ -192,7 +192,7 @@ export class TargetReplay {
    */
   async #sendDeletes(deliveredBefore: number): Promise<number> {
     let delivered = deliveredBefore;
-    while (this.#goesOn()) {
+    while (this.#mayContinue()) {
       const page = await this.#page(this.#scannedUpTo, PACE.maxBatch);
       if (page.length === 0) break;
       const deletes = page.filter(({ hint }) => hint && isTombstoneRecord(hint.record));
@@ -240,7 +240,7 @@ export class TargetReplay {
     return this.#parts.leftMs(id.storedMs) === 0;
   }
 
-  #goesOn(): boolean {
+  #mayContinue(): boolean {
     return !this.#stopped && this.#parts.mayReplay();
   }
 

@@ -13,7 +13,7 @@ import { loadNativeSnappy } from './process/native-snappy.js';
 import { PinoLogger } from './process/pino-logger.js';
 import { pretty } from './process/pretty-log.js';
 import { startNode, type RunningNode } from './start-node.js';
-import type { WaitingHow } from './waiting-node.js';
+import type { WaitingOptions } from './waiting-node.js';
 
 export interface RunOptions {
   /** Reads the settings, at startup and on SIGHUP. @throws KvError KV_CONFIG_INVALID */
@@ -22,7 +22,7 @@ export interface RunOptions {
   /** Returns the command that restarts this node with the same settings. */
   readonly startAgain: (settings: RawSettings, dataDir: string) => string;
   /** Controls the output and behaviour while the node waits to join a cluster that holds data. */
-  readonly waiting: WaitingHow;
+  readonly waiting: WaitingOptions;
   /**
    * Asks for confirmation to start despite data loss. If absent, a node that lost data does not
    * start.

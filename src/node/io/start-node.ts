@@ -41,7 +41,7 @@ import { clearReadyFile, readyFacts, writeReadyFile, type ReadyFacts } from './r
 import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
 import { SystemClock } from './system-clock.js';
 import { SystemRandom } from './system-random.js';
-import { reportWaiting, type WaitingHow } from './waiting-node.js';
+import { reportWaiting, type WaitingOptions } from './waiting-node.js';
 
 /** A node running in this process. */
 export interface RunningNode {
@@ -55,7 +55,7 @@ export interface RunningNode {
    * Reports a pending join, if there is one, and optionally starts the join plan.
    * @throws KvError
    */
-  readonly reportWaiting: (how: WaitingHow) => Promise<void>;
+  readonly reportWaiting: (how: WaitingOptions) => Promise<void>;
 }
 
 export interface StartContext {

@@ -6,7 +6,7 @@ import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
 import type { KvNode } from '../node.js';
 
 /** Options for a node that is waiting to join a cluster that holds data. */
-export interface WaitingHow {
+export interface WaitingOptions {
   /** Start the join plan immediately if only joins are staged. */
   readonly commit: boolean;
   readonly print: (text: string) => void;
@@ -25,7 +25,7 @@ const RETRY_MS = 1_000;
 export async function reportWaiting(
   node: WaitingNode,
   listen: string,
-  { commit, print }: WaitingHow,
+  { commit, print }: WaitingOptions,
 ): Promise<void> {
   // A node bound to all interfaces is reachable on loopback.
   const at = `-e ${listen.replace(/^(?:0\.0\.0\.0|\[::\]):/, '127.0.0.1:')}`;

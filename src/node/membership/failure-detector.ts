@@ -141,8 +141,10 @@ export class FailureDetector {
     const watched = this.#watched.get(nodeId);
     if (watched === undefined) return undefined;
     recordHeartbeat(watched, nowMs, this.#gossipMs);
-    const replied = direct ? this.#weigh(nodeId, { kind: 'answered' }, nowMs) : undefined;
-    return replied ?? this.#weigh(nodeId, { kind: 'heartbeat' }, nowMs);
+    const replied = direct
+      ? this.#applyEvidence(nodeId, { kind: 'answered' }, nowMs)
+      : undefined;
+    return replied ?? this.#applyEvidence(nodeId, { kind: 'heartbeat' }, nowMs);
   }
 
   /** Records a successful probe. */
@@ -151,7 +153,7 @@ export class FailureDetector {
     if (watched === undefined) return undefined;
     // Only heartbeats bring a down node back, so one lucky probe cannot make it flap.
     if (watched.suspicion.kind !== 'down') watched.lastHeardMs = nowMs;
-    return this.#weigh(nodeId, { kind: 'answered' }, nowMs);
+    return this.#applyEvidence(nodeId, { kind: 'answered' }, nowMs);
   }
 
   /** Records a failed probe round. `indirect` is the number of indirect probes. */
@@ -160,7 +162,7 @@ export class FailureDetector {
     if (watched === undefined) return undefined;
     const silentMs = nowMs - watched.lastHeardMs;
     const { startedMs } = ticket;
-    return this.#weigh(
+    return this.#applyEvidence(
       ticket.nodeId,
       { kind: 'unanswered', startedMs, indirect, silentMs, gossipMs: this.#gossipMs },
       nowMs,
@@ -170,7 +172,7 @@ export class FailureDetector {
   /** Records that the node announced its shutdown or was removed. */
   left(nodeId: NodeId, how: Leaving, nowMs: number): Transition | undefined {
     return this.#watched.has(nodeId)
-      ? this.#weigh(nodeId, { kind: 'left', how }, nowMs)
+      ? this.#applyEvidence(nodeId, { kind: 'left', how }, nowMs)
       : undefined;
   }
 
@@ -184,7 +186,11 @@ export class FailureDetector {
       if (silentMs <= min || watched.suspicion.kind !== 'up') continue;
       const phi = phiOf(watched.arrivals, silentMs, this.#gossipMs);
       if (phi <= suspectPhi) continue;
-      const transition = this.#weigh(id, { kind: 'silence', phi, silentMs, suspectPhi }, nowMs);
+      const transition = this.#applyEvidence(
+        id,
+        { kind: 'silence', phi, silentMs, suspectPhi },
+        nowMs,
+      );
       if (transition !== undefined) transitions.push(transition);
     }
     return transitions;
@@ -206,12 +212,12 @@ export class FailureDetector {
     }
     due.sort(([, a], [, b]) => a.lastHeardMs - b.lastHeardMs);
     return due.slice(0, Math.max(0, room)).map(([nodeId, { lastHeardMs }]) => {
-      this.#weigh(nodeId, { kind: 'probing', silentMs: nowMs - lastHeardMs }, nowMs);
+      this.#applyEvidence(nodeId, { kind: 'probing', silentMs: nowMs - lastHeardMs }, nowMs);
       return { nodeId, startedMs: nowMs };
     });
   }
 
-  #weigh(nodeId: NodeId, evidence: Evidence, nowMs: number): Transition | undefined {
+  #applyEvidence(nodeId: NodeId, evidence: Evidence, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(nodeId);
     assert(watched !== undefined, 'evidence refers to a monitored node');
     const { suspicion } = watched;

@@ -14,11 +14,11 @@ interface ProbeRound {
 }
 
 /**
- * One node's assessment of a peer, with times in monotonic ms. `initialSuspicion` means no contact since
- * this node started or the peer joined. Peers that are `initialSuspicion` or `suspect` are probed.
+ * One node's assessment of a peer, with times in monotonic ms. `unseen` means no contact since
+ * this node started or the peer joined. Peers that are `unseen` or `suspect` are probed.
  */
 export type Suspicion =
-  | { readonly kind: 'unheard'; readonly sinceMs: number; readonly probe: ProbeRound | undefined }
+  | { readonly kind: 'unseen'; readonly sinceMs: number; readonly probe: ProbeRound | undefined }
   | { readonly kind: 'up'; readonly sinceMs: number }
   | {
       readonly kind: 'suspect';
@@ -82,21 +82,21 @@ export interface Evaluation {
 
 /** Returns the initial state of a peer. */
 export function initialSuspicion(sinceMs: number): Suspicion {
-  return { kind: 'unheard', sinceMs, probe: undefined };
+  return { kind: 'unseen', sinceMs, probe: undefined };
 }
 
 /**
- * Returns the liveness used for routing and display. An `initialSuspicion` node counts as suspect, because
+ * Returns the liveness used for routing and display. An `unseen` node counts as suspect, because
  * it is worth trying.
  */
 export function livenessOf(suspicion: Suspicion): LivenessState {
-  return suspicion.kind === 'unheard' ? 'suspect' : suspicion.kind;
+  return suspicion.kind === 'unseen' ? 'suspect' : suspicion.kind;
 }
 
 /** Returns a human-readable reason for the state. */
 export function reasonOf(suspicion: Suspicion): string {
   if (suspicion.kind === 'up') return 'sends heartbeats';
-  return suspicion.kind === 'unheard' ? 'not seen yet' : suspicion.reason;
+  return suspicion.kind === 'unseen' ? 'not seen yet' : suspicion.reason;
 }
 
 /**
@@ -108,7 +108,7 @@ export function wantsProbe(
   { nowMs, silentMs }: { readonly nowMs: number; readonly silentMs: number },
   gossipMs: number = GOSSIP_LIMITS.intervalMs,
 ): boolean {
-  if (suspicion.kind !== 'suspect' && suspicion.kind !== 'unheard') return false;
+  if (suspicion.kind !== 'suspect' && suspicion.kind !== 'unseen') return false;
   const { probe } = suspicion;
   if (probe === undefined) return true;
   if (probe.running) return false;
@@ -147,7 +147,7 @@ export function evaluate(suspicion: Suspicion, evidence: Evidence, nowMs: number
 
 function onHeartbeat(suspicion: Suspicion, nowMs: number): Evaluation {
   if (suspicion.kind === 'up') return unchanged(suspicion);
-  if (suspicion.kind === 'unheard') return toUp(suspicion, nowMs);
+  if (suspicion.kind === 'unseen') return toUp(suspicion, nowMs);
   const freshHeartbeats = suspicion.freshHeartbeats + 1;
   if (freshHeartbeats >= GOSSIP_LIMITS.upAfterHeartbeats) return toUp(suspicion, nowMs);
   return unchanged({ ...suspicion, freshHeartbeats });
@@ -191,7 +191,7 @@ function onProbeFailed(
     failed < GOSSIP_LIMITS.failedProbeRounds
   )
     return unchanged({ ...suspicion, probe: { ...suspicion.probe, running: false, failed } });
-  const silence = suspicion.kind === 'unheard' ? 'not seen since start, ' : 'silent ';
+  const silence = suspicion.kind === 'unseen' ? 'not seen since start, ' : 'silent ';
   const reason = `${silence}${seconds(silentMs)}, no reply to ${probesText(indirect)}`;
   return toDown({ severity: 'bad', reason }, nowMs);
 }
@@ -199,7 +199,7 @@ function onProbeFailed(
 function toUp(suspicion: Suspicion, nowMs: number): Evaluation {
   if (suspicion.kind === 'up') return unchanged(suspicion);
   const after = formatDuration(nowMs - suspicion.sinceMs);
-  const message = suspicion.kind === 'unheard' ? 'up' : `up again after ${after}`;
+  const message = suspicion.kind === 'unseen' ? 'up' : `up again after ${after}`;
   return { next: { kind: 'up', sinceMs: nowMs }, event: { severity: 'info', message } };
 }
 

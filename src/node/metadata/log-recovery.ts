@@ -114,7 +114,7 @@ async function ballot(
 }
 
 function notAll({ proposal, sentAccepts }: RoundEnd, directory: PeerDirectory): KvError {
-  const silent = explainVoters(proposal).filter(({ answers }) => !answers);
+  const silent = explainVoters(proposal).filter(({ responds }) => !responds);
   const list = silent.map(({ nodeId, state }) => `${directory.nameOf(nodeId)} ${state}`);
   return new KvError(
     'KV_NO_VOTER_MAJORITY',

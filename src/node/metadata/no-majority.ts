@@ -15,9 +15,9 @@ export function noMajority(
   const voters = explainVoters(proposal)
     .map((voter) => ({ ...voter, name: nameOf(voter.nodeId) }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
-  const responding = voters.filter((voter) => voter.answers).length;
+  const responding = voters.filter((voter) => voter.responds).length;
   const list = voters
-    .map(({ name, answers, state }) => `${name} ${answers ? 'ok' : state}`)
+    .map(({ name, responds, state }) => `${name} ${responds ? 'ok' : state}`)
     .join(', ');
   return new KvError(
     'KV_NO_VOTER_MAJORITY',

@@ -94,14 +94,14 @@ export function step(proposal: Proposal, from: NodeId, reply: VoterReply): Propo
  */
 export function explainVoters(
   proposal: Proposal,
-): readonly { readonly nodeId: NodeId; readonly answers: boolean; readonly state: string }[] {
+): readonly { readonly nodeId: NodeId; readonly responds: boolean; readonly state: string }[] {
   return proposal.voters.map((nodeId) => {
     const reply = proposal.replies.get(nodeId);
-    if (reply === undefined) return { nodeId, answers: false, state: 'no answer' };
-    if (reply.kind === 'silent') return { nodeId, answers: false, state: reply.reason };
+    if (reply === undefined) return { nodeId, responds: false, state: 'no answer' };
+    if (reply.kind === 'silent') return { nodeId, responds: false, state: reply.reason };
     if (reply.kind === 'behind')
-      return { nodeId, answers: false, state: `behind, at epoch ${reply.epoch}` };
-    return { nodeId, answers: true, state: 'answers' };
+      return { nodeId, responds: false, state: `behind, at epoch ${reply.epoch}` };
+    return { nodeId, responds: true, state: 'answers' };
   });
 }
 

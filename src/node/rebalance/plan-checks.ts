@@ -126,7 +126,7 @@ function maintenanceChecks({ view, changes }: CheckedPlan): readonly PlanCheck[]
 }
 
 /** Uptime after which a node's liveness view is trusted. */
-const KNOWS_AFTER_MS = 20_000;
+const TRUSTED_AFTER_MS = 20_000;
 
 /**
  * Returns the names of the reporting nodes that do not see a node as down, ignoring peers that have
@@ -136,7 +136,7 @@ export function nodesThatSee(nodeId: NodeId, reports: PlanInputs['reports']): re
   return [...reports.values()].flatMap((report) => {
     const { name, nodeId: reporter, uptimeMs } = report;
     if (reporter === nodeId) return [name];
-    if (uptimeMs < KNOWS_AFTER_MS) return [];
+    if (uptimeMs < TRUSTED_AFTER_MS) return [];
     return livenessIn(report, nodeId) === 'down' ? [] : [name];
   });
 }

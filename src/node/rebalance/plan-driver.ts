@@ -211,7 +211,7 @@ export class PlanDriver {
       this.#recordProgress(`${plan.id} ${plan.stepEpoch}`);
       return (await this.#canFinish(view, plan)) ? stepTo(plan, 'done') : undefined;
     }
-    const lacking = await this.#lacking(view, plan);
+    const lacking = await this.#unfinishedWork(view, plan);
     if (lacking.length === 0) {
       if (plan.step === 'prepare') return this.#turnWrites(view, plan);
       return revisionOf(view)?.entry ?? this.#turnReads(view, plan);
@@ -250,7 +250,7 @@ export class PlanDriver {
   }
 
   /** Lists the unfinished work of this node and of the nodes that gain ranges. */
-  async #lacking(view: ClusterView, plan: TopologyPlan): Promise<readonly string[]> {
+  async #unfinishedWork(view: ClusterView, plan: TopologyPlan): Promise<readonly string[]> {
     const { ownId, fetch, peers } = this.#parts;
     const queried = [...new Set([ownId, ...this.#gainersOf(view)])];
     const reports = await this.#poll.reports(plan, queried, fetch);

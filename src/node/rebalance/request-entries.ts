@@ -6,7 +6,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import { duringPlanOf, goingIn } from '../../core/rebalance/plan-entries.js';
+import { duringPlanOf, departingIn } from '../../core/rebalance/plan-entries.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { HostChange, TopologyChange } from '../../core/rebalance/topology-views.js';
 
@@ -38,7 +38,7 @@ export function namesIn(
   const present = state.members.filter((member) => member.state !== 'removed');
   const members = membersOfHost(present, change.host);
   // An operator may have begun with one node, before it was clear that the machine is lost.
-  const dead = goingIn(
+  const dead = departingIn(
     change.action === 'remove' ? (state.plan?.changes.filter(isUrgent) ?? []) : [],
   );
   const left = members.filter(({ nodeId }) => !dead.has(nodeId));

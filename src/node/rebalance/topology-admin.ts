@@ -250,7 +250,7 @@ function checkedStart(
   return entry;
 }
 
-/** Returns the metadata format that an order needs, including the later entries of its plan. */
+/** Returns the metadata format that a request needs, including the later entries of its plan. */
 function formatNeeded(tried: ClusterMetadata, { action }: TopologyChange): number {
   const forgets = PLANS.has(action) && forgottenIn(tried.plan?.changes ?? tried.staged).size > 0;
   const later = forgets ? formatOf({ kind: 'forget', plan: 0, nodeIds: [] }) : 0;

@@ -96,7 +96,7 @@ export class RangeDiff {
    * sample. Under load, live writes soon reach every piece of a gainer, so a piece that is not empty
    * may still lack nearly everything. Copying such pieces whole sends about twice the differing
    * slots at most, and saves a comparison and a scan for each slot. Large slots save too little, and
-   * are judged one by one.
+   * are evaluated one by one.
    */
   async #farBehind(pieces: readonly (readonly LeafRun[])[]): Promise<readonly number[]> {
     if (pieces.length < SAMPLE.minPieces) return [];

@@ -40,7 +40,7 @@ export class RepairCycle {
   readonly #turns: RepairScheduler;
   #known: readonly RepairProgress[] = [];
   /** The metadata from which `#known` was built. */
-  #learnt: Pick<ClusterMetadata, 'placementEpoch' | 'namespaces'> | undefined;
+  #builtFrom: Pick<ClusterMetadata, 'placementEpoch' | 'namespaces'> | undefined;
   /** The groups whose slots all have a repair time. */
   #timed: readonly RepairProgress[] | undefined;
   #timer: Timer | undefined;
@@ -225,9 +225,12 @@ export class RepairCycle {
     if (view === undefined) return;
     const { placementEpoch, namespaces } = view.metadata;
     // Comparing by identity works because epochs share an unchanged namespace list.
-    if (this.#learnt?.placementEpoch === placementEpoch && this.#learnt.namespaces === namespaces)
+    if (
+      this.#builtFrom?.placementEpoch === placementEpoch &&
+      this.#builtFrom.namespaces === namespaces
+    )
       return;
-    this.#learnt = { placementEpoch, namespaces };
+    this.#builtFrom = { placementEpoch, namespaces };
     const before = new Map(this.#known.map((progress) => [progress.key, progress]));
     this.#known = this.#groupsOf(view).map((group) => {
       const key = JSON.stringify(group);

@@ -138,7 +138,7 @@ export class RepairPace {
     const nowMs = this.#clock.monotonicMs();
     tracked.lastReplyMs = nowMs;
     const { state, pressure } = reply.clients;
-    if (pressure > 0) this.#beginCarefully(tracked, pressure);
+    if (pressure > 0) this.#startSlowly(tracked, pressure);
     const slowness = reply.kind === 'applied' ? this.#slownessOf(tracked, reply, tookMs) : '';
     // Without clients, the disk is busy only with this repair, and waiting for replies is enough
     // backpressure.
@@ -151,7 +151,7 @@ export class RepairPace {
   }
 
   /** Lowers the rate as pressure rises, because finding the limit from above would delay clients. */
-  #beginCarefully(tracked: Tracked, pressure: number): void {
+  #startSlowly(tracked: Tracked, pressure: number): void {
     const nowMs = this.#clock.monotonicMs();
     // Intermittent clients must not reset the rate each time they return.
     const peak = nowMs - tracked.pressedMs > KNOWN_MS ? 0 : tracked.peakPressure;

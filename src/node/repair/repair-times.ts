@@ -4,7 +4,11 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { BatchOperation } from '../../env/storage.js';
-import { writeBeside, writeWithRetry, type BackgroundStore } from '../store/background-store.js';
+import {
+  writeSystemKeys,
+  writeWithRetry,
+  type BackgroundStore,
+} from '../store/background-store.js';
 import { sealRuns, unsealRuns } from '../store/sealed-runs.js';
 import { namespaceOfKey, REPAIR_TIMES, repairTimesKey } from '../store/system-keys.js';
 
@@ -107,7 +111,11 @@ export class RepairTimes {
     const { store, clock } = this.#parts;
     const operations = [this.#operation(namespace)];
     const deadlineMs = clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
-    const outcome = await writeBeside(store, { operations, priority: 'background', deadlineMs });
+    const outcome = await writeSystemKeys(store, {
+      operations,
+      priority: 'background',
+      deadlineMs,
+    });
     if (outcome.kind === 'failed') throw outcome.error;
     if (outcome.kind === 'overloaded')
       throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');

@@ -89,7 +89,7 @@ export class SlotReader {
       const heads = await hashTree.spans.smallSlot(slotIdOf(namespace, slot), deadlineMs);
       const sums = new PartSums();
       for (const { key, record } of heads ?? []) {
-        if (typeof record === 'string') await this.#meet(key, record);
+        if (typeof record === 'string') await this.#onUnreadable(key, record);
         // An unreadable record forces a mismatch with every other replica, so that it is listed.
         const hash =
           typeof record === 'string'
@@ -172,7 +172,7 @@ export class SlotReader {
         records.push(record);
       }
     });
-    for (const dataKey of corrupt) await this.#meet(dataKey, 'corrupt');
+    for (const dataKey of corrupt) await this.#onUnreadable(dataKey, 'corrupt');
     // Skipping the record would let the repair complete while other replicas lack it.
     if (corrupt.length > 0) throw new KvError('KV_CORRUPT', 'the stored record is unreadable');
     return records;
@@ -200,7 +200,7 @@ export class SlotReader {
         const last = copies.at(-1)?.dataKey;
         if (last !== undefined && bytes > maxBytes) return { copies, until: last };
         const record = decodeRecord(key, value);
-        if (typeof record !== 'object') await this.#meet(key, record);
+        if (typeof record !== 'object') await this.#onUnreadable(key, record);
         // Skip tombstones at or below the watermark, so that the result is the same whether or not
         // they were purged.
         else if (!record.tombstone || record.version.ms > store.watermarks.ofKey(key))
@@ -221,7 +221,7 @@ export class SlotReader {
     listing.keyBytes += key.length;
     if (typeof record === 'object') listing.copies.push({ dataKey: key, digest: digestOf(record) });
     else {
-      await this.#meet(key, record);
+      await this.#onUnreadable(key, record);
       listing.unreadable.push(key);
     }
   }
@@ -254,7 +254,7 @@ export class SlotReader {
       throw new KvError('KV_NOT_READY', 'this node is still building its hash tree');
   }
 
-  async #meet(dataKey: Uint8Array, why: 'corrupt' | 'unknown-format'): Promise<void> {
+  async #onUnreadable(dataKey: Uint8Array, why: 'corrupt' | 'unknown-format'): Promise<void> {
     const { store, heal } = this.#parts;
     const copy = decodeDataKey(dataKey);
     await store.watermarks.reset(copy.namespace, slotOf(copy.token));

@@ -28,7 +28,7 @@ export interface ScanReplicaParts extends Pick<PageReadParts, 'heal'> {
   readonly clients: () => ClientLoad;
 }
 
-/** A question with the epoch at which the coordinator chose this replica. */
+/** A page request with the epoch at which the coordinator chose this replica. */
 export interface PageRequest {
   readonly epoch: number;
   readonly namespace: number;
@@ -83,7 +83,7 @@ export class ScanReplica {
     }).run();
   }
 
-  /** Ends the question at the first run that other owners have yet to restore. */
+  /** Ends the request at the first run that other owners have yet to restore. */
   #beforeLoss({ namespace, body }: PageRequest): PageRequestBody {
     const lost = body.runs.find((run) => this.#awaitsRecovery(namespace, run));
     if (lost === undefined) return body;

@@ -25,7 +25,7 @@ export function peerRules(
       const state = metadata();
       const member = state && memberOf(state, sender.nodeId);
       if (certificate === undefined) {
-        // At `optional` the members dial with TLS, so they could never reach a plain newcomer.
+        // At `optional` the members dial with TLS, so they could never reach a new node without TLS.
         const isAccepted = stage() === 'off' || (allows(undefined) && member !== undefined);
         return isAccepted ? undefined : forbidden(TLS_REQUIRED_MESSAGE);
       }

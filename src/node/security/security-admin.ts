@@ -46,7 +46,7 @@ interface Problem {
 /** Longer than a dial, so that a failed dial gives its own reason. */
 const PROBE_MS = LIMITS.dialMs + 500;
 const CHECK_MS = 2 * PROBE_MS;
-/** How long plain links get to drain after the change to `optional`, and how often to look. */
+/** How long plain links get to drain after the change to `optional`, and how often to poll. */
 const DRAIN_MS = 10_000;
 const POLL_MS = 200;
 /** An error travels in a gRPC trailer, which has to stay small. */

@@ -75,7 +75,7 @@ const LACKS: SerialReplyBody = { kind: 'lacks' };
 const NOTHING_READ: Read = { copies: [], receipts: [] };
 const NO_IDS: readonly Uint8Array[] = [];
 
-/** Receives the answer to a step, exactly once and possibly at once. */
+/** Receives the reply to a step, exactly once and possibly at once. */
 export type OnReply = (reply: SerialReplyBody | KvError) => void;
 
 /** What a reply to `inspect` or `prepare` needs from the store. */

@@ -25,7 +25,7 @@ export interface BallotVoters {
 }
 
 export interface PollTask {
-  /** The answer that counts as a vote. `accepted` is asked of all voters, `state` of a quorum. */
+  /** The reply that counts as a vote. `accepted` is asked of all voters, `state` of a quorum. */
   readonly wanted: 'state' | 'accepted';
   readonly send: (replica: number, done: (reply: DataReply) => void) => void;
   /** Whether a quorum's votes are conclusive. If not, the other voters are asked too. */

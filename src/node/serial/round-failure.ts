@@ -6,7 +6,7 @@ import type { Poll } from './poll.js';
 import type { Round } from './round.js';
 
 /** Replica errors that an immediate retry would only repeat, and their titles. */
-const LASTING: ReadonlyMap<ErrorCode, string> = new Map([
+const PERMANENT_ERRORS: ReadonlyMap<ErrorCode, string> = new Map([
   ['KV_DISK_FULL', 'disk full'],
   ['KV_OVERLOADED', 'overloaded'],
   ['KV_CORRUPT', 'corrupt'],
@@ -30,7 +30,7 @@ export function failureOf(round: Round): KvError {
   );
   const tooLarge = failures.find((failure) => failure?.code === 'KV_VALUE_TOO_LARGE');
   if (tooLarge !== undefined) return new KvError('KV_VALUE_TOO_LARGE', tooLarge.message);
-  for (const [code, title] of LASTING)
+  for (const [code, title] of PERMANENT_ERRORS)
     if (
       !round.voters.isQuorum(
         (replica) => round.alive[replica] === true && failures[replica]?.code !== code,

@@ -218,7 +218,7 @@ export class SerialCoordinator {
     const refusal =
       request.kind === 'put' ? valueRefusal(request.value, SERIAL_LIMITS.valueBytes) : undefined;
     if (refusal !== undefined) throw refusal;
-    // Without an id, the proposer could not tell whether a rival finished its proposal.
+    // Without an id, the proposer could not tell whether another one finished its proposal.
     const first = request.version ?? this.#parts.context.hlc.issue();
     const transaction = transactionOf(request);
     const { conditions, writes } = transaction;

@@ -63,7 +63,7 @@ export function dropEntry(
 }
 
 /** Writes non-record keys. Never rejects. */
-export function writeBeside(
+export function writeSystemKeys(
   store: Pick<BackgroundStore, 'writeSystem'>,
   write: SystemWrite,
 ): Promise<ApplyOutcome> {
@@ -84,7 +84,7 @@ export async function writeWithRetry(
 ): Promise<void> {
   for (let left = TRIES; ; left--) {
     const write = { operations: operationsNow(), priority: 'background' } as const;
-    const outcome = await writeBeside(store, write);
+    const outcome = await writeSystemKeys(store, write);
     if (outcome.kind === 'failed') throw outcome.error;
     if (outcome.kind !== 'overloaded') return;
     if (left === 0)

@@ -4,7 +4,7 @@ import type { ClusterSettings } from '../../core/settings.js';
 import type { ExpiryTimes } from '../../core/version/expiry.js';
 import type { Clock } from '../../env/clock.js';
 import type { HlcService } from '../services.js';
-import { writeBeside } from './background-store.js';
+import { writeSystemKeys } from './background-store.js';
 import type { HlcParts } from './hlc-service.js';
 import type { Store } from './store.js';
 import { EXPIRED_KEY, sealU48 } from './system-keys.js';
@@ -68,7 +68,7 @@ export class ExpiryClock implements ExpiryTimes {
     // Cover everything that has expired so far, so that reads of those values need no write.
     const ms = Math.max(minMs, hlc.isCompared() ? this.earliestMs() : 0);
     const put = { type: 'put', key: EXPIRED_KEY, value: sealU48(EXPIRED_KEY, ms) } as const;
-    const outcome = await writeBeside(store, { operations: [put], priority: 'live' });
+    const outcome = await writeSystemKeys(store, { operations: [put], priority: 'live' });
     this.#writing = undefined;
     if (outcome.kind === 'failed') throw outcome.error;
     if (outcome.kind !== 'written')

@@ -19,7 +19,7 @@ import {
   readCopy,
   swapCopy,
   takeEntries,
-  writeBeside,
+  writeSystemKeys,
   type BackgroundStore,
 } from './background-store.js';
 import { buildIndexes } from './indexes/index-builder.js';
@@ -294,7 +294,7 @@ async function sweepSet(
 function removeKey(parts: SweepPageParts, key: Uint8Array): Promise<ApplyOutcome> {
   const operations = [{ type: 'del', key }] as const;
   const deadlineMs = backgroundDeadline(parts);
-  return writeBeside(parts.store, { operations, priority: 'background', deadlineMs });
+  return writeSystemKeys(parts.store, { operations, priority: 'background', deadlineMs });
 }
 
 /** Returns the tombstone that replaces an expired record and shadows the same writes. */

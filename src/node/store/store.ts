@@ -106,7 +106,7 @@ export class Store {
   #closing = false;
   #indexDamage: KvError | undefined;
   #damageNoted: Promise<void> | undefined;
-  #load = { diskBytes: 0, atWritten: 0, atMs: 0, asking: false };
+  #load = { diskBytes: 0, atWritten: 0, atMs: 0, isRefreshing: false };
 
   private constructor(parts: StoreParts, storage: Storage, opened: OpenedShard) {
     const { recovered, derivations, watermarks, size } = opened;
@@ -423,9 +423,9 @@ export class Store {
    * still be in memory.
    */
   diskBytes(): number {
-    const { diskBytes, atWritten, atMs, asking } = this.#load;
+    const { diskBytes, atWritten, atMs, isRefreshing } = this.#load;
     const stale = this.#parts.env.clock.monotonicMs() - atMs >= LIMITS.loadRefreshMs;
-    if (stale && !asking && !this.#closing) this.#refreshLoad();
+    if (stale && !isRefreshing && !this.#closing) this.#refreshLoad();
     const unmeasured = this.#writer.writtenBytes - atWritten;
     return diskBytes + unmeasured + (atWritten % this.#options.writeBufferBytes);
   }
@@ -501,9 +501,9 @@ export class Store {
   }
 
   #refreshLoad(): void {
-    this.#load.asking = true;
+    this.#load.isRefreshing = true;
     this.#measureLoad().catch((error: unknown) => {
-      this.#load.asking = false;
+      this.#load.isRefreshing = false;
       this.#parts.env.log.warn('could not measure the size of the store', { error });
     });
   }
@@ -512,7 +512,7 @@ export class Store {
     const atWritten = this.#writer.writtenBytes;
     const diskBytes = await this.#storage.approximateSize(DATA_KEYS);
     const atMs = this.#parts.env.clock.monotonicMs();
-    this.#load = { diskBytes, atWritten, atMs, asking: false };
+    this.#load = { diskBytes, atWritten, atMs, isRefreshing: false };
   }
 
   #failed(error: KvError): void {

@@ -40,7 +40,7 @@ const REPLY_KINDS = [
   'entries',
   'result',
 ] as const;
-/** Added to the tag of a question in a unanimous ballot. */
+/** Added to the tag of a request in a unanimous ballot. */
 const UNANIMOUS = 0x80;
 /** Ends the ids of a prepare that only deletes. An older node finds no receipt for it. */
 const ONLY_DELETES = new Uint8Array(0);
@@ -56,7 +56,7 @@ export function maxReplyBodyBytes(body: SerialReplyBody): number {
   return replyBodyBytes(body) + (body.kind === 'result' ? opResultBytes(body.result) : 0);
 }
 
-/** Encodes a question into a shared buffer, which the caller must copy immediately. */
+/** Encodes a request into a shared buffer, which the caller must copy immediately. */
 export function encodeRequestBody(body: SerialRequestBody): Uint8Array {
   const flag = 'isUnanimous' in body && body.isUnanimous === true ? UNANIMOUS : 0;
   return writeRequestBody(
@@ -99,7 +99,7 @@ function writeRequestBody(fields: FieldWriter, body: SerialRequestBody): FieldWr
   }
 }
 
-/** @throws BadFrame if the question is malformed */
+/** @throws BadFrame if the request is malformed */
 export function decodeRequestBody(bytes: Uint8Array): SerialRequestBody {
   const body = decode(bytes, readRequestBody);
   return bytes[0]! < UNANIMOUS ? body : Object.assign(body, { isUnanimous: true });
@@ -171,7 +171,7 @@ function readRun(fields: FieldReader): SlotRun {
   return run;
 }
 
-/** Encodes an answer into a shared buffer, which the caller must copy immediately. */
+/** Encodes a reply into a shared buffer, which the caller must copy immediately. */
 export function encodeReplyBody(body: SerialReplyBody): Uint8Array {
   return writeReplyBody(new FieldWriter().u8(REPLY_KINDS.indexOf(body.kind)), body).view();
 }
@@ -218,7 +218,7 @@ function writeState(fields: FieldWriter, state: PartitionState): FieldWriter {
     .bytes(state.page.until);
 }
 
-/** @throws BadFrame if the answer is malformed */
+/** @throws BadFrame if the reply is malformed */
 export function decodeReplyBody(bytes: Uint8Array): SerialReplyBody {
   return decode(bytes, readReplyBody);
 }

@@ -53,7 +53,7 @@ interface Explanation {
   readonly write: AttemptedWrite | undefined;
 }
 
-const NOBODY: Explanation = { settledAt: -Infinity, write: undefined };
+const NO_WRITE: Explanation = { settledAt: -Infinity, write: undefined };
 /** A possibly purged record is checked only by its version. */
 const VERSION_ONLY: Explanation = { settledAt: Infinity, write: undefined };
 
@@ -68,8 +68,8 @@ function explain({
   const puts = new Map(writes.map((write) => [write.operation.value, write]));
   const begun = new Sweep(writes.filter(mayApply), (write) => write.operation.startAt);
   const expiring = new Heap<AttemptedWrite>((a, b) => a.expiresFromMs - b.expiresFromMs);
-  let present = NOBODY;
-  let absent = NOBODY;
+  let present = NO_WRITE;
+  let absent = NO_WRITE;
   const explanations = new Map<CompletedRead, Explanation | undefined>();
   const strong = reads.filter((read) => read.strong);
   for (const read of [...strong].sort((a, b) => a.end.at - b.end.at)) {
@@ -87,7 +87,7 @@ function explain({
     const put = value === undefined ? undefined : puts.get(value);
     if (!found) explanations.set(read, version === undefined ? VERSION_ONLY : absent);
     else if (read.operation.kind === 'exists') explanations.set(read, present);
-    else explanations.set(read, put && later(NOBODY, put));
+    else explanations.set(read, put && later(NO_WRITE, put));
   }
   return explanations;
 }

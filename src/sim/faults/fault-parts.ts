@@ -5,19 +5,19 @@ import type { Fault, ScheduledFault } from './fault.js';
 export type FaultOf<K extends Fault['kind']> = Extract<Fault, { readonly kind: K }>;
 
 /** A fault with a duration. */
-export type LastingFault = Extract<Fault, { readonly forMs: number }>;
+export type TimedFault = Extract<Fault, { readonly forMs: number }>;
 
 /**
  * True if the fault has a duration. Other faults are instantaneous or last until another fault
  * undoes them.
  */
-export function isLasting(fault: Fault): fault is LastingFault {
+export function hasDuration(fault: Fault): fault is TimedFault {
   return 'forMs' in fault;
 }
 
 /** When the fault's duration ends, or its start time if it has none. */
 export function endOf({ atMs, fault }: ScheduledFault): number {
-  return isLasting(fault) ? atMs + fault.forMs : atMs;
+  return hasDuration(fault) ? atMs + fault.forMs : atMs;
 }
 
 /** The latest start or end of any fault, or 0 for an empty schedule. */

@@ -5,7 +5,7 @@ import type { World } from '../run/world.js';
 import type { SimProcess } from '../sim-process.js';
 import { drawnSurvivors } from '../survivors.js';
 import { DiskFaults } from './disk-faults.js';
-import { isLasting, machinesOf, type FaultOf } from './fault-parts.js';
+import { hasDuration, machinesOf, type FaultOf } from './fault-parts.js';
 import type { Fault, ScheduledFault } from './fault.js';
 import { formatFault } from './format-scenario.js';
 import { NetworkFaults } from './network-faults.js';
@@ -84,7 +84,7 @@ export class FaultInjector {
     this.#world.timeline.add(
       who,
       `FAULT ${formatFault(fault)}`,
-      isLasting(fault) ? fault.forMs : undefined,
+      hasDuration(fault) ? fault.forMs : undefined,
     );
     if (this.#applyFault(fault, scheduled))
       this.#injected.set(fault.kind, (this.#injected.get(fault.kind) ?? 0) + 1);

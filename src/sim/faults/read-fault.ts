@@ -24,13 +24,13 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['drift', readDrift],
   ['slow-disk', readSlowDisk],
   ['fail-disk', readFailDisk],
-  ['fill-disk', lastingOnNodes('disk-full')],
+  ['fill-disk', timedOnNodes('disk-full')],
   [
     'rot',
     (line, counts) => readMachines(line, counts, 'node').map((node) => ({ kind: 'rot', node })),
   ],
   ['rollback', readRollback],
-  ['clone', lastingOnNodes('clone')],
+  ['clone', timedOnNodes('clone')],
   ['join', () => [{ kind: 'join' }]],
   ['status', () => [{ kind: 'status' }]],
 ]);
@@ -151,7 +151,7 @@ function readRollback(line: ScenarioLine, counts: MachineCounts): readonly Fault
   return nodes.map((node) => ({ kind: 'rollback', node, ageMs, forMs }));
 }
 
-function lastingOnNodes(kind: 'disk-full' | 'clone'): Reader {
+function timedOnNodes(kind: 'disk-full' | 'clone'): Reader {
   return (line, counts) => {
     const nodes = readMachines(line, counts, 'node');
     const forMs = line.lasting();

@@ -1,4 +1,4 @@
-import { isLasting, lastEndOf, machinesOf } from './fault-parts.js';
+import { hasDuration, lastEndOf, machinesOf } from './fault-parts.js';
 import type { Fault, ScheduledFault } from './fault.js';
 import { formatScenario } from './format-scenario.js';
 import { durationOf, type Scenario } from './scenario.js';
@@ -182,7 +182,7 @@ class Shrinker {
 function withHalf(faults: readonly ScheduledFault[], place: number): readonly ScheduledFault[] {
   return faults.map((scheduled, i) => {
     const { atMs, fault } = scheduled;
-    if (i !== place || !isLasting(fault) || fault.forMs < 2 * MIN_FAULT_MS) return scheduled;
+    if (i !== place || !hasDuration(fault) || fault.forMs < 2 * MIN_FAULT_MS) return scheduled;
     return { atMs, fault: { ...fault, forMs: Math.floor(fault.forMs / 2) } };
   });
 }

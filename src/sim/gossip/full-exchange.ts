@@ -8,7 +8,7 @@ import {
   makeDigests,
 } from '../../node/membership/gossip.js';
 import { idOf } from './gossip-members.js';
-import { oneRoundLater, standingEndpoint } from './standing-endpoint.js';
+import { oneRoundLater, steadyEndpoint } from './standing-endpoint.js';
 
 /** Bytes of the three messages of an exchange. */
 interface ExchangeBytes {
@@ -30,7 +30,7 @@ export class FullExchange {
   #round = COLD_ROUND;
 
   constructor(nodes: number) {
-    this.#states = Array.from({ length: nodes }, (_, node) => standingEndpoint(node, 1));
+    this.#states = Array.from({ length: nodes }, (_, node) => steadyEndpoint(node, 1));
     this.#tables = [this.#table(0), this.#table(1)];
   }
 

@@ -12,7 +12,7 @@ import { selectPeers } from '../../node/membership/peer-selection.js';
 import { Prng } from '../../stdx/prng.js';
 import { idOf } from './gossip-members.js';
 import type { LivenessScenario } from './liveness-run.js';
-import { standingEndpoint } from './standing-endpoint.js';
+import { steadyEndpoint } from './standing-endpoint.js';
 
 /** The result of an exchange for both sides, applied at the end of the round. */
 type Effect = () => void;
@@ -55,9 +55,9 @@ export function roundsToReachAll({ nodes, loss, seed }: LivenessScenario): numbe
 
 /** Tables that hold only their own node and node 0, which has just changed its epoch. */
 function sparseTables(nodes: number): readonly EndpointTable[] {
-  const before = standingEndpoint(ORIGIN, 1);
+  const before = steadyEndpoint(ORIGIN, 1);
   const tables = Array.from({ length: nodes }, (_, node) => {
-    const table = new EndpointTable(standingEndpoint(node, 0));
+    const table = new EndpointTable(steadyEndpoint(node, 0));
     // Tables admit only the origin, so no other node's state spreads.
     table.admitOnly(new Set([before.nodeId]));
     if (node !== ORIGIN) applyDeltas(table, [before], -Infinity);

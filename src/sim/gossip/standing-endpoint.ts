@@ -11,7 +11,7 @@ import { factsOf, helloOf } from './gossip-members.js';
  * A node's gossip state after `rounds` rounds, with all facts published and one heartbeat per
  * round.
  */
-export function standingEndpoint(node: number, rounds: number): EndpointState {
+export function steadyEndpoint(node: number, rounds: number): EndpointState {
   let state = newEndpoint(helloOf(node));
   for (const [name, value] of [...factsOf(node), [FACT.epoch, '1'] as const])
     state = stateFact(state, name, value);

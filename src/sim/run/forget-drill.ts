@@ -122,7 +122,7 @@ export class ForgetDrill {
     if (cluster.running().length === 0) return false;
     const third = this.#kill();
     const isKept = plan?.step === 'write-both';
-    // Two forgotten nodes that reach nobody else cannot learn their fate, and would form a quorum.
+    // Two forgotten nodes that reach nobody else cannot learn of it, and would form a quorum.
     for (const name of this.#lost.splice(0, isKept ? 1 : 2)) supervisor.release(name);
     if (isKept && this.#losesThird && this.#canLoseThird(third)) {
       this.#lost.push(third);

@@ -54,13 +54,13 @@ export class MetadataWatch {
       ...delegating(handler),
       meta: async (from, request, remainingMs) => {
         const reply = await handler.meta(from, request, remainingMs);
-        this.#seeVote(run, reply);
+        this.#observeVote(run, reply);
         return reply;
       },
     }));
   }
 
-  #seeVote(run: NodeRun, reply: MetaReply): void {
+  #observeVote(run: NodeRun, reply: MetaReply): void {
     if (reply.kind !== 'promised' && reply.kind !== 'accepted') return;
     if (!this.#isImpostor(run.process)) return;
     const { name } = run.machine;

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
-import { isLasting, machinesOf } from '../faults/fault-parts.js';
+import { hasDuration, machinesOf } from '../faults/fault-parts.js';
 import type { Fault, ScheduledFault } from '../faults/fault.js';
 import { newestViewOf } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';
@@ -120,7 +120,7 @@ export class Monitor {
   }
 
   #recordFault(fault: Fault): void {
-    const untilMs = this.#nowMs() + (isLasting(fault) ? fault.forMs : 0);
+    const untilMs = this.#nowMs() + (hasDuration(fault) ? fault.forMs : 0);
     if (fault.kind === 'network') {
       if (fault.loss <= HARMLESS_LOSS && fault.latencyFactor <= HARMLESS_LATENCY) return;
       this.#globalFaultEndMs = Math.max(this.#globalFaultEndMs, untilMs);

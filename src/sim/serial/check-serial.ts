@@ -51,7 +51,7 @@ const STEPS_MAX = 300_000;
 /** Less than the time between any two events. */
 const TICK_MS = 1e-6;
 
-/** The sequential specification. It shares no code with the node, so that it can judge it. */
+/** The sequential specification. It shares no code with the node, so that it can check it. */
 const PARTITION: Model<string, Step> = {
   initial: ',,',
   isRead: ({ outcome, changes = [] }) => outcome?.kind === 'saw' || changes.length === 0,

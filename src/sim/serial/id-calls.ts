@@ -15,7 +15,7 @@ interface Tally {
 export class IdCalls {
   readonly #tallies = new Map<string, Tally>();
 
-  /** Runs an order, and counts its result. An order without an id must never be marked. */
+  /** Runs an intent, and counts its result. One without an id must never be marked. */
   async perform(client: KvClient, intent: TargetedIntent): Promise<SerialOutcome> {
     if (intent.get !== undefined || intent.isScan === true) return await perform(client, intent);
     const id = intent.id ?? `(generated) ${this.#tallies.size}`;

@@ -52,7 +52,7 @@ export function keyOf(partition: string, cell: Cell): string {
   return cell === 'note' ? partition : `{${partition}}:${cell}`;
 }
 
-/** Runs an order through the client library. */
+/** Runs an intent through the client library. */
 export async function perform(client: KvClient, intent: TargetedIntent): Promise<SerialOutcome> {
   try {
     if (intent.isScan === true) return await scan(client, intent.partition);

@@ -161,20 +161,20 @@ export class SerialWorkload implements ModeWorkload {
         const intent = chooseIntent(name, this.#histories.get(partition) ?? [], random);
         const id = intent.changes !== undefined && random.nextFloat() < 0.15 ? name : undefined;
         // `perform` handles KvError. Any other error is a bug and stops the simulation.
-        const twin =
+        const duplicate =
           id !== undefined && random.nextFloat() < 0.3 ? pick(this.#clients, random) : undefined;
-        void this.#run(client, { partition, id, ...intent }, twin).then(() => {
+        void this.#run(client, { partition, id, ...intent }, duplicate).then(() => {
           this.#next(client, random);
         });
       },
     );
   }
 
-  /** `twin` sends the same order at the same time, as a second worker with the same job would. */
+  /** `duplicate` sends the same request at the same time, as a second worker with the same job would. */
   async #run(
     { name, client }: ModeClient,
     intent: TargetedIntent,
-    twin?: ModeClient,
+    duplicate?: ModeClient,
   ): Promise<SerialOutcome> {
     const {
       cluster: { scheduler },
@@ -194,7 +194,7 @@ export class SerialWorkload implements ModeWorkload {
     if (intent.changes?.some((change) => 'ttlMs' in change) === true) clocks.follow(call);
     const [own, other] = await Promise.all([
       this.#ids.perform(client, { onExpiry: this.#expiryCheck(partition), ...intent }),
-      twin && this.#ids.perform(twin.client, intent),
+      duplicate && this.#ids.perform(duplicate.client, intent),
     ]);
     call.outcome =
       other === undefined || 'version' in own || other.kind === 'not_applied' ? own : other;

@@ -29,7 +29,7 @@ export interface WatchedClocks {
    * Nodes that have not compared clocks with a peer, and so rely on the local clock for requests
    * that they serve alone.
    */
-  readonly lonely: () => readonly number[];
+  readonly uncompared: () => readonly number[];
   /** The median time as estimated by each node that finds its own clock ahead of it. */
   readonly medians: () => readonly number[];
 }
@@ -56,7 +56,7 @@ export class ClockWatch {
     const clocks = Float64Array.from(this.#clocks.all()).sort();
     const middleMs = clocks[clocks.length >> 1] ?? 0;
     const followedMs = clocks.findLast((wallMs) => wallMs - middleMs <= FOLLOWED_MS) ?? 0;
-    this.#highestMs = Math.max(this.#highestMs, followedMs, ...this.#clocks.lonely());
+    this.#highestMs = Math.max(this.#highestMs, followedMs, ...this.#clocks.uncompared());
     const nodes = this.#clocks.nodes();
     const [lowestMs, highestMs] = [Math.min(...nodes), Math.max(...nodes)];
     const isFarOff = highestMs - lowestMs > FOLLOWED_MS;
@@ -101,7 +101,7 @@ export function watchClocks(
   return new ClockWatch({
     nodes: () => cluster.machines().map(({ clock }) => clock.wallMs()),
     all: () => [...cluster.machines(), ...clients.values()].map(({ clock }) => clock.wallMs()),
-    lonely: () =>
+    uncompared: () =>
       cluster
         .running()
         .filter(({ node }) => !node.hasComparedClock())

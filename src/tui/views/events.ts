@@ -1,5 +1,5 @@
 import type { EventView } from '../../core/views/event-views.js';
-import { formatLasting } from '../../stdx/figures.js';
+import { formatElapsed } from '../../stdx/figures.js';
 import { formatClock } from '../format.js';
 import { bodyArea } from '../layout.js';
 import { clean, clipText, span, textWidth, type Line } from '../line.js';
@@ -77,7 +77,7 @@ function eventColumns(state: State): readonly Column<EventView>[] {
     { min: 4, max: 16 },
   );
   const time = ({ atMs }: EventView): string =>
-    state.ages ? formatLasting(Math.max(0, state.now.wallMs - atMs)) : formatClock(atMs);
+    state.ages ? formatElapsed(Math.max(0, state.now.wallMs - atMs)) : formatClock(atMs);
   const column = (
     bounds: Pick<Column<EventView>, 'id' | 'title' | 'min' | 'max'>,
     cell: (event: EventView) => Line,

@@ -5,7 +5,7 @@ import { clean, padText, span, type Line, type Role } from '../line.js';
 import type { Glyphs } from '../theme.js';
 import { bar } from '../widgets/bar.js';
 import { widest, type Column } from '../widgets/table.js';
-import { stateRole, stateWord } from './node-state.js';
+import { stateRole, stateSpan } from './node-state.js';
 
 export interface GossipColumnContext {
   readonly nodes: readonly GossipNodeView[];
@@ -49,7 +49,7 @@ export function gossipColumns(context: GossipColumnContext): readonly GossipColu
       min: 11,
       max: 13,
       drop: 0,
-      cell: (node) => [stateWord(node.state, node.forMs + elapsedMs)],
+      cell: (node) => [stateSpan(node.state, node.forMs + elapsedMs)],
       sort: ({ state }) => state,
     },
     figure({ id: 'boot', title: 'BOOT', drop: 5 }, 4, ({ boot }) => boot),

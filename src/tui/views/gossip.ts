@@ -9,7 +9,7 @@ import { rule } from '../widgets/rule.js';
 import { drawTable } from '../widgets/table.js';
 import { gossipColumns } from './gossip-columns.js';
 import { drawMatrix, matrixIds, matrixRows } from './matrix.js';
-import { stateMark, stateWord } from './node-state.js';
+import { stateMark, stateSpan } from './node-state.js';
 import {
   ordered,
   selectedIndex,
@@ -112,7 +112,7 @@ function headLine(gossip: GossipView, width: number): Line {
 
 /** Explains the selected node's state. */
 function reasonLine(node: GossipNodeView, gossip: GossipView, elapsed: number): Line {
-  const word = stateWord(node.state, node.forMs + elapsed);
+  const word = stateSpan(node.state, node.forMs + elapsed);
   const shown = node.reason === '' ? '' : `${clean(gossip.viewedFrom)}: ${clean(node.reason)}`;
   const reason = node.self ? 'the viewed node' : shown;
   const seen =

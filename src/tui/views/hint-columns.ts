@@ -5,7 +5,7 @@ import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { clean, span, type Line, type Role, type Span } from '../line.js';
 import { widest, type Column } from '../widgets/table.js';
-import { stateWord } from './node-state.js';
+import { stateSpan } from './node-state.js';
 
 /** Fields shared by target rows and holder rows. */
 type Kept = Pick<
@@ -51,7 +51,7 @@ export function hintColumns(context: HintColumnContext): readonly Column<TargetH
       min: 7,
       max: 12,
       drop: 4,
-      cell: (row) => [targetWord(row, context)],
+      cell: (row) => [targetStateSpan(row, context)],
       sort: ({ targetState }) => targetState,
     },
     ...keptColumns<TargetHints>(rows, elapsedMs),
@@ -128,9 +128,9 @@ function rateCell({ state, bytesPerSecond }: Kept): Line {
   return [span(`${formatSize(bytesPerSecond)}/s`)];
 }
 
-function targetWord({ nodeId, targetState }: TargetHints, context: HintColumnContext): Span {
+function targetStateSpan({ nodeId, targetState }: TargetHints, context: HintColumnContext): Span {
   const node = context.nodes.find((one) => one.nodeId === nodeId);
-  return stateWord(targetState, (node?.forMs ?? 0) + context.elapsedMs);
+  return stateSpan(targetState, (node?.forMs ?? 0) + context.elapsedMs);
 }
 
 function figure<Row>(

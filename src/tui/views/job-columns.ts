@@ -27,7 +27,7 @@ const ROLES: Readonly<Record<JobRow['state'], Role>> = {
 };
 
 /** The job's state as coloured text. */
-function jobWord({ state }: JobRow): Span {
+function jobStateSpan({ state }: JobRow): Span {
   return span(state, ROLES[state]);
 }
 
@@ -71,7 +71,7 @@ function identityColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] 
         [7, 11],
       ),
       drop: 0,
-      cell: (row) => [jobWord(row)],
+      cell: (row) => [jobStateSpan(row)],
       sort: ({ state }) => state,
     },
     // Fits the longest plan step, so the layout is stable between steps.
@@ -94,7 +94,7 @@ function progressColumns({ width, glyphs }: JobColumnContext): readonly Column<J
         if (share === undefined) return [span(padText(UNKNOWN, isWide ? 4 : 1, 'right'), 'dim')];
         const done = span(padText(percent(share), 4, 'right'));
         if (!isWide || glyphs === undefined) return [done];
-        const { role = 'info' } = jobWord(row);
+        const { role = 'info' } = jobStateSpan(row);
         return [done, span(' '), ...bar({ value: share, max: 1, role }, cells - 5, glyphs)];
       },
       sort: shareOf,

@@ -6,7 +6,7 @@ import { clean, padText, span, type Line } from '../line.js';
 import { shownFacts, type Lookup, type State } from '../state.js';
 import type { Theme } from '../theme.js';
 import { rule } from '../widgets/rule.js';
-import { stateMark, stateWord } from './node-state.js';
+import { stateMark, stateSpan } from './node-state.js';
 
 const MAX_OWNERS = 5;
 
@@ -63,7 +63,7 @@ function ownerLine(
 ): Line {
   const copy = heldCopy(owner, atMs);
   const size = owner.sizeBytes === undefined ? '' : formatSize(owner.sizeBytes);
-  const word = stateWord(owner.state, owner.forMs);
+  const word = stateSpan(owner.state, owner.forMs);
   const wrong = copy === 'missing' || copy === 'corrupt';
   return [
     span(' '),

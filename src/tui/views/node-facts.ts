@@ -5,7 +5,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { pinnedTexts } from '../../core/views/pinned-views.js';
 import {
   formatCount,
-  formatLasting,
+  formatElapsed,
   formatLatency,
   formatShare,
   UNKNOWN,
@@ -13,7 +13,7 @@ import {
 import { formatSize } from '../../stdx/size.js';
 import { formatRate } from '../format.js';
 import { clean, span, type Line, type Role, type Span } from '../line.js';
-import { nodeWord } from './node-state.js';
+import { nodeStateSpan } from './node-state.js';
 
 /** A labelled value. */
 export interface Fact {
@@ -29,7 +29,7 @@ const fact = (label: string, value: string, role?: Role): Fact => ({
 /** The node's identity and location. */
 export function identityFacts(node: NodeView, elapsedMs: number): readonly Fact[] {
   const { report } = node;
-  const state = nodeWord(node, elapsedMs);
+  const state = nodeStateSpan(node, elapsedMs);
   return [
     { label: 'state', value: state },
     fact('address', node.address),
@@ -83,7 +83,7 @@ function reportFacts(report: NodeReport, elapsedMs: number): readonly Fact[] {
     ...pinnedFacts(report),
     fact(
       'uptime',
-      `${formatLasting(report.uptimeMs + elapsedMs)}, boot ${report.boot}, pid ${report.pid}`,
+      `${formatElapsed(report.uptimeMs + elapsedMs)}, boot ${report.boot}, pid ${report.pid}`,
     ),
     fact('memory', `${formatSize(report.rssBytes)}, heap ${formatSize(report.heapBytes)}`),
     fact('loop', `p99 ${formatLatency(report.eventLoopDelayP99Ms)}, clock ${offset(report)}`),

@@ -1,7 +1,7 @@
 import type { EventView } from '../../core/views/event-views.js';
 import type { LivenessState, NodeView, ShownState } from '../../core/views/node-views.js';
 import type { Health } from '../../core/views/status-views.js';
-import { formatLasting } from '../../stdx/figures.js';
+import { formatElapsed } from '../../stdx/figures.js';
 import { span, type Role, type Span } from '../line.js';
 import type { Planned } from '../planned.js';
 
@@ -34,8 +34,8 @@ export function stateMark(state: ShownState, viewing = false, planned?: Planned)
 }
 
 /** The state as text, with its duration if the node is suspect or down. */
-export function stateWord(state: ShownState, forMs: number): Span {
-  const lasting = state === 'down' || state === 'suspect' ? ` ${formatLasting(forMs)}` : '';
+export function stateSpan(state: ShownState, forMs: number): Span {
+  const lasting = state === 'down' || state === 'suspect' ? ` ${formatElapsed(forMs)}` : '';
   return span(state + lasting, ROLES[state]);
 }
 
@@ -47,9 +47,12 @@ export function nodeMark({ state, membership, maintenance, viewing, report }: No
 }
 
 /** A member's state as text, `elapsedMs` after it was reported. */
-export function nodeWord({ state, forMs, maintenance, report }: NodeView, elapsedMs: number): Span {
+export function nodeStateSpan(
+  { state, forMs, maintenance, report }: NodeView,
+  elapsedMs: number,
+): Span {
   if (state === 'up' && report?.ready === false) return span('not ready', 'warn');
-  const word = stateWord(state, forMs + elapsedMs);
+  const word = stateSpan(state, forMs + elapsedMs);
   if (!maintenance) return word;
   return span(state === 'up' ? 'maintenance' : word.text, 'warn');
 }

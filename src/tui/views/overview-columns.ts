@@ -2,7 +2,7 @@ import { sharesHosts } from '../../core/views/hosts.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import {
   formatCount,
-  formatLasting,
+  formatElapsed,
   formatLatency,
   formatShare,
   UNKNOWN,
@@ -13,7 +13,7 @@ import type { Trend } from '../history.js';
 import { clean, padText, span, type Line } from '../line.js';
 import { spark, type Sample } from '../widgets/spark.js';
 import { widest, type Column } from '../widgets/table.js';
-import { nodeWord } from './node-state.js';
+import { nodeStateSpan } from './node-state.js';
 
 export interface NodeColumnContext {
   readonly nodes: readonly NodeView[];
@@ -48,7 +48,7 @@ export function nodeColumns(context: NodeColumnContext): readonly Column<NodeVie
       min: 11,
       max: 13,
       drop: 0,
-      cell: (node) => [nodeWord(node, elapsedMs)],
+      cell: (node) => [nodeStateSpan(node, elapsedMs)],
       sort: ({ state }) => state,
     },
   ];
@@ -173,7 +173,7 @@ function extraColumns(elapsedMs: number): readonly Column<NodeView>[] {
     {
       ...figure({ id: 'up', title: 'UP', drop: 7 }, ({ report }) => report?.uptimeMs, {
         width: 6,
-        format: (uptimeMs) => formatLasting(uptimeMs + elapsedMs),
+        format: (uptimeMs) => formatElapsed(uptimeMs + elapsedMs),
       }),
       from: 100,
     },

@@ -9,7 +9,7 @@ import { clean, span, type Line } from '../line.js';
 import { plannedNodes, type Planned } from '../planned.js';
 import { rateOf, trackOfNode, type Tracks } from '../tracks.js';
 import { widest, type Column } from '../widgets/table.js';
-import { stateWord } from './node-state.js';
+import { stateSpan } from './node-state.js';
 
 /** One node's part in a plan. */
 export interface PlanNodeRow {
@@ -82,7 +82,7 @@ export function planNodeColumns(
       title: 'STATE',
       min: 7,
       max: 8,
-      cell: ({ state }) => [span(state, stateWord(state, 0).role)],
+      cell: ({ state }) => [span(state, stateSpan(state, 0).role)],
     },
     figure('HOLDS', 6, ({ holds, moves }) => formatShare(moves?.holds ?? holds)),
     { ...figure('AFTER', 6, () => ''), cell: ({ moves }) => [afterSpan(moves)] },

@@ -5,7 +5,7 @@ import { MIN_WIDE_COLUMNS } from '../layout.js';
 import { clean, padText, span, type Line, type Role } from '../line.js';
 import { largest, level } from '../widgets/spark.js';
 import { widest, type Column } from '../widgets/table.js';
-import { stateWord } from './node-state.js';
+import { stateSpan } from './node-state.js';
 import { afterSpan } from './plan-node-columns.js';
 
 export interface RingColumnContext {
@@ -73,7 +73,7 @@ function identityColumns(
       // Omit the duration to leave room for the strip. Other views show it.
       cell: ({ name, state }) => {
         const owner = rank(name);
-        const word = span(state, stateWord(state, 0).role);
+        const word = span(state, stateSpan(state, 0).role);
         return owner === undefined ? [word] : [word, span(` ${owner}`, 'accent')];
       },
       sort: ({ state }) => state,

@@ -27,7 +27,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
     let caller: ScriptedPeer;
     let answerer: ScriptedPeer;
     let link: PeerLink;
-    let asking: Transport;
+    let calling: Transport;
     let responding: Transport;
 
     beforeEach(async () => {
@@ -38,7 +38,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       const b = await world.open();
       a.transport.start(caller, caller.hello);
       b.transport.start(answerer, answerer.hello);
-      asking = a.transport;
+      calling = a.transport;
       responding = b.transport;
       link = a.transport.link(b.address);
     });
@@ -85,7 +85,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
     });
 
     it('carries only control requests to another node than the expected one', async () => {
-      const other = asking.link({ ...link.address, nodeId: 'f'.repeat(16) });
+      const other = calling.link({ ...link.address, nodeId: 'f'.repeat(16) });
       const unreachable = { code: 'KV_UNREACHABLE' };
       expect(await send(write(), 2_000, other)).toMatchObject({ kind: 'failed', ...unreachable });
       expect(answerer.seen).toEqual([]);
@@ -222,9 +222,9 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       async (size) => {
         const request = write(size);
         request.record.forEach((_, i, record) => (record[i] = i % 251));
-        answerer.reply = (asked) => ({
+        answerer.reply = (received) => ({
           kind: 'value',
-          record: asked.kind === 'write' ? asked.record : undefined,
+          record: received.kind === 'write' ? received.record : undefined,
           stamp: STAMP,
         });
         const reply = await send(request, 20_000);

@@ -75,14 +75,14 @@ const refusals: readonly Refusal[] = [
 ];
 
 describe('an invalid invocation', () => {
-  it.each(refusals)('%j is refused with %s', async (args, code, says) => {
+  it.each(refusals)('%j is refused with %s', async (args, code, message) => {
     // Nothing listens at this address. An invalid command must fail before it connects.
     const env = { KV_ENDPOINTS: await unusedAddress() };
     const { code: exit, stderr, document } = await refused(args, env);
 
     expect(document.error['code']).toBe(code);
     expect(exit).toBe(ERRORS[code].exit);
-    expect(stderr).toContain(says);
+    expect(stderr).toContain(message);
   });
 
   it('names the environment variable at fault', async () => {

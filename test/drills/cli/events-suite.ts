@@ -15,11 +15,11 @@ export function eventsSuite({ kv, env }: EventsSuiteParts): void {
       const follow = startKv(['events', '-f', '--interval', '100ms', '-o', 'ndjson'], {
         env: env(),
       });
-      let told: unknown;
+      let reported: unknown;
       try {
         let isMade = false;
         for await (const line of createInterface({ input: follow.stdout })) {
-          told = JSON.parse(line);
+          reported = JSON.parse(line);
           // The first lines are past events. Once they arrive, the command is following.
           if (!isMade) expect((await kv('namespace', 'create', 'followed')).code).toBe(0);
           isMade = true;
@@ -29,7 +29,7 @@ export function eventsSuite({ kv, env }: EventsSuiteParts): void {
         await kill(follow);
         await kv('namespace', 'drop', 'followed', '--confirm', 'followed');
       }
-      expect(told).toMatchObject({
+      expect(reported).toMatchObject({
         kind: 'metadata',
         severity: 'info',
         node: expect.stringMatching(/^n\d$/) as string,

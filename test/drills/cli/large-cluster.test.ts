@@ -76,11 +76,11 @@ describe('with 1,200 members on 300 hosts, and a dead rack', () => {
   });
 
   it('a change of the security stage checks the live nodes, or names a few that are down', async () => {
-    const order = { stage: 'optional', dryRun: true, skipDown: true } as const;
-    expect((await cluster.security.setStage(order, 60_000)).skipped).toHaveLength(400);
-    await expect(cluster.security.setStage({ ...order, skipDown: false }, 60_000)).rejects.toThrow(
-      '12 of 400 problems shown',
-    );
+    const request = { stage: 'optional', dryRun: true, skipDown: true } as const;
+    expect((await cluster.security.setStage(request, 60_000)).skipped).toHaveLength(400);
+    await expect(
+      cluster.security.setStage({ ...request, skipDown: false }, 60_000),
+    ).rejects.toThrow('12 of 400 problems shown');
   });
 
   async function expectScreen(line: string, wanted: { code: number; expected: RegExp }) {

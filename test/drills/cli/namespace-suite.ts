@@ -41,9 +41,9 @@ export function namespaceSuite({ kv, json }: NamespaceSuiteParts): void {
       });
       expect(altered.result['namespace']).not.toHaveProperty('defaultTtlMs');
 
-      const asked = await kv('namespace', 'drop', 'orders');
-      expect(asked.code).toBe(7);
-      expect(asked.stderr).toContain('--confirm orders');
+      const run = await kv('namespace', 'drop', 'orders');
+      expect(run.code).toBe(7);
+      expect(run.stderr).toContain('--confirm orders');
       const dropped = await kv('namespace', 'drop', 'orders', '--confirm', 'orders');
       expect(dropped.stdout).toMatch(/^dropped orders, epoch \d+\n$/);
       const gone = await kv('get', 'twice', '-n', 'orders');

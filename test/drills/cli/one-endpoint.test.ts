@@ -177,12 +177,12 @@ describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, (
       .replaceAll('REPAIR', named.REPAIR);
 
   /** Runs the command of a row and checks that it dials no advertised address. */
-  async function check([command, code, says]: Row): Promise<void> {
+  async function check([command, code, message]: Row): Promise<void> {
     const end = await kv(fill(command));
-    const said = `${end.stdout}${end.code === 0 ? '' : end.stderr}`;
-    if (command.startsWith('cluster commit')) named.JOB = /p-\d+/.exec(said)?.[0] ?? '';
-    if (command.startsWith('repair --key')) named.REPAIR = /r-[0-9a-f]+/.exec(said)?.[0] ?? '';
-    expect(said, command).toMatch(new RegExp(fill(says.source), says.flags));
+    const output = `${end.stdout}${end.code === 0 ? '' : end.stderr}`;
+    if (command.startsWith('cluster commit')) named.JOB = /p-\d+/.exec(output)?.[0] ?? '';
+    if (command.startsWith('repair --key')) named.REPAIR = /r-[0-9a-f]+/.exec(output)?.[0] ?? '';
+    expect(output, command).toMatch(new RegExp(fill(message.source), message.flags));
     expect(end.code, command).toBe(code);
     expect(cluster.dials, command).toBe(0);
   }
@@ -212,11 +212,11 @@ describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, (
     const manifest = JSON.parse(readFileSync(`${ROOT}/oclif.manifest.json`, 'utf8')) as {
       readonly commands: Readonly<Record<string, unknown>>;
     };
-    const asking = Object.keys(manifest.commands).filter((id) => !ELSEWHERE.test(id));
+    const callers = Object.keys(manifest.commands).filter((id) => !ELSEWHERE.test(id));
     const tested = [...SIDE_BY_SIDE.flat(), ...IN_TURN, ...PLAN_ROWS].map(([command]) =>
       ` ${command} `.replace(/^ (\S+) (\S+) .*/, '$1:$2 $1'),
     );
-    const missing = asking.filter((id) => !tested.some((words) => words.split(' ').includes(id)));
+    const missing = callers.filter((id) => !tested.some((words) => words.split(' ').includes(id)));
     expect(missing).toEqual([]);
   });
 

@@ -46,13 +46,13 @@ describe('a command in the background', () => {
       });
       const errors: Buffer[] = [];
       shell.stderr.on('data', (chunk: Buffer) => errors.push(chunk));
-      const heard = createInterface({ input: shell.stdout })[Symbol.asyncIterator]();
+      const received = createInterface({ input: shell.stdout })[Symbol.asyncIterator]();
 
       await connected;
       const repeated: string[] = [];
       for (const line of LINES) {
         shell.stdin.write(`${line}\n`);
-        const next = (await heard.next()) as IteratorResult<string, undefined>;
+        const next = (await received.next()) as IteratorResult<string, undefined>;
         if (next.done === true) break;
         repeated.push(next.value);
       }

@@ -66,24 +66,24 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
         kv('stream', 'limit', 'fast'),
         kv('stream', 'limit', '1KiB'),
       ]);
-      const usual = 'at most 1.0 GiB/s per receiving node\n';
+      const typical = 'at most 1.0 GiB/s per receiving node\n';
       expect(list).toMatchObject({
         code: 0,
-        stdout: `no active streams: no plan is running\n${usual}`,
+        stdout: `no active streams: no plan is running\n${typical}`,
       });
-      expect(limit).toMatchObject({ code: 0, stdout: usual });
+      expect(limit).toMatchObject({ code: 0, stdout: typical });
       expect([wrong.code, small.code]).toEqual([2, 2]);
       expect(wrong.stderr).toMatch(/^Error: "fast" is not a valid rate: use 64 KiB to /);
       const changed = await json('stream', 'limit', '8MiB');
       expect(changed.result).toMatchObject({ limitBytesPerSecond: 8 * 1024 ** 2, streams: [] });
-      expect(await kv('stream', 'limit', 'default')).toMatchObject({ code: 0, stdout: usual });
+      expect(await kv('stream', 'limit', 'default')).toMatchObject({ code: 0, stdout: typical });
     });
 
     it('adds a waiting node after a preview and a confirmation', async () => {
       await kv('put', 'moved', 'v', '-c', 'all');
       n4 = await add('n4');
       expect((await json('cluster', 'plan')).result).toMatchObject({ ready: true });
-      const [plan, asked, other, status] = await Promise.all([
+      const [plan, result, other, status] = await Promise.all([
         kv('cluster', 'plan'),
         kv('cluster', 'commit'),
         kv('node', 'decommission', 'n2', '--dry-run'),
@@ -92,8 +92,8 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
       expect(plan.stdout).toMatch(/^staged {3}n4 joins\nmoves {4}\d+ of 512 ranges, about /);
       expect(plan.stdout).toMatch(/\n\+ n4 {4}joining .* 0\.0% .*\n/);
       expect(plan.stdout).toContain('\ntry: kv cluster commit\n');
-      expect(asked.code).toBe(7);
-      expect(asked.stderr).toContain('  add      --yes\n');
+      expect(result.code).toBe(7);
+      expect(result.stderr).toContain('  add      --yes\n');
       expect(other.code).toBe(6);
       expect(other.stderr).toMatch(/^Error: another change is staged: /);
       expect(status.stdout).toMatch(/\nn4 is staged to join\n[^]*try: kv cluster plan\n/);
@@ -133,9 +133,9 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
     });
 
     it('decommissions a node, which exits with 0, and reports progress as ndjson', async () => {
-      const asked = await kv('node', 'decommission', 'n4');
-      expect(asked.code).toBe(7);
-      expect(asked.stderr).toContain('--confirm n4');
+      const result = await kv('node', 'decommission', 'n4');
+      expect(result.code).toBe(7);
+      expect(result.stderr).toContain('--confirm n4');
       const begun = await json('node', 'decommission', 'n4', '--confirm', 'n4', '--detach');
       const { job } = begun.result['plan'] as { readonly job: string }; // the result of a change
       const watch = await kv('job', 'watch', job, '-o', 'ndjson');

@@ -44,13 +44,15 @@ describe('docs/client.md', () => {
   it.each(samples.map((code, i) => [i, code] as const))(
     'sample %i compiles, and prints what its comments say',
     async (i, code) => {
-      const told = [...code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)].map(([, text]) => text);
+      const reported = [...code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)].map(
+        ([, text]) => text,
+      );
       const program = stage.run([process.execPath, join(stage.dir, `sample-${i}.js`)], {
         env: { KV_ENDPOINTS: address },
       });
       const { code: status } = await program.ended;
       expect({ status, stderr: program.stderr }).toEqual({ status: 0, stderr: '' });
-      expect(program.stdout.trimEnd().split('\n')).toEqual(told);
+      expect(program.stdout.trimEnd().split('\n')).toEqual(reported);
     },
   );
 });

@@ -11,7 +11,7 @@ import { openClientPort, type ClientPort } from '../../support/rpc/grpc-fixtures
 /** Transferring this value takes longer than the client's timeout for a silent node. */
 const VALUE = new Uint8Array(600 * 1024).fill(7);
 const VERSION = { ms: 1_767_225_600_123, logical: 7, writerHi: 1, writerLo: 1 };
-const SAID = { coordinator: 'n1', tookMs: 1, trace: undefined, version: VERSION };
+const REPLY = { coordinator: 'n1', tookMs: 1, trace: undefined, version: VERSION };
 
 let node: ClientPort;
 let line: SlowLine;
@@ -21,8 +21,8 @@ beforeEach(async () => {
   node = await openClientPort({
     execute: ({ kind }: ClientRequest, done: (result: ClientResult) => void) => {
       if (kind === 'get')
-        done({ kind: 'read', found: true, value: VALUE, expiresAtMs: undefined, ...SAID });
-      else done({ kind: 'written', acks: ['n1'], warnings: [], ...SAID });
+        done({ kind: 'read', found: true, value: VALUE, expiresAtMs: undefined, ...REPLY });
+      else done({ kind: 'written', acks: ['n1'], warnings: [], ...REPLY });
     },
   });
   line = await SlowLine.to(node.port);
@@ -44,13 +44,13 @@ afterEach(() => {
 
 it('a write that takes longer to transfer than the silence timeout succeeds without a retry', async () => {
   expect(await client.put(utf8Encode('k'), VALUE)).toMatchObject({ kind: 'written' });
-  expect(node.asked).toHaveLength(1);
+  expect(node.requests).toHaveLength(1);
 });
 
 it('a read that takes longer to transfer than the silence timeout succeeds without a retry', async () => {
   const { value } = await client.get(utf8Encode('k'));
   expect(value?.length).toBe(VALUE.length);
-  expect(node.asked).toHaveLength(1);
+  expect(node.requests).toHaveLength(1);
 });
 
 it('small concurrent writes that together exceed the silence timeout succeed without retries', async () => {
@@ -58,7 +58,7 @@ it('small concurrent writes that together exceed the silence timeout succeed wit
   const value = new Uint8Array(10_000);
   const keys = Array.from({ length: 20 }, (_, i) => utf8Encode(`k${i}`));
   await Promise.all(keys.map((key) => client.put(key, value)));
-  expect(node.asked).toHaveLength(keys.length);
+  expect(node.requests).toHaveLength(keys.length);
 });
 
 /** A proxy that limits the bandwidth in each direction. */

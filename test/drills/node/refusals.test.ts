@@ -79,8 +79,8 @@ describe('kv node start fails with a specific error code when', () => {
     const { listen } = n1.ready;
     const dataDir = join(stage.dir, 'namesake');
     const end = await refused('n1', ['--data-dir', dataDir, '--join', listen]);
-    const says = /the name n1 belongs to the member at/;
-    expectRefusal(end, { code: 'KV_JOIN_REFUSED', exit: 6, says });
+    const message = /the name n1 belongs to the member at/;
+    expectRefusal(end, { code: 'KV_JOIN_REFUSED', exit: 6, says: message });
     expect(end.stderr).toContain(`kv node list -e ${listen}\n`);
   });
 

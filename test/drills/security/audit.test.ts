@@ -25,8 +25,8 @@ beforeAll(async () => {
   writeTlsDir(stage.dir, await authority.user(ACTIVE_TEXT), 'odd');
   const start = async (name: string, flags: readonly string[]): Promise<RealNode> => {
     const dir = writeTlsDir(join(stage.dir, `${name}-tls`), await authority.node(name));
-    const usual = ['--tls-dir', dir, '--log-level', 'debug', '--metrics-access', 'open'];
-    return await startNode(stage, name, [...usual, ...flags]);
+    const typical = ['--tls-dir', dir, '--log-level', 'debug', '--metrics-access', 'open'];
+    return await startNode(stage, name, [...typical, ...flags]);
   };
   n1 = await start('n1', ['--init', '--log-format', 'pretty']);
   n2 = await start('n2', ['--join', n1.ready.listen]);

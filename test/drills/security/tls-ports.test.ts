@@ -59,7 +59,7 @@ function dial(port: 'listen' | 'peer', files: Files): Connection {
   return connection;
 }
 
-async function askClientPort(files: Files): Promise<string> {
+async function callClientPort(files: Files): Promise<string> {
   const response = dial('listen', files).unary(AdminService.status, {}, MS);
   return await response.then(
     ({ cluster }) => `served ${cluster}`,
@@ -67,7 +67,7 @@ async function askClientPort(files: Files): Promise<string> {
   );
 }
 
-async function askHttp(files: Files, path = '/metrics'): Promise<string> {
+async function callHttp(files: Files, path = '/metrics'): Promise<string> {
   const get = files === undefined ? httpGet : httpsGet;
   const request = get({ ...endpointOf(node.ready.http), ...files, ca, path, agent: false });
   const [response] = (await once(request, 'response')) as [IncomingMessage];
@@ -75,7 +75,7 @@ async function askHttp(files: Files, path = '/metrics'): Promise<string> {
 }
 
 /** Sends a hello to one method of the peer port. Returns `closed` if no answer comes. */
-async function askPeerPort(
+async function callPeerPort(
   files: Files,
   method: keyof typeof PeerService = 'meta',
   sent = hello,
@@ -104,7 +104,7 @@ async function askPeerPort(
 }
 
 async function metric(series: string): Promise<number> {
-  const line = (await askHttp(admin)).split('\n').find((one) => one.startsWith(series));
+  const line = (await callHttp(admin)).split('\n').find((one) => one.startsWith(series));
   return Number(line?.slice(series.length));
 }
 
@@ -140,16 +140,16 @@ describe('the client and HTTP ports of a node that requires TLS', async () => {
     ['an unknown user', await authority.user('nobody'), /nobody/, /^403 /],
     ['the right certificate', admin, /^served prod/, /^200 # HELP/],
   ])('answer a caller with %s', async (...[, files, client, http]) => {
-    expect(await askClientPort(files)).toMatch(client);
-    expect(await askHttp(files)).toMatch(http);
-    expect(await askHttp(files, '/livez')).toBe('200 alive\n');
-    expect(await askHttp(files, '/readyz')).toBe('200 ready\n');
+    expect(await callClientPort(files)).toMatch(client);
+    expect(await callHttp(files)).toMatch(http);
+    expect(await callHttp(files, '/livez')).toBe('200 alive\n');
+    expect(await callHttp(files, '/readyz')).toBe('200 ready\n');
   });
 });
 
 describe('the peer port', async () => {
   it('serves a node of its cluster, and labels the connection', async () => {
-    expect(await askPeerPort(n2)).toBe('served');
+    expect(await callPeerPort(n2)).toBe('served');
     expect(
       await metric('kv_transport_connections{listener="peer",tls="true",auth="certificate"}'),
     ).toBe(1);
@@ -166,7 +166,7 @@ describe('the peer port', async () => {
     const refused = 'kv_tls_refused_total{listener="peer"}';
     const before = await metric(refused);
 
-    for (let i = 0; i < 2; i++) expect(await askPeerPort(files)).toBe(files ? 'closed' : why);
+    for (let i = 0; i < 2; i++) expect(await callPeerPort(files)).toBe(files ? 'closed' : why);
 
     expect(await metric(refused)).toBeGreaterThanOrEqual(before + 2);
     expect(await eventsWith(`127.0.0.1 on the peer port: ${why}`)).toBe(1);
@@ -175,9 +175,11 @@ describe('the peer port', async () => {
   it.each(Object.keys(PeerService) as (keyof typeof PeerService)[])(
     'compares the hello of %s with the certificate',
     async (method) => {
-      expect(await askPeerPort(undefined, method)).toContain('requires TLS');
+      expect(await callPeerPort(undefined, method)).toContain('requires TLS');
       for (const other of [{ name: 'n3' }, { nodeId: node.ready.nodeId }])
-        expect(await askPeerPort(n2, method, { ...hello, ...other })).toContain('for another node');
+        expect(await callPeerPort(n2, method, { ...hello, ...other })).toContain(
+          'for another node',
+        );
     },
   );
 
@@ -231,8 +233,8 @@ describe('a reload', () => {
     // Shorter than gRPC's keepalive, which would also close it.
     await vi.waitFor(() => expect(held.destroyed).toBe(true), { timeout: 4_000 });
     await expectOnlyTls13();
-    expect(await askClientPort(await sibling.user('admin'))).toContain('another authority');
-    expect(await askClientPort(undefined)).toContain('requires TLS');
-    expect(await askPeerPort(undefined)).toContain('requires TLS');
+    expect(await callClientPort(await sibling.user('admin'))).toContain('another authority');
+    expect(await callClientPort(undefined)).toContain('requires TLS');
+    expect(await callPeerPort(undefined)).toContain('requires TLS');
   });
 });

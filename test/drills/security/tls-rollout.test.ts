@@ -95,9 +95,9 @@ describe('a running cluster', () => {
 
     await reload('n3', await first.node('n3'));
     await plain.put('plain', '');
-    const asked = await kv('security stage required');
-    expect(asked.stderr).toContain('Cut off the anonymous clients at 127.0.0.1');
-    expect(asked.code).toBe(7);
+    const result = await kv('security stage required');
+    expect(result.stderr).toContain('Cut off the anonymous clients at 127.0.0.1');
+    expect(result.code).toBe(7);
     expect(securitySummary((await plain.status()).nodes).stage).toBe('off');
 
     const { end } = await loadThrough(clientWith(admin));

@@ -39,8 +39,8 @@ it('a killed node with 4 KiB of zeros in a table rebuilds its index without losi
   }
 
   const again = await startNode(stage, 'n1');
-  const told = await again.process.line(/the index is damaged; rebuilding its damaged part/);
-  expect(told).toMatch(/The file shard-0\/\d+\.ldb has a damaged block at byte \d+/);
+  const reported = await again.process.line(/the index is damaged; rebuilding its damaged part/);
+  expect(reported).toMatch(/The file shard-0\/\d+\.ldb has a damaged block at byte \d+/);
   const reader = clientOf(again);
   const found = await Promise.all(values.map((_, i) => reader.get(utf8Encode(`k${i}`))));
   expect(found.map(({ value }) => value)).toEqual(values);

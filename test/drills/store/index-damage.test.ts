@@ -60,7 +60,7 @@ const flip = (share: number) => (bytes: Buffer) => {
   return bytes;
 };
 
-async function expectMended(how: RegExp): Promise<void> {
+async function expectRepaired(how: RegExp): Promise<void> {
   expect(await contentOf(await open(new LevelDisk(path)))).toEqual(expected);
   expect(JSON.stringify(log.lines)).toMatch(how);
   expect(JSON.stringify(log.lines)).not.toMatch(how === PART ? WHOLE : PART);
@@ -105,18 +105,18 @@ it.each([0, 0.3, 0.6, 0.9, 0.97, 0.98, 0.985, 0.99, 0.995, 1])(
   'a flipped bit at %f of a table exposes no older value',
   async (share) => {
     change(flip(share));
-    await expectMended(PART);
+    await expectRepaired(PART);
   },
 );
 
 it('a truncated table costs only its keys', async () => {
   change((bytes) => bytes.subarray(0, 5000));
-  await expectMended(PART);
+  await expectRepaired(PART);
 });
 
 it('a missing table costs only its keys', async () => {
   rmSync(join(path, SHARD_FOLDER, table));
-  await expectMended(PART);
+  await expectRepaired(PART);
 });
 
 it('a kill between the cut and the rebuild forgets no lost key, even after more damage', async () => {
@@ -131,13 +131,13 @@ it('a kill between the cut and the rebuild forgets no lost key, even after more 
   change(flip(0.2));
   await expect(open(new KilledDisk(path))).rejects.toThrow('killed');
   change(flip(0.7));
-  await expectMended(PART);
+  await expectRepaired(PART);
 });
 
 it('damage that a compaction may have spread costs a whole rebuild', async () => {
   writeFileSync(join(path, 'run'), 'damaged The file shard-0/000999.ldb has a damaged block\n');
   change(flip(0.5));
-  await expectMended(WHOLE);
+  await expectRepaired(WHOLE);
 });
 
 it('damage that a start meets after its check is mended by the next', async () => {

@@ -76,10 +76,10 @@ describe('the stores of a cluster', () => {
   it.each([
     [['storage', 'show', '--node', 'n9'], /node n9 does not exist: the cluster has n1, n2, n3/],
     [['compact', '--range', 'here'], /"here" is not a token range/],
-  ])('reject an unknown node or an invalid range: %s', async (args, says) => {
+  ])('reject an unknown node or an invalid range: %s', async (args, message) => {
     const end = await stage.command([...args, ...at]);
     expect(end.code).toBe(2);
-    expect(end.stderr.split('\n')[0]).toMatch(says);
+    expect(end.stderr.split('\n')[0]).toMatch(message);
   });
 });
 

@@ -88,7 +88,7 @@ async function closed({ store, hashTree }: OpenedStore): Promise<void> {
 
 const remove = (file: string): Promise<void> => rm(file);
 /** Corrupts some bytes of one block, which only a full read detects. */
-async function rot(file: string): Promise<void> {
+async function corrupt(file: string): Promise<void> {
   const bytes = await readFile(file);
   for (let at = 20_000; at < 20_200; at++) bytes[at]! ^= 0xff;
   await writeFile(file, bytes);
@@ -140,7 +140,7 @@ describe.each([
 
 it.each([
   ['is truncated', shorten],
-  ['has corrupt bytes', rot],
+  ['has corrupt bytes', corrupt],
 ])(
   'a table that %s does not keep a store from opening, but is found when a loss is accepted',
   async (_, change) => {

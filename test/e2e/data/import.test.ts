@@ -63,8 +63,14 @@ async function load(
   how: SourceOptions = COLUMNS,
 ): Promise<ImportReport> {
   const input = from instanceof Input ? from : await Input.open(from, undefined);
-  const usual = { namespace: 'default', signal, nowMs: Date.now, note: ignore, progress: ignore };
-  return await runImport(client, await openSource(input, how), { ...usual, ...options }).finally(
+  const defaults = {
+    namespace: 'default',
+    signal,
+    nowMs: Date.now,
+    note: ignore,
+    progress: ignore,
+  };
+  return await runImport(client, await openSource(input, how), { ...defaults, ...options }).finally(
     () => input.close(),
   );
 }

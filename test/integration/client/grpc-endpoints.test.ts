@@ -39,12 +39,12 @@ describe('an address where no node serves clients', () => {
       host: '127.0.0.1',
       port,
     });
-    const asked = await connection.describe(5_000).catch((error: unknown) => error);
+    const pending = await connection.describe(5_000).catch((error: unknown) => error);
     const operated = await new Promise((resolve) => {
       connection.operate(PUT, 5_000, resolve);
     });
     connection.close();
-    return [asked, operated];
+    return [pending, operated];
   }
 
   it('is reported as not a kv node if it speaks another protocol', async () => {

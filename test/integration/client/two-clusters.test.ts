@@ -67,7 +67,7 @@ describe('a client whose endpoints belong to two clusters with the same name', (
       name: 'KvError',
       outcome: 'not_applied',
     });
-    expect(other.asked).toHaveLength(0);
+    expect(other.requests).toHaveLength(0);
   });
 
   it('reports the cluster of each endpoint instead of "not found"', async () => {

@@ -20,7 +20,7 @@ describe('the directory of a local cluster', () => {
   });
 
   const supervisor = (fresh: boolean): Supervisor => {
-    const unasked = (): never => {
+    const neverCalled = (): never => {
       throw new KvError('KV_INTERNAL', 'no node may be queried before the directory is checked');
     };
     return new Supervisor({
@@ -29,7 +29,7 @@ describe('the directory of a local cluster', () => {
       fresh,
       mode: 'foreground',
       binary: '/nonexistent',
-      probe: { status: unasked, until: unasked },
+      probe: { status: neverCalled, until: neverCalled },
       onDown: () => undefined,
     });
   };

@@ -24,7 +24,7 @@ const refusal = new KvError('KV_STORE_FAILED', 'The store in /n2 cannot be opene
 });
 
 /** Returns the lines that `kv node start -o ndjson` prints when it cannot start. */
-function told(error: KvError): readonly string[] {
+function messages(error: KvError): readonly string[] {
   const document = errorEnvelope('node start', failureOf(error), 0);
   return [JSON.stringify(document), `Error: ${error.message}`];
 }
@@ -34,7 +34,7 @@ function entry(msg: string): string {
 }
 
 /** Starts a stub n2 that prints `lines` and exits, and returns the resulting start error. */
-async function startThatSays(lines: readonly string[], exit: number): Promise<unknown> {
+async function startThatPrints(lines: readonly string[], exit: number): Promise<unknown> {
   const binary = join(dir, 'launcher.mjs');
   const text = JSON.stringify(lines.map((line) => `${line}\n`).join(''));
   writeFileSync(binary, `process.stdout.write(${text}, () => process.exit(${exit}));\n`);
@@ -54,7 +54,7 @@ function earlier(lines: readonly string[]): void {
 
 describe('a node of a local cluster that does not start', () => {
   it('fails with its own error message, code and advice', async () => {
-    const error = await startThatSays([entry('compaction started'), ...told(refusal)], 74);
+    const error = await startThatPrints([entry('compaction started'), ...messages(refusal)], 74);
 
     expect(error).toMatchObject({
       code: 'KV_STORE_FAILED',
@@ -64,10 +64,10 @@ describe('a node of a local cluster that does not start', () => {
   });
 
   it('is not reported with the error of an earlier run', async () => {
-    earlier([...told(refusal), entry('n2 has drained')]);
+    earlier([...messages(refusal), entry('n2 has drained')]);
     const taken = new KvError('KV_ADDRESS_IN_USE', 'cannot listen on 127.0.0.1:7402');
 
-    expect(await startThatSays(told(taken), 73)).toMatchObject({
+    expect(await startThatPrints(messages(taken), 73)).toMatchObject({
       code: 'KV_ADDRESS_IN_USE',
       message: 'n2 did not start: cannot listen on 127.0.0.1:7402',
       hints: [],
@@ -75,21 +75,21 @@ describe('a node of a local cluster that does not start', () => {
   });
 
   it('is reported with the last lines of its log if it printed no error', async () => {
-    earlier([...told(refusal), entry('n2 has drained')]);
+    earlier([...messages(refusal), entry('n2 has drained')]);
 
-    expect(await startThatSays([entry('starting'), 'Segmentation fault'], 139)).toMatchObject({
+    expect(await startThatPrints([entry('starting'), 'Segmentation fault'], 139)).toMatchObject({
       code: 'KV_NOT_READY',
       message: 'n2 exited: starting | Segmentation fault',
       hints: [`tail ${nodePaths(dir, 'n2').logFile}`],
     });
-    expect(await startThatSays([], 1)).toMatchObject({ message: 'n2 exited' });
+    expect(await startThatPrints([], 1)).toMatchObject({ message: 'n2 exited' });
   });
 
   it('is reported with a quoted path in the advice if its directory contains a space', async () => {
     dir = join(dir, 'my cluster');
     mkdirSync(dir);
 
-    expect(await startThatSays([], 1)).toMatchObject({
+    expect(await startThatPrints([], 1)).toMatchObject({
       hints: [`tail '${nodePaths(dir, 'n2').logFile}'`],
     });
   });

@@ -32,14 +32,14 @@ afterEach(() => {
 });
 
 /**
- * Returns a supervisor whose nodes never agree, so `start` blocks until `stop`. Calls `asked` once
+ * Returns a supervisor whose nodes never agree, so `start` blocks until `stop`. Calls `onRequest` once
  * all nodes are running.
  */
-function supervisor(asked: () => void): Supervisor {
+function supervisor(onRequest: () => void): Supervisor {
   return supervisorWith(
     (_endpoints, _accept, { signal }) =>
       new Promise((_resolve, reject) => {
-        asked();
+        onRequest();
         signal.addEventListener('abort', () => {
           reject(new KvError('KV_NOT_READY', 'stopped'));
         });
@@ -90,15 +90,15 @@ describe('a local cluster', () => {
     const named = (name: string): NodeView => ({ ...up, name });
     const away: NodeView = { ...named('n9'), liveness: 'down', report: undefined };
     const ring = { ...healthyStatus.ring, agreed: 2, asked: 2 };
-    const told: boolean[] = [];
+    const reported: boolean[] = [];
     const one = supervisorWith((_endpoints, accept) => {
       const status = { ...healthyStatus, ring, nodes: [named('n1'), named('n2'), away] };
-      told.push(accept(status), accept({ ...status, nodes: [named('n1'), away] }));
+      reported.push(accept(status), accept({ ...status, nodes: [named('n1'), away] }));
       return Promise.resolve(status);
     });
     await one.start();
     await one.stop();
-    expect(told).toEqual([true, false]);
+    expect(reported).toEqual([true, false]);
   });
 
   it('starts no node while it is stopping', async () => {

@@ -3,7 +3,7 @@ import { largeCluster } from '../../../bench/size/large-cluster.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
 import { helloOf } from '../../../src/sim/gossip/gossip-members.js';
-import { openPeer, realEnv, unasked } from '../../support/rpc/grpc-fixtures.js';
+import { openPeer, realEnv, neverCalled } from '../../support/rpc/grpc-fixtures.js';
 
 it('a node can pull the metadata snapshot of a full ring', async () => {
   const snapshot = largeCluster(LIMITS.ringTokens / 256, 256);
@@ -17,8 +17,8 @@ it('a node can pull the metadata snapshot of a full ring', async () => {
     admit: nothing,
     refused: nothing,
     data: nothing,
-    control: unasked,
-    repair: unasked,
+    control: neverCalled,
+    repair: neverCalled,
   };
   holder.start({ ...others, meta: async () => ({ kind: 'log', snapshot, entries: [] }) }, () =>
     helloOf(1),

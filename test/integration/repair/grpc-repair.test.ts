@@ -67,17 +67,17 @@ describe('repair calls over gRPC', () => {
   afterEach(() => port?.close());
 
   it('deliver requests and responses unchanged', async () => {
-    const asked: RepairCall[] = [];
+    const requests: RepairCall[] = [];
     port = await openClientPort({
       admin: {
         repair: async (call) => {
-          asked.push(call);
+          requests.push(call);
           return REPAIRS;
         },
       },
     });
     for (const call of CALLS) expect(await port.connection.repair(call, 5_000)).toEqual(REPAIRS);
-    expect(asked.map(plain)).toEqual(CALLS.map(plain));
+    expect(requests.map(plain)).toEqual(CALLS.map(plain));
   });
 
   it('reject an unknown action', async () => {

@@ -65,7 +65,7 @@ async function put(bytes: number): Promise<void> {
   );
 }
 
-async function askPeer(request: DataRequest, replyBytes: number): Promise<void> {
+async function callPeer(request: DataRequest, replyBytes: number): Promise<void> {
   peers[1].node.reply = { kind: 'value', record: valueOf(replyBytes), stamp: READ.stamp };
   const reply = await new Promise<DataReply>((done) => link.data(request, 5_000, done));
   expect(reply.kind).toBe('value');
@@ -74,9 +74,9 @@ async function askPeer(request: DataRequest, replyBytes: number): Promise<void> 
 const operations = {
   'a get': get,
   'a put': put,
-  "a peer's read": (bytes: number) => askPeer(READ, bytes),
+  "a peer's read": (bytes: number) => callPeer(READ, bytes),
   "a peer's write": (bytes: number) =>
-    askPeer({ ...READ, kind: 'write', record: valueOf(bytes), repair: false }, 1),
+    callPeer({ ...READ, kind: 'write', record: valueOf(bytes), repair: false }, 1),
 };
 
 /** Both ends run in this process. The median discards the samples with a garbage collection. */

@@ -28,7 +28,7 @@ import {
   exampleStorage,
   exampleTombstones,
 } from '../../support/views/example-storage.js';
-import { TOPOLOGY, TOPOLOGY_ORDERS } from '../../support/views/example-topology.js';
+import { TOPOLOGY, TOPOLOGY_REQUESTS } from '../../support/views/example-topology.js';
 
 const TICK: WatchTick = { status: STATUS, ring: RING, gossip: GOSSIP, events: EVENTS };
 
@@ -46,8 +46,8 @@ describe('admin calls over gRPC', () => {
   }
 
   it('deliver every view unchanged', async () => {
-    const asked: unknown[] = [];
-    const keep = (...request: unknown[]): void => void asked.push(request);
+    const requests: unknown[] = [];
+    const keep = (...request: unknown[]): void => void requests.push(request);
     const { connection } = await open({
       admin: {
         describe: async () => DESCRIBE,
@@ -63,7 +63,7 @@ describe('admin calls over gRPC', () => {
         namespaces: async () => NAMESPACES,
         changeNamespace: async (change) => (keep(change), NAMESPACE_CHANGED),
         topology: async () => TOPOLOGY,
-        changeTopology: async (order) => (keep(order), TOPOLOGY),
+        changeTopology: async (request) => (keep(request), TOPOLOGY),
         hints: async (action, target) => (keep(action, target), { node: 'n1', hints: 3 }),
       },
     });
@@ -88,9 +88,9 @@ describe('admin calls over gRPC', () => {
     for (const change of NAMESPACE_CHANGES)
       expect(await connection.changeNamespace(change, 5_000)).toEqual(NAMESPACE_CHANGED);
     expect(await connection.topology(5_000)).toEqual(TOPOLOGY);
-    for (const order of TOPOLOGY_ORDERS)
-      expect(await connection.changeTopology(order, 5_000)).toEqual(TOPOLOGY);
-    expect(asked).toEqual([
+    for (const request of TOPOLOGY_REQUESTS)
+      expect(await connection.changeTopology(request, 5_000)).toEqual(TOPOLOGY);
+    expect(requests).toEqual([
       [{ all: true }],
       [[0, 255], { offline: true, namespace: 'orders' }],
       ['n1'],
@@ -98,7 +98,7 @@ describe('admin calls over gRPC', () => {
       ['purge', 'n4'],
       [job],
       ...NAMESPACE_CHANGES.map((change) => [change]),
-      ...TOPOLOGY_ORDERS.map((order) => [order]),
+      ...TOPOLOGY_REQUESTS.map((request) => [request]),
     ]);
   });
 

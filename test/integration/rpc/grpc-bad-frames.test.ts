@@ -104,7 +104,7 @@ describe('a node that receives malformed frames', () => {
     stream.send(bytes);
     expect((await stream.ended).code).not.toBe(0);
     await counted(client, 1);
-    expect(client.asked).toEqual([]);
+    expect(client.requests).toEqual([]);
     await lives();
   });
 

@@ -45,7 +45,7 @@ describe('draining a node with a slow client', () => {
     for (let id = 1; id <= OPERATIONS; id++)
       writeClientOp(writer, { id, request: GET, remainingMs: 60_000 });
     stream.send(writer.finish());
-    while (port.asked.length < OPERATIONS) await nextTurn();
+    while (port.requests.length < OPERATIONS) await nextTurn();
   });
 
   afterEach(() => {

@@ -41,14 +41,14 @@ describe('an admin command in progress', () => {
     port.close();
   });
 
-  async function order(timeoutMs: number): Promise<{ readonly answer: Promise<DrainResponse> }> {
-    const response = connection.order(AdminService.drain, { drained: true }, timeoutMs);
+  async function mutate(timeoutMs: number): Promise<{ readonly response: Promise<DrainResponse> }> {
+    const response = connection.mutate(AdminService.drain, { drained: true }, timeoutMs);
     while (responses.length === 0) await nextTurn();
-    return { answer: response };
+    return { response };
   }
 
   it('keeps its connection when the node rejects another call', async () => {
-    const { answer } = await order(60_000);
+    const { response } = await mutate(60_000);
     const refused = connection.unary(AdminService.status, {}, 5_000);
     await expect(refused).rejects.toMatchObject({ code: 'KV_NOT_READY' });
     const again = connection.unary(AdminService.status, {}, 5_000);
@@ -62,22 +62,22 @@ describe('an admin command in progress', () => {
     ).toBe(1);
     dials[0]!();
     responses[0]!(DRAINED);
-    expect(await answer).toEqual(DRAINED);
+    expect(await response).toEqual(DRAINED);
   });
 
   it('gets its response even after its connection is discarded', async () => {
-    const { answer } = await order(60_000);
+    const { response } = await mutate(60_000);
     connection.discard();
     dials[0]!();
     responses[0]!(DRAINED);
-    expect(await answer).toEqual(DRAINED);
+    expect(await response).toEqual(DRAINED);
   });
 
   it('has an unknown outcome if it times out after its connection is discarded', async () => {
     // Connect first, so that the node receives the command in time.
     await connection.unary(AdminService.status, {}, 5_000).catch(() => undefined);
-    const { answer } = await order(1_000);
+    const { response } = await mutate(1_000);
     connection.discard();
-    await expect(answer).rejects.toMatchObject({ code: 'KV_ANSWER_LOST', outcome: 'unknown' });
+    await expect(response).rejects.toMatchObject({ code: 'KV_ANSWER_LOST', outcome: 'unknown' });
   });
 });

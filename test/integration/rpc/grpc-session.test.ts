@@ -13,7 +13,7 @@ import { utf8Encode } from '../../../src/stdx/bytes.js';
 import {
   openClientPort,
   realEnv,
-  unasked,
+  neverCalled,
   type ClientPort,
   type ClientPortOptions,
 } from '../../support/rpc/grpc-fixtures.js';
@@ -130,7 +130,7 @@ describe('a session with a node', () => {
     });
     for (const [index, request] of requests.entries()) {
       const [given, got] = [results[index], await port.operate(request)];
-      expect(port.asked[index]!.request).toEqual(request);
+      expect(port.requests[index]!.request).toEqual(request);
       if (given instanceof KvError) expect(facts(got)).toEqual(facts(given));
       else expect(got).toEqual(given);
     }
@@ -171,7 +171,7 @@ describe('a session with a node', () => {
   it('passes the remaining time and the caller to the node', async () => {
     const port = await open();
     await port.get('k');
-    const { caller, remainingMs } = port.asked[0]!.context;
+    const { caller, remainingMs } = port.requests[0]!.context;
     expect(caller).toMatchObject({ user: undefined, auth: 'none' });
     expect(caller.address).toMatch(/^127\.0\.0\.1:\d+$/);
     expect(remainingMs).toBeGreaterThan(0);
@@ -195,7 +195,7 @@ describe('a session with a node', () => {
   it('fails sent operations when it breaks, and reports unsent ones as not applied', async () => {
     const port = await open({ execute: () => undefined });
     const sent = [port.operate(put(), 60_000), port.operate(GET, 60_000)];
-    while (port.asked.length < 2) await nextTurn();
+    while (port.requests.length < 2) await nextTurn();
     port.server.close();
     const [write, read] = await Promise.all(sent);
     expect(write).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
@@ -221,8 +221,8 @@ describe('a session with a node', () => {
         ...{
           clusterId: () => '',
           admin: {} as never,
-          scan: unasked,
-          forward: unasked,
+          scan: neverCalled,
+          forward: neverCalled,
         },
       },
     });
@@ -235,7 +235,7 @@ describe('a session with a node', () => {
   });
 
   it('bounds its queue when the node stops reading', async () => {
-    const { connection, asked } = await open({ execute: () => undefined });
+    const { connection, requests } = await open({ execute: () => undefined });
     const size = 1024 * 1024;
     const refused: unknown[] = [];
     let sentAfter = 0;
@@ -248,7 +248,7 @@ describe('a session with a node', () => {
       expect(sentAfter * size).toBeLessThan(3 * (LIMITS.sessionQueueBytes + 4 * 1024 * 1024));
     }
     expect(refused).toMatchObject([{ code: 'KV_OVERLOADED', outcome: 'not_applied' }]);
-    expect(asked.length * size).toBeLessThanOrEqual(LIMITS.sessionQueueBytes + size);
+    expect(requests.length * size).toBeLessThanOrEqual(LIMITS.sessionQueueBytes + size);
   });
 
   it('accepts no more work while the client does not read its responses', async () => {
@@ -265,9 +265,9 @@ describe('a session with a node', () => {
     // Round trips on another connection give the server enough event-loop turns to read all of the
     // first.
     for (let i = 0; i < 20; i++) await port.get('k');
-    expect(port.asked.length - 20).toBeLessThan((2 * LIMITS.sessionQueueBytes) / size);
+    expect(port.requests.length - 20).toBeLessThan((2 * LIMITS.sessionQueueBytes) / size);
     stream.call.resume();
-    while (port.asked.length < operations + 20) await nextTurn();
+    while (port.requests.length < operations + 20) await nextTurn();
     stream.close();
   });
 

@@ -115,13 +115,13 @@ describe('the client port, called by a generic gRPC client,', () => {
       found: true,
       value: undefined,
     });
-    expect(port.asked.map(({ request }) => request)).toMatchObject([
+    expect(port.requests.map(({ request }) => request)).toMatchObject([
       { kind: 'put', namespace: 'default', level: '', ttlMs: 5, version: VERSION },
       { kind: 'delete', namespace: 'default', version: undefined },
       { kind: 'get', namespace: 'default' },
       { kind: 'exists', namespace: 'default' },
     ]);
-    for (const { context } of port.asked) {
+    for (const { context } of port.requests) {
       expect(context.remainingMs).toBeGreaterThan(0);
       expect(context.remainingMs).toBeLessThanOrEqual(10_000);
     }
@@ -180,7 +180,7 @@ describe('the client port, called by a generic gRPC client,', () => {
     await expect(call(kv, KvService.delete, odd)).rejects.toMatchObject({
       code: codes.INVALID_ARGUMENT,
     });
-    expect(port.asked).toEqual([]);
+    expect(port.requests).toEqual([]);
   });
 
   it('reports the readiness of the node through the health service', async () => {

@@ -115,7 +115,7 @@ describe('a certificate', () => {
     ] as const;
     for (const [files, reason] of cases)
       expect(await rawCall(port.dial(files), GET)).toMatch(new RegExp(`^KV_FORBIDDEN.*${reason}`));
-    expect(port.asked).toEqual([]);
+    expect(port.requests).toEqual([]);
   });
 });
 
@@ -133,7 +133,7 @@ describe('a password', () => {
     expect(await rawCall(client, { ...GET, basic: `app:${PASSWORD}` })).toBe('OK');
     expect(await rawCall(client, { ...GET, basic: 'app:wrong' })).toContain('wrong user name or');
     expect(await rawCall(client, GET)).toBe('OK');
-    expect(port.asked.map(({ context }) => context.caller.user)).toEqual(['app', 'admin']);
+    expect(port.requests.map(({ context }) => context.caller.user)).toEqual(['app', 'admin']);
   });
 
   it('is refused without TLS, and for a user who has none', async () => {
@@ -168,7 +168,7 @@ describe('an open session', () => {
     expect(await operate(session, 'delete')).toBe('OK');
     port.apply(app({ grants: [] }));
     expect(await operate(session, 'get')).toContain('missing role: reader');
-    expect(port.asked).toHaveLength(2);
+    expect(port.requests).toHaveLength(2);
   });
 
   const revocation = { name: 'app', certsSince: Number.MAX_SAFE_INTEGER };

@@ -135,11 +135,11 @@ describe('the access rules', () => {
 
   /** Returns the callers whose call reached its handler. */
   async function admitted(call: RawCall, names = EVERYONE): Promise<ReadonlySet<string>> {
-    const asking = [...clients].filter(([name]) => names.includes(name));
-    const ends = await Promise.all(asking.map(([, client]) => rawCall(client, call)));
+    const callers = [...clients].filter(([name]) => names.includes(name));
+    const ends = await Promise.all(callers.map(([, client]) => rawCall(client, call)));
     for (const end of ends) expect(end).toMatch(/^(OK|KV_)/);
     return new Set(
-      asking.flatMap(([name], at) => (ends[at]!.startsWith('KV_FORBIDDEN') ? [] : name)),
+      callers.flatMap(([name], at) => (ends[at]!.startsWith('KV_FORBIDDEN') ? [] : name)),
     );
   }
 

@@ -58,8 +58,8 @@ async function records(query: Partial<AuditQuery> = {}): Promise<readonly AuditR
 }
 
 function set(setting: Partial<AuditSetting>): void {
-  const usual = { data: 'writes', keys: 'hashed', secret: 'a'.repeat(64) } as const;
-  metadata.apply({ kind: 'set-audit', audit: { ...usual, ...setting } });
+  const defaults = { data: 'writes', keys: 'hashed', secret: 'a'.repeat(64) } as const;
+  metadata.apply({ kind: 'set-audit', audit: { ...defaults, ...setting } });
 }
 
 const FORBIDDEN = new KvError('KV_FORBIDDEN', 'no');

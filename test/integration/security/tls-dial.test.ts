@@ -175,11 +175,11 @@ describe('a client that dials with TLS', () => {
   it('closes a socket whose handshake gets no response', async () => {
     const server = createTcpServer();
     const client = clientOf(LOGIN, await serve(server));
-    const asked = expect(client.status()).rejects.toMatchObject({ code: 'KV_UNREACHABLE' });
+    const pending = expect(client.status()).rejects.toMatchObject({ code: 'KV_UNREACHABLE' });
     const [socket] = (await once(server, 'connection')) as [Socket];
     await once(socket, 'data');
     client.close();
-    await Promise.all([once(socket, 'close'), asked]);
+    await Promise.all([once(socket, 'close'), pending]);
   });
 });
 

@@ -8,7 +8,7 @@ import { PortSecurity } from '../../../src/node/security/io/port-security.js';
 import { Acceptor } from '../../../src/node/security/io/tls-acceptor.js';
 import { peerRules } from '../../../src/node/security/peer-rules.js';
 import { Stage } from '../../support/processes/stage.js';
-import { realEnv, unasked } from '../../support/rpc/grpc-fixtures.js';
+import { realEnv, neverCalled } from '../../support/rpc/grpc-fixtures.js';
 import {
   EXPIRED,
   testAuthority,
@@ -27,7 +27,7 @@ const HANDLER: PeerHandler = {
   data: () => undefined,
   control: async () => ({ kind: 'ok' }),
   meta: async () => ({ kind: 'ok' }),
-  repair: unasked,
+  repair: neverCalled,
 };
 
 function started(transport: GrpcTransport, name: string): GrpcTransport {

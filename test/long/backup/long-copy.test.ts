@@ -6,7 +6,7 @@ import { eachTurn } from '../../../src/host/turn.js';
 import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
 import { segmentName } from '../../../src/node/store/log/segment.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
-import { BackupCluster, ORDER } from '../../support/backup/backup-cluster.js';
+import { BackupCluster, SPEC } from '../../support/backup/backup-cluster.js';
 import { BackupDir } from '../../support/restore/backup-dir.js';
 
 const HOUR_MS = 3_600_000;
@@ -33,14 +33,14 @@ it('a copy of many hours with a restart every hour restores the moment at which 
   mount.onCopy = async (name, segment, { paced }) => {
     const share = 1 / (mount.pending.get(`${id} ${name}`)?.segments.length ?? 1);
     for (let minute = 0; minute < (HOURS - 1) * 60 * share; minute++)
-      await paced(60 * ORDER.bytesPerSecond, () => Promise.resolve());
+      await paced(60 * SPEC.bytesPerSecond, () => Promise.resolve());
     const file = { name: segmentName(segment.number), position: 0, length: segment.bytes };
     const content = cluster.machine(name).disk.logFiles(LOG_FOLDER).read(file);
     assert(content instanceof Uint8Array, 'a held segment is still there');
     mkdirSync(segmentsFolder(dir.folderOf(name)), { recursive: true });
     writeFileSync(segmentPath(dir.folderOf(name), segment), content);
   };
-  const id = (await cluster.call('n1', { action: 'create', order: ORDER })).job?.id ?? '';
+  const id = (await cluster.call('n1', { action: 'create', order: SPEC })).job?.id ?? '';
   const oldFiles = (): number => {
     const names = new Set(
       cluster

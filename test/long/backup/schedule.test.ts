@@ -4,12 +4,12 @@ import type { StatusView } from '../../../src/core/views/status-views.js';
 import {
   backUp,
   BackupCluster,
-  ORDER,
+  SPEC,
   type MemoryMount,
 } from '../../support/backup/backup-cluster.js';
 
 const MINUTE_MS = 60_000;
-const schedule = { order: ORDER, everyMs: MINUTE_MS, offsetMs: 45_000, keep: 2 };
+const schedule = { order: SPEC, everyMs: MINUTE_MS, offsetMs: 45_000, keep: 2 };
 let cluster: BackupCluster;
 let mount: MemoryMount;
 
@@ -110,7 +110,7 @@ it('backups go on after all clocks are set back', async () => {
 it.each([
   { keep: 0 },
   { everyMs: 1000, offsetMs: 0 },
-  { order: { ...ORDER, namespaces: ['nope'] } },
+  { order: { ...SPEC, namespaces: ['nope'] } },
 ])('a schedule with %j is refused', async (bad) => {
   await expect(
     cluster.call('n1', { action: 'schedule', schedule: { ...schedule, ...bad } }),

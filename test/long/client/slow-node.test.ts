@@ -36,7 +36,7 @@ function total(cluster: BootedCluster, metric: string): number {
   return cluster.running().reduce((sum, { metrics }) => sum + metrics.value(metric), 0);
 }
 
-interface Trouble {
+interface Slowdown {
   readonly what: string;
   readonly load: { readonly perSecond: number; readonly forMs: number };
   readonly begin: (cluster: BootedCluster) => void;
@@ -44,7 +44,7 @@ interface Trouble {
   readonly coordinates?: boolean;
 }
 
-const TROUBLES: readonly Trouble[] = [
+const TROUBLES: readonly Slowdown[] = [
   {
     what: 'is paused for 1 s',
     load: { perSecond: 500, forMs: 1_200 },
@@ -71,25 +71,25 @@ const TROUBLES: readonly Trouble[] = [
 ];
 
 describe.each(MODES)('in %s mode, p99 stays below 10 ms', (mode) => {
-  it.each(TROUBLES)('at the coordinators while one node $what', async (trouble) => {
+  it.each(TROUBLES)('at the coordinators while one node $what', async (slowdown) => {
     const cluster = await booted(mode);
-    const names = trouble.coordinates === true ? ['n1', 'n2', 'n3'] : ['n1', 'n2'];
-    trouble.begin(cluster);
+    const names = slowdown.coordinates === true ? ['n1', 'n2', 'n3'] : ['n1', 'n2'];
+    slowdown.begin(cluster);
     const operate = through(cluster, names, { namespace: NAMESPACE });
-    const { errors, p99Ms } = await pace(cluster, trouble.load, operate);
+    const { errors, p99Ms } = await pace(cluster, slowdown.load, operate);
     expect(errors).toEqual([]);
     expect(p99Ms).toBeLessThan(10);
     expect(total(cluster, 'kv_coordinator_hedges_won_total')).toBeGreaterThan(0);
   });
 
-  it.each(TROUBLES)('at a client while one node $what', async (trouble) => {
+  it.each(TROUBLES)('at a client while one node $what', async (slowdown) => {
     const cluster = await booted(mode);
     // A put of a sibling is never hedged, so it waits for a coordinator that pauses.
-    const putEvery = mode === 'siblings' && trouble.coordinates !== true ? Infinity : 5;
+    const putEvery = mode === 'siblings' && slowdown.coordinates !== true ? Infinity : 5;
     const operate = via(cluster.client('c1').client, { namespace: NAMESPACE, putEvery });
     await pace(cluster, WARM_UP, operate);
-    trouble.begin(cluster);
-    const { errors, p99Ms } = await pace(cluster, trouble.load, operate);
+    slowdown.begin(cluster);
+    const { errors, p99Ms } = await pace(cluster, slowdown.load, operate);
     expect(errors).toEqual([]);
     expect(p99Ms).toBeLessThan(10);
   });
@@ -144,11 +144,11 @@ describe('hedges', () => {
       return doneMs - nowMs;
     };
     const operate = through(cluster, ['n1', 'n2', 'n3'], { level: 'one', ...gets });
-    const usual = { perSecond: 400, forMs: 1_000 };
-    await pace(cluster, usual, operate);
+    const defaults = { perSecond: 400, forMs: 1_000 };
+    await pace(cluster, defaults, operate);
     const overload = await start(cluster, { perSecond: 1_200, forMs: 1_000 }, operate);
-    const recovery = await start(cluster, { ...usual, forMs: 5_000 }, operate);
-    const after = await pace(cluster, usual, operate);
+    const recovery = await start(cluster, { ...defaults, forMs: 5_000 }, operate);
+    const after = await pace(cluster, defaults, operate);
     expect((await overload()).p99Ms).toBeGreaterThan(500);
     expect((await recovery()).errors).toEqual([]);
     expect(after.errors).toEqual([]);

@@ -142,7 +142,7 @@ async function replicasWith({ keys: some, watermarks }: State): Promise<ThreeRep
       else if (copy !== undefined) await replicas.put(key, copy, [i]);
     }
     const { rotten } = one;
-    if (rotten !== undefined && one.copies[rotten] !== undefined) replicas.rot(key, rotten);
+    if (rotten !== undefined && one.copies[rotten] !== undefined) replicas.corrupt(key, rotten);
   }
   for (const [i, watermark] of watermarks.entries())
     if (watermark > 0) await replicas.raiseWatermark(watermark, [i]);

@@ -84,9 +84,9 @@ function effectsOf<Operation>(
   const starts = fc.array(places, { minLength: 1, maxLength: 2 });
   const effect = fc
     .tuple(operations, starts, fc.option(places, { nil: Infinity }))
-    .map(([operation, startsAt, life]) => {
+    .map(([operation, startsAt, span]) => {
       startsAt.sort((a, b) => a - b);
-      return { operation, startsAt, endAt: (startsAt.at(-1) ?? 0) + life };
+      return { operation, startsAt, endAt: (startsAt.at(-1) ?? 0) + span };
     });
   return fc.array(effect, { maxLength: 2 });
 }

@@ -27,7 +27,7 @@ class ManyLives {
   #hasLog = false;
   #acknowledged: Content = new Map();
   /** The content if the batch in flight was written. */
-  #underWay: Content = new Map();
+  #inFlight: Content = new Map();
 
   constructor(seed: number) {
     this.#random = new Prng(seed);
@@ -35,10 +35,10 @@ class ManyLives {
   }
 
   async run(): Promise<void> {
-    for (let life = 0; life < LIVES; life++) {
+    for (let incarnation = 0; incarnation < LIVES; incarnation++) {
       this.#stepsLeft = 1 + this.#random.int(MAX_STEPS);
       this.#death = new Deferred();
-      await Promise.race([this.#live(1_000 * life), this.#death.promise]);
+      await Promise.race([this.#live(1_000 * incarnation), this.#death.promise]);
       this.#disk.crash(this.#random.int(2) === 0 ? 'kept' : drawnSurvivors(this.#chance));
     }
     this.#stepsLeft = Infinity;
@@ -51,7 +51,7 @@ class ManyLives {
       const { operations, apply } = drawBatch(this.#random, version + 10 * i);
       const next = new Map(this.#acknowledged);
       apply(next);
-      this.#underWay = next;
+      this.#inFlight = next;
       await storage.write(operations);
       this.#acknowledged = next;
     }
@@ -63,9 +63,9 @@ class ManyLives {
     this.#hasLog = true;
     const content = await contentOf(storage);
     // An unacknowledged batch is applied entirely or not at all. Once seen, it stays.
-    if (!isSame(content, this.#underWay)) expect(content).toEqual(this.#acknowledged);
+    if (!isSame(content, this.#inFlight)) expect(content).toEqual(this.#acknowledged);
     this.#acknowledged = content;
-    this.#underWay = content;
+    this.#inFlight = content;
     return storage;
   }
 

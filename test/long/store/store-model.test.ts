@@ -16,12 +16,12 @@ import {
 
 const KEYS = ['a', 'b', 'c'];
 
-/** A submitted mutation and its outcome. `life` is the number of crashes before it. */
+/** A submitted mutation and its outcome. `incarnation` is the number of crashes before it. */
 interface Sent {
   readonly key: string;
   readonly record: StoredRecord;
   readonly repair: boolean;
-  readonly life: number;
+  readonly incarnation: number;
   outcome: ApplyOutcome | undefined;
 }
 
@@ -73,7 +73,7 @@ class Run {
     await this.#under.gate.open();
     await turn();
     for (const each of this.sent)
-      if (each.life === this.#incarnation) expect(each.outcome).toBeDefined();
+      if (each.incarnation === this.#incarnation) expect(each.outcome).toBeDefined();
     for (const key of KEYS) await this.#check(key);
   }
 
@@ -89,7 +89,7 @@ class Run {
       key,
       repair,
       record: recordOf(shape),
-      life: this.#incarnation,
+      incarnation: this.#incarnation,
       outcome: undefined,
     };
     this.sent.push(sent);

@@ -17,7 +17,7 @@ const replay = {
 
 describe('a seed that breaks a rule', () => {
   let campaign: Campaign;
-  const told: string[] = [];
+  const messages: string[] = [];
   const shares: number[] = [];
 
   beforeAll(async () => {
@@ -40,7 +40,7 @@ describe('a seed that breaks a rule', () => {
       nowMs: () => (nowMs += 100),
       ran: async (): Promise<void> => undefined,
       broke: async (seed: number, { rule }: { rule: string }): Promise<void> => {
-        told.push(`${seed} ${rule}`);
+        messages.push(`${seed} ${rule}`);
       },
       minimizing: async (): Promise<void> => undefined,
       working: async (_: Campaign, share: number): Promise<void> => {
@@ -52,7 +52,7 @@ describe('a seed that breaks a rule', () => {
   }, 120_000);
 
   it('is reported immediately, and at the end with a timeline, minimal scenario and replay command', () => {
-    expect(told.length).toBe(campaign.totals.found);
+    expect(messages.length).toBe(campaign.totals.found);
     const [found] = campaign.found;
     expect(found?.violations[0]?.rule).toBe('acknowledged-write-lost');
     const text = renderCampaign(campaign, replay, PLAIN_OPTIONS);
@@ -80,12 +80,14 @@ describe('a seed that breaks a rule', () => {
   });
 
   it('has a timeline of client results, replica writes and faults', () => {
-    const story = campaign.found[0]?.timeline.map(({ who, what }) => `${who} ${what}`).join('\n');
-    expect(story).toMatch(/c\d starts put #\d+ of c\d\.\d+ at /);
-    expect(story).toMatch(/c\d finishes #\d+: acknowledged at /);
-    expect(story).toMatch(/n\d has stored c\d\.\d+ at /);
-    expect(story).toMatch(/n\d finds (nothing|c\d\.\d+ at \S+) in its own store/);
-    expect(story).toMatch(/FAULT partition/);
+    const timeline = campaign.found[0]?.timeline
+      .map(({ who, what }) => `${who} ${what}`)
+      .join('\n');
+    expect(timeline).toMatch(/c\d starts put #\d+ of c\d\.\d+ at /);
+    expect(timeline).toMatch(/c\d finishes #\d+: acknowledged at /);
+    expect(timeline).toMatch(/n\d has stored c\d\.\d+ at /);
+    expect(timeline).toMatch(/n\d finds (nothing|c\d\.\d+ at \S+) in its own store/);
+    expect(timeline).toMatch(/FAULT partition/);
   });
 
   it('shrinks to a valid scenario that is no larger', () => {

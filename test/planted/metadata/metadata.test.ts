@@ -4,7 +4,7 @@ import { LogReplica } from '../../../src/node/metadata/log-replica.js';
 import type * as MetadataStoreModule from '../../../src/node/metadata/metadata-store.js';
 import type * as ProposerModule from '../../../src/node/metadata/proposer.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
-import { expectCaught, inMethod, named, RESTLESS } from '../../support/sim/find-violation.js';
+import { expectCaught, inMethod, named, BUSY_SEEDS } from '../../support/sim/find-violation.js';
 
 type Mistake = 'promises nothing' | 'persists no vote' | 'proposes its own';
 
@@ -70,7 +70,7 @@ describe('the simulator detects diverged metadata when', { timeout: 120_000 }, (
     await expectCaught({
       plant: named(planted, 'promises nothing'),
       rule: 'metadata-diverged',
-      seeds: RESTLESS,
+      seeds: BUSY_SEEDS,
       nodes: 3,
       minutes: 1,
     });
@@ -80,7 +80,7 @@ describe('the simulator detects diverged metadata when', { timeout: 120_000 }, (
     await expectCaught({
       plant: named(planted, 'proposes its own'),
       rule: 'metadata-diverged',
-      seeds: RESTLESS,
+      seeds: BUSY_SEEDS,
       nodes: 3,
       minutes: 1,
     });
@@ -110,7 +110,7 @@ describe('the simulator detects diverged metadata when', { timeout: 120_000 }, (
           },
       ),
       rule: 'metadata-diverged',
-      seeds: RESTLESS,
+      seeds: BUSY_SEEDS,
       nodes: 3,
       minutes: 0.7,
       faults: FLICKER,

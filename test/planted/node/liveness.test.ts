@@ -7,7 +7,7 @@ import type * as SuspicionModule from '../../../src/node/membership/suspicion.js
 import { LogService } from '../../../src/node/metadata/metadata-service.js';
 import { Store } from '../../../src/node/store/store.js';
 import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
-import { expectCaught, inMethod, named, RESTLESS } from '../../support/sim/find-violation.js';
+import { expectCaught, inMethod, named, BUSY_SEEDS } from '../../support/sim/find-violation.js';
 
 type Mistake = 'silence is death' | 'a failure is not told';
 
@@ -44,7 +44,7 @@ vi.mock('../../../src/client/operation.js', async (importOriginal) => {
 });
 
 /** A network bad enough to lose heartbeats, but not to justify marking a node down. */
-const WEATHER: Fault = {
+const DEGRADATION: Fault = {
   kind: 'network',
   loss: 0.05,
   duplicates: 0,
@@ -65,7 +65,7 @@ describe('the simulator detects a liveness bug or a leak when', { timeout: 120_0
       rule: 'false-death',
       seeds: 5,
       minutes: 1,
-      faults: [{ atMs: 3_000, fault: WEATHER }],
+      faults: [{ atMs: 3_000, fault: DEGRADATION }],
     });
   });
 
@@ -124,7 +124,7 @@ describe('the simulator detects a liveness bug or a leak when', { timeout: 120_0
           },
       ),
       rule: 'waits-for-ever',
-      seeds: RESTLESS,
+      seeds: BUSY_SEEDS,
       nodes: 3,
       minutes: 0.4,
       faults: TWO_OF_THREE,

@@ -15,12 +15,12 @@ import { keepNoHints } from '../keep-no-hints.js';
  * The owners last passed to `isCovered`. The planted bugs use them to find which node gains a
  * range.
  */
-const asked = vi.hoisted((): { owners: Owners | undefined } => ({ owners: undefined }));
+const requested = vi.hoisted((): { owners: Owners | undefined } => ({ owners: undefined }));
 
 vi.mock('../../../src/core/rebalance/fencing.js', async (importOriginal) => {
   const original = await importOriginal<typeof FencingModule>();
   const isCovered: typeof original.isCovered = (owners, facts) => {
-    asked.owners = owners;
+    requested.owners = owners;
     return original.isCovered(owners, facts);
   };
   return { ...original, isCovered };
@@ -28,9 +28,9 @@ vi.mock('../../../src/core/rebalance/fencing.js', async (importOriginal) => {
 
 /** Old and next owners of a group that a plan moves; undefined for any other repair. */
 function movingOwners({ isEnough }: GroupRepairOptions): Owners | undefined {
-  asked.owners = undefined;
+  requested.owners = undefined;
   isEnough?.([]);
-  return asked.owners;
+  return requested.owners;
 }
 
 /** Each scenario runs twice. */
@@ -51,15 +51,15 @@ afterEach(() => {
 /** Expects the scenario to find incorrect keys with the planted bug, and none without it. */
 async function expectCaught(
   plant: () => () => void,
-  story: () => Promise<readonly string[]>,
+  scenario: () => Promise<readonly string[]>,
 ): Promise<void> {
   const takeOut = plant();
   try {
-    expect(await story()).not.toEqual([]);
+    expect(await scenario()).not.toEqual([]);
   } finally {
     takeOut();
   }
-  expect(await story()).toEqual([]);
+  expect(await scenario()).toEqual([]);
 }
 
 describe('a move loses a write that one of three old owners missed when', SLOW, () => {
@@ -100,18 +100,18 @@ describe('a move loses a write that one of three old owners missed when', SLOW, 
       GroupRepairs.prototype,
       'run',
       (right) =>
-        function (this: GroupRepairs, group, order) {
-          moving = movingOwners(order);
+        function (this: GroupRepairs, group, options) {
+          moving = movingOwners(options);
           const end = right.call(
             this,
             group,
-            moving === undefined ? order : { ...order, isEnough: undefined },
+            moving === undefined ? options : { ...options, isEnough: undefined },
           );
           moving = undefined;
           return end;
         },
     );
-    const askClosest = inMethod(
+    const queryClosest = inMethod(
       GroupRepairs.prototype,
       'partnerOf',
       (right) =>
@@ -121,7 +121,7 @@ describe('a move loses a write that one of three old owners missed when', SLOW, 
         },
     );
     const plant = (): (() => void) => {
-      const takeOut = [takeAny(), askClosest()];
+      const takeOut = [takeAny(), queryClosest()];
       return () => {
         for (const one of takeOut) one();
       };
@@ -136,9 +136,9 @@ describe('a move loses a write that one of three old owners missed when', SLOW, 
       GroupRepairs.prototype,
       'run',
       (right) =>
-        function (this: GroupRepairs, group, order) {
-          moving = movingOwners(order);
-          const end = right.call(this, group, order);
+        function (this: GroupRepairs, group, options) {
+          moving = movingOwners(options);
+          const end = right.call(this, group, options);
           moving = undefined;
           return end;
         },

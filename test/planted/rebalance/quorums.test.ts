@@ -31,26 +31,30 @@ vi.mock('../../../src/core/rebalance/fencing.js', async (importOriginal) => {
 
 vi.mock('../../../src/node/coordinator/requirement.js', async (importOriginal) => {
   const original = await importOriginal<typeof RequirementModule>();
-  type Ask = typeof original.requirementOf;
+  type RequirementOf = typeof original.requirementOf;
   /** Computes the requirement as if only the replicas at `places` existed. */
-  const among = (places: readonly number[], [level, plan, query]: Parameters<Ask>) => {
+  const among = (places: readonly number[], [level, plan, query]: Parameters<RequirementOf>) => {
     const replicas = plan.replicas.filter((_, at) => places.includes(at));
-    const asked = original.requirementOf(level, { ...plan, replicas, move: undefined }, query);
-    if (!('groups' in asked)) return asked;
+    const requirement = original.requirementOf(
+      level,
+      { ...plan, replicas, move: undefined },
+      query,
+    );
+    if (!('groups' in requirement)) return requirement;
     const at = plan.replicas.map((_, place) => place).filter((place) => places.includes(place));
-    const groups = asked.groups.map((group) => ({
+    const groups = requirement.groups.map((group) => ({
       ...group,
       members: group.members.map((member) => at[member]!),
     }));
-    return { ...asked, groups };
+    return { ...requirement, groups };
   };
-  const requirementOf: Ask = (level, plan, query) => {
+  const requirementOf: RequirementOf = (level, plan, query) => {
     const { replicas, move } = plan;
     if (move === undefined) return original.requirementOf(level, plan, query);
     if (planted.mistake === 'a level counts the union of old and next owners')
       return among([...replicas.keys()], [level, plan, query]);
-    const asksOld = query.use !== 'write' && move.reads === 'old';
-    if (planted.mistake === 'a read asks the old owners only, and writes back to them' && asksOld)
+    const needsOld = query.use !== 'write' && move.reads === 'old';
+    if (planted.mistake === 'a read asks the old owners only, and writes back to them' && needsOld)
       return among(move.old, [level, plan, query]);
     return original.requirementOf(level, plan, query);
   };

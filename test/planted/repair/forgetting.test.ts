@@ -35,18 +35,18 @@ vi.mock('../../../src/node/repair/purge-run.js', async (importOriginal) => {
 vi.mock('../../../src/node/store/write-batch.js', async (importOriginal) => {
   const original = await importOriginal<typeof WriteBatchModule>();
   class WriteBatch extends original.WriteBatch {
-    readonly #news: Set<string>;
+    readonly #newKeys: Set<string>;
 
     constructor(rules: WriteBatchModule.BatchRules) {
-      const news = new Set<string>();
+      const newKeys = new Set<string>();
       const watermarkMsOf: typeof rules.watermarkMsOf = (dataKey) =>
-        news.has(toHex(dataKey)) ? 0 : rules.watermarkMsOf(dataKey);
+        newKeys.has(toHex(dataKey)) ? 0 : rules.watermarkMsOf(dataKey);
       super({ ...rules, watermarkMsOf });
-      this.#news = news;
+      this.#newKeys = newKeys;
     }
 
     override add(...[one, before]: Parameters<WriteBatchModule.WriteBatch['add']>): void {
-      if (isNews(one)) this.#news.add(toHex(one.pending.dataKey));
+      if (isNewRecord(one)) this.#newKeys.add(toHex(one.pending.dataKey));
       super.add(one, before);
     }
   }
@@ -57,7 +57,7 @@ type Added = Parameters<WriteBatchModule.WriteBatch['add']>[0];
 type AddedRecord = Added & { readonly pending: Extract<Added['pending'], { kind: 'merge' }> };
 
 /** Returns true if the planted bug lets this mutation bypass the purge watermark. */
-function isNews(one: Added): one is AddedRecord {
+function isNewRecord(one: Added): one is AddedRecord {
   const { pending, priority } = one;
   if (pending.kind !== 'merge') return false;
   if (planted.mistake === 'old hints are applied') return !pending.repair && priority !== 'live';

@@ -12,7 +12,7 @@ import { Round } from '../../../src/node/serial/round.js';
 import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.js';
 import { SerialReplica } from '../../../src/node/serial/serial-replica.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { STORIES } from '../../support/serial/stories.js';
+import { SCENARIOS } from '../../support/serial/stories.js';
 import { both, inMethod } from '../../support/sim/find-violation.js';
 
 type Plant = ReturnType<typeof inMethod>;
@@ -29,7 +29,7 @@ function inInspect(mistake: Partial<QuorumState>): Plant {
   );
 }
 
-function inPrepare(mistake: (survey: QuorumState) => Partial<QuorumState>): Plant {
+function inPrepare(mistake: (quorumState: QuorumState) => Partial<QuorumState>): Plant {
   return inMethod(
     Round.prototype,
     'prepare',
@@ -90,7 +90,7 @@ const denyingUnknown = inMethod(
 const notFencing = inMethod(BallotGate.prototype, 'fence', () => () => undefined);
 const notSettling = inMethod(SerialCoordinator.prototype, 'settle', () => () => Promise.resolve());
 
-const BUGS: readonly (readonly [bug: string, story: keyof typeof STORIES, plant: Plant])[] = [
+const BUGS: readonly (readonly [bug: string, story: keyof typeof SCENARIOS, plant: Plant])[] = [
   [
     'the old ceiling is ignored',
     'restartForgetsPromise',
@@ -145,10 +145,10 @@ const BUGS: readonly (readonly [bug: string, story: keyof typeof STORIES, plant:
   ],
 ];
 
-it.each(BUGS)('the checker catches it when %s', { timeout: 60_000 }, async (_, story, plant) => {
-  expect(await STORIES[story]()).toBeUndefined();
+it.each(BUGS)('the checker catches it when %s', { timeout: 60_000 }, async (_, scenario, plant) => {
+  expect(await SCENARIOS[scenario]()).toBeUndefined();
   const takeOut = plant();
-  expect(await STORIES[story]().finally(takeOut)).toMatch(
+  expect(await SCENARIOS[scenario]().finally(takeOut)).toMatch(
     /no order of the operations|had another version/,
   );
 });

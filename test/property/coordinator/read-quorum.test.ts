@@ -21,7 +21,7 @@ interface Script {
   readonly losesLater: boolean;
 }
 
-interface Scene {
+interface Case {
   readonly replicas: number;
   readonly requirement: Requirement;
   readonly order: readonly number[];
@@ -47,7 +47,7 @@ const script = fc
     return { first, later, ...rest };
   });
 
-const scenes: fc.Arbitrary<Scene> = fc.integer({ min: 1, max: 5 }).chain((replicas) =>
+const scenes: fc.Arbitrary<Case> = fc.integer({ min: 1, max: 5 }).chain((replicas) =>
   fc.record({
     replicas: fc.constant(replicas),
     requirement: arbitraryRequirement(replicas),
@@ -66,41 +66,41 @@ const scenes: fc.Arbitrary<Scene> = fc.integer({ min: 1, max: 5 }).chain((replic
 
 interface Run {
   readonly end: ReadStep;
-  readonly asks: readonly ReadToSend[];
+  readonly sent: readonly ReadToSend[];
   /** The last reply of each replica. Omits replicas that failed or never replied. */
-  readonly said: ReadonlyMap<number, { digest: RecordDigest | undefined; full: boolean }>;
+  readonly replies: ReadonlyMap<number, { digest: RecordDigest | undefined; full: boolean }>;
   readonly lost: ReadonlySet<number>;
   /** Replicas that returned a digest and were then marked late on a follow-up request. */
-  readonly owing: ReadonlySet<number>;
+  readonly lateWithRecord: ReadonlySet<number>;
 }
 
 /** Runs a scene to completion and tracks the replies independently of the state machine. */
-function play(scene: Scene): Run {
-  const machine = new ReadQuorum(scene, scene.replicas);
+function play(scenario: Case): Run {
+  const machine = new ReadQuorum(scenario, scenario.replicas);
   const open: ReadToSend[] = [];
-  const asks: ReadToSend[] = [];
-  const said = new Map<number, { digest: RecordDigest | undefined; full: boolean }>();
+  const sent: ReadToSend[] = [];
+  const replies = new Map<number, { digest: RecordDigest | undefined; full: boolean }>();
   const lost = new Set<number>();
-  const owing = new Set<number>();
+  const lateWithRecord = new Set<number>();
   for (let turn = 0; turn < 200; turn++) {
-    const { pick, silence } = scene.choices[turn] ?? { pick: 0, silence: false };
+    const { pick, silence } = scenario.choices[turn] ?? { pick: 0, silence: false };
     const step = machine.next();
-    if (step.kind === 'ask') {
+    if (step.kind === 'send') {
       for (const call of step.toSend) {
-        expect(scene.order).toContain(call.replica);
+        expect(scenario.order).toContain(call.replica);
         expect(open.map(({ replica }) => replica)).not.toContain(call.replica);
         expect(lost).not.toContain(call.replica);
         open.push(call);
       }
-      asks.push(...step.toSend);
+      sent.push(...step.toSend);
       continue;
     }
-    if (step.kind !== 'wait') return { end: step, asks, said, lost, owing };
+    if (step.kind !== 'wait') return { end: step, sent, replies, lost, lateWithRecord };
     if (silence) {
       // Replicas become late together or one at a time.
       for (const { replica } of pick % 2 === 0 ? open : open.slice(0, 1)) {
         machine.markLate(replica);
-        if (said.has(replica)) owing.add(replica);
+        if (replies.has(replica)) lateWithRecord.add(replica);
       }
       continue;
     }
@@ -110,18 +110,18 @@ function play(scene: Scene): Run {
   return expect.unreachable('a read finishes after a bounded number of replies');
 
   function deliver({ replica, mode }: ReadToSend): void {
-    const { first, later, losesFirst, losesLater } = scene.scripts[replica]!;
-    const again = said.has(replica);
-    owing.delete(replica);
+    const { first, later, losesFirst, losesLater } = scenario.scripts[replica]!;
+    const again = replies.has(replica);
+    lateWithRecord.delete(replica);
     if (again ? losesLater : losesFirst) {
       machine.lose(replica);
-      said.delete(replica);
+      replies.delete(replica);
       lost.add(replica);
       return;
     }
     const replicaRead = { digest: again ? later : first, full: mode === 'value' };
     machine.recordReply(replica, replicaRead);
-    said.set(replica, replicaRead);
+    replies.set(replica, replicaRead);
   }
 }
 
@@ -129,26 +129,28 @@ function isMet({ groups }: Requirement, who: (replica: number) => boolean): bool
   return groups.every(({ members, needed }) => members.filter(who).length >= needed);
 }
 
-function check(scene: Scene, run: Run): void {
+function check(scenario: Case, run: Run): void {
   const { end, lost } = run;
   // Replicas that are late with their record are ignored if the others form a quorum.
-  const prompt = new Map([...run.said].filter(([replica]) => !run.owing.has(replica)));
-  const said = isMet(scene.requirement, (replica) => prompt.has(replica)) ? prompt : run.said;
-  const digests = [...said.values()].map(({ digest }) => digest);
+  const prompt = new Map([...run.replies].filter(([replica]) => !run.lateWithRecord.has(replica)));
+  const replies = isMet(scenario.requirement, (replica) => prompt.has(replica))
+    ? prompt
+    : run.replies;
+  const digests = [...replies.values()].map(({ digest }) => digest);
   const equal = digests.every((digest) => sameDigest(digest, digests[0]));
   switch (end.kind) {
     case 'agreed': {
-      expect(isMet(scene.requirement, (replica) => said.has(replica))).toBe(true);
+      expect(isMet(scenario.requirement, (replica) => replies.has(replica))).toBe(true);
       expect(equal).toBe(true);
-      if (scene.wantsRecord && digests[0] !== undefined) expect(end.from).toBeDefined();
-      if (end.from !== undefined) expect(said.get(end.from)).toMatchObject({ full: true });
+      if (scenario.wantsRecord && digests[0] !== undefined) expect(end.from).toBeDefined();
+      if (end.from !== undefined) expect(replies.get(end.from)).toMatchObject({ full: true });
       return;
     }
     case 'differ': {
-      expect(isMet(scene.requirement, (replica) => said.has(replica))).toBe(true);
+      expect(isMet(scenario.requirement, (replica) => replies.has(replica))).toBe(true);
       expect(equal).toBe(false);
       const newest = digests.reduce((a, b) => (compareDigests(a, b) >= 0 ? a : b));
-      const held = end.newest.map((replica) => said.get(replica));
+      const held = end.newest.map((replica) => replies.get(replica));
       for (const replicaRead of held) expect(replicaRead).toMatchObject({ full: true });
       const wanted = digests.filter((digest) => compareDigests(digest, newest) === 0);
       for (const digest of wanted)
@@ -157,11 +159,11 @@ function check(scene: Scene, run: Run): void {
     }
     case 'impossible': {
       const alive = (replica: number): boolean =>
-        scene.order.includes(replica) && !lost.has(replica);
-      expect(isMet(scene.requirement, alive)).toBe(false);
+        scenario.order.includes(replica) && !lost.has(replica);
+      expect(isMet(scenario.requirement, alive)).toBe(false);
       return;
     }
-    case 'ask':
+    case 'send':
     case 'wait':
       expect.unreachable(`the read finished with ${end.kind}`);
   }
@@ -171,10 +173,10 @@ describe('a read quorum', () => {
   it('reaches the correct result under any schedule of replies, failures and delays', () => {
     const ends = new Set<string>();
     fc.assert(
-      fc.property(scenes, (scene) => {
-        const run = play(scene);
+      fc.property(scenes, (scenario) => {
+        const run = play(scenario);
         ends.add(run.end.kind);
-        check(scene, run);
+        check(scenario, run);
       }),
       { numRuns: 5000 },
     );
@@ -183,29 +185,29 @@ describe('a read quorum', () => {
   });
 
   it('queries only the replicas it needs, and one for the record, if none fails or is late', () => {
-    const calm = scenes.map((scene): Scene => ({
-      ...scene,
-      order: Array.from({ length: scene.replicas }, (_, i) => i),
-      scripts: scene.scripts.map((each) => ({
+    const faultFree = scenes.map((scenario): Case => ({
+      ...scenario,
+      order: Array.from({ length: scenario.replicas }, (_, i) => i),
+      scripts: scenario.scripts.map((each) => ({
         ...each,
         later: each.first,
         losesFirst: false,
         losesLater: false,
       })),
-      choices: scene.choices.map((each) => ({ ...each, silence: false })),
+      choices: scenario.choices.map((each) => ({ ...each, silence: false })),
     }));
     fc.assert(
-      fc.property(calm, (scene) => {
-        const { asks, end } = play(scene);
-        const needed = scene.requirement.groups.reduce((sum, group) => sum + group.needed, 0);
-        const distinct = new Set(asks.map(({ replica }) => replica)).size;
+      fc.property(faultFree, (scenario) => {
+        const { sent, end } = play(scenario);
+        const needed = scenario.requirement.groups.reduce((sum, group) => sum + group.needed, 0);
+        const distinct = new Set(sent.map(({ replica }) => replica)).size;
         expect(distinct).toBeLessThanOrEqual(needed);
         // Overlapping groups may be satisfied before the request for the record completes.
-        if (scene.requirement.groups.length > 1) return;
+        if (scenario.requirement.groups.length > 1) return;
         expect(distinct).toBe(needed);
         if (end.kind !== 'agreed') return;
-        const records = asks.filter(({ mode }) => mode === 'value').length;
-        expect(records).toBe(scene.wantsRecord ? 1 : 0);
+        const records = sent.filter(({ mode }) => mode === 'value').length;
+        expect(records).toBe(scenario.wantsRecord ? 1 : 0);
       }),
       { numRuns: 2000 },
     );

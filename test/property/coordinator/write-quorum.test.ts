@@ -59,8 +59,8 @@ describe('a write quorum', () => {
     fc.assert(
       fc.property(schedules, ({ replicas, requirement, asked, replies, fates }) => {
         const quorum = new WriteQuorum(requirement, replicas);
-        asked.forEach((isAsked, replica) => {
-          if (isAsked) quorum.begin(replica, 'pending');
+        asked.forEach((isRequested, replica) => {
+          if (isRequested) quorum.begin(replica, 'pending');
         });
         expect(quorum.verdict()).toBe(oracle(requirement, quorum.states));
         for (const replica of replies) {

@@ -77,9 +77,9 @@ describe('CSV', () => {
 
   it('detects the layout of a well-formed table, or asks or warns', async () => {
     const values = fc.array(awkward, { minLength: 1, maxLength: 4 });
-    const usual = fc.constantFrom(',', ';', '\t', '|');
+    const typical = fc.constantFrom(',', ';', '\t', '|');
     await fc.assert(
-      fc.asyncProperty(values, usual, fc.boolean(), async (cells, delimiter, header) => {
+      fc.asyncProperty(values, typical, fc.boolean(), async (cells, delimiter, header) => {
         const columns = ['sku', 'v'];
         const rows = cells.map((cell, i) => [`k${i}`, cell]);
         const text = stringify(rows, { delimiter, header, columns, quoted_match: /\r/ });

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { epochOf, logAfter } from '../../../src/core/metadata/metadata-log.js';
-import { PaxosSchedule, type Weather } from '../../support/metadata/paxos-schedule.js';
+import { PaxosSchedule, type NetworkConditions } from '../../support/metadata/paxos-schedule.js';
 import { decideOnce } from './single-decree.js';
 
-const storm: Weather = { lose: 10, duplicate: 15, crash: 4, propose: 6, pull: 4 };
-const anyWeather: fc.Arbitrary<Weather> = fc.record({
+const storm: NetworkConditions = { lose: 10, duplicate: 15, crash: 4, propose: 6, pull: 4 };
+const anyConditions: fc.Arbitrary<NetworkConditions> = fc.record({
   lose: fc.integer({ min: 0, max: 40 }),
   duplicate: fc.integer({ min: 0, max: 30 }),
   crash: fc.integer({ min: 0, max: 15 }),
@@ -33,9 +33,14 @@ describe('Paxos over one epoch', () => {
 describe('Paxos over changing voters', () => {
   it('never decides two values for an epoch under loss, duplication, delay and crashes', () => {
     fc.assert(
-      fc.property(seeds, fc.integer({ min: 1, max: 5 }), anyWeather, (seed, count, weather) => {
-        new PaxosSchedule(seed, count).run(500, weather);
-      }),
+      fc.property(
+        seeds,
+        fc.integer({ min: 1, max: 5 }),
+        anyConditions,
+        (seed, count, conditions) => {
+          new PaxosSchedule(seed, count).run(500, conditions);
+        },
+      ),
       { numRuns: 1500 },
     );
   });

@@ -35,14 +35,14 @@ export function decideOnce(seed: number, count: number, bidders: number): Readon
   const bag: Delivery[] = [];
   let entries = 0;
 
-  const askAll = (bidder: Bidder, sent: Proposal): void => {
+  const sendToAll = (bidder: Bidder, sent: Proposal): void => {
     for (const voter of prng.shuffle(voters)) bag.push({ bidder, voter, sent });
   };
   const bid = (bidder: Bidder): void => {
     bidder.round = prng.int(3) === 0 ? 1 : bidder.round + 1;
     const own: MetadataEntry = { epoch: 1, id: String(++entries), change: { kind: 'open' } };
     bidder.proposal = propose(voters, { round: bidder.round, nodeId: bidder.nodeId }, own);
-    askAll(bidder, bidder.proposal);
+    sendToAll(bidder, bidder.proposal);
   };
   const deliver = ({ bidder, voter, sent }: Delivery): void => {
     const request = requestOf(sent);
@@ -61,7 +61,7 @@ export function decideOnce(seed: number, count: number, bidders: number): Readon
     const next = step(proposal, voter, reply);
     bidder.proposal = next;
     if (next.phase === proposal.phase) return;
-    if (next.phase.kind === 'accepting') askAll(bidder, next);
+    if (next.phase.kind === 'accepting') sendToAll(bidder, next);
     if (next.phase.kind === 'outbid') bidder.round = next.phase.ballot.round;
     if (next.phase.kind === 'decided') decided.add(next.phase.entry.id);
   };

@@ -5,7 +5,7 @@ import type { RequirementUse } from '../../../src/node/coordinator/requirement.j
 import {
   arbitraryLevels,
   arbitraryMove,
-  askedIn,
+  requestedIn,
   isMetBy,
   planIn,
   type Move,
@@ -13,15 +13,19 @@ import {
 } from '../../support/rebalance/moving-plans.js';
 
 /** Identifies the requirement of a request in one step. */
-interface Asked {
+interface ReceivedRequest {
   readonly step: Step;
   readonly level: CountedLevel;
   readonly use: RequirementUse;
 }
 
 /** Whether `nodes` meet the requirement. */
-function isEnough(move: Move, nodes: ReadonlySet<number>, { step, ...query }: Asked): boolean {
-  return isMetBy(planIn(move, step), askedIn(move, step, query), (node) => nodes.has(node));
+function isEnough(
+  move: Move,
+  nodes: ReadonlySet<number>,
+  { step, ...query }: ReceivedRequest,
+): boolean {
+  return isMetBy(planIn(move, step), requestedIn(move, step, query), (node) => nodes.has(node));
 }
 
 /**
@@ -30,8 +34,8 @@ function isEnough(move: Move, nodes: ReadonlySet<number>, { step, ...query }: As
  */
 function checkMeets(
   { move, nodes }: { readonly move: Move; readonly nodes: ReadonlySet<number> },
-  one: Asked,
-  other: Asked,
+  one: ReceivedRequest,
+  other: ReceivedRequest,
 ): void {
   if (!isEnough(move, nodes, one)) return;
   const left = new Set([...move.dcs.keys()].filter((node) => !nodes.has(node)));

@@ -114,7 +114,7 @@ const traces: fc.Arbitrary<TraceView> = fc.record({
   ),
 });
 
-const told = { coordinator: text, tookMs: finite, trace: maybe(traces) };
+const reported = { coordinator: text, tookMs: finite, trace: maybe(traces) };
 
 /** Errors, including their optional details. */
 const errors: fc.Arbitrary<KvError> = fc
@@ -139,13 +139,13 @@ export const clientResults: fc.Arbitrary<ClientResult | KvError> = fc.oneof(
     value: maybe(bytes),
     version: maybe(versions),
     expiresAtMs: maybe(u53),
-    ...told,
+    ...reported,
   }),
   fc.record({
     kind: fc.constant('written' as const),
     version: versions,
     acks: fc.array(text, { maxLength: 4 }),
     warnings: fc.array(text, { maxLength: 2 }),
-    ...told,
+    ...reported,
   }),
 );

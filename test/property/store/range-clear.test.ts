@@ -41,7 +41,7 @@ class Run {
     const { gate, scheduler } = this.#under;
     const draw = this.#prng.int(100);
     if (draw < 42) this.#put();
-    else if (draw < 46) this.#rot();
+    else if (draw < 46) this.#corruptOne();
     else if (draw < 50) await this.#lift();
     else if (draw < 60) this.#clear();
     else if (draw < 62) this.#abort.abort();
@@ -83,18 +83,18 @@ class Run {
     const place = PLACES[this.#prng.int(PLACES.length)]!;
     const ms = 1 + this.#prng.int(40);
     const kind = this.#prng.int(3);
-    const life = kind === 1 ? { expiresAtMs: 50 + this.#prng.int(3) } : {};
+    const expiry = kind === 1 ? { expiresAtMs: 50 + this.#prng.int(3) } : {};
     const repair = this.#prng.int(3) === 0;
-    void this.#under.put({ ...place, ms, repair, tombstone: kind === 0, ...life });
+    void this.#under.put({ ...place, ms, repair, tombstone: kind === 0, ...expiry });
   }
 
-  #rot(): void {
+  #corruptOne(): void {
     if (!this.#rots) return;
     const held = this.#held();
     const shape = held[this.#prng.int(held.length + 1)];
     if (shape === undefined) return;
     this.isCorrupt = true;
-    this.#under.rot(shape);
+    this.#under.corrupt(shape);
   }
 
   /** Marks some slots as repaired. This never overlaps with a clear. */

@@ -40,7 +40,7 @@ class Run {
     const draw = this.#prng.int(100);
     if (draw < 40) this.#apply();
     else if (draw < 50) this.#swap();
-    else if (draw < 54) this.#rot();
+    else if (draw < 54) this.#corruptOne();
     else if (draw < 60) unlikely.choose('grid.early-page', this.#prng.int(8));
     else if (draw < 63) unlikely.choose('grid.forgotten-page', this.#prng.int(4));
     else if (draw < 70) gate.shut(this.#prng.int(2) === 0 ? 'read' : 'sync');
@@ -77,7 +77,7 @@ class Run {
     this.#under.store.swap(change, () => undefined);
   }
 
-  #rot(): void {
+  #corruptOne(): void {
     const key = dataKeyOf(this.#key());
     if (this.#under.disk.valueOf(SHARD_FOLDER, key) === undefined) return;
     // Set the bit instead of flipping it. A second flip would restore the record, which is

@@ -61,14 +61,14 @@ it('a restart clears the drained state', async () => {
 });
 
 describe('a node in maintenance', () => {
-  const order = async (
+  const request = async (
     cluster: BootedCluster,
     action: 'maintain' | 'serve',
     checks: 'strict' | 'skip' = 'strict',
   ): Promise<void> => {
     const { topology } = cluster.at('n1').node.admin;
-    const wish = { change: { action, node: 'n2' }, checks, commit: false, dryRun: false } as const;
-    await cluster.run(topology.change(wish, 5_000));
+    const body = { change: { action, node: 'n2' }, checks, commit: false, dryRun: false } as const;
+    await cluster.run(topology.change(body, 5_000));
   };
   const codes = async (cluster: BootedCluster): Promise<readonly string[]> => {
     const { alerts } = await cluster.run(cluster.at('n1').node.admin.status());
@@ -77,8 +77,8 @@ describe('a node in maintenance', () => {
 
   it('rejects clients across restarts and raises no down alert until maintenance ends', async () => {
     const cluster = await BootedCluster.of(3);
-    await order(cluster, 'maintain');
-    await order(cluster, 'maintain');
+    await request(cluster, 'maintain');
+    await request(cluster, 'maintain');
     await cluster.scheduler.advance(5_000);
     expect(cluster.at('n2').node.readiness.refusesClients()?.message).toBe(
       'the node is in maintenance: it rejects clients but still serves as a replica',
@@ -93,7 +93,7 @@ describe('a node in maintenance', () => {
     await cluster.until(() => cluster.sees('n1', 'n2') === 'up');
     expect(cluster.at('n2').node.readiness.refusesClients()?.code).toBe('KV_NOT_READY');
 
-    await order(cluster, 'serve');
+    await request(cluster, 'serve');
     await cluster.scheduler.advance(5_000);
     expect(cluster.at('n2').node.readiness.refusesClients()).toBeUndefined();
     expect(await codes(cluster)).toEqual([]);
@@ -107,12 +107,12 @@ describe('a node in maintenance', () => {
     await cluster.until(() => cluster.view('n1').metadata.voters.length === 3);
     cluster.kill('n3');
     await cluster.until(() => cluster.sees('n1', 'n3') === 'down');
-    const refused = await cluster.failure(order(cluster, 'maintain'));
+    const refused = await cluster.failure(request(cluster, 'maintain'));
     expect(refused.code).toBe('KV_PLAN_REFUSED');
     expect(refused.message).toMatch(
       /^without n2, \d+ ranges of default would have no quorum: bring the other nodes back first$/,
     );
-    await order(cluster, 'maintain', 'skip');
+    await request(cluster, 'maintain', 'skip');
     expect(await codes(cluster)).toContain('warn KV_NODE_MAINTENANCE n2');
   });
 });

@@ -9,7 +9,7 @@ import {
   BackupCluster,
   endOfBackup,
   MemoryMount,
-  ORDER,
+  SPEC,
 } from '../../support/backup/backup-cluster.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
 import { addNamespace } from '../../support/restore/backup-dir.js';
@@ -27,7 +27,7 @@ describe('a backup of three nodes', () => {
   /** Starts a backup through n1 in which n3 keeps copying. */
   async function startSlowly(): Promise<void> {
     mount.slow = 'n3';
-    await cluster.call('n1', { action: 'create', order: ORDER });
+    await cluster.call('n1', { action: 'create', order: SPEC });
     await cluster.scheduler.advance(2_000);
     expect([mount.pending.size, mount.finished.size]).toEqual([3, 0]);
   }
@@ -74,7 +74,7 @@ describe('a backup of three nodes', () => {
     await createNamespace(cluster, { replication: { dc1: 1 } });
     await cluster.lose('n3');
     expect((await backUp(cluster, 'n1')).error?.message).toContain(`writes to ${NAMESPACE} could`);
-    await backUp(cluster, 'n1', { ...ORDER, namespaces: ['default'] });
+    await backUp(cluster, 'n1', { ...SPEC, namespaces: ['default'] });
     expect([...mount.finished.values()][0]?.summary.namespaces).toEqual(['default']);
   });
 
@@ -119,7 +119,7 @@ describe('a backup of three nodes', () => {
     const { placementEpoch } = cluster.view('n1').metadata;
     const ready = new Deferred<void>();
     mount.prepare = () => ready.promise;
-    await cluster.call('n1', { action: 'create', order: ORDER });
+    await cluster.call('n1', { action: 'create', order: SPEC });
     await cluster.change('n1', { action: 'commit' });
     await cluster.until(() => cluster.view('n2').metadata.placementEpoch > placementEpoch);
     ready.resolve();
@@ -138,7 +138,7 @@ describe('a backup of three nodes', () => {
       await addNamespace(cluster, NAMESPACE);
       const ready = new Deferred<void>();
       mount.prepare = () => ready.promise;
-      await cluster.call('n1', { action: 'create', order: { ...ORDER, namespaces } });
+      await cluster.call('n1', { action: 'create', order: { ...SPEC, namespaces } });
       const { admin } = cluster.at('n1').node;
       await cluster.run(admin.namespaces.change({ action: 'drop', name: NAMESPACE }, 5_000));
       ready.resolve();
@@ -154,7 +154,7 @@ describe('a backup of three nodes', () => {
   ])('never omits a namespace that the driver did not know (%j)', async (namespaces, end) => {
     const ready = new Deferred<void>();
     mount.prepare = () => ready.promise;
-    await cluster.call('n1', { action: 'create', order: { ...ORDER, namespaces } });
+    await cluster.call('n1', { action: 'create', order: { ...SPEC, namespaces } });
     await addNamespace(cluster, NAMESPACE);
     ready.resolve();
     const { error, state } = await endOfBackup(cluster, 'n1');
@@ -174,7 +174,7 @@ describe('a backup of three nodes', () => {
   it.each(['backups', '/a\u001b[2J', `/${'a'.repeat(800)}`])(
     'refuses the bad path %#',
     async (dir) => {
-      await expect(backUp(cluster, 'n1', { ...ORDER, dir })).rejects.toMatchObject({
+      await expect(backUp(cluster, 'n1', { ...SPEC, dir })).rejects.toMatchObject({
         code: 'KV_USAGE',
       });
     },
@@ -191,7 +191,7 @@ it('a backup commits a serial write that was acknowledged but exists only as vot
   await stage.scheduler.advance(15_000);
   const { client } = stage.client('writer', { endpoints: [clientAddressOf(X)], routing: 'any' });
   const records = (): number => stage.machine(B).disk.keys(SHARD_FOLDER, DATA_KEYS).length;
-  stage.muteOwners();
+  stage.silenceOwners();
   stage.steer(X, via(A, B));
   await stage.run(client.put(`{${stage.partition}}k`, 'v', { namespace: NAMESPACE }));
   stage.kill(X);

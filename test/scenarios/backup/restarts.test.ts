@@ -5,7 +5,7 @@ import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import {
   backUp,
   BackupCluster,
-  ORDER,
+  SPEC,
   type MemoryMount,
 } from '../../support/backup/backup-cluster.js';
 
@@ -19,7 +19,7 @@ beforeEach(async () => {
   cluster = await BackupCluster.of(3);
   ({ mount } = cluster);
   mount.slow = 'n3';
-  id = (await cluster.call('n1', { action: 'create', order: ORDER })).job?.id;
+  id = (await cluster.call('n1', { action: 'create', order: SPEC })).job?.id;
   await cluster.scheduler.advance(2_000);
 });
 

@@ -56,11 +56,11 @@ describe('a node that was down', () => {
     for (let i = 0; i < 20; i++) expect(await heldBy('n3', `k${i}`)).toBe(`v k${i}`);
     expect([delivered('n1'), delivered('n2')]).toEqual([10, 10]);
     await cluster.scheduler.advance(1_000);
-    const told = cluster
+    const reported = cluster
       .at('n1')
       .node.events.after(0)
       .filter(({ kind }) => kind === 'hint');
-    expect(told.map(({ message }) => message)).toContain('replayed 10 hints to n3, none left');
+    expect(reported.map(({ message }) => message)).toContain('replayed 10 hints to n3, none left');
   });
 
   it('receives its hints even if their holder crashed and restarted', async () => {

@@ -53,8 +53,8 @@ describe('a dirty slot', () => {
     await cluster.until(() => marksOf('n1') === 0);
     expect(counted('n1')).toBe(0);
     expect(await heldBy('n4', key)).toBe(`v ${key}`);
-    const told = cluster.at('n1').node.events.after(0);
-    const messages = told.filter(({ kind }) => kind === 'repair').map(({ message }) => message);
+    const events = cluster.at('n1').node.events.after(0);
+    const messages = events.filter(({ kind }) => kind === 'repair').map(({ message }) => message);
     expect(messages).toEqual([
       '1 slot marked for repair: hints were dropped',
       '1 slot repaired; 0 still marked for repair',

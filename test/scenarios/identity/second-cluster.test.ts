@@ -28,11 +28,11 @@ describe('a member that was started with --init on an empty directory', () => {
     expect(calls?.message).toContain(
       `n2 and n3 of cluster ${first} treat this node as a member, but it belongs to sim (${second})`,
     );
-    const told = cluster
+    const reported = cluster
       .at('n2')
       .node.events.after(0)
       .filter(({ message }) => message.includes(second));
-    expect(told.length).toBe(1);
+    expect(reported.length).toBe(1);
 
     cluster.kill('n1');
     await cluster.scheduler.advance(20_000);

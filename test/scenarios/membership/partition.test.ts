@@ -65,7 +65,7 @@ describe('a network fault', () => {
   });
 
   it('gives the same events for the same seed', async () => {
-    const story = async (seed: number): Promise<readonly string[]> => {
+    const scenario = async (seed: number): Promise<readonly string[]> => {
       const cluster = await GossipCluster.started(5, seed);
       cluster.network.options = {
         latencyMs: () => cluster.random.nextFloat() * 50,
@@ -76,9 +76,9 @@ describe('a network fault', () => {
       await cluster.scheduler.advance(20_000);
       return cluster.eventsWith('');
     };
-    const first = await story(21);
+    const first = await scenario(21);
     expect(first.length).toBeGreaterThan(20);
-    expect(await story(21)).toEqual(first);
-    expect(await story(22)).not.toEqual(first);
+    expect(await scenario(21)).toEqual(first);
+    expect(await scenario(22)).not.toEqual(first);
   });
 });

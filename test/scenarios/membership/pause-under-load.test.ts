@@ -24,8 +24,8 @@ describe('a node that pauses under load', () => {
     expect(operations).toBeGreaterThan(150);
     await cluster.scheduler.advance(10_000);
     for (const { node } of cluster.running()) {
-      const said = node.events.after(0, 1_000).map((event) => event.message);
-      expect(said.filter((message) => /\bdown\b/.test(message))).toEqual([]);
+      const output = node.events.after(0, 1_000).map((event) => event.message);
+      expect(output.filter((message) => /\bdown\b/.test(message))).toEqual([]);
     }
     expect(cluster.sees('n1', 'n2')).toBe('up');
   });

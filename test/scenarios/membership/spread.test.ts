@@ -8,9 +8,9 @@ describe('an update', () => {
     cluster.network.options = { latencyMs: () => 5, loss: () => 0.05 };
     for (let epoch = 100; epoch < 110; epoch++) {
       cluster.node('n7').membership.setFact(FACT.epoch, String(epoch));
-      const heard = (): boolean =>
+      const received = (): boolean =>
         cluster.others('n7').every((node) => node.epochsSeen.includes(epoch));
-      await cluster.until(heard, 6_000);
+      await cluster.until(received, 6_000);
     }
   });
 

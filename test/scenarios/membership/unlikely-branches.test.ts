@@ -29,14 +29,14 @@ describe('gossip in small messages', () => {
       for (let i = 1; i <= 12; i++) cluster.start(`n${i}`);
       await cluster.until(() => cluster.allSee('up'), 30_000);
       cluster.node('n1').membership.setFact('release', '9.9.9');
-      const told = (): boolean =>
+      const reported = (): boolean =>
         cluster
           .living()
           .every(
             ({ membership }) =>
               membership.peerLiveness().find(({ name }) => name === 'n1')?.release === '9.9.9',
           );
-      const propagationMs = await cluster.until(told, 60_000);
+      const propagationMs = await cluster.until(reported, 60_000);
       expect(cluster.unlikely.taken('gossip.small-message') > 0).toBe(small);
       return propagationMs;
     };

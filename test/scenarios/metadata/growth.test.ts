@@ -43,10 +43,10 @@ describe('a cluster that grows', () => {
   it('admits a node exactly once despite lost requests and replies', async () => {
     for (const seed of [1, 2, 3]) {
       const cluster = await LogCluster.of(1, seed);
-      const calm = cluster.network.options;
-      cluster.network.options = { ...calm, loss: () => 0.3 };
+      const faultFree = cluster.network.options;
+      cluster.network.options = { ...faultFree, loss: () => 0.3 };
       await cluster.join('n2', 'n1');
-      cluster.network.options = calm;
+      cluster.network.options = faultFree;
       expect(cluster.view('n2').metadata.members.map(({ name }) => name)).toEqual(['n1', 'n2']);
     }
   });

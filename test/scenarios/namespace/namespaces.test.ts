@@ -101,8 +101,8 @@ describe('a new namespace', () => {
   it('is rejected for an unknown data centre, even while a leave is staged', async () => {
     await cluster.execute('n1', { kind: 'put', key: 'k', value: 'v' });
     const leave = { action: 'leave', node: 'n3' } as const;
-    const order = { change: leave, checks: 'skip', commit: false, dryRun: false } as const;
-    await cluster.run(cluster.at('n1').node.admin.topology.change(order, 5_000));
+    const request = { change: leave, checks: 'skip', commit: false, dryRun: false } as const;
+    await cluster.run(cluster.at('n1').node.admin.topology.change(request, 5_000));
     const namespace = { ...ORDERS, replication: { dc9: 3 } };
     const refused = await cluster.failure(change('n1', { action: 'create', namespace }));
     expect(refused.code).toBe('KV_USAGE');

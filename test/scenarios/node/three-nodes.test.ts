@@ -42,8 +42,8 @@ describe('three nodes in one process', () => {
     expect(put.acks.length).toBe(2);
     await scheduler.advance(10_000);
     for (const { node } of cluster.running()) {
-      const sight = node.admin.describe().nodes.find((one) => one.name === 'n3');
-      expect(sight?.liveness).toBe('down');
+      const liveness = node.admin.describe().nodes.find((one) => one.name === 'n3');
+      expect(liveness?.liveness).toBe('down');
     }
     await expect(
       scheduler.settle(client.put(utf8Encode('k'), utf8Encode('3'), { level: 'all' }), MINUTE_MS),

@@ -52,9 +52,9 @@ class TranscriptPlayer {
       case 'proposes':
         return this.#propose(actor, rest);
       case 'asks':
-        return this.#ask(actor, this.#actor(rest[0] ?? ''), rest.slice(1).join(' '));
+        return this.#request(actor, this.#actor(rest[0] ?? ''), rest.slice(1).join(' '));
       case 'tells':
-        return this.#tell(actor, this.#actor(rest[0] ?? ''));
+        return this.#notify(actor, this.#actor(rest[0] ?? ''));
       case 'restarts':
         actor.proposal = undefined;
         return [this.#describe(actor)];
@@ -95,30 +95,30 @@ class TranscriptPlayer {
     return [`proposes for epoch ${entry.epoch} to ${this.#names(state.voters)}`];
   }
 
-  #ask(actor: Actor, voter: Actor, fate: string): readonly string[] {
+  #request(actor: Actor, voter: Actor, outcome: string): readonly string[] {
     const { proposal } = actor;
     const request = proposal && requestOf(proposal);
     if (proposal === undefined || (request?.kind !== 'prepare' && request?.kind !== 'accept'))
       return ['has no request to send'];
-    const asked =
+    const requested =
       request.kind === 'accept'
         ? `accept ${this.#ballot(request.ballot)} ${this.#entry(request.entry)}`
         : `prepare ${this.#ballot(request.ballot)}`;
-    if (fate === 'in vain') return [`${asked}: lost`];
+    if (outcome === 'in vain') return [`${requested}: lost`];
     const { state, reply } = vote(voter.state, voter.id, request);
     voter.state = state;
     // The reply to a prepare or an accept is always a VoterReply.
     const response = reply as VoterReply;
-    const heard = `${asked}: ${this.#respond(response)}`;
-    if (fate !== '') return [`${heard} (${fate})`];
+    const received = `${requested}: ${this.#respond(response)}`;
+    if (outcome !== '') return [`${received} (${outcome})`];
     actor.proposal = step(proposal, voter.id, response);
     const { phase } = actor.proposal;
-    if (phase === proposal.phase) return [heard];
+    if (phase === proposal.phase) return [received];
     if (phase.kind === 'decided') actor.state = learn(actor.state, phase.entry);
-    return [heard, `${actor.name} ${this.#phase(actor.proposal)}`];
+    return [received, `${actor.name} ${this.#phase(actor.proposal)}`];
   }
 
-  #tell(actor: Actor, other: Actor): readonly string[] {
+  #notify(actor: Actor, other: Actor): readonly string[] {
     const { entries } = logAfter(actor.state.log, epochOf(other.state.log), 100);
     for (const entry of entries) other.state = learn(other.state, entry);
     return [this.#describe(other)];

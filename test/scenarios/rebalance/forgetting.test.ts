@@ -55,8 +55,8 @@ function present(): readonly string[] {
 /** Writes to a key in each mode, and returns a function that checks the writes. */
 async function writeInEachMode(key: string): Promise<() => Promise<void>> {
   const { client } = cluster.client('c1');
-  const serial = async (order: object): Promise<SerialOutcome> =>
-    await cluster.run(perform(client, { partition: key, ...order }));
+  const serial = async (request: object): Promise<SerialOutcome> =>
+    await cluster.run(perform(client, { partition: key, ...request }));
   const lock = (holder: string): object => ({
     tests: [{ cell: 'note', is: '' }],
     changes: [
@@ -142,9 +142,9 @@ describe('a plan that forgets two owners', () => {
     async (delayMs) => {
       await boot();
       await beginForgetting();
-      const order = { change: about('cancel'), ...NOW, commit: false, dryRun: false };
+      const request = { change: about('cancel'), ...NOW, commit: false, dryRun: false };
       await cluster.scheduler.advance(delayMs - 1_000);
-      const cancel = cluster.at('n5').node.admin.topology.change(order, 5_000);
+      const cancel = cluster.at('n5').node.admin.topology.change(request, 5_000);
       const end = await cluster.run(cancel.catch((error: unknown) => error));
       await cluster.planEnds();
       const { members, ended } = cluster.view('n1').metadata;

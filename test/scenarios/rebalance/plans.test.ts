@@ -62,8 +62,8 @@ describe('a plan', () => {
   it('obeys the stream limit and speeds up when it is lifted', async () => {
     for (const key of KEYS) await cluster.put('n1', `large ${key}`, 'v'.repeat(16_384));
     const min = LIMITS.planMinBytesPerSecond;
-    const told = await cluster.change('n2', { action: 'limit', bytesPerSecond: min });
-    expect(told.streamBytesPerSecond).toBe(min);
+    const reported = await cluster.change('n2', { action: 'limit', bytesPerSecond: min });
+    expect(reported.streamBytesPerSecond).toBe(min);
     await cluster.join('n4');
     await cluster.change('n1', { action: 'commit' });
     await cluster.stepped('n4', 'write-both');
@@ -185,7 +185,7 @@ describe('plan checks', () => {
    * Dry-runs a change and expects no blockers. Returns all checks and the messages of the failed
    * ones.
    */
-  async function told(change: TopologyChange): Promise<{
+  async function reported(change: TopologyChange): Promise<{
     readonly found: readonly PlanCheck[];
     readonly warned: readonly string[];
   }> {
@@ -198,7 +198,7 @@ describe('plan checks', () => {
   it('warn that a dead node is in maintenance, and confirm that the others are up', async () => {
     await cluster.change('n1', { action: 'maintain', node: 'n2' });
     await cluster.lose('n2');
-    const { found, warned } = await told({ action: 'remove', node: 'n2' });
+    const { found, warned } = await reported({ action: 'remove', node: 'n2' });
     expect(warned).toContain('n2 is in maintenance: an operator may intend to bring it back');
     const up = found.find(({ name }) => name === 'up');
     expect(up).toMatchObject({ passed: true, message: 'all other nodes are up' });
@@ -206,7 +206,7 @@ describe('plan checks', () => {
 
   it('warn if the replication factor exceeds the node count', async () => {
     const change = { action: 'replicate', namespace: 'default', replication: { dc1: 9 } } as const;
-    const { found, warned } = await told(change);
+    const { found, warned } = await reported(change);
     expect(warned).toEqual(['default will have 3 of 9 replicas in dc1 until more nodes join']);
     expect(blockersOf(found, 'strict')).toEqual([]);
   });

@@ -90,8 +90,8 @@ describe('a node that leaves', () => {
     await cluster.change('n1', { action: 'leave', node: 'n2' }, { commit: true });
     await cluster.until(() => n2.ended() !== undefined, MOVE_MS);
     await cluster.scheduler.advance(5_000);
-    const told = nodes.flatMap(({ node, from }) => node.events.after(from));
-    expect(told.filter(({ severity }) => severity !== 'info')).toEqual([]);
+    const events = nodes.flatMap(({ node, from }) => node.events.after(from));
+    expect(events.filter(({ severity }) => severity !== 'info')).toEqual([]);
     expect(n2.node.events.after(0).map(({ message }) => message)).toContain(
       `n2 has left cluster ${cluster.view('n1').metadata.clusterName}: the other nodes have all its data, and you can delete its directory`,
     );

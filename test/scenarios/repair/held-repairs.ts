@@ -122,8 +122,8 @@ export class HeldRepairs {
   /** Returns the driver's repair events since it started. */
   events(): readonly string[] {
     const { events } = this.cluster.at('n1').node;
-    const told = events.after(0).filter(({ kind }) => kind === 'repair');
-    return told.map(({ message }) => message);
+    const logged = events.after(0).filter(({ kind }) => kind === 'repair');
+    return logged.map(({ message }) => message);
   }
 
   readonly #steer: LinkFault = (link, run) => ({

@@ -37,11 +37,11 @@ async function put(key: string): Promise<void> {
   await cluster.execute('n1', { kind: 'put', key, value: `v ${key}` });
 }
 
-async function send(name: string, call: RepairCall): ReturnType<typeof askNode> {
-  return await cluster.run(askNode(name, call));
+async function send(name: string, call: RepairCall): ReturnType<typeof callNode> {
+  return await cluster.run(callNode(name, call));
 }
 
-function askNode(
+function callNode(
   name: string,
   call: RepairCall,
 ): ReturnType<ReturnType<typeof cluster.at>['node']['admin']['repair']> {
@@ -49,7 +49,7 @@ function askNode(
 }
 
 async function job(name: string, id: string): Promise<RepairJobView> {
-  const [found] = (await askNode(name, { action: 'jobs', job: id })).jobs;
+  const [found] = (await callNode(name, { action: 'jobs', job: id })).jobs;
   if (found === undefined) throw new Error('job not found');
   return found;
 }
@@ -86,8 +86,8 @@ describe('a repair job', () => {
     const end = await repaired('n1');
     expect(end).toMatchObject({ state: 'done', node: 'n1', ranges: 64, done: 64, failed: 0 });
     expect(end).toMatchObject({ scope: 'every range', partial: 0, problem: '', at: '', step: '' });
-    const told = cluster.at('n1').node.events.after(0);
-    expect(told.filter(({ kind }) => kind === 'repair').map(({ message }) => message)).toEqual([
+    const events = cluster.at('n1').node.events.after(0);
+    expect(events.filter(({ kind }) => kind === 'repair').map(({ message }) => message)).toEqual([
       `repair ${end.id} of every range started`,
       `repair ${end.id} done: 64 ranges, 0 partial, 0 failed`,
     ]);
@@ -113,7 +113,7 @@ describe('a repair job', () => {
       [{ node: 'n9' }, 'KV_USAGE'],
       [{ namespace: 'no' }, 'KV_NAMESPACE_UNKNOWN'],
     ] as const) {
-      const refused = await cluster.failure(askNode('n2', { action: 'plan', scope }));
+      const refused = await cluster.failure(callNode('n2', { action: 'plan', scope }));
       expect(refused).toMatchObject({ code });
     }
   });
@@ -242,7 +242,7 @@ describe('a repair job', () => {
   it('is subject to limits on concurrent and retained jobs', async () => {
     const start = { action: 'start', scope: {} } as const;
     for (let i = 0; i < REPAIR_LIMITS.jobs; i++) await send('n1', start);
-    expect(await cluster.failure(askNode('n1', start))).toMatchObject({ code: 'KV_OVERLOADED' });
+    expect(await cluster.failure(callNode('n1', start))).toMatchObject({ code: 'KV_OVERLOADED' });
     await cluster.scheduler.advance(30_000);
     const scope = { key: utf8Encode('k') };
     for (let i = 0; i < REPAIR_LIMITS.jobsKept; i++) await repaired('n1', scope);

@@ -145,7 +145,7 @@ describe('a serial partition', () => {
         ([key, value]) => `${key.slice(-1)}=${value}`,
       );
     };
-    stage.muteOwners();
+    stage.silenceOwners();
     stage.steer(Y, { prepare: [B, C], accept: [C] });
     expect(await write(Y, 'lost', ['w'])).toBe(false);
     stage.steer(Y, {});

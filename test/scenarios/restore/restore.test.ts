@@ -16,7 +16,7 @@ import {
   nowOf,
   READ,
 } from '../../support/restore/backup-dir.js';
-import { restore, type Order } from './run-restore.js';
+import { restore, type RestoreRequest } from './run-restore.js';
 
 const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`);
 const APP = { namespace: 'app' };
@@ -86,7 +86,7 @@ describe.each(NAMESPACE_MODES)('restoring a namespace in %s mode', (mode) => {
     const keys = KEYS.toSorted((a, b) => tokenOf(utf8Encode(a)) - tokenOf(utf8Encode(b)));
     const source = await backups.open();
     const target = await loggedCluster(3, { seed: 2 });
-    const onProgress: Order['onProgress'] = (step, done) => {
+    const onProgress: RestoreRequest['onProgress'] = (step, done) => {
       if (step === 'writing' && done >= 12) throw new Error('stopped');
     };
     await expect(restore(target, { source, onProgress })).rejects.toThrow('stopped');
@@ -170,7 +170,7 @@ describe('a restore', () => {
       `stopped after 0 of 24 keys; to resume, run it again with --backup ${source.id}`,
     );
     await setFree(undefined);
-    const onProgress: Order['onProgress'] = (step, done) => {
+    const onProgress: RestoreRequest['onProgress'] = (step, done) => {
       if (step === 'writing' && done === 6) target.kill('n1');
     };
     expect((await restore(target, { source, onProgress })).namespaces[1]).toMatchObject({
@@ -199,11 +199,11 @@ describe('a restore', () => {
     await origin.run(client.put('k3', 'precious', APP));
     backups.take();
     backups.damage('n1', 'precious');
-    const order = { source: await backups.open({ namespaces: ['app'] }), as: 'old' };
-    await expect(restore(origin, order)).rejects.toThrow(
+    const request = { source: await backups.open({ namespaces: ['app'] }), as: 'old' };
+    await expect(restore(origin, request)).rejects.toThrow(
       /1 key of app, such as .?k3.*--accept-loss/,
     );
-    const { namespaces, warnings } = await restore(origin, { ...order, acceptsLoss: true });
+    const { namespaces, warnings } = await restore(origin, { ...request, acceptsLoss: true });
     expect(namespaces).toMatchObject([{ verified: 23, unreadable: 1 }]);
     expect(warnings.at(-1)?.message).toContain('k3');
   });

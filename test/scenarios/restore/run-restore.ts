@@ -5,16 +5,16 @@ import {
 } from '../../../src/cli/restore/restore-run.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 
-export type Order = Pick<RestoreOptions, 'source'> & Partial<RestoreOptions>;
+export type RestoreRequest = Pick<RestoreOptions, 'source'> & Partial<RestoreOptions>;
 
-export function restore(cluster: ChangingCluster, order: Order): Promise<RestoreReport> {
-  return cluster.run(startRestore(cluster, order));
+export function restore(cluster: ChangingCluster, request: RestoreRequest): Promise<RestoreReport> {
+  return cluster.run(startRestore(cluster, request));
 }
 
 /** Like `restore`, but leaves it to the caller to run the cluster. */
 export function startRestore(
   cluster: ChangingCluster,
-  order: Order,
+  request: RestoreRequest,
   host = 'restorer',
 ): Promise<RestoreReport> {
   const { client, process: clock } = cluster.client(host);
@@ -32,5 +32,5 @@ export function startRestore(
     onWaiting: () => undefined,
     batchLimits,
   };
-  return new RestoreRun(env, { ...defaults, ...order }).run();
+  return new RestoreRun(env, { ...defaults, ...request }).run();
 }

@@ -14,7 +14,7 @@ import { assert } from '../../../src/stdx/assert.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
 import { addNamespace, BackupDir, loggedCluster } from '../../support/restore/backup-dir.js';
-import { startRestore, type Order } from './run-restore.js';
+import { startRestore, type RestoreRequest } from './run-restore.js';
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`);
 const NODES = ['n1', 'n2', 'n3'];
@@ -72,14 +72,14 @@ class Workers {
   start(
     worker: number,
     workers: number,
-    order: Partial<Order> & { id?: string } = {},
+    request: Partial<RestoreRequest> & { id?: string } = {},
   ): Promise<RestoreReport> {
     const backup = this.#backup;
     const { namespaces } = backup.metadata;
     const share = { worker, workers, job: 0, jobs: 1 };
     const folder = new MemoryWorkFolder(this.files);
     const source: RestoreSource = {
-      id: order.id ?? backup.id,
+      id: request.id ?? backup.id,
       cluster: 'origin',
       atMs: backup.upToMs,
       namespaces,
@@ -93,7 +93,7 @@ class Workers {
         return mergeLogs({ backup, namespaces, pieces, folder, runner, ...rest });
       },
     };
-    return startRestore(this.target, { source, ...order }, `restorer${++this.#runs}`);
+    return startRestore(this.target, { source, ...request }, `restorer${++this.#runs}`);
   }
 
   /** Runs a worker until its `count`th report of progress in a step. */

@@ -83,12 +83,12 @@ it('a local level reads only in the data centre of the client', async () => {
     (one) => (one.locationOf = (host) => ({ host, rack: 'r', dc: host < 'n3' ? 'dc1' : 'dc2' })),
   );
   await cluster.fill(keysOf(10));
-  for (const [level, asked] of [
+  for (const [level, request] of [
     ['local-quorum', ['n4']],
     ['each-quorum', ['n1', 'n2', 'n4']],
   ] as const) {
     expect(await cluster.keys('n3', { level })).toEqual(keysOf(10));
-    expect(new Set(cluster.sent.map(({ by }) => by))).toEqual(new Set(asked));
+    expect(new Set(cluster.sent.map(({ by }) => by))).toEqual(new Set(request));
   }
 });
 

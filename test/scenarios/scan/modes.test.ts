@@ -38,7 +38,7 @@ it('a scan shows a serial transaction that was acknowledged but never committed'
   const [gone = '', ...keys] = keysOf(100, `{${stage.partition}}`);
   await stage.run(writer.put(gone, 'v', where));
   await stage.scheduler.advance(100);
-  stage.muteOwners();
+  stage.silenceOwners();
   stage.steer(X, via(A, B));
   const puts = keys.map((key) => ({ kind: 'put', key, value: 'v' }) as const);
   await stage.run(writer.transact({ writes: [{ kind: 'delete', key: gone }, ...puts] }, where));

@@ -52,15 +52,15 @@ function requester(proof: Proof, action: 'change-security' | 'change-cluster'): 
   return by;
 }
 
-type Ask = (node: KvNode, by: Requester) => Promise<unknown>;
+type Call = (node: KvNode, by: Requester) => Promise<unknown>;
 
-const createNamespace: Ask = (node, by) => {
+const createNamespace: Call = (node, by) => {
   const { id: _, ...spec } = DEFAULT_NAMESPACE;
   const namespace = { ...spec, name: 'orders' };
   return node.admin.namespaces.change({ action: 'create', namespace }, MS, by);
 };
 
-const CHANGES: Readonly<Record<string, Ask>> = {
+const CHANGES: Readonly<Record<string, Call>> = {
   'the stage': (node, by) =>
     node.security.setStage({ stage: 'off', skipDown: false, dryRun: false }, MS, by),
   'a revocation': (node, by) => node.security.revokeNode({ name: 'n2' }, MS, by),
@@ -76,9 +76,9 @@ const CHANGES: Readonly<Record<string, Ask>> = {
   },
 };
 
-async function expectRefused(asked: Promise<unknown>, why: string): Promise<void> {
+async function expectRefused(pending: Promise<unknown>, why: string): Promise<void> {
   const epoch = cluster.epoch('n1');
-  const { code, message } = await cluster.failure(asked);
+  const { code, message } = await cluster.failure(pending);
   expect({ code, message }).toEqual({
     code: 'KV_FORBIDDEN',
     message: expect.stringContaining(why) as string,

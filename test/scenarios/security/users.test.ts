@@ -28,16 +28,16 @@ function callerOn(node: string, name: string): Caller {
 
 const mayWrite = (node: string): boolean => authorize(callerOn(node, 'app'), 'write') === undefined;
 
-const propose = (order: HashedUserChange, node = 'n1', by = 'admin') =>
+const propose = (request: HashedUserChange, node = 'n1', by = 'admin') =>
   cluster
     .at(node)
     .node.admin.users.change(
-      order,
+      request,
       5_000,
-      admittedCaller(callerOn(node, by), userChangeNeed(order)),
+      admittedCaller(callerOn(node, by), userChangeNeed(request)),
     );
 
-const change = (order: HashedUserChange) => cluster.run(propose(order));
+const change = (request: HashedUserChange) => cluster.run(propose(request));
 
 const events = (node: string): string =>
   JSON.stringify(cluster.at(node).node.admin.events({ limit: 100 }));
@@ -130,8 +130,8 @@ describe('a change of a user', () => {
       [{ action: 'revoke', roles: ['reader'], ...scoped }, 'does not have the role reader'],
       [{ action: 'revoke', roles: ['writer'], ...scoped }, 'in all namespaces'],
     ];
-    for (const [order, reason] of cases)
-      expect((await cluster.failure(propose(order))).message).toContain(reason);
+    for (const [request, reason] of cases)
+      expect((await cluster.failure(propose(request))).message).toContain(reason);
     expect(cluster.epoch('n1')).toBe(epoch);
   });
 

@@ -268,7 +268,7 @@ describe('a home data centre', () => {
 
   it('moves in a plan, with its open decisions and ids', async () => {
     const stage = await SerialCluster.open(spec);
-    stage.muteOwners();
+    stage.silenceOwners();
     stage.steer(D, via(A, B));
     await stage.call(D, { ...ADD, id: 'once' });
     await stage.call(D, ADD);

@@ -12,11 +12,11 @@ beforeEach(async () => {
   cluster = await BootedCluster.of(3, 75);
   for (const key of ['k', 'forgotten'])
     await cluster.execute('n1', { kind: 'put', key, value: 'v', level: 'all' });
-  await hearSequences();
+  await receiveSequences();
 });
 
 /** Waits until the nodes have gossiped their sequence numbers. */
-async function hearSequences(): Promise<void> {
+async function receiveSequences(): Promise<void> {
   await cluster.scheduler.advance(10_000);
 }
 
@@ -105,7 +105,7 @@ describe('a node that loses its store again', () => {
     for (let i = 0; i < 3; i++) {
       await startAfter(loseAll);
       await cluster.execute('n2', put);
-      await hearSequences();
+      await receiveSequences();
     }
   });
 
@@ -115,7 +115,7 @@ describe('a node that loses its store again', () => {
   ])('is not mistaken for an old image after an interrupted reset, %s', async (_, left) => {
     await startAfter(loseBatch);
     await cluster.execute('n2', put);
-    await hearSequences();
+    await receiveSequences();
     await startAfter(() => {
       const { disk } = cluster.machine('n2');
       for (const key of [MARKERS, DELTAS].flatMap((range) => disk.keys(SHARD_FOLDER, range)))
@@ -132,7 +132,7 @@ describe('a node that loses its store again', () => {
     await startAfter(() => void disk.replaceFile('loss', utf8Encode('begun 1\n')));
     expect(await disk.readFile('loss')).toEqual(utf8Encode('done 1\n'));
     await cluster.execute('n2', put);
-    await hearSequences();
+    await receiveSequences();
     await startAfter(loseAll);
     await cluster.execute('n2', put);
   });

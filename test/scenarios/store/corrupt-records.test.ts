@@ -7,7 +7,7 @@ import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 
 const KEY = 'k';
 
-function rot(cluster: BootedCluster, name: string): void {
+function corrupt(cluster: BootedCluster, name: string): void {
   const bytes = utf8Encode(KEY);
   const dataKey = encodeDataKey({ namespace: 1, token: tokenOf(bytes), key: bytes });
   cluster.machine(name).disk.damage(SHARD_FOLDER, dataKey, (record) => {
@@ -28,8 +28,8 @@ describe('a key that is corrupt on two of three replicas', () => {
     await cluster.execute('n1', { kind: 'put', key: KEY, value: 'v', level: 'all' });
     const idle = await trafficOf(cluster, 10_000);
 
-    rot(cluster, 'n1');
-    rot(cluster, 'n2');
+    corrupt(cluster, 'n1');
+    corrupt(cluster, 'n2');
     for (const name of ['n1', 'n2', 'n3']) {
       const refused = await cluster.failure(cluster.execute(name, { kind: 'get', key: KEY }));
       expect(refused.code).toBe('KV_CORRUPT');

@@ -58,9 +58,11 @@ describe('a node whose store has lost batches', () => {
     expect(
       node.events.after(0).some(({ message }) => message.includes('data loss was accepted')),
     ).toBe(true);
-    const told = cluster.machine('n2').log.lines.filter(({ message }) => /loss|lost/.test(message));
-    expect(told).toHaveLength(1);
-    expect(told[0]?.message).toMatch(
+    const events = cluster
+      .machine('n2')
+      .log.lines.filter(({ message }) => /loss|lost/.test(message));
+    expect(events).toHaveLength(1);
+    expect(events[0]?.message).toMatch(
       /^data loss was accepted \(batch.* missing.*\): this node continues/,
     );
     await cluster.until(() => new Set(disks(cluster)).size === 1, 120_000);
@@ -80,8 +82,8 @@ describe('a node that accepted data loss', () => {
     viewer = 'n1',
   ): Promise<{ readonly health: string; readonly told: readonly string[] }> {
     const { health, alerts } = await cluster.run(cluster.at(viewer).node.admin.status());
-    const told = alerts.filter(({ code }) => code === 'KV_RECOVERING');
-    return { health, told: told.map(({ node, message }) => `${node ?? ''} ${message}`) };
+    const reported = alerts.filter(({ code }) => code === 'KV_RECOVERING');
+    return { health, told: reported.map(({ node, message }) => `${node ?? ''} ${message}`) };
   }
 
   it('is reported as recovering, across restarts, until every range is repaired with all owners', async () => {
@@ -149,9 +151,11 @@ describe('a node that accepted data loss', () => {
     const forGood =
       '; 80 ranges have no other owner (namespaces a, b, c and 2 more): data lost there cannot be recovered';
     const { alerts } = await cluster.run(cluster.at('n2').node.admin.status());
-    const told = alerts.find(({ code }) => code === 'KV_RECOVERING');
-    expect(told?.message.endsWith(`do not accept data loss on another node${forGood}`)).toBe(true);
-    expect(told?.hints[0]).toBe('kv repair --node n2');
+    const reported = alerts.find(({ code }) => code === 'KV_RECOVERING');
+    expect(reported?.message.endsWith(`do not accept data loss on another node${forGood}`)).toBe(
+      true,
+    );
+    expect(reported?.hints[0]).toBe('kv repair --node n2');
 
     cluster.startOptions = {};
     await cluster.start('n3');

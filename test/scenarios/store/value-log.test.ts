@@ -9,7 +9,7 @@ import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { LOSS_KEY } from '../../../src/node/store/system-keys.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
-import { nodeMark, nodeWord } from '../../../src/tui/views/node-state.js';
+import { nodeMark, nodeStateSpan } from '../../../src/tui/views/node-state.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 
 async function withLogs(seed: number, size = 3): Promise<BootedCluster> {
@@ -23,15 +23,15 @@ describe('a node whose index is lost', () => {
   it('rebuilds it and emits one event with advice', async () => {
     const cluster = await withLogs(81);
     await cluster.execute('n1', { kind: 'put', key: 'k', value: 'kept', level: 'all' });
-    const toldAtStart = async (): Promise<readonly EventView[]> => {
+    const eventsAtStart = async (): Promise<readonly EventView[]> => {
       const { node } = await cluster.start('n2');
       return node.events.after(0).filter(({ message }) => message.includes('index'));
     };
     cluster.kill('n2');
-    expect(await toldAtStart()).toEqual([]);
+    expect(await eventsAtStart()).toEqual([]);
     cluster.kill('n2');
     cluster.machine('n2').disk.loseFolder(SHARD_FOLDER);
-    const events = await toldAtStart();
+    const events = await eventsAtStart();
     expect(events).toMatchObject([{ kind: 'store', severity: 'warn' }]);
     expect(events[0]?.message).toMatch(
       /^this node rebuilt its index from the record log: check the disk \(the .+\)$/,
@@ -39,7 +39,7 @@ describe('a node whose index is lost', () => {
     const { shards } = await cluster.run(cluster.at('n2').node.admin.upkeep.view());
     expect(events[0]?.message).toContain(shards[0]?.log?.rebuilt?.toLowerCase());
     cluster.kill('n2');
-    expect(await toldAtStart()).toEqual([]);
+    expect(await eventsAtStart()).toEqual([]);
   });
 });
 
@@ -64,7 +64,7 @@ describe('a node whose index cannot read an acknowledged key that another replic
     ]);
     const { alerts, nodes } = await cluster.run(cluster.at('n3').node.admin.status());
     const rows = nodes.map(
-      (node) => `${nodeMark(node).text} ${node.name} ${nodeWord(node, 0).text}`,
+      (node) => `${nodeMark(node).text} ${node.name} ${nodeStateSpan(node, 0).text}`,
     );
     expect(rows).toContain('! n1 not ready');
     expect(alerts.filter(({ node }) => node === 'n1')).toMatchObject([

@@ -41,13 +41,13 @@ describe('a node that runs the previous version', () => {
     await letIn('n4');
     const epoch = cluster.epoch('n1');
     const token = cluster.view('n1').metadata.members[0]!.tokens[0]!;
-    const news: readonly TopologyChange[] = [
+    const newChanges: readonly TopologyChange[] = [
       { action: 'maintain', node: 'n2' },
       { action: 'limit', bytesPerSecond: 8 * 1024 * 1024 },
       { action: 'rebalance', moves: [{ token, to: 'n2' }] },
       { action: 'forget', node: 'n3' },
     ];
-    for (const change of news) {
+    for (const change of newChanges) {
       expect(await cluster.refusal('n1', change, { dryRun: true })).toBe(UPGRADE);
       expect(await cluster.refusal('n1', change)).toBe(UPGRADE);
     }
@@ -104,8 +104,8 @@ describe('a member too old to support plans', () => {
     const joiner = cluster.launch('n5', join);
     await cluster.scheduler.advance(20_000);
     expect(joiner.isUp()).toBe(false);
-    const told = joiner.machine.log.lines.filter(({ message }) => message.startsWith('waiting'));
-    expect(told.map(({ message }) => message)).toEqual([
+    const events = joiner.machine.log.lines.filter(({ message }) => message.startsWith('waiting'));
+    expect(events.map(({ message }) => message)).toEqual([
       'waiting to join: n3 runs an older version of kv that does not support this change: upgrade it first',
     ]);
     cluster.kill(old);

@@ -17,7 +17,7 @@ import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { unasked } from '../../support/rpc/grpc-fixtures.js';
+import { neverCalled } from '../../support/rpc/grpc-fixtures.js';
 
 /** Starts one node whose 400 peers are dead, and returns a function that counts its dials. */
 function amongDeadPeers(): (forMs: number) => Promise<number> {
@@ -33,7 +33,7 @@ function amongDeadPeers(): (forMs: number) => Promise<number> {
   const clock = new SimProcess('n0', scheduler);
   const transport = network.transportOf(clock, { host: addressesOf(0).host, port: 8400 });
   const nothing = (): undefined => undefined;
-  const calls = { control: unasked, meta: unasked, repair: unasked };
+  const calls = { control: neverCalled, meta: neverCalled, repair: neverCalled };
   transport.start({ ...calls, admit: nothing, refused: nothing, data: nothing }, () => helloOf(0));
   const [log, metrics] = [new LogRecorder().logger('n0'), new MetricsRecorder()];
   const membership = new Membership({

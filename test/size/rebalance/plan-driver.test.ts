@@ -18,17 +18,20 @@ class Removal {
 
   /** Runs one turn of the driver. */
   async turn(): Promise<{ readonly asked: readonly string[]; readonly isDone: boolean }> {
-    const asked: string[] = [];
+    const requests: string[] = [];
     const idle = new PlanState(PLAN, undefined).report(0, '');
     const reportOf = (nodeId: string): PlanReport => ({
       ...idle,
       isDone: !this.working.has(nodeId),
     });
     const reports = await this.#poll.reports(PLAN, this.nodeIds, async (some) => {
-      asked.push(...some);
+      requests.push(...some);
       return new Map(some.map((nodeId) => [nodeId, { planReport: reportOf(nodeId) }]));
     });
-    return { asked, isDone: this.nodeIds.every((nodeId) => reports.get(nodeId)?.isDone === true) };
+    return {
+      asked: requests,
+      isDone: this.nodeIds.every((nodeId) => reports.get(nodeId)?.isDone === true),
+    };
   }
 }
 

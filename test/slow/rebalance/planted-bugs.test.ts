@@ -9,8 +9,8 @@ describe('the simulator detects an incorrect ring change when', { timeout: 600_0
       GroupRepairs.prototype,
       'run',
       (right) =>
-        async function (this: GroupRepairs, group, order) {
-          return order.isEnough === undefined ? await right.call(this, group, order) : 'alone';
+        async function (this: GroupRepairs, group, options) {
+          return options.isEnough === undefined ? await right.call(this, group, options) : 'alone';
         },
     );
     const hunt = { seeds: 6, minutes: 3.5, ringChanges: true } as const;

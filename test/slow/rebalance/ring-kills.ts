@@ -12,7 +12,7 @@ import { TolerantLoad } from '../../support/processes/tolerant-load.js';
 const IN_FLIGHT = 8;
 const ALIVE: ReadonlySet<string> = new Set(['up', 'joining', 'leaving']);
 const POLL_MS = 100;
-const PATIENCE_MS = 300_000;
+const TIMEOUT_MS = 300_000;
 
 /** The amount of data to move, and the number of writes between kills. */
 export interface RingKillsPlan {
@@ -132,11 +132,11 @@ class RingKills {
 
   /** Polls one node until `accept` holds for its view, then returns the plan. */
   async #when(accept: (view: TopologyView) => boolean): Promise<PlanView | undefined> {
-    const untilMs = performance.now() + PATIENCE_MS;
+    const untilMs = performance.now() + TIMEOUT_MS;
     const transport = new GrpcClientTransport(systemEnv());
-    const [asked] = this.#cluster.running();
-    if (asked === undefined) throw new Error('no node is running');
-    const connection = transport.connect(asked.client);
+    const [target] = this.#cluster.running();
+    if (target === undefined) throw new Error('no node is running');
+    const connection = transport.connect(target.client);
     try {
       while (performance.now() < untilMs) {
         const view = await connection.topology(10_000);

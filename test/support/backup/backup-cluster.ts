@@ -21,7 +21,7 @@ import { onAbort } from '../../../src/stdx/on-abort.js';
 import type { BootedCluster } from '../cluster/booted-cluster.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';
 
-export const ORDER: BackupSpec = { dir: '/backups', namespaces: [], bytesPerSecond: 1 << 20 };
+export const SPEC: BackupSpec = { dir: '/backups', namespaces: [], bytesPerSecond: 1 << 20 };
 
 /** A shared mount in memory, which holds manifests but no segments. */
 export class MemoryMount implements BackupFiles {
@@ -73,7 +73,7 @@ export class MemoryMount implements BackupFiles {
 
   async copy({ name }: BackupPlace, segment: BackupSegment, transfer: Transfer): Promise<void> {
     const { paced, count, signal } = transfer;
-    while (this.slow === name) await paced(ORDER.bytesPerSecond, () => Promise.resolve());
+    while (this.slow === name) await paced(SPEC.bytesPerSecond, () => Promise.resolve());
     if (this.hung === name)
       await new Promise((resolve) => onAbort(signal, () => resolve(undefined)));
     await this.onCopy?.(name, segment, transfer);
@@ -147,9 +147,9 @@ export class BackupCluster extends ChangingCluster {
 export async function backUp(
   cluster: BootedCluster,
   name: string,
-  order = ORDER,
+  spec = SPEC,
 ): Promise<BackupJobView> {
-  await cluster.run(cluster.at(name).node.backups.call({ action: 'create', order }, 5_000));
+  await cluster.run(cluster.at(name).node.backups.call({ action: 'create', order: spec }, 5_000));
   return await endOfBackup(cluster, name);
 }
 

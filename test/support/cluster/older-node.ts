@@ -54,7 +54,7 @@ function olderHandler(handler: PeerHandler, known: Known): PeerHandler {
     },
     meta: async (from, request, remainingMs) => {
       if ('entry' in request) read([request.entry], known);
-      return await handler.meta(from, withoutNews(request), remainingMs);
+      return await handler.meta(from, withoutNewFields(request), remainingMs);
     },
   };
 }
@@ -63,7 +63,7 @@ function olderLink(link: PeerLink, known: Known): PeerLink {
   return {
     ...delegatingLink(link),
     meta: async (request, remainingMs) => {
-      const reply: MetaReply = await link.meta(withoutNews(request), remainingMs);
+      const reply: MetaReply = await link.meta(withoutNewFields(request), remainingMs);
       if (reply.kind === 'log') read(reply.entries, known, reply.snapshot?.minFormat);
       return reply;
     },
@@ -71,7 +71,7 @@ function olderLink(link: PeerLink, known: Known): PeerLink {
 }
 
 /** Strips the fields that version 1 neither writes nor reads. */
-function withoutNews(request: MetaRequest): MetaRequest {
+function withoutNewFields(request: MetaRequest): MetaRequest {
   if (!('history' in request) && !('recovery' in request)) return request;
   const { history: _, ...rest } = request;
   if (!('recovery' in rest)) return rest;

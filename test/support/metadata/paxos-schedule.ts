@@ -33,18 +33,23 @@ interface ModelNode {
 }
 
 type Message =
-  | { readonly kind: 'ask'; readonly from: string; readonly to: string; readonly about: Proposal }
   | {
-      readonly kind: 'answer';
+      readonly kind: 'request';
       readonly from: string;
       readonly to: string;
       readonly about: Proposal;
-      readonly answer: VoterReply;
+    }
+  | {
+      readonly kind: 'reply';
+      readonly from: string;
+      readonly to: string;
+      readonly about: Proposal;
+      readonly reply: VoterReply;
     }
   | { readonly kind: 'learn'; readonly to: string; readonly entries: readonly MetadataEntry[] };
 
 /** The probability per step, in percent, of each event other than a delivery. */
-export interface Weather {
+export interface NetworkConditions {
   readonly lose: number;
   readonly duplicate: number;
   readonly crash: number;
@@ -127,8 +132,8 @@ export class PaxosSchedule {
     return Math.max(...this.nodes.map((node) => epochOf(node.durable.log)));
   }
 
-  run(steps: number, weather: Weather): void {
-    for (let i = 0; i < steps; i++) this.#stepOnce(weather);
+  run(steps: number, conditions: NetworkConditions): void {
+    for (let i = 0; i < steps; i++) this.#stepOnce(conditions);
   }
 
   /**
@@ -152,19 +157,19 @@ export class PaxosSchedule {
     return false;
   }
 
-  #stepOnce(weather: Weather): void {
+  #stepOnce(conditions: NetworkConditions): void {
     const dice = this.#prng.int(100);
-    if (dice < weather.propose) {
+    if (dice < conditions.propose) {
       const node = this.#anyNode();
       node.proposal = this.#begin(node);
       return;
     }
-    if (dice < weather.propose + weather.pull) this.#bag.push(this.#pull(this.#anyNode()));
+    if (dice < conditions.propose + conditions.pull) this.#bag.push(this.#pull(this.#anyNode()));
     const message = this.#draw();
     if (message === undefined) return;
-    if (this.#prng.int(100) < weather.lose) return;
-    if (this.#prng.int(100) < weather.duplicate) this.#bag.push(message);
-    this.#deliver(message, weather.crash);
+    if (this.#prng.int(100) < conditions.lose) return;
+    if (this.#prng.int(100) < conditions.duplicate) this.#bag.push(message);
+    this.#deliver(message, conditions.crash);
   }
 
   #nodeWith(property: (node: ModelNode) => boolean): ModelNode {
@@ -211,7 +216,7 @@ export class PaxosSchedule {
   }
 
   #sendToAll(node: ModelNode, about: Proposal): void {
-    for (const to of about.voters) this.#bag.push({ kind: 'ask', from: node.id, to, about });
+    for (const to of about.voters) this.#bag.push({ kind: 'request', from: node.id, to, about });
   }
 
   #pull(node: ModelNode): Message {
@@ -235,8 +240,8 @@ export class PaxosSchedule {
 
   #receive(node: ModelNode, message: Message): void {
     if (message.kind === 'learn') this.#learnAll(node, message.entries);
-    else if (message.kind === 'ask') this.#respond(node, message);
-    else this.#hear(node, message);
+    else if (message.kind === 'request') this.#respond(node, message);
+    else this.#onReply(node, message);
   }
 
   #learnAll(node: ModelNode, entries: readonly MetadataEntry[]): void {
@@ -248,30 +253,30 @@ export class PaxosSchedule {
     }
   }
 
-  #respond(node: ModelNode, { from, about }: Extract<Message, { kind: 'ask' }>): void {
+  #respond(node: ModelNode, { from, about }: Extract<Message, { kind: 'request' }>): void {
     const request = requestOf(about);
     if (request?.kind !== 'prepare' && request?.kind !== 'accept') return;
     const { state, reply } = vote(node.durable, node.id, request);
     node.durable = state;
     // The reply to a prepare or an accept is always a VoterReply.
     const response = reply as VoterReply;
-    this.#bag.push({ kind: 'answer', from: node.id, to: from, about, answer: response });
+    this.#bag.push({ kind: 'reply', from: node.id, to: from, about, reply: response });
   }
 
-  #hear(node: ModelNode, { from, about, answer }: Extract<Message, { kind: 'answer' }>): void {
+  #onReply(node: ModelNode, { from, about, reply }: Extract<Message, { kind: 'reply' }>): void {
     const { proposal } = node;
     // Ignore replies to earlier ballots, including those from before a crash.
     if (proposal?.ballot !== about.ballot) return;
-    const next = step(proposal, from, answer);
+    const next = step(proposal, from, reply);
     node.proposal = next;
     if (next.phase === proposal.phase) return;
     if (next.phase.kind === 'accepting') this.#sendToAll(node, next);
     if (next.phase.kind === 'outbid') node.round = Math.max(node.round, next.phase.ballot.round);
-    if (next.phase.kind === 'decided') this.#tell(node, next.phase.entry);
+    if (next.phase.kind === 'decided') this.#notify(node, next.phase.entry);
     if (next.phase.kind !== 'accepting') node.proposal = undefined;
   }
 
-  #tell(node: ModelNode, entry: MetadataEntry): void {
+  #notify(node: ModelNode, entry: MetadataEntry): void {
     this.#learnAll(node, [entry]);
     for (const other of this.nodes)
       // Deliver late, so that other nodes keep proposing for a decided epoch.

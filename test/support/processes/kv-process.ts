@@ -107,10 +107,10 @@ export class TestNodes {
       ...['node', 'start', '--name', name, '--host', name, '--data-dir', dataDir],
       ...['--listen', '127.0.0.1:0', '--log-format', 'json', ...this.#flags, ...how],
     ]);
-    const [said, notes]: [string[], string[]] = [[], []];
+    const [message, notes]: [string[], string[]] = [[], []];
     child.stderr.on('data', (chunk: Buffer) => notes.push(chunk.toString()));
     for await (const line of createInterface({ input: child.stdout })) {
-      said.push(line);
+      message.push(line);
       const listen = /"listen":"([^"]+)"/.exec(line)?.[1];
       if (listen === undefined) continue;
       // Its log must not fill the pipe.
@@ -119,7 +119,7 @@ export class TestNodes {
       this.#running.push(node);
       return node;
     }
-    throw new Error(`${name} did not start:\n${[...said, ...notes].join('\n')}`);
+    throw new Error(`${name} did not start:\n${[...message, ...notes].join('\n')}`);
   }
 }
 

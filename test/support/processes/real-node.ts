@@ -27,14 +27,14 @@ export function nodeArguments(
   name: string,
   extra: readonly string[],
 ): readonly string[] {
-  const usual = [
+  const typical = [
     ['--name', name],
     ['--host', name],
     ['--listen', '127.0.0.1:0'],
     ['--data-dir', join(stage.dir, name)],
     ['--ready-file', readyFile(stage, name)],
   ];
-  const missing = usual.filter(([flag = '']) => !extra.includes(flag));
+  const missing = typical.filter(([flag = '']) => !extra.includes(flag));
   return ['node', 'start', ...missing.flat(), ...extra];
 }
 

@@ -92,8 +92,8 @@ export class StagedProcess {
    * process exits first.
    */
   async line(pattern: RegExp): Promise<string> {
-    const said = this.#lines.find((line) => pattern.test(line));
-    if (said !== undefined) return said;
+    const message = this.#lines.find((line) => pattern.test(line));
+    if (message !== undefined) return message;
     if (!this.running) throw this.#missing(pattern);
     return await new Promise((resolve, reject) => {
       const waiter = { pattern, found: resolve, ended: reject };

@@ -3,7 +3,7 @@ import { spawn, type IPty } from '@lydell/node-pty';
 import headless from '@xterm/headless';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** A shell in a real terminal that prints one line and then runs a command. */
 export class TerminalSession {
@@ -47,7 +47,7 @@ export class TerminalSession {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
         () => reject(new Error(`never saw ${String(wanted)}:\n${this.screen()}`)),
-        PATIENCE_MS,
+        TIMEOUT_MS,
       );
       this.#drawn = () => {
         const screen = this.screen();

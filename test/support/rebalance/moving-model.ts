@@ -8,7 +8,7 @@ import { planReadRepair } from '../../../src/node/coordinator/write-back-plan.js
 import type { WriteQuorum } from '../../../src/node/coordinator/write-quorum.js';
 import { assert } from '../../../src/stdx/assert.js';
 import {
-  askedIn,
+  requestedIn,
   isMetBy,
   planIn,
   STEPS,
@@ -91,12 +91,12 @@ export class MovingModel {
       this.#held[node] = version;
       took.add(node);
     }
-    const asked = this.#asked(by, 'write');
-    if (isMetBy(this.#plans[by]!, asked, (node) => took.has(node))) this.#due = version;
+    const requirement = this.#requirement(by, 'write');
+    if (isMetBy(this.#plans[by]!, requirement, (node) => took.has(node))) this.#due = version;
   }
 
   #read(by: number, reached: readonly number[]): string | undefined {
-    const requirement = this.#asked(by, 'read');
+    const requirement = this.#requirement(by, 'read');
     const { replicas } = this.#plans[by]!;
     const nodeOf = (replica: number): number => Number(replicas[replica]?.nodeId);
     const places = new Map(replicas.map(({ nodeId }, place) => [Number(nodeId), place]));
@@ -106,7 +106,7 @@ export class MovingModel {
     for (;;) {
       const next = quorum.next();
       if (next.kind === 'impossible' || next.kind === 'wait') return undefined;
-      if (next.kind === 'ask') {
+      if (next.kind === 'send') {
         for (const { replica, mode } of next.toSend)
           quorum.recordReply(replica, {
             digest: digestOf(this.#held[nodeOf(replica)]!),
@@ -117,7 +117,7 @@ export class MovingModel {
       const reads = replicas.map((_, replica) => quorum.readOf(replica));
       const found = Math.max(...reads.map((response) => response?.digest?.version.ms ?? 0));
       if (next.kind === 'differ') {
-        const spread = this.#asked(by, 'repair');
+        const spread = this.#requirement(by, 'repair');
         const winner = digestOf(found);
         assert(winner !== undefined, 'a mismatch includes at least one record');
         const repair = planReadRepair({ requirement: spread, reads, winner });
@@ -155,7 +155,7 @@ export class MovingModel {
     for (const replica of targets) give(replica);
     for (const replica of order) {
       if (quorum.verdict() === 'acknowledged') return true;
-      if (quorum.states[replica] !== 'unasked') continue;
+      if (quorum.states[replica] !== 'unsent') continue;
       quorum.begin(replica, 'pending');
       give(replica);
     }
@@ -173,12 +173,12 @@ export class MovingModel {
     return served;
   }
 
-  #asked(by: number, use: RequirementUse): Requirement {
+  #requirement(by: number, use: RequirementUse): Requirement {
     const name = `${by} ${use}`;
     let requirement = this.#requirements.get(name);
     if (requirement === undefined) {
       const level = use === 'write' ? this.#levels.write : this.#levels.read;
-      requirement = askedIn(this.#move, STEPS[by]!, { level, use });
+      requirement = requestedIn(this.#move, STEPS[by]!, { level, use });
       this.#requirements.set(name, requirement);
     }
     return requirement;

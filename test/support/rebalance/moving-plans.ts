@@ -84,7 +84,7 @@ export function planIn({ dcs, old, next }: Move, step: Step): ReplicaPlan {
 }
 
 /** Returns the requirement of a level in a step, for a coordinator in data centre `a`. */
-export function askedIn(
+export function requestedIn(
   move: Move,
   step: Step,
   { level, use }: { readonly level: CountedLevel; readonly use: RequirementUse },

@@ -96,8 +96,8 @@ export class PlannedRun {
   readonly #plan: CrashedPlan;
   readonly #victim: string;
   /** A node that neither crashes nor leaves. */
-  readonly #asked: string;
-  #order: 'under way' | 'accepted' | 'failed' = 'under way';
+  readonly #requested: string;
+  #requestState: 'under way' | 'accepted' | 'failed' = 'under way';
   #firstEvent = 0;
 
   private constructor(cluster: ChangingCluster, plan: CrashedPlan, victim: string) {
@@ -105,7 +105,7 @@ export class PlannedRun {
     this.#client = new SteadyClient(cluster);
     this.#plan = plan;
     this.#victim = victim;
-    this.#asked = victim === 'n1' ? 'n3' : 'n1';
+    this.#requested = victim === 'n1' ? 'n3' : 'n1';
   }
 
   static async of(plan: CrashedPlan, victim: string): Promise<PlannedRun> {
@@ -125,7 +125,7 @@ export class PlannedRun {
   begin(): void {
     this.#firstEvent = this.cluster.scheduler.executed();
     this.#client.start();
-    this.#giveOrder();
+    this.#sendRequest();
   }
 
   /** Returns the number of events since the change was submitted. */
@@ -137,14 +137,14 @@ export class PlannedRun {
   isPlanDone(): boolean {
     const nodes = this.cluster.running().map(({ node }) => node);
     const isDone = nodes.every(({ metadata }) => metadata.current()?.metadata.plan === undefined);
-    return this.#order === 'accepted' && isDone;
+    return this.#requestState === 'accepted' && isDone;
   }
 
   /** Whether all running nodes have deleted their unowned records. */
   isClean(): boolean {
     return this.cluster.running().every(({ machine: { name } }) => {
       const isOwn = (key: string): boolean =>
-        this.cluster.replicas(this.#asked, key).includes(name);
+        this.cluster.replicas(this.#requested, key).includes(name);
       return this.cluster.keysOn(name).every(isOwn);
     });
   }
@@ -172,12 +172,12 @@ export class PlannedRun {
    */
   async problem(): Promise<string | undefined> {
     const { cluster } = this;
-    await this.#orderIsAccepted();
+    await this.#requestIsAccepted();
     await cluster.planEnds();
     await this.#client.stop();
     const found = this.#client.wrong ?? this.#client.lost();
     if (found !== undefined) return found;
-    const members = cluster.members(this.#asked);
+    const members = cluster.members(this.#requested);
     if (members.join() !== this.#plan.members.join()) return `the members are ${members.join()}`;
     const staying = members.filter((member) => member.endsWith('normal')).length;
     const endMs = cluster.scheduler.nowMs() + MOVE_MS;
@@ -192,36 +192,36 @@ export class PlannedRun {
    * Resubmits the change until the plan is running or done, because a crash may lose the request or
    * its response.
    */
-  async #orderIsAccepted(): Promise<void> {
+  async #requestIsAccepted(): Promise<void> {
     const { cluster } = this;
     const endMs = cluster.scheduler.nowMs() + MOVE_MS;
-    await cluster.until(() => this.#order !== 'under way');
-    while (this.#order === 'failed' && !this.#hasBegun()) {
+    await cluster.until(() => this.#requestState !== 'under way');
+    while (this.#requestState === 'failed' && !this.#hasBegun()) {
       assert(cluster.scheduler.nowMs() < endMs, 'the change is accepted once all nodes are up');
       await cluster.scheduler.advance(POLL_MS);
-      this.#giveOrder();
-      await cluster.until(() => this.#order !== 'under way');
+      this.#sendRequest();
+      await cluster.until(() => this.#requestState !== 'under way');
     }
   }
 
   #hasBegun(): boolean {
-    const members = this.cluster.members(this.#asked);
-    const { plan } = this.cluster.view(this.#asked).metadata;
+    const members = this.cluster.members(this.#requested);
+    const { plan } = this.cluster.view(this.#requested).metadata;
     return plan !== undefined || members.join() === this.#plan.members.join();
   }
 
-  #giveOrder(): void {
+  #sendRequest(): void {
     const { change } = this.#plan;
-    const { topology } = this.cluster.at(this.#asked).node.admin;
+    const { topology } = this.cluster.at(this.#requested).node.admin;
     const commit = change.action !== 'commit';
-    this.#order = 'under way';
+    this.#requestState = 'under way';
     topology.change({ change, checks: 'strict', commit, dryRun: false }, 5_000).then(
       () => {
-        this.#order = 'accepted';
+        this.#requestState = 'accepted';
       },
       (error: unknown) => {
         if (!(error instanceof KvError)) throw error;
-        this.#order = 'failed';
+        this.#requestState = 'failed';
       },
     );
   }

@@ -55,9 +55,9 @@ export class SteadyClient {
 
   /** Inspects the disks and describes a write that some quorum would miss, if there is one. */
   lost(): string | undefined {
-    const asked = this.#cluster.running()[0]!.machine.name;
+    const target = this.#cluster.running()[0]!.machine.name;
     const lost = KEYS.find((key) => {
-      const owners = this.#cluster.replicas(asked, key);
+      const owners = this.#cluster.replicas(target, key);
       const lacking = owners.filter((owner) => !this.#isOn(owner, key));
       return lacking.length >= majority(owners.length);
     });

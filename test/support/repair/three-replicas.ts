@@ -39,7 +39,7 @@ interface TestValue {
 export class ThreeReplicas {
   readonly stores: readonly TreeUnderTest[];
   readonly #random = new Prng(1);
-  readonly asked: string[] = [];
+  readonly requests: string[] = [];
   /** Page size for a moving range. */
   pageBytes: number = REPAIR_LIMITS.batchBytes;
   minRecordBytes = 0;
@@ -47,7 +47,7 @@ export class ThreeReplicas {
   paced = 0;
   onPace = async (): Promise<void> => undefined;
   /** Progress reports from the repair. */
-  readonly told: RangeRepairResult[] = [];
+  readonly progress: RangeRepairResult[] = [];
   boots = [1, 1, 1];
   /** The repair times of each store. */
   readonly times: RepairTimes[] = [];
@@ -135,7 +135,7 @@ export class ThreeReplicas {
   }
 
   /** Flips a bit of a key's record. */
-  rot(key: string, replica: number): void {
+  corrupt(key: string, replica: number): void {
     this.stores[replica]!.disk.damage(SHARD_FOLDER, keyOf(key), (value) => {
       value[18]! ^= 4;
       return value;
@@ -171,7 +171,7 @@ export class ThreeReplicas {
         minRecordBytes: () => this.minRecordBytes,
         nowMs: () => clock.monotonicMs(),
         random: this.#random,
-        onDone: (soFar) => this.told.push(soFar),
+        onDone: (soFar) => this.progress.push(soFar),
         checkpoint: () => {
           this.checkpoint();
         },
@@ -184,7 +184,7 @@ export class ThreeReplicas {
     return {
       name: `n${replica + 1}`,
       scans: this.distances[replica],
-      call: (request) => this.#ask(replica, request),
+      call: (request) => this.#send(replica, request),
     };
   }
 
@@ -234,8 +234,8 @@ export class ThreeReplicas {
       });
   }
 
-  async #ask(replica: number, query: RepairRequestBody): Promise<RepairReply> {
-    this.asked.push(`${replica + 1} ${query.kind}`);
+  async #send(replica: number, query: RepairRequestBody): Promise<RepairReply> {
+    this.requests.push(`${replica + 1} ${query.kind}`);
     await this.before(replica, query);
     const under = this.stores[replica]!;
     const { view } = this;

@@ -101,7 +101,7 @@ export interface ClientPort {
   readonly listener: 'client';
   readonly connection: ClientConnection;
   /** The operations that the node received, with their call contexts. */
-  readonly asked: { request: ClientRequest; context: CallContext }[];
+  readonly requests: { request: ClientRequest; context: CallContext }[];
   readonly get: (key: string) => Promise<ClientResult | KvError>;
   readonly operate: (
     request: ClientRequest,
@@ -129,7 +129,7 @@ export interface ClientPortOptions {
 }
 
 /** A stub for calls that a test must not make. */
-export const unasked = (): Promise<never> => Promise.reject(new Error('unexpected call'));
+export const neverCalled = (): Promise<never> => Promise.reject(new Error('unexpected call'));
 
 const found: ClientResult = {
   kind: 'read',
@@ -145,13 +145,13 @@ const found: ClientResult = {
 /** Opens the client port of a stub node defined by `options`. */
 export async function openClientPort(options: ClientPortOptions = {}): Promise<ClientPort> {
   const env = realEnv();
-  const asked: ClientPort['asked'] = [];
+  const requests: ClientPort['requests'] = [];
   const server = new GrpcClientServer({
     ...env,
     ...options.access,
     facade: {
       execute: (request, context, done) => {
-        asked.push({ request, context });
+        requests.push({ request, context });
         if (options.execute === undefined) done(found);
         else options.execute(request, done, context);
       },
@@ -159,7 +159,7 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
       scan: () => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store')),
       // A call that the test has not stubbed throws.
       admin: (options.admin ?? {}) as ServedAdminCalls,
-      forward: options.forward ?? unasked,
+      forward: options.forward ?? neverCalled,
       security: () => {
         throw new Error('unexpected call');
       },
@@ -179,7 +179,7 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
     metrics: env.metrics,
     listener: 'client',
     connection,
-    asked,
+    requests,
     operate,
     get: (key) =>
       operate({

@@ -39,7 +39,7 @@ type Reach = Partial<Record<(typeof STEERED)[number], readonly string[]>> & {
   readonly holds?: readonly string[];
 };
 
-export type Order = Omit<TargetedIntent, 'partition'> & { readonly timeoutMs?: number };
+export type Intent = Omit<TargetedIntent, 'partition'> & { readonly timeoutMs?: number };
 
 /** Reaches these replicas with everything but commits and hints. */
 export function via(...nodes: readonly string[]): Reach {
@@ -104,7 +104,7 @@ export class SerialCluster extends BootedCluster {
   }
 
   /** Keeps the owners from finishing open proposals. */
-  muteOwners(): void {
+  silenceOwners(): void {
     for (const owner of [A, B, C]) this.steer(owner, {});
   }
 
@@ -114,20 +114,20 @@ export class SerialCluster extends BootedCluster {
     this.steer(from);
   }
 
-  requestOf(order: Order): ClientRequest {
+  requestOf(intent: Intent): ClientRequest {
     const { partition } = this;
     const common = {
       namespace: NAMESPACE,
       level: '',
       trace: true,
-      key: utf8Encode(keyOf(partition, order.get ?? 'note')),
+      key: utf8Encode(keyOf(partition, intent.get ?? 'note')),
     };
-    if (order.get !== undefined) return { kind: 'get', ...common };
+    if (intent.get !== undefined) return { kind: 'get', ...common };
     return {
       kind: 'transact',
-      id: order.id,
+      id: intent.id,
       version: undefined,
-      ...transactionOf({ partition, ...order }),
+      ...transactionOf({ partition, ...intent }),
       ...common,
     };
   }
@@ -139,19 +139,19 @@ export class SerialCluster extends BootedCluster {
   }
 
   /** Starts a call without advancing time. A repeat of an id extends the first call with it. */
-  async begin(client: string, order: Order): Promise<SerialOutcome> {
-    const first = this.#history.find((call) => 'id' in call && call.id === order.id);
+  async begin(client: string, intent: Intent): Promise<SerialOutcome> {
+    const first = this.#history.find((call) => 'id' in call && call.id === intent.id);
     const call: SerialCall = first ?? {
       client,
       startMs: this.scheduler.nowMs(),
       endMs: Infinity,
       outcome: { kind: 'unknown', code: 'pending' },
-      ...order,
+      ...intent,
     };
     if (first === undefined) this.#history.push(call);
     const outcome = outcomeOf(
-      order,
-      await this.send(client, this.requestOf(order), order.timeoutMs),
+      intent,
+      await this.send(client, this.requestOf(intent), intent.timeoutMs),
     );
     if (call.outcome.kind === 'unknown')
       Object.assign(call, { outcome, endMs: this.scheduler.nowMs() });
@@ -159,8 +159,8 @@ export class SerialCluster extends BootedCluster {
   }
 
   /** Runs a call to its end, and gives its commits time to arrive. */
-  async call(client: string, order: Order): Promise<SerialOutcome> {
-    const outcome = await this.run(this.begin(client, order));
+  async call(client: string, intent: Intent): Promise<SerialOutcome> {
+    const outcome = await this.run(this.begin(client, intent));
     await this.scheduler.advance(50);
     return outcome;
   }

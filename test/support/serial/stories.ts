@@ -1,24 +1,24 @@
-import { A, B, C, D, SerialCluster, via, X, Y, type Order } from './serial-cluster.js';
+import { A, B, C, D, SerialCluster, via, X, Y, type Intent } from './serial-cluster.js';
 
-export const ADD: Order = { changes: [{ cell: 'a', add: 1 }] };
-export const GET: Order = { get: 'a' };
-const ADD_FIVE: Order = { changes: [{ cell: 'a', add: 5 }] };
-const PATIENT: Order = { ...ADD, timeoutMs: 50_000 };
+export const ADD: Intent = { changes: [{ cell: 'a', add: 1 }] };
+export const GET: Intent = { get: 'a' };
+const ADD_FIVE: Intent = { changes: [{ cell: 'a', add: 5 }] };
+const PATIENT: Intent = { ...ADD, timeoutMs: 50_000 };
 
-export function put(set: string, ttlMs?: number): Order {
+export function put(set: string, ttlMs?: number): Intent {
   return { changes: [{ cell: 'note', set, ttlMs }] };
 }
 
 /** A write that A and B have accepted and nobody has committed. C knows nothing of it. */
-export async function acceptedByTwo(stage: SerialCluster, order: Order = ADD): Promise<void> {
-  stage.muteOwners();
+export async function acceptedByTwo(stage: SerialCluster, request: Intent = ADD): Promise<void> {
+  stage.silenceOwners();
   stage.steer(X, via(A, B));
-  await stage.call(X, order);
+  await stage.call(X, request);
 }
 
-async function acceptedByOne(stage: SerialCluster, name: string = A, order = ADD): Promise<void> {
+async function acceptedByOne(stage: SerialCluster, name: string = A, request = ADD): Promise<void> {
   stage.steer(X, { prepare: [name === A ? B : A, name], accept: [name] });
-  await stage.call(X, order);
+  await stage.call(X, request);
   await stage.scheduler.advance(500);
 }
 
@@ -29,8 +29,8 @@ async function replaceOwner(stage: SerialCluster): Promise<void> {
 }
 
 /** Plays a story and returns the checker's complaint, if any. Each story ends with a read. */
-function story(
-  play: (stage: SerialCluster) => Promise<Order>,
+function scenario(
+  play: (stage: SerialCluster) => Promise<Intent>,
   options?: Parameters<typeof SerialCluster.open>[0],
 ): () => Promise<string | undefined> {
   return async () => {
@@ -42,8 +42,8 @@ function story(
 }
 
 /** Histories that go wrong without one of the rules in SERIAL.md. */
-export const STORIES = {
-  restartForgetsPromise: story(async (stage) => {
+export const SCENARIOS = {
+  restartForgetsPromise: scenario(async (stage) => {
     stage.steer(X, { ...via(A, B), holds: [A, B, C] });
     stage.steer(Y, { ...via(B, C), holds: [A, B, C] });
     const first = stage.begin(X, PATIENT);
@@ -60,7 +60,7 @@ export const STORIES = {
     return GET;
   }),
 
-  prepareDuringSync: story(async (stage) => {
+  prepareDuringSync: scenario(async (stage) => {
     stage.diskDelayMs = (name, step) => (name === B && step !== 'read' ? 30 : 0);
     stage.steer(X, via(A, B));
     stage.steer(Y, via(B, C));
@@ -72,7 +72,7 @@ export const STORIES = {
     return GET;
   }),
 
-  readMeetsOneAccept: story(async (stage) => {
+  readMeetsOneAccept: scenario(async (stage) => {
     await acceptedByOne(stage);
     stage.steer(Y, via(A, B));
     await stage.call(Y, GET);
@@ -80,20 +80,20 @@ export const STORIES = {
     return GET;
   }),
 
-  writeMeetsOpenDecision: story(async (stage) => {
+  writeMeetsOpenDecision: scenario(async (stage) => {
     await acceptedByTwo(stage, put('x'));
     stage.steer(Y, via(B, C));
     await stage.call(Y, ADD);
     return { get: 'note' };
   }),
 
-  nextWriteReplacesOpenDecision: story(async (stage) => {
+  nextWriteReplacesOpenDecision: scenario(async (stage) => {
     await acceptedByTwo(stage);
     await stage.call(X, put('x'));
     return GET;
   }),
 
-  openPastGracePeriod: story(
+  openPastGracePeriod: scenario(
     async (stage) => {
       await acceptedByTwo(stage);
       await stage.scheduler.advance(70_000);
@@ -102,17 +102,17 @@ export const STORIES = {
     { graceMs: 15_000 },
   ),
 
-  moveWithOpenDecision: story(async (stage) => {
+  moveWithOpenDecision: scenario(async (stage) => {
     await acceptedByTwo(stage);
     await replaceOwner(stage);
     return GET;
   }),
 
-  moveThenSlowClock: story(async (stage) => {
+  moveThenSlowClock: scenario(async (stage) => {
     stage.stepClock(X, 4_000);
     stage.stepClock(Y, -8_000);
     await stage.scheduler.advance(10_000);
-    stage.muteOwners();
+    stage.silenceOwners();
     await acceptedByOne(stage, B);
     stage.absent = B;
     await replaceOwner(stage);
@@ -121,8 +121,8 @@ export const STORIES = {
     return GET;
   }),
 
-  moveWithoutLoser: story(async (stage) => {
-    stage.muteOwners();
+  moveWithoutLoser: scenario(async (stage) => {
+    stage.silenceOwners();
     await acceptedByOne(stage, C, {
       changes: [{ cell: 'b', add: 1 }],
       tests: [{ cell: 'a', is: '' }],
@@ -135,7 +135,7 @@ export const STORIES = {
     return { get: 'b' };
   }),
 
-  ballotAcrossMove: story(
+  ballotAcrossMove: scenario(
     async (stage) => {
       stage.steer(X, { ...via(A), holds: [A, B, C] });
       const first = stage.begin(X, PATIENT);
@@ -153,7 +153,7 @@ export const STORIES = {
     { replication: { dc1: 1 } },
   ),
 
-  lostDisk: story(async (stage) => {
+  lostDisk: scenario(async (stage) => {
     await acceptedByTwo(stage);
     await stage.loseDisk(A);
     stage.steer(Y, via(A, C));
@@ -163,8 +163,8 @@ export const STORIES = {
     return GET;
   }),
 
-  voteOutlivesLostDisk: story(async (stage) => {
-    stage.muteOwners();
+  voteOutlivesLostDisk: scenario(async (stage) => {
+    stage.silenceOwners();
     stage.steer(X, { ...via(A, B), holds: [B] });
     const first = stage.begin(X, PATIENT);
     await stage.scheduler.advance(100);
@@ -177,7 +177,7 @@ export const STORIES = {
     return GET;
   }),
 
-  retryAfterMove: story(async (stage) => {
+  retryAfterMove: scenario(async (stage) => {
     stage.steer(X, { ...via(A, B), commit: [A, B] });
     await stage.call(X, { ...ADD, id: 'once' });
     await stage.call(X, put('x'));
@@ -186,7 +186,7 @@ export const STORIES = {
     return GET;
   }),
 
-  expiryDuringWrite: story(async (stage) => {
+  expiryDuringWrite: scenario(async (stage) => {
     await stage.call(X, put('x', 1_000));
     stage.steer(X, { ...via(A, B, C), holds: [A, B, C] });
     const renewal = stage.begin(X, { ...put('y'), tests: [{ cell: 'note', is: 'x' }] });

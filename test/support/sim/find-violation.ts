@@ -27,7 +27,7 @@ interface Found {
  * Seeds whose workload changes metadata constantly. Other seeds commit almost no entries in a
  * minute.
  */
-export const RESTLESS: readonly number[] = [1, 57, 68, 71, 75, 80, 87, 12, 26, 36];
+export const BUSY_SEEDS: readonly number[] = [1, 57, 68, 71, 75, 80, 87, 12, 26, 36];
 
 /**
  * Isolates two of three nodes in turn, so that replicas diverge and quorums consist of different
@@ -43,7 +43,7 @@ function cutOff(...sides: readonly (readonly string[])[]): ScheduledFault['fault
 }
 
 /** Use the long default grace period unless the bug concerns tombstones. */
-const USUAL = { graceMs: DEFAULT_SETTINGS.graceMs } as const;
+const DEFAULTS = { graceMs: DEFAULT_SETTINGS.graceMs } as const;
 
 /** Plants a bug by replacing a method with the result of `make`, which receives the original. */
 export function inMethod<T extends object, K extends keyof T>(
@@ -85,11 +85,11 @@ export function named<Mistake extends string>(
 
 /** Expects one of the seeds to violate the rule with the bug, and that seed to pass without it. */
 export async function expectCaught({ plant, rule, seeds, ...options }: Hunt): Promise<Found> {
-  const usual = { ...USUAL, ...options };
-  const found = await findViolation({ plant, rule, seeds, ...usual });
+  const defaults = { ...DEFAULTS, ...options };
+  const found = await findViolation({ plant, rule, seeds, ...defaults });
   if (found === undefined)
     expect.fail(`${rule} was not broken by any of the seeds ${seedsOf(seeds).join(', ')}`);
-  expect(brokenRules(await runSeed(found.seed, usual))).toEqual([]);
+  expect(brokenRules(await runSeed(found.seed, defaults))).toEqual([]);
   return found;
 }
 

@@ -187,8 +187,8 @@ export class SimulatedRegister {
     return this.#place * PLACE_MS;
   }
 
-  #one<T>(share: number, rare: T, usual: T): T {
-    return this.#chance(share) ? rare : usual;
+  #one<T>(share: number, rare: T, typical: T): T {
+    return this.#chance(share) ? rare : typical;
   }
 
   #chance(share: number): boolean {

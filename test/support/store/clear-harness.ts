@@ -114,7 +114,7 @@ export class ClearUnderTest extends TreeUnderTest {
    * Corrupts a record. Sets a bit instead of flipping it, so that a second call does not restore
    * the record.
    */
-  rot(shape: PutShape): void {
+  corrupt(shape: PutShape): void {
     this.disk.damage(SHARD_FOLDER, keyAt(shape), (value) => {
       // The highest bit of the writer id, which no test record sets.
       value[12]! |= 0x80;

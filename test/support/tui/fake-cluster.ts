@@ -173,7 +173,7 @@ function nodeView(cluster: FakeCluster, i: number): NodeView {
   const seen = peerLiveness(cluster, i, viewingIndex(cluster));
   const membership =
     state === 'joining' || state === 'leaving' || state === 'removed' ? state : 'normal';
-  const said = report(cluster, i);
+  const nodeReport = report(cluster, i);
   return {
     nodeId: nodeId(i),
     name: nameOf(i),
@@ -195,9 +195,11 @@ function nodeView(cluster: FakeCluster, i: number): NodeView {
     holds: state === 'joining' ? 0 : Math.min(1, (3 * (0.98 + 0.04 * noise(i))) / cluster.nodes),
     phi: seen.phi,
     heartbeatAgeMs: seen.heartbeatAgeMs,
-    report: said,
+    report: nodeReport,
     error:
-      said === undefined ? { code: 'KV_UNREACHABLE', message: 'connection refused' } : undefined,
+      nodeReport === undefined
+        ? { code: 'KV_UNREACHABLE', message: 'connection refused' }
+        : undefined,
     maintenance: cluster.maintained?.includes(nameOf(i)) === true,
   };
 }
@@ -217,11 +219,11 @@ function alerts(nodes: readonly NodeView[]): readonly AlertView[] {
 function status(cluster: FakeCluster): StatusView {
   const nodes = Array.from({ length: cluster.nodes }, (_, i) => nodeView(cluster, i));
   const down = nodes.filter(({ liveness }) => liveness === 'down').length;
-  const asked = nodes.length - down;
+  const queried = nodes.length - down;
   const degraded = down === 0 ? 0 : Math.min(640, 316 * down);
   const reports = nodes.flatMap((node) => (node.report === undefined ? [] : [node.report]));
-  const sum = (of: (said: NodeReport) => number): number =>
-    reports.reduce((total, said) => total + of(said), 0);
+  const sum = (of: (nodeReport: NodeReport) => number): number =>
+    reports.reduce((total, nodeReport) => total + of(nodeReport), 0);
   const beat = 0.9 + 0.2 * noise(cluster.second);
   return {
     clusterId: 'c0ffee0000000001',
@@ -232,7 +234,7 @@ function status(cluster: FakeCluster): StatusView {
     opened: true,
     replicationFactor: 3,
     effectiveReplication: Math.min(3, cluster.nodes),
-    ring: { hash: '9f3c21aa55e0b17d', epoch: 42, agreed: asked, asked },
+    ring: { hash: '9f3c21aa55e0b17d', epoch: 42, agreed: queried, asked: queried },
     ranges: {
       total: 640,
       full: 640 - degraded,
@@ -241,10 +243,18 @@ function status(cluster: FakeCluster): StatusView {
       noQuorumIn: [],
       readOnly: 0,
     },
-    voters: { total: Math.min(5, cluster.nodes | 1), alive: Math.min(5, asked | 1) },
-    reads: { perSecond: sum((said) => said.reads.perSecond), p50Ms: 1.2, p99Ms: 3.1 * beat },
-    writes: { perSecond: sum((said) => said.writes.perSecond), p50Ms: 2.1, p99Ms: 4.8 * beat },
-    loadBytes: sum((said) => said.loadBytes),
+    voters: { total: Math.min(5, cluster.nodes | 1), alive: Math.min(5, queried | 1) },
+    reads: {
+      perSecond: sum((nodeReport) => nodeReport.reads.perSecond),
+      p50Ms: 1.2,
+      p99Ms: 3.1 * beat,
+    },
+    writes: {
+      perSecond: sum((nodeReport) => nodeReport.writes.perSecond),
+      p50Ms: 2.1,
+      p99Ms: 4.8 * beat,
+    },
+    loadBytes: sum((nodeReport) => nodeReport.loadBytes),
     nodes,
     alerts: alerts(nodes),
     staged: cluster.staged ?? [],
@@ -269,14 +279,14 @@ function ringNode(cluster: FakeCluster, node: NodeView, i: number): RingNodeView
 }
 
 function gossipNode(cluster: FakeCluster, node: NodeView, i: number): GossipNodeView {
-  const asked =
+  const queried =
     cluster.nodes - Object.values(cluster.states ?? {}).filter(([s]) => s === 'down').length;
   return {
     ...peerLiveness(cluster, i, viewingIndex(cluster)),
     state: node.state,
     self: node.viewing,
-    upIn: node.liveness === 'up' ? asked : node.liveness === 'suspect' ? asked - 1 : 0,
-    askedIn: asked,
+    upIn: node.liveness === 'up' ? queried : node.liveness === 'suspect' ? queried - 1 : 0,
+    askedIn: queried,
   };
 }
 
@@ -306,9 +316,9 @@ export function fakeTick(cluster: FakeCluster): WatchTick {
       suspectPhi: 1.5,
       ring: { hash: ring.hash, agreed: ring.agreed, asked: ring.asked },
       nodes: nodes.map((node, i) => gossipNode(cluster, node, i)),
-      observers: nodes.map(({ name, report: said }) => ({
+      observers: nodes.map(({ name, report: nodeReport }) => ({
         node: name,
-        sees: said === undefined ? undefined : seen,
+        sees: nodeReport === undefined ? undefined : seen,
       })),
     },
     events: cluster.events ?? [],

@@ -88,7 +88,7 @@ export const TOPOLOGY: TopologyView = {
 };
 
 /** Topology requests that vary in check level and in whether they commit immediately. */
-export const TOPOLOGY_ORDERS: readonly TopologyChangeRequest[] = (
+export const TOPOLOGY_REQUESTS: readonly TopologyChangeRequest[] = (
   [
     { action: 'leave', node: 'n2' },
     { action: 'remove', node: 'n2' },

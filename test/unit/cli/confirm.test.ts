@@ -7,12 +7,12 @@ const base = { name: 'n4', what: 'This deletes 3 hints.', given: undefined, inte
 
 describe('confirmation by name', () => {
   it('accepts a typed name, and skips the prompt when --confirm gives it', async () => {
-    const asked: string[] = [];
-    const prompt = async (text: string): Promise<string> => (asked.push(text), ' n4\n');
+    const requests: string[] = [];
+    const prompt = async (text: string): Promise<string> => (requests.push(text), ' n4\n');
     await confirmByName(base, prompt);
-    expect(asked).toEqual(['This deletes 3 hints. To proceed, type n4: ']);
+    expect(requests).toEqual(['This deletes 3 hints. To proceed, type n4: ']);
     await confirmByName({ ...base, given: 'n4' }, prompt);
-    expect(asked).toHaveLength(1);
+    expect(requests).toHaveLength(1);
   });
 
   it.each([
@@ -75,12 +75,12 @@ describe('yes/no confirmation', () => {
   const mild = { what: 'Start this plan', given: false, interactive: true };
 
   it('accepts yes, and skips the prompt with --yes', async () => {
-    const asked: string[] = [];
-    const prompt = async (text: string): Promise<string> => (asked.push(text), ' Yes');
+    const requests: string[] = [];
+    const prompt = async (text: string): Promise<string> => (requests.push(text), ' Yes');
     await confirmYes(mild, prompt);
-    expect(asked).toEqual(['Start this plan? [y/N] ']);
+    expect(requests).toEqual(['Start this plan? [y/N] ']);
     await confirmYes({ ...mild, given: true, interactive: false }, prompt);
-    expect(asked).toHaveLength(1);
+    expect(requests).toHaveLength(1);
   });
 
   it.each([

@@ -64,7 +64,7 @@ describe('a storage command', () => {
   it.each([
     [[], 'n1 compact starting'],
     [['-q'], ''],
-  ])('shows progress unless it is quiet: %j', async (flags, says) => {
+  ])('shows progress unless it is quiet: %j', async (flags, message) => {
     let nowMs = 0;
     vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 1_000));
     const jobs: StorageJobView[] = [{ ...done, state: 'running' }];
@@ -72,8 +72,8 @@ describe('a storage command', () => {
     const nodes = { ...healthy, storageJob };
     const { stderr } = await runCommand(Compact, flags, { nodes, onTerminal: true });
     vi.restoreAllMocks();
-    if (says === '') expect(stderr).toBe('');
-    else expect(stderr).toContain(says);
+    if (message === '') expect(stderr).toBe('');
+    else expect(stderr).toContain(message);
   });
 });
 
@@ -100,8 +100,8 @@ it('kv repair status names unreachable nodes, which may have a newer repair', as
 
 it('a write stored only as a hint lists no replicas', () => {
   const version = { ms: 1, logical: 0, writerHi: 0, writerLo: 1 };
-  const told = { coordinator: 'n1', warnings: [], trace: undefined };
-  const result: WriteResult = { kind: 'written', acks: [], tookMs: 3, version, ...told };
+  const reported = { coordinator: 'n1', warnings: [], trace: undefined };
+  const result: WriteResult = { kind: 'written', acks: [], tookMs: 3, version, ...reported };
   const key = utf8Encode('k');
   const text = renderWritten('written', [{ key, result }], PLAIN_OPTIONS);
   expect(text).toMatch(/^k written only as a hint in 3/);

@@ -17,8 +17,8 @@ describe('a named node that does not respond', () => {
     const query = async (): Promise<never> => {
       throw new KvError('KV_UNREACHABLE', '10.0.0.2:7400: connection refused');
     };
-    const asked = queryNodes(client, 'n2', query).catch((error: unknown) => error);
-    const error = await scheduler.settle(asked, 60_000);
+    const pending = queryNodes(client, 'n2', query).catch((error: unknown) => error);
+    const error = await scheduler.settle(pending, 60_000);
     expect(error).toMatchObject({
       code: 'KV_UNREACHABLE',
       message: 'n2 did not respond (10.0.0.2:7400: connection refused)',
@@ -43,9 +43,9 @@ describe('an unknown node name', () => {
       endpoints: [{ host: 'n1', port: 7400 }],
       routing: 'any',
     });
-    const refusal = async (asked: Promise<unknown>): Promise<unknown> =>
+    const refusal = async (pending: Promise<unknown>): Promise<unknown> =>
       await scheduler.settle(
-        asked.catch((error: unknown) => error),
+        pending.catch((error: unknown) => error),
         60_000,
       );
     const { admin } = cluster.at('n1').node;
@@ -74,16 +74,16 @@ describe('queryEach', () => {
       routing: 'any',
     });
     const { nodes } = await scheduler.settle(client.status(), 60_000);
-    const asked: string[] = [];
+    const requests: string[] = [];
     const ends = await queryEach(
       { among: nodes.slice(0, 2), name: undefined },
       async ({ name }) => {
-        asked.push(name);
+        requests.push(name);
         if (name === 'n2') throw new KvError('KV_UNREACHABLE', 'refused');
         return name;
       },
     );
-    expect(asked).toEqual(['n1', 'n2']);
+    expect(requests).toEqual(['n1', 'n2']);
     expect(ends).toEqual({
       responses: ['n1'],
       missing: [{ node: 'n2', error: { code: 'KV_UNREACHABLE', message: 'refused' } }],

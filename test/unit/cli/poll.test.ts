@@ -9,20 +9,20 @@ const stopped = new Error('stopped');
 /** Plays the outcomes, then stops the watch during a poll that fails. */
 async function reported(outcomes: (KvError | undefined)[]): Promise<unknown[]> {
   const stop = new AbortController();
-  const said: unknown[] = [];
+  const notes: unknown[] = [];
   const poll = (): Promise<void> => {
     if (outcomes.length === 0) stop.abort(stopped);
     const error = stop.signal.aborted ? closed : outcomes.shift();
     return error === undefined ? Promise.resolve() : Promise.reject(error);
   };
   const lost = (error: KvError): Promise<void> => {
-    said.push(error);
+    notes.push(error);
     return Promise.resolve();
   };
   await repeatPoll({ intervalMs: 0, poll, lost }, stop.signal).catch((end: unknown) =>
-    said.push(end),
+    notes.push(end),
   );
-  return said;
+  return notes;
 }
 
 describe('a repeated poll', () => {

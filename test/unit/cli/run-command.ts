@@ -42,7 +42,7 @@ export async function runCommand(
   process.stderr.isTTY = onTerminal;
   try {
     await command.run([...argv, '-e', 'n1:7400'], root);
-    return { stdout: stdout.said(), stderr: stderr.said(), exit: process.exitCode };
+    return { stdout: stdout.output(), stderr: stderr.output(), exit: process.exitCode };
   } finally {
     process.exitCode = undefined;
     process.stderr.isTTY = isTTY;
@@ -52,7 +52,7 @@ export async function runCommand(
 
 /** Captures writes to a stream instead of printing them. */
 function listen(stream: NodeJS.WriteStream): {
-  readonly said: () => string;
+  readonly output: () => string;
   readonly mockRestore: () => void;
 } {
   const chunks: string[] = [];
@@ -63,7 +63,7 @@ function listen(stream: NodeJS.WriteStream): {
     return true;
   };
   const write = vi.spyOn(stream, 'write').mockImplementation(keep);
-  return { said: () => chunks.join(''), mockRestore: () => write.mockRestore() };
+  return { output: () => chunks.join(''), mockRestore: () => write.mockRestore() };
 }
 
 const silent = (): Promise<never> =>

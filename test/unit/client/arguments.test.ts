@@ -66,9 +66,9 @@ describe('a key or a value', () => {
 
   it('is captured at call time, including for retries', async () => {
     const values: string[] = [];
-    const nodes = new ScriptedNodes((asked, number) => {
-      if (asked.request.kind === 'put') values.push(utf8Decode(asked.request.value));
-      return number === 0 ? undefined : acknowledged(asked);
+    const nodes = new ScriptedNodes((request, number) => {
+      if (request.request.kind === 'put') values.push(utf8Decode(request.request.value));
+      return number === 0 ? undefined : acknowledged(request);
     });
     const buffer = Buffer.from('first');
     const put = nodes.client.put('k', buffer);
@@ -76,7 +76,7 @@ describe('a key or a value', () => {
     await nodes.end(put);
     expect(values).toEqual(['first', 'first']);
     expect(new Set(nodes.stamps().map(({ ms }) => ms)).size).toBe(1);
-    expect(versionOf(nodes.asked[0]!.request)).toEqual(versionOf(nodes.asked[1]!.request));
+    expect(versionOf(nodes.requests[0]!.request)).toEqual(versionOf(nodes.requests[1]!.request));
   });
 
   it.each<readonly [given: unknown, told: string]>([
@@ -94,11 +94,11 @@ describe('a key or a value', () => {
       'a Float32Array: pass its bytes, new Uint8Array(x.buffer, x.byteOffset, x.byteLength)',
     ],
     [() => 'a', 'a function'],
-  ])('is rejected before sending if it is %o', async (given, told) => {
+  ])('is rejected before sending if it is %o', async (given, reported) => {
     const nodes = store();
     const { client } = nodes;
     const wanted = 'must be a string, a Uint8Array or an ArrayBuffer, not';
-    const aboutKey = new TypeError(`key ${wanted} ${told}`);
+    const aboutKey = new TypeError(`key ${wanted} ${reported}`);
     for (const call of [
       () => client.get(untyped(given)),
       () => client.exists(untyped(given)),
@@ -107,9 +107,9 @@ describe('a key or a value', () => {
       () => client.owners(untyped(given), { offline: true }),
     ])
       expect(await problemOf(call())).toEqual(aboutKey);
-    const aboutValue = new TypeError(`value ${wanted} ${told}`);
+    const aboutValue = new TypeError(`value ${wanted} ${reported}`);
     expect(await problemOf(client.put('k', untyped(given)))).toEqual(aboutValue);
-    expect(nodes.asked).toEqual([]);
+    expect(nodes.requests).toEqual([]);
   });
 
   it('is rejected if UTF-8 cannot encode it', async () => {
@@ -138,7 +138,7 @@ describe('an option', () => {
     ],
     [null, 'the options must be an object, not null'],
     ['quorum', 'the options must be an object, not the string "quorum"'],
-  ])('of an operation is rejected if invalid: %o', async (options, told) => {
+  ])('of an operation is rejected if invalid: %o', async (options, reported) => {
     const nodes = store({ strict: true });
     const { client } = nodes;
     for (const call of [
@@ -147,8 +147,8 @@ describe('an option', () => {
       () => client.put('k', 'v', untyped(options)),
       () => client.delete('k', untyped(options)),
     ])
-      expect(String(await problemOf(call()))).toContain(`TypeError: ${told}`);
-    expect(nodes.asked).toEqual([]);
+      expect(String(await problemOf(call()))).toContain(`TypeError: ${reported}`);
+    expect(nodes.requests).toEqual([]);
   });
 
   it('may be undefined or null, and reads accept write options', async () => {
@@ -174,10 +174,10 @@ describe('an option', () => {
     ],
     [{ routing: 'ring' }, 'routing must be "token" or "any", not the string "ring"'],
     [{ timeout: 5 }, 'unknown option "timeout": use timeoutMs'],
-  ])('of a client is rejected if invalid: %o', (options, told) => {
+  ])('of a client is rejected if invalid: %o', (options, reported) => {
     const { process } = store();
     const good = { endpoints: [], transport: {}, clock: process, random: {}, strict: true };
-    expect(() => new KvClient(untyped({ ...good, ...options }))).toThrow(new TypeError(told));
+    expect(() => new KvClient(untyped({ ...good, ...options }))).toThrow(new TypeError(reported));
   });
 
   it('may give a port as a string, such as from an environment variable', async () => {

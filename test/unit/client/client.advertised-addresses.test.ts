@@ -25,10 +25,10 @@ describe('a client that cannot reach the addresses that nodes advertise', () => 
     'rotates through its configured endpoints while direct connections are %s',
     async (state) => {
       const nodes = new ScriptedNodes(
-        (asked) =>
-          DOORS.includes(asked.node)
-            ? acknowledged(asked)
-            : new KvError('KV_UNREACHABLE', `${asked.node}: connection refused`),
+        (request) =>
+          DOORS.includes(request.node)
+            ? acknowledged(request)
+            : new KvError('KV_UNREACHABLE', `${request.node}: connection refused`),
         {
           endpoints: DOORS.map((host) => ({ host, port: 1 })),
           routing: 'token',
@@ -43,9 +43,9 @@ describe('a client that cannot reach the addresses that nodes advertise', () => 
       await nodes.end(put(0));
       const all = Promise.all(Array.from({ length: 600 }, (_, i) => put(i)));
       expect(await nodes.end(all)).toHaveLength(600);
-      expect(nodes.asked).toHaveLength(601);
+      expect(nodes.requests).toHaveLength(601);
       for (const door of DOORS)
-        expect(nodes.asked.filter(({ node }) => node === door).length).toBeGreaterThan(200);
+        expect(nodes.requests.filter(({ node }) => node === door).length).toBeGreaterThan(200);
     },
   );
 });

@@ -14,7 +14,7 @@ describe('a client whose close is not awaited', () => {
     });
     const end = await nodes.end(nodes.client.put(KEY, KEY));
     expect(end).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
-    expect(nodes.asked).toHaveLength(1);
+    expect(nodes.requests).toHaveLength(1);
   });
 
   it('fails a write that is waiting to be retried', async () => {
@@ -24,7 +24,7 @@ describe('a client whose close is not awaited', () => {
     nodes.client.close();
     const end = await nodes.end(write);
     expect(end).toMatchObject({ message: 'the client is closed', outcome: 'not_applied' });
-    expect(nodes.asked).toHaveLength(1);
+    expect(nodes.requests).toHaveLength(1);
   });
 
   it('sends none of the writes that it has queued', async () => {
@@ -32,19 +32,19 @@ describe('a client whose close is not awaited', () => {
     const write = nodes.client.put(KEY, KEY);
     nodes.client.close();
     expect(await nodes.end(write)).toMatchObject({ message: 'the client is closed' });
-    expect(nodes.asked).toEqual([]);
+    expect(nodes.requests).toEqual([]);
   });
 
   it('opens no connections and tries no other node', async () => {
     const nodes = new ScriptedNodes(() => undefined);
-    let asked = 0;
+    let calls = 0;
     const request = nodes.client.askAny(() => {
-      asked += 1;
+      calls += 1;
       nodes.client.close();
       return Promise.reject(new KvError('KV_UNREACHABLE', 'the link was closed'));
     });
     await expect(request).rejects.toMatchObject({ message: 'the link was closed' });
-    expect(asked).toBe(1);
+    expect(calls).toBe(1);
     await expect(nodes.client.describe()).rejects.toMatchObject({
       code: 'KV_UNREACHABLE',
       message: 'the client is closed',
@@ -74,10 +74,10 @@ describe('an awaited close', () => {
   it('finishes a batch and a transaction, whose later steps start after it', async () => {
     const values = new Map<string, Uint8Array>();
     const store = responseAsStore(values);
-    const nodes = new ScriptedNodes((asked) =>
-      asked.request.kind === 'transact'
-        ? acknowledged({ ...asked, request: { ...asked.request, kind: 'delete', key: KEY } })
-        : store(asked),
+    const nodes = new ScriptedNodes((request) =>
+      request.request.kind === 'transact'
+        ? acknowledged({ ...request, request: { ...request.request, kind: 'delete', key: KEY } })
+        : store(request),
     );
     const batch = nodes.client.putMany(entries(3_000));
     const transaction = nodes.client.transaction('t', async (t) => {

@@ -43,7 +43,7 @@ function clientOf(script: Script, options: ScriptedOptions = {}): ScriptedNodes 
 }
 
 /** Writes 40 keys in sequence and returns the nodes that received requests. */
-async function askedToWrite(
+async function writeRequests(
   nodes: ScriptedNodes,
   options: { readonly level: string; readonly namespace?: string },
 ): Promise<readonly string[]> {
@@ -51,35 +51,35 @@ async function askedToWrite(
     const key = utf8Encode(`k${i}`);
     await nodes.end(nodes.client.put(key, key, options));
   }
-  return [...new Set(nodes.asked.map((asked) => asked.node))].toSorted();
+  return [...new Set(nodes.requests.map((request) => request.node))].toSorted();
 }
 
 const refusedBy =
   (names: readonly string[]): Script =>
-  (asked) =>
-    names.includes(asked.node)
-      ? new KvError('KV_UNREACHABLE', `${asked.node}: connection refused`)
-      : acknowledged(asked);
+  (request) =>
+    names.includes(request.node)
+      ? new KvError('KV_UNREACHABLE', `${request.node}: connection refused`)
+      : acknowledged(request);
 
 describe('a client of a cluster with two data centres', () => {
   it('uses every node in the data centre of the first endpoint that responds', async () => {
-    expect(await askedToWrite(clientOf(acknowledged), { level: 'local-quorum' })).toEqual(EAST);
+    expect(await writeRequests(clientOf(acknowledged), { level: 'local-quorum' })).toEqual(EAST);
     const describeWest = (name: string): DescribeView | undefined =>
       name === 'east1' ? undefined : viewOf(name);
     const nodes = clientOf(acknowledged, { describe: describeWest });
-    expect(await askedToWrite(nodes, { level: 'local-quorum' })).toEqual(WEST);
+    expect(await writeRequests(nodes, { level: 'local-quorum' })).toEqual(WEST);
   });
 
   it('uses the configured data centre from the first operation', async () => {
     const nodes = clientOf(acknowledged, { dc: 'west' });
-    expect(await askedToWrite(nodes, { level: 'local-one' })).toEqual(WEST);
+    expect(await writeRequests(nodes, { level: 'local-one' })).toEqual(WEST);
   });
 
   it('rotates through local nodes for keys without a local replica', async () => {
     const options = { level: 'quorum', namespace: 'western' };
     const nodes = clientOf(acknowledged);
     // The first endpoint gets every request until the ring is known.
-    expect(await askedToWrite(nodes, options)).toEqual(EAST);
+    expect(await writeRequests(nodes, options)).toEqual(EAST);
   });
 
   it('fails over to the other data centre, except at a local level', async () => {
@@ -97,7 +97,7 @@ describe('a client of a cluster with two data centres', () => {
         /^(east\d: connection refused; ){3}local-quorum only uses nodes in data centre east$/,
       ),
     );
-    expect(local.asked.filter((asked) => !EAST.includes(asked.node))).toEqual([]);
+    expect(local.requests.filter((request) => !EAST.includes(request.node))).toEqual([]);
   });
 
   it('reports no known endpoints for an unknown data centre', async () => {
@@ -108,15 +108,15 @@ describe('a client of a cluster with two data centres', () => {
       code: 'KV_UNREACHABLE',
       message: 'no known endpoints; local-one only uses nodes in data centre north',
     });
-    expect(nodes.asked).toEqual([]);
+    expect(nodes.requests).toEqual([]);
     expect(await nodes.end(nodes.client.put(key, key))).toMatchObject({ kind: 'written' });
   });
 
   it('also stays local with routing any', async () => {
     const nodes = clientOf(refusedBy(['east1']), { routing: 'any' });
-    expect(await askedToWrite(nodes, { level: 'local-quorum' })).toEqual(['east1']);
+    expect(await writeRequests(nodes, { level: 'local-quorum' })).toEqual(['east1']);
     const western = clientOf(acknowledged, { routing: 'any', dc: 'west' });
-    expect(await askedToWrite(western, { level: 'local-quorum' })).toEqual(['west1']);
+    expect(await writeRequests(western, { level: 'local-quorum' })).toEqual(['west1']);
   });
 
   it('fails a local operation if no node reports its data centre', async () => {
@@ -124,7 +124,7 @@ describe('a client of a cluster with two data centres', () => {
     const key = utf8Encode('k');
     const failed = await nodes.end(nodes.client.put(key, key, { level: 'local-one' }));
     expect(failed).toMatchObject({ code: 'KV_UNREACHABLE', outcome: 'not_applied' });
-    expect(nodes.asked).toEqual([]);
+    expect(nodes.requests).toEqual([]);
   });
 });
 
@@ -146,11 +146,13 @@ describe('a burst of operations', () => {
   it('goes to one local replica in messages of up to 128', async () => {
     const nodes = clientOf(acknowledged, { dc: 'west', gathers: true });
     const burst = async (length: number): Promise<number[]> => {
-      nodes.asked.length = 0;
+      nodes.requests.length = 0;
       const put = (_: unknown, i: number): Promise<unknown> =>
         nodes.client.put(`k${i}`, 'v', { namespace: 'western' });
       await nodes.end(Promise.all(Array.from({ length }, put)));
-      const counts = WEST.map((name) => nodes.asked.filter((asked) => asked.node === name).length);
+      const counts = WEST.map(
+        (name) => nodes.requests.filter((request) => request.node === name).length,
+      );
       return counts.toSorted((a, b) => a - b);
     };
     // Load the ring and widen the window.
@@ -164,10 +166,10 @@ describe('a burst of operations', () => {
     const put = (_: unknown, i: number): Promise<unknown> =>
       nodes.client.put(`k${i}`, 'v', { namespace: 'serial' });
     await nodes.end(Promise.all(Array.from({ length: 5_000 }, put)));
-    nodes.asked.length = 0;
+    nodes.requests.length = 0;
     await nodes.end(Promise.all(Array.from({ length: 100 }, put)));
 
-    const asked = new Set(nodes.asked.map((one) => one.node));
-    expect([...asked]).toEqual([expect.stringMatching(/^east/)]);
+    const request = new Set(nodes.requests.map((one) => one.node));
+    expect([...request]).toEqual([expect.stringMatching(/^east/)]);
   });
 });

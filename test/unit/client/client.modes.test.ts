@@ -11,7 +11,7 @@ it('retries an addition under one request id, and calls a new call safe only wit
     outcome: 'unknown',
     row: { retryable: false },
   });
-  const ids = nodes.asked.map(({ request }) => 'version' in request && request.version);
+  const ids = nodes.requests.map(({ request }) => 'version' in request && request.version);
   expect(ids[0]).toHaveProperty('ms');
   // Three attempts and a hedge.
   expect(ids).toEqual(Array(4).fill(ids[0]));
@@ -53,11 +53,11 @@ it('stops retrying conflicts at the timeout', async () => {
     }),
   );
   expect(ended).toMatchObject({ code: conflict.code, outcome: 'not_applied' });
-  expect(nodes.asked.length).toBeGreaterThan(10);
+  expect(nodes.requests.length).toBeGreaterThan(10);
 });
 
 it('sends nothing if a condition would be lost or an amount rounded', async () => {
-  const { client, asked } = new ScriptedNodes(() => conflict);
+  const { client, requests } = new ScriptedNodes(() => conflict);
   const misspelt = { condition: [], writes: [{ kind: 'delete', key: 'k' }] } as const;
   const calls = [
     client.put('k', 'v', { ifVersion: undefined }),
@@ -65,6 +65,6 @@ it('sends nothing if a condition would be lost or an amount rounded', async () =
     client.transact(misspelt),
     client.add('k', 2 ** 53),
   ].map((call) => call.catch((error: unknown) => error));
-  expect(asked).toEqual([]);
+  expect(requests).toEqual([]);
   for (const call of calls) expect(await call).toBeInstanceOf(TypeError);
 });

@@ -19,6 +19,6 @@ describe('a key or value outside the hard size limits', () => {
     await expect(nodes.client.delete(new Uint8Array(0))).rejects.toMatchObject({
       code: 'KV_KEY_INVALID',
     });
-    expect(nodes.asked).toEqual([]);
+    expect(nodes.requests).toEqual([]);
   });
 });

@@ -8,7 +8,7 @@ it.each([0, -1, 1.5, Number.NaN, 2 ** 48, 86_400_000 * 999_999_999])(
     const nodes = new ScriptedNodes(acknowledged);
     const put = nodes.client.put(utf8Encode('k'), utf8Encode('v'), { ttlMs });
     expect(await nodes.end(put)).toMatchObject({ code: 'KV_USAGE' });
-    expect(nodes.asked).toEqual([]);
+    expect(nodes.requests).toEqual([]);
   },
 );
 

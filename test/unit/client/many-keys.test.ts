@@ -10,11 +10,11 @@ const untyped = (value: unknown): never => value as never;
 /** Nodes that act as an in-memory store but reject keys starting with `bad`. */
 function storeIn(values: Map<string, Uint8Array>): ScriptedNodes {
   const response = responseAsStore(values);
-  return new ScriptedNodes((asked) => {
-    const key = utf8Decode(asked.request.key);
+  return new ScriptedNodes((request) => {
+    const key = utf8Decode(request.request.key);
     return key.startsWith('bad')
       ? new KvError('KV_KEY_INVALID', `${key} is refused`)
-      : response(asked);
+      : response(request);
   });
 }
 
@@ -65,7 +65,7 @@ describe('many keys in one call', () => {
     const nodes = storeIn(new Map());
     const { client } = nodes;
     const wanted = 'must be a string, a Uint8Array or an ArrayBuffer, not';
-    for (const [call, told] of [
+    for (const [call, reported] of [
       [() => client.getMany(untyped(['a', 5])), `keys[1] ${wanted} the number 5: use String(...)`],
       [() => client.getMany(untyped('abc')), 'keys must be an array or a Set'],
       [() => client.getMany('a', untyped('b')), 'keys must be an array or a Set'],
@@ -81,8 +81,8 @@ describe('many keys in one call', () => {
         'entries must be a Map or an array of [key, value]: use Object.entries(...)',
       ],
     ] as const)
-      await expect(call()).rejects.toThrow(new TypeError(told));
-    expect(nodes.asked).toEqual([]);
+      await expect(call()).rejects.toThrow(new TypeError(reported));
+    expect(nodes.requests).toEqual([]);
   });
 
   it('keep the last value of a duplicate key in any write order', async () => {
@@ -90,7 +90,7 @@ describe('many keys in one call', () => {
     const nodes = storeIn(values);
     const entries = ['old', 'older', 'new'].map((value) => ['k', value] as const);
     await nodes.end(nodes.client.putMany(entries));
-    const written = nodes.asked.map(({ request }) => request.kind === 'put' && request.value);
+    const written = nodes.requests.map(({ request }) => request.kind === 'put' && request.value);
     expect(written).toEqual(entries.map(() => utf8Encode('new')));
   });
 

@@ -22,9 +22,9 @@ describe('a client with many concurrent operations', () => {
     const count = 20_000;
     let [ended, max] = [0, 0];
     const nodes = new ScriptedNodes(
-      (asked, number) => {
+      (request, number) => {
         max = Math.max(max, number + 1 - ended);
-        return acknowledged(asked);
+        return acknowledged(request);
       },
       // Together they take 20 s, four times the operation timeout.
       { serveMs: 1 },
@@ -36,7 +36,7 @@ describe('a client with many concurrent operations', () => {
     });
     const errors = await nodes.end(Promise.all(puts));
     expect(errors).toEqual(Array(count).fill(undefined));
-    const order = nodes.asked.map(({ request }) => utf8Decode(request.key));
+    const order = nodes.requests.map(({ request }) => utf8Decode(request.key));
     expect(order).toEqual(Array.from({ length: count }, (_, i) => `key ${i}`));
     expect(max).toBeLessThanOrEqual(1_024);
   });
@@ -44,11 +44,11 @@ describe('a client with many concurrent operations', () => {
   it('loses none of them while the nodes restart', async () => {
     const restart = { fromMs: 500, toMs: 3_500 };
     const nodes: ScriptedNodes = new ScriptedNodes(
-      (asked) => {
+      (request) => {
         const nowMs = nodes.scheduler.nowMs();
         return nowMs >= restart.fromMs && nowMs < restart.toMs
           ? new KvError('KV_UNREACHABLE', 'connection refused')
-          : acknowledged(asked);
+          : acknowledged(request);
       },
       { serveMs: 1 },
     );
@@ -77,21 +77,21 @@ describe('a client with many concurrent operations', () => {
       outcome: 'not_applied',
       message: `the timeout of ${timeoutMs} ms has already expired; the operation was not sent`,
     });
-    expect(nodes.asked).toEqual([]);
+    expect(nodes.requests).toEqual([]);
   });
 
   it('fails queued operations when it is closed', async () => {
     const nodes = new ScriptedNodes(() => undefined);
     const puts = Array.from({ length: 1_000 }, (_, i) => endOf(nodes.client.put(keyOf(i), VALUE)));
     await nodes.scheduler.advance(1);
-    const sent = nodes.asked.length;
+    const sent = nodes.requests.length;
     nodes.client.close();
     const errors = await nodes.end(Promise.all(puts));
     expect(Array.isArray(errors) && errors.at(-1)).toMatchObject({
       code: 'KV_UNREACHABLE',
       message: 'the client is closed',
     });
-    expect(nodes.asked).toHaveLength(sent);
+    expect(nodes.requests).toHaveLength(sent);
   });
 });
 
@@ -136,7 +136,9 @@ describe('aborting an operation', () => {
     );
     expect(nodes.scheduler.nowMs()).toBe(beforeMs);
     await nodes.end(Promise.all(puts));
-    expect(nodes.asked.some(({ request }) => request.key.join() === keyOf(950).join())).toBe(false);
+    expect(nodes.requests.some(({ request }) => request.key.join() === keyOf(950).join())).toBe(
+      false,
+    );
   });
 
   it('gives an unknown outcome for a write in flight, but not for a read', async () => {
@@ -155,7 +157,7 @@ describe('aborting an operation', () => {
     ]);
     const late = endOf(nodes.client.put(keyOf(2), VALUE, { signal }));
     expect(await nodes.end(late)).toMatchObject({ code: 'KV_CANCELLED', outcome: 'not_applied' });
-    expect(nodes.asked).toHaveLength(2);
+    expect(nodes.requests).toHaveLength(2);
   });
 
   it('has no effect after it has finished', async () => {
@@ -170,13 +172,13 @@ describe('aborting an operation', () => {
 describe('an operation on overloaded nodes', () => {
   it('is retried until its timeout, with no limit on attempts', async () => {
     const busyMs = 25_000;
-    const nodes: ScriptedNodes = new ScriptedNodes((asked) =>
+    const nodes: ScriptedNodes = new ScriptedNodes((request) =>
       nodes.scheduler.nowMs() < busyMs
         ? new KvError('KV_OVERLOADED', 'overloaded')
-        : acknowledged(asked),
+        : acknowledged(request),
     );
     const put = nodes.client.put(keyOf(1), VALUE, { timeoutMs: 30_000 });
     expect(await nodes.end(put)).toMatchObject({ kind: 'written' });
-    expect(nodes.asked.length).toBeGreaterThan(16);
+    expect(nodes.requests.length).toBeGreaterThan(16);
   });
 });

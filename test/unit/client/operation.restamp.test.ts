@@ -11,7 +11,7 @@ import {
   ScriptedNodes,
   supersededBy,
   versionOf,
-  type Asked,
+  type ReceivedRequest,
   type Script,
 } from './scripted-nodes.js';
 
@@ -19,7 +19,7 @@ const KEY = utf8Encode('k');
 const VALUE = utf8Encode('v');
 
 /** A version from a writer whose clock is `byMs` ahead of the client's. */
-function ahead({ request }: Asked, byMs = 400): Version {
+function ahead({ request }: ReceivedRequest, byMs = 400): Version {
   return { ms: versionOf(request).ms + byMs, logical: 3, writerHi: 7, writerLo: 7 };
 }
 
@@ -44,33 +44,33 @@ function failed(result: WriteResult | KvError): KvError {
 
 describe('a superseded write', () => {
   it('is restamped above the newer version and resent to the same node immediately', async () => {
-    const { nodes, result } = await put((asked, number) =>
-      number === 0 ? supersededBy(ahead(asked), 'unknown') : acknowledged(asked),
+    const { nodes, result } = await put((request, number) =>
+      number === 0 ? supersededBy(ahead(request), 'unknown') : acknowledged(request),
     );
     const [first, second] = nodes.stamps();
     assert(first !== undefined && second !== undefined, 'it was sent twice');
-    expect(nodes.asked.map(({ node }) => node)).toEqual(['n1', 'n1']);
-    expect(compareVersions(second, ahead(nodes.asked[0]!))).toBeGreaterThan(0);
+    expect(nodes.requests.map(({ node }) => node)).toEqual(['n1', 'n1']);
+    expect(compareVersions(second, ahead(nodes.requests[0]!))).toBeGreaterThan(0);
     expect(second).toMatchObject({ writerHi: first.writerHi, writerLo: first.writerLo });
     expect(result).toMatchObject({ kind: 'written', version: second });
     expect(nodes.scheduler.nowMs()).toBeLessThan(5);
   });
 
   it("advances the client's clock, so the next write needs no restamp", async () => {
-    const { nodes } = await put((asked, number) =>
-      number === 0 ? supersededBy(ahead(asked)) : acknowledged(asked),
+    const { nodes } = await put((request, number) =>
+      number === 0 ? supersededBy(ahead(request)) : acknowledged(request),
     );
     await nodes.end(nodes.client.delete(KEY));
-    expect(nodes.asked).toHaveLength(3);
+    expect(nodes.requests).toHaveLength(3);
     expect(nodes.stamps().toSorted(compareVersions)).toEqual(nodes.stamps());
   });
 
   it('traces the version it was restamped above, which need not belong to the key', async () => {
     const { nodes, result } = await put(
-      (asked, number) => (number === 0 ? supersededBy(ahead(asked)) : acknowledged(asked)),
+      (request, number) => (number === 0 ? supersededBy(ahead(request)) : acknowledged(request)),
       { trace: true },
     );
-    const newer = formatVersion(ahead(nodes.asked[0]!));
+    const newer = formatVersion(ahead(nodes.requests[0]!));
     expect(written(result).trace?.steps).toMatchObject([
       { node: 'client', what: 'restamp', note: `above ${newer}` },
       { node: 'n1', what: 'write' },
@@ -78,10 +78,10 @@ describe('a superseded write', () => {
   });
 
   it('keeps its version after an unknown outcome and explains the failure', async () => {
-    const { nodes, result } = await put((asked, number) =>
-      number === 0 ? undefined : supersededBy(ahead(asked)),
+    const { nodes, result } = await put((request, number) =>
+      number === 0 ? undefined : supersededBy(ahead(request)),
     );
-    expect(nodes.asked.map(({ node }) => node)).toEqual(['n1', 'n2']);
+    expect(nodes.requests.map(({ node }) => node)).toEqual(['n1', 'n2']);
     expect(nodes.stamps()[1]).toEqual(nodes.stamps()[0]);
     const error = failed(result);
     expect(error).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
@@ -91,10 +91,10 @@ describe('a superseded write', () => {
   });
 
   it('also keeps its second version after an unknown outcome', async () => {
-    const { nodes, result } = await put((asked, number) =>
-      number === 1 ? undefined : supersededBy(ahead(asked)),
+    const { nodes, result } = await put((request, number) =>
+      number === 1 ? undefined : supersededBy(ahead(request)),
     );
-    expect(nodes.asked).toHaveLength(3);
+    expect(nodes.requests).toHaveLength(3);
     expect(nodes.stamps()[2]).toEqual(nodes.stamps()[1]);
     expect(failed(result)).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
   });
@@ -102,9 +102,9 @@ describe('a superseded write', () => {
   it.each(['unknown', 'not_applied'] as const)(
     'keeps the first outcome, %s, if the retry is rejected',
     async (outcome) => {
-      const { result } = await put((asked, number) =>
+      const { result } = await put((request, number) =>
         number === 0
-          ? supersededBy(ahead(asked), outcome)
+          ? supersededBy(ahead(request), outcome)
           : new KvError('KV_UNAVAILABLE', 'too few replicas'),
       );
       const code = outcome === 'unknown' ? 'KV_WRITE_TIMEOUT' : 'KV_UNAVAILABLE';
@@ -115,18 +115,18 @@ describe('a superseded write', () => {
   it.each(['unknown', 'not_applied'] as const)(
     'fails at the restamp limit with outcome %s',
     async (outcome) => {
-      const { nodes, result } = await put((asked) => supersededBy(ahead(asked, 1), outcome));
-      expect(nodes.asked).toHaveLength(LIMITS.restamps + 1);
+      const { nodes, result } = await put((request) => supersededBy(ahead(request, 1), outcome));
+      expect(nodes.requests).toHaveLength(LIMITS.restamps + 1);
       const code = outcome === 'unknown' ? 'KV_WRITE_TIMEOUT' : 'KV_SUPERSEDED';
       expect(failed(result)).toMatchObject({ code, outcome });
     },
   );
 
   it('is not restamped after its deadline', async () => {
-    const { nodes, result } = await put((asked) => supersededBy(ahead(asked, 1)), {
+    const { nodes, result } = await put((request) => supersededBy(ahead(request, 1)), {
       timeoutMs: 4,
     });
-    expect(nodes.asked).toHaveLength(4);
+    expect(nodes.requests).toHaveLength(4);
     expect(failed(result).message).toContain(
       'not retried with a newer version: the operation timed out',
     );
@@ -134,7 +134,7 @@ describe('a superseded write', () => {
 
   it('is not retried if the newer version is unknown', async () => {
     const { nodes, result } = await put(() => new KvError('KV_SUPERSEDED', 'superseded'));
-    expect(nodes.asked).toHaveLength(1);
+    expect(nodes.requests).toHaveLength(1);
     expect(failed(result).code).toBe('KV_SUPERSEDED');
   });
 });
@@ -163,12 +163,12 @@ const STEPS: readonly Step[] = [
 const MAY_APPLY: ReadonlySet<Step> = new Set(['left-behind', 'silent', 'overloaded']);
 
 function scripted(steps: readonly Step[]): Script {
-  return (asked, number) => {
+  return (request, number) => {
     switch (steps[number] ?? 'acknowledged') {
       case 'superseded':
-        return supersededBy(ahead(asked));
+        return supersededBy(ahead(request));
       case 'left-behind':
-        return supersededBy(ahead(asked), 'unknown');
+        return supersededBy(ahead(request), 'unknown');
       case 'silent':
         return undefined;
       case 'refused':
@@ -178,7 +178,7 @@ function scripted(steps: readonly Step[]): Script {
       case 'overloaded':
         return new KvError('KV_OVERLOADED', 'full', { outcome: 'unknown' });
       case 'acknowledged':
-        return acknowledged(asked);
+        return acknowledged(request);
     }
   };
 }
@@ -201,7 +201,7 @@ describe('for any sequence of responses, a write', () => {
           expect(superseded && unknown).toBe(false);
           if (superseded) {
             restamps += 1;
-            expect(compareVersions(stamp, ahead(nodes.asked[i]!))).toBeGreaterThan(0);
+            expect(compareVersions(stamp, ahead(nodes.requests[i]!))).toBeGreaterThan(0);
           } else {
             kept += 1;
             expect(stamp).toEqual(stamps[i]);

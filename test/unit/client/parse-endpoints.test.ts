@@ -18,8 +18,8 @@ it.each([
   ['n1:port', '"n1:port"'],
   ['::1', '"::1"'],
   ['http://n1:7400', '"http://n1:7400"'],
-])('%j is rejected with an error that names the invalid part', (text, told) => {
-  const message = `${told} is not an address: use HOST:PORT, such as 127.0.0.1:7400 or [::1]:7400`;
+])('%j is rejected with an error that names the invalid part', (text, reported) => {
+  const message = `${reported} is not an address: use HOST:PORT, such as 127.0.0.1:7400 or [::1]:7400`;
   expect(() => parseEndpoints(text)).toThrow(
     expect.objectContaining({ code: 'KV_USAGE', message }),
   );

@@ -37,9 +37,9 @@ async function coordinators(nodes: ScriptedNodes): Promise<readonly string[]> {
     await nodes.end(nodes.client.put(utf8Encode(key), utf8Encode('v')));
   await write('first');
   await nodes.scheduler.advance(100);
-  const before = nodes.asked.length;
+  const before = nodes.requests.length;
   for (let i = 0; i < 40; i++) await write(`k${i}`);
-  return [...new Set(nodes.asked.slice(before).map(({ node }) => node))].toSorted();
+  return [...new Set(nodes.requests.slice(before).map(({ node }) => node))].toSorted();
 }
 
 describe("a client's copy of the ring", () => {

@@ -13,13 +13,16 @@ import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 
 /** A request and the node that received it. */
-export interface Asked {
+export interface ReceivedRequest {
   readonly node: string;
   readonly request: ClientRequest;
 }
 
 /** Returns a node's response to a request, or undefined to never respond. */
-export type Script = (asked: Asked, number: number) => ClientResult | KvError | undefined;
+export type Script = (
+  request: ReceivedRequest,
+  number: number,
+) => ClientResult | KvError | undefined;
 
 const RESPONSE_MS = 1;
 
@@ -36,7 +39,7 @@ export interface ScriptedOptions extends Partial<
    */
   readonly serveMs?: number;
   /** Overrides the time that a response takes. */
-  readonly responseMs?: (asked: Asked) => number | undefined;
+  readonly responseMs?: (request: ReceivedRequest) => number | undefined;
   /** When a node last sent part of a response. */
   readonly lastFrameMs?: () => number;
   /** If set, the requests sent to a node at one moment count as one message. */
@@ -47,7 +50,7 @@ export interface ScriptedOptions extends Partial<
 export class ScriptedNodes {
   readonly scheduler = new Scheduler(eachTurn);
   readonly process = new SimProcess('c1', this.scheduler);
-  readonly asked: Asked[] = [];
+  readonly requests: ReceivedRequest[] = [];
   readonly client: KvClient;
   /** The nodes that were asked to describe their cluster. */
   readonly described: string[] = [];
@@ -80,7 +83,7 @@ export class ScriptedNodes {
 
   /** The versions of the writes sent, in order. */
   stamps(): readonly Version[] {
-    return this.asked.map(({ request }) => versionOf(request));
+    return this.requests.map(({ request }) => versionOf(request));
   }
 
   /** Advances virtual time until the operation ends, and returns its result or error. */
@@ -122,13 +125,13 @@ export class ScriptedNodes {
       readonly done: (result: ClientResult | KvError) => void;
     },
   ): void {
-    const asked = { node: host, request: call.request };
-    const response = this.#script(asked, this.asked.length);
-    this.asked.push(asked);
+    const request = { node: host, request: call.request };
+    const response = this.#script(request, this.requests.length);
+    this.requests.push(request);
     const message = `${host} ${this.scheduler.nowMs()}`;
     this.#gathered?.set(message, (this.#gathered.get(message) ?? 0) + 1);
     const responseMs =
-      this.#timing.responseMs?.(asked) ??
+      this.#timing.responseMs?.(request) ??
       (response instanceof KvError ? RESPONSE_MS : this.#responseMs());
     if (response !== undefined && responseMs <= call.remainingMs)
       this.process.after(responseMs, () => call.done(response));
@@ -160,7 +163,7 @@ export function supersededBy(
 }
 
 /** A coordinator's response to a successful write. */
-export function acknowledged({ node, request }: Asked): ClientResult {
+export function acknowledged({ node, request }: ReceivedRequest): ClientResult {
   return {
     kind: 'written',
     version: versionOf(request),
@@ -192,13 +195,15 @@ export function versionOf(request: ClientRequest): Version {
 }
 
 /** Responds like a store backed by `values`, which is indexed by key text. */
-export function responseAsStore(values: Map<string, Uint8Array>): (asked: Asked) => ClientResult {
-  return (asked) => {
-    const { request } = asked;
+export function responseAsStore(
+  values: Map<string, Uint8Array>,
+): (request: ReceivedRequest) => ClientResult {
+  return (received) => {
+    const { request } = received;
     const key = utf8Decode(request.key);
     if (request.kind === 'put') values.set(key, request.value);
     if (request.kind === 'delete') values.delete(key);
-    if (request.kind === 'put' || request.kind === 'delete') return acknowledged(asked);
+    if (request.kind === 'put' || request.kind === 'delete') return acknowledged(received);
     const value = values.get(key);
     const facts = { version: undefined, expiresAtMs: undefined, tookMs: 1, trace: undefined };
     return { kind: 'read', found: value !== undefined, value, coordinator: 'n1', ...facts };

@@ -64,10 +64,14 @@ describe('docs/errors.md', () => {
 
   it('has a row that matches the table for every alert and warning', () => {
     const cells = [...page.matchAll(/^\| `(KV_\w+)` +\|([^|]*)\|([^|]*)\|$/gm)];
-    const told = cells.map(([, code, means = '', next = '']) => [code, means.trim(), next.trim()]);
+    const reported = cells.map(([, code, means = '', next = '']) => [
+      code,
+      means.trim(),
+      next.trim(),
+    ]);
     const alerts = Object.entries(ALERTS) as [AlertCode, AlertRow][]; // Object.entries loses the key type
 
-    expect(told).toEqual(
+    expect(reported).toEqual(
       alerts.map(([code, { means, next }]) => [code, means, next + commandsOf(code)]),
     );
   });

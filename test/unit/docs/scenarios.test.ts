@@ -70,10 +70,10 @@ describe('docs/scenarios.md', () => {
   it('lists the named scenarios with their descriptions', () => {
     const folder = new URL('test/scenarios/', ROOT);
     const files = readdirSync(folder).filter((file) => file.endsWith('.txt'));
-    const told = files.map((file) => [
+    const reported = files.map((file) => [
       file,
       parseScenario(readFileSync(new URL(file, folder), 'utf8')).description,
     ]);
-    expect(rowsUnder('Named scenarios').map(([[file], about]) => [file, about])).toEqual(told);
+    expect(rowsUnder('Named scenarios').map(([[file], about]) => [file, about])).toEqual(reported);
   });
 });

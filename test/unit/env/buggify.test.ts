@@ -7,12 +7,12 @@ import { BUGGIFY_POINTS } from '../../../src/env/buggify.js';
 const source = fileURLToPath(new URL('../../../src/node', import.meta.url));
 
 it('every buggify point is used in exactly one place', async () => {
-  const asked: string[] = [];
+  const requests: string[] = [];
   for (const path of await readdir(source, { recursive: true }))
     if (path.endsWith('.ts')) {
       const text = await readFile(join(source, path), 'utf8');
-      for (const match of text.matchAll(/(?<=buggify\(')[^']+(?='\))/g)) asked.push(match[0]);
+      for (const match of text.matchAll(/(?<=buggify\(')[^']+(?='\))/g)) requests.push(match[0]);
     }
 
-  expect(asked.sort()).toEqual(Object.keys(BUGGIFY_POINTS).sort());
+  expect(requests.sort()).toEqual(Object.keys(BUGGIFY_POINTS).sort());
 });

@@ -149,11 +149,11 @@ describe('a link', () => {
   it('breaks instead of hanging if the peer exits during the hello', async () => {
     transportOf(n2, ADDRESS);
     const link = transportOf(n1, { host: 'n1', port: 7001 }).link(ADDRESS);
-    const told = link.meta({ kind: 'pull', after: 0 }, 1_000).catch((error: unknown) => error);
+    const reported = link.meta({ kind: 'pull', after: 0 }, 1_000).catch((error: unknown) => error);
     await scheduler.advance(7);
     network.kill(n2);
     await scheduler.advance(10);
     expect(link.state()).toBe('broken');
-    expect(await told).toMatchObject({ code: 'KV_UNREACHABLE' });
+    expect(await reported).toMatchObject({ code: 'KV_UNREACHABLE' });
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { formatAge, formatLasting, formatRate, formatShare } from '../../../src/stdx/figures.js';
+import { formatAge, formatElapsed, formatRate, formatShare } from '../../../src/stdx/figures.js';
 
 describe('in human-readable form,', () => {
   it.each([
@@ -42,6 +42,6 @@ describe('in human-readable form,', () => {
     [4_700, '4s'],
     [192_400, '3m12s'],
   ])('an elapsed time of %d ms is %s', (ms, text) => {
-    expect(formatLasting(ms)).toBe(text);
+    expect(formatElapsed(ms)).toBe(text);
   });
 });

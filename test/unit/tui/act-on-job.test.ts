@@ -29,7 +29,7 @@ describe('job polling', () => {
       'n6 repairs',
     ]);
     // It neither reopens the stream nor waits for a tick.
-    expect(source.asked).toHaveLength(1);
+    expect(source.watchedNodes).toHaveLength(1);
     // The last poll is recent, so neither a tick nor a key triggers another.
     source.send(planned('n1'));
     tty.type('jk');
@@ -90,63 +90,63 @@ describe('job polling', () => {
 
 describe('a plan action', () => {
   it('goes to the viewed node after confirmation, then refreshes the plan', async () => {
-    const { tty, source, see, answer } = open({ initialView: 'jobs' }, [80, 24], changing());
+    const { tty, source, see, confirm } = open({ initialView: 'jobs' }, [80, 24], changing());
     await see('+ n6   joining');
     tty.type('z');
     await see('kv job pause p-12  y confirm');
     await see('no data moves until you resume');
     const before = source.jobRequests.length;
-    answer('y');
+    confirm('y');
     await see('p-12 paused: no data moves until you press z again');
     expect(source.jobRequests[before]).toBe('n1 pause 12');
     await tty.waitFor(() => source.jobRequests.slice(before).includes('n1 topology'), 'a refresh');
     // Only one new stream was opened, so the action caused the refresh, not a timeout.
-    expect(source.asked).toHaveLength(2);
+    expect(source.watchedNodes).toHaveLength(2);
     tty.type('C');
-    answer('y');
+    confirm('y');
     await see('p-12 cancelled: the ring is unchanged');
     expect(source.jobRequests).toContain('n1 cancel 12');
   });
 
   it('cannot be confirmed by pasted text', async () => {
-    const { tty, source, see, answer } = open({ initialView: 'jobs' }, [80, 24], changing());
+    const { tty, source, see, confirm } = open({ initialView: 'jobs' }, [80, 24], changing());
     await see('+ n6   joining');
     // A paste can arrive in one chunk or several.
     tty.type('Copy');
     tty.type('y');
     await see('kv job cancel p-12  y confirm');
     expect(source.jobRequests).not.toContain('n1 cancel 12');
-    answer('y');
+    confirm('y');
     await see('p-12 cancelled: the ring is unchanged');
     expect(source.jobRequests).toContain('n1 cancel 12');
   });
 
   it('shows why it was refused', async () => {
     const source = changing();
-    const { tty, see, answer } = open({ initialView: 'jobs' }, [80, 24], source);
+    const { tty, see, confirm } = open({ initialView: 'jobs' }, [80, 24], source);
     await see('+ n6   joining');
     source.topologyResponse = () => Promise.reject(new Error('KV_PLAN_REFUSED: it has ended'));
     tty.type('z');
-    answer('y');
+    confirm('y');
     await see('KV_PLAN_REFUSED: it has ended');
   });
 });
 
 describe('a repair action', () => {
   it('goes to the driving node and reports the outcome', async () => {
-    const { tty, source, see, answer } = open({ initialView: 'jobs' }, [80, 24], changing());
+    const { tty, source, see, confirm } = open({ initialView: 'jobs' }, [80, 24], changing());
     await see('r-7c1e');
     tty.type('jC');
-    answer('y');
+    confirm('y');
     await see('r-7c1e cancelled: completed work is kept');
     expect(source.jobRequests).toContain('n2 cancel r-7c1e');
     source.cancelResponse = async () => fakeRepair({ state: 'done' });
     tty.type('C');
-    answer('y');
+    confirm('y');
     await see('r-7c1e has already ended (done)');
     source.cancelResponse = async () => undefined;
     tty.type('C');
-    answer('y');
+    confirm('y');
     await see('n2 no longer has a record of r-7c1e');
   });
 });

@@ -30,7 +30,7 @@ describe('the dashboard', () => {
   });
 
   it('sends a hint command to every responding node and reports the results', async () => {
-    const { tty, source, see, answer } = open({ initialView: 'hints' });
+    const { tty, source, see, confirm } = open({ initialView: 'hints' });
     await see('hints for n4');
     tty.type('P');
     await see('kv hints pause n4  y confirm');
@@ -38,13 +38,13 @@ describe('the dashboard', () => {
     const one = new Deferred<HintsDone>();
     source.hintsResponse = async ({ name }) =>
       name === 'n1' ? await one.promise : { node: name, hints: 10 };
-    answer('y');
+    confirm('y');
     await see('kv hints pause n4 ...');
     expect([...source.acted].sort()).toEqual(
       ['n1', 'n2', 'n3', 'n5', 'n6'].map((n) => `${n} pause n4`),
     );
     tty.type('P');
-    answer('y');
+    confirm('y');
     await see('wait: kv hints pause n4 is still running');
     expect(source.acted).toHaveLength(5);
     one.resolve({ node: 'n1', hints: 5 });
@@ -54,7 +54,7 @@ describe('the dashboard', () => {
       return { node: name, hints: 1 };
     };
     tty.type('P');
-    answer('y');
+    confirm('y');
     await see('failed on n3: KV_UNREACHABLE: connection refused; others: 4 hints for n4 paused');
   });
 

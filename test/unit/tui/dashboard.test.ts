@@ -157,7 +157,7 @@ describe('the viewed node', () => {
     source.send(greeting('n2'));
     await see('@n2');
     await see('viewing n2: n1 was lost');
-    expect(source.asked).toEqual([undefined, 'n2']);
+    expect(source.watchedNodes).toEqual([undefined, 'n2']);
   });
 
   it('is chosen from all nodes, live ones first', async () => {
@@ -168,7 +168,7 @@ describe('the viewed node', () => {
     source.refusing.add('n1');
     source.break();
     await see('@n6');
-    expect(source.asked).toEqual([undefined, 'n2', 'n3', 'n5', 'n6']);
+    expect(source.watchedNodes).toEqual([undefined, 'n2', 'n3', 'n5', 'n6']);
   });
 
   it('is retried if no node replies at startup', async () => {
@@ -186,7 +186,7 @@ describe('the viewed node', () => {
     await see('view of n1');
     tty.type('jjV');
     await see('view of n3');
-    expect(source.asked).toEqual([undefined, 'n3']);
+    expect(source.watchedNodes).toEqual([undefined, 'n3']);
   });
 
   it('is watched at the interval set with +', async () => {

@@ -69,7 +69,7 @@ describe('a viewed node that is silent for too long', () => {
   it('is replaced by the next one', async () => {
     const { source, pass } = await followed();
     await pass(4100);
-    expect(source.asked).toEqual([undefined, 'n2']);
+    expect(source.watchedNodes).toEqual([undefined, 'n2']);
   });
 
   it('is retried if the dashboard process was paused', async () => {
@@ -77,7 +77,7 @@ describe('a viewed node that is silent for too long', () => {
     stop(5000);
     await pass(4000);
     await pass(200);
-    expect(source.asked).toEqual([undefined, 'n1']);
+    expect(source.watchedNodes).toEqual([undefined, 'n1']);
   });
 
   it('is retried if it closed the connection while the dashboard process was paused', async () => {
@@ -85,10 +85,10 @@ describe('a viewed node that is silent for too long', () => {
     stop(60_000);
     source.break();
     await pass(200);
-    expect(source.asked).toEqual([undefined, 'n1']);
+    expect(source.watchedNodes).toEqual([undefined, 'n1']);
     source.break();
     await pass(200);
-    expect(source.asked).toEqual([undefined, 'n1', 'n2']);
+    expect(source.watchedNodes).toEqual([undefined, 'n1', 'n2']);
   });
 });
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { frame } from '../../../src/tui/frame.js';
-import { LOOKS, snapshot, SIZES } from './looks.js';
+import { THEMES, snapshot, SIZES } from './looks.js';
 import { A_PLAN, atJobs, STAGED } from './states.js';
 
 describe('golden frames of plans and repairs', () => {
@@ -10,13 +10,13 @@ describe('golden frames of plans and repairs', () => {
       it(`a running plan and repairs at ${at}`, async () => {
         const { state } = atJobs([columns, rows]);
         const golden = `frames/plan-${at}.txt`;
-        await expect(snapshot(frame(state, LOOKS[options]), options)).toMatchFileSnapshot(golden);
+        await expect(snapshot(frame(state, THEMES[options]), options)).toMatchFileSnapshot(golden);
       });
 
       it(`a changing ring at ${at}`, async () => {
         const { state } = atJobs([columns, rows], A_PLAN, 'ring');
         const golden = `frames/changing-${at}.txt`;
-        await expect(snapshot(frame(state, LOOKS[options]), options)).toMatchFileSnapshot(golden);
+        await expect(snapshot(frame(state, THEMES[options]), options)).toMatchFileSnapshot(golden);
       });
     }
   }
@@ -24,21 +24,21 @@ describe('golden frames of plans and repairs', () => {
   it('a repair with a confirmation prompt', async () => {
     const bench = atJobs([80, 24]);
     bench.press('j', 'C');
-    await expect(snapshot(frame(bench.state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.colour), 'colour')).toMatchFileSnapshot(
       'frames/repair-80x24-colour.txt',
     );
   });
 
   it('staged changes', async () => {
     const { state } = atJobs([80, 24], STAGED);
-    await expect(snapshot(frame(state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(state, THEMES.colour), 'colour')).toMatchFileSnapshot(
       'frames/staged-80x24-colour.txt',
     );
   });
 
   it('the overview during a ring change', async () => {
     const { state } = atJobs([80, 24], A_PLAN, 'overview');
-    await expect(snapshot(frame(state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(state, THEMES.colour), 'colour')).toMatchFileSnapshot(
       'frames/overview-plan-80x24-colour.txt',
     );
   });

@@ -6,7 +6,7 @@ import { frame } from '../../../src/tui/frame.js';
 import { plain } from '../../../src/tui/line.js';
 import { overviewRows } from '../../../src/tui/rows.js';
 import type { ViewName } from '../../../src/tui/state.js';
-import { LOOKS } from './looks.js';
+import { THEMES } from './looks.js';
 import { Bench } from './states.js';
 
 /** The last host is dead, and n500 alone suspects n1. */
@@ -16,7 +16,7 @@ const shape = { members: 600, nodesPerHost: 4, vnodes: 1, sees };
 const tick = await new StatusCluster(shape, systemEnv().clock).admin.tick(0);
 
 const open = (view: ViewName): Bench => new Bench(120, 30, view).tick(tick);
-const text = ({ state }: Bench): string => frame(state, LOOKS.ascii).map(plain).join('\n');
+const text = ({ state }: Bench): string => frame(state, THEMES.ascii).map(plain).join('\n');
 
 describe('the dashboard of a large cluster', () => {
   it('starts with the unusual nodes, their host, and one alert for it', () => {

@@ -5,7 +5,7 @@ import { lineWidth, plain } from '../../../src/tui/line.js';
 import type { ViewName } from '../../../src/tui/state.js';
 import { fakeTick, type FakeCluster } from '../../support/tui/fake-cluster.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
-import { LOOKS, snapshot, SIZES } from './looks.js';
+import { THEMES, snapshot, SIZES } from './looks.js';
 import { A_PLAN, atJobs, Bench, MANY_NODES, MISSED_WRITES, seasoned, STAGED } from './states.js';
 
 const VIEWS: readonly ViewName[] = [
@@ -22,7 +22,7 @@ const VIEWS: readonly ViewName[] = [
 const QUIET: FakeCluster = { nodes: 3, second: 0 };
 
 function text({ state }: Bench): string {
-  return frame(state, LOOKS.mono).map(plain).join('\n');
+  return frame(state, THEMES.mono).map(plain).join('\n');
 }
 
 describe('golden frames', () => {
@@ -32,7 +32,9 @@ describe('golden frames', () => {
         it(`${view} at ${columns}x${rows}, ${options}`, async () => {
           const { state } = seasoned([columns, rows], view);
           const golden = `frames/${view}-${columns}x${rows}-${options}.txt`;
-          await expect(snapshot(frame(state, LOOKS[options]), options)).toMatchFileSnapshot(golden);
+          await expect(snapshot(frame(state, THEMES[options]), options)).toMatchFileSnapshot(
+            golden,
+          );
         });
       }
     }
@@ -41,7 +43,7 @@ describe('golden frames', () => {
   it('the matrix', async () => {
     const bench = seasoned([80, 24], 'gossip');
     bench.press('M');
-    await expect(snapshot(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.mono), 'mono')).toMatchFileSnapshot(
       'frames/matrix-80x24-mono.txt',
     );
   });
@@ -50,14 +52,14 @@ describe('golden frames', () => {
     const bench = seasoned([80, 24], 'ring');
     const owners = fakeOwners(new Uint8Array());
     bench.do({ type: 'lookup', lookup: { key: 'user:1042', owners, error: undefined } });
-    await expect(snapshot(frame(bench.state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.colour), 'colour')).toMatchFileSnapshot(
       'frames/owners-80x24-colour.txt',
     );
   });
 
   it('hints for several nodes, and slots that need repair', async () => {
     const { state } = seasoned([80, 24], 'hints', MISSED_WRITES);
-    await expect(snapshot(frame(state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(state, THEMES.colour), 'colour')).toMatchFileSnapshot(
       'frames/missed-80x24-colour.txt',
     );
   });
@@ -65,7 +67,7 @@ describe('golden frames', () => {
   it('a confirmation prompt', async () => {
     const bench = seasoned([80, 24], 'hints');
     bench.press('P');
-    await expect(snapshot(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.mono), 'mono')).toMatchFileSnapshot(
       'frames/question-80x24-mono.txt',
     );
   });
@@ -76,7 +78,7 @@ describe('golden frames', () => {
     const reason = 'connection reset';
     bench.do({ type: 'link', link: { kind: 'lost', node: 'n1', sinceMs, reason, trying: 'n2' } });
     bench.wait(4);
-    await expect(snapshot(frame(bench.state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.colour), 'colour')).toMatchFileSnapshot(
       'frames/lost-80x24-colour.txt',
     );
   });
@@ -87,7 +89,7 @@ describe('golden frames', () => {
     const { status } = tick;
     const ranges = { ...status.ranges, readOnly: status.ranges.total };
     bench.tick({ ...tick, status: { ...status, health: 'CRITICAL', ranges } });
-    await expect(snapshot(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.mono), 'mono')).toMatchFileSnapshot(
       'frames/full-disks-60x15-mono.txt',
     );
   });
@@ -95,7 +97,7 @@ describe('golden frames', () => {
   it('many nodes', async () => {
     const bench = seasoned([80, 24], 'overview', MANY_NODES);
     bench.press('G', 's', 's');
-    await expect(snapshot(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.mono), 'mono')).toMatchFileSnapshot(
       'frames/many-80x24-mono.txt',
     );
   });
@@ -170,7 +172,7 @@ describe('every frame', () => {
           const bench = new Bench(size.columns, size.rows);
           bench.state = { ...seen.state, size };
           bench.press(...keystrokes);
-          const lines = frame(bench.state, LOOKS.colour);
+          const lines = frame(bench.state, THEMES.colour);
           expect(lines).toHaveLength(size.rows);
           for (const line of lines) {
             expect(lineWidth(line)).toBeLessThanOrEqual(size.columns);
@@ -189,10 +191,10 @@ describe('every frame', () => {
       ...changing.map((view) => atJobs([120, 40], A_PLAN, view)),
       ...changing.map((view) => atJobs([80, 24], STAGED, view)),
     ]) {
-      const colour = frame(state, LOOKS.colour).map(plain);
-      expect(frame(state, LOOKS.mono).map(plain)).toEqual(colour);
-      expect(frame(state, LOOKS.ascii).map(plain).join('')).toMatch(/^[\x20-\x7e]*$/);
-      const mono = frame(state, LOOKS.mono).map((line) => LOOKS.mono.paint(line));
+      const colour = frame(state, THEMES.colour).map(plain);
+      expect(frame(state, THEMES.mono).map(plain)).toEqual(colour);
+      expect(frame(state, THEMES.ascii).map(plain).join('')).toMatch(/^[\x20-\x7e]*$/);
+      const mono = frame(state, THEMES.mono).map((line) => THEMES.mono.paint(line));
       // Only bold, faint, inverse and their resets are allowed.
       expect(mono.join('').replace(/\x1b\[(1|2|7|22|27)m/g, '')).not.toContain('\x1b');
     }
@@ -207,7 +209,7 @@ describe('every frame', () => {
       name: ['数据库', 'n\x1b[2J', 'ñandú'][i % 3]! + String(i),
     }));
     bench.tick({ ...tick, status: { ...tick.status, nodes } });
-    const lines = frame(bench.state, LOOKS.colour);
+    const lines = frame(bench.state, THEMES.colour);
     for (const line of lines) expect(lineWidth(line)).toBeLessThanOrEqual(80);
     expect(lines.map(plain).join('')).toContain('n?[2J');
   });
@@ -267,7 +269,7 @@ describe('as time passes, the display', () => {
     });
     bench.wait(4);
     expect(text(bench)).toContain('lost n1 4s, trying n2   data 4.4s old');
-    const body = frame(bench.state, LOOKS.colour).slice(3, -2).flat();
+    const body = frame(bench.state, THEMES.colour).slice(3, -2).flat();
     const roles = new Set(
       body.map(({ text: cells, role }) => (cells.trim() === '' ? 'dim' : role)),
     );
@@ -291,7 +293,7 @@ describe('as time passes, the display', () => {
 });
 
 describe("a node's disk usage", () => {
-  const told = (columns: number, log: NonNullable<FakeCluster['log']>): string =>
+  const reported = (columns: number, log: NonNullable<FakeCluster['log']>): string =>
     /on disk +(.*\S)/.exec(text(seasoned([columns, 24], 'node', { ...QUIET, log })))?.[1] ?? '';
 
   it.each([
@@ -308,7 +310,7 @@ describe("a node's disk usage", () => {
       ': needs 2.0 GiB of free space',
     ],
   ])('includes the state of the record log: %j', (log, first, rest) => {
-    expect(told(120, log)).toBe(first + rest);
-    expect(told(80, log).startsWith(first)).toBe(true);
+    expect(reported(120, log)).toBe(first + rest);
+    expect(reported(80, log).startsWith(first)).toBe(true);
   });
 });

@@ -96,15 +96,15 @@ describe('the prompt', () => {
 
   it('explains an invalid command', () => {
     const bench = seasoned([80, 24], 'overview');
-    const says = (line: string): string => {
+    const message = (line: string): string => {
       bench.press(':', ...keystrokesOf(line, NO_KEY), 'enter');
       return lastLine(bench).trim();
     };
-    expect(says('bogus')).toBe('unknown command bogus: ? lists commands');
-    expect(says('node n99')).toBe('no node n99');
-    expect(says('view')).toBe(':view NAME');
-    expect(says('interval soon')).toBe('not a duration: soon');
-    expect(says('sort colour')).toMatch(/^sort by: node state rack load/);
+    expect(message('bogus')).toBe('unknown command bogus: ? lists commands');
+    expect(message('node n99')).toBe('no node n99');
+    expect(message('view')).toBe(':view NAME');
+    expect(message('interval soon')).toBe('not a duration: soon');
+    expect(message('sort colour')).toMatch(/^sort by: node state rack load/);
   });
 
   it('supports completion and editing', () => {

@@ -2,7 +2,7 @@ import type { Line } from '../../../src/tui/line.js';
 import { makeTheme } from '../../../src/tui/theme.js';
 
 /** The themes of the golden frames. */
-export const LOOKS = {
+export const THEMES = {
   colour: makeTheme({ color: true, ascii: false }),
   mono: makeTheme({ color: false, ascii: false }),
   ascii: makeTheme({ color: false, ascii: true }),
@@ -15,7 +15,7 @@ export const SIZES = [
 ] as const;
 
 /** Formats a frame as a golden file. Trims trailing spaces, as an editor would. */
-export function snapshot(lines: readonly Line[], options: keyof typeof LOOKS): string {
-  const painted = lines.map((line) => LOOKS[options].paint(line));
+export function snapshot(lines: readonly Line[], options: keyof typeof THEMES): string {
+  const painted = lines.map((line) => THEMES[options].paint(line));
   return `${painted.map((line) => line.trimEnd()).join('\n')}\n`;
 }

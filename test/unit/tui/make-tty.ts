@@ -18,7 +18,7 @@ export interface Tty {
   readonly waitFor: (wanted: (screen: string) => boolean, what: string) => Promise<string>;
 }
 
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /** The part of stdin that Ink uses. */
 class Keyboard extends EventEmitter {
@@ -98,7 +98,7 @@ export function makeTty(columns: number, rows: number): Tty {
       const timer = setTimeout(() => {
         output.off('drawn', options);
         reject(new Error(`never saw ${what}:\n${screen().join('\n')}`));
-      }, PATIENCE_MS);
+      }, TIMEOUT_MS);
       const options = (): void => {
         const text = screen().join('\n');
         if (!wanted(text)) return;

@@ -24,7 +24,7 @@ export interface Running {
   /** Waits until the text is on the screen. */
   readonly see: (text: string | RegExp) => Promise<string>;
   /** Answers a prompt after advancing the dashboard's clock by the reading time. Does not sleep. */
-  readonly answer: (key: string) => void;
+  readonly confirm: (key: string) => void;
 }
 
 /** Runs a dashboard until the test ends. */
@@ -59,9 +59,9 @@ export function open(
       (screen) => (typeof text === 'string' ? screen.includes(text) : text.test(screen)),
       String(text),
     );
-  const response: Running['answer'] = (key) => {
+  const response: Running['confirm'] = (key) => {
     readMs += READING_MS;
     tty.type(key);
   };
-  return { tty, source, done, see, answer: response };
+  return { tty, source, done, see, confirm: response };
 }

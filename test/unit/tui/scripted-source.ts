@@ -17,7 +17,7 @@ interface Stream {
 /** A source whose replies and timing the test controls. */
 export class ScriptedSource implements TickSource {
   /** The node of each `watch` call, in order. */
-  readonly asked: (string | undefined)[] = [];
+  readonly watchedNodes: (string | undefined)[] = [];
   readonly intervals: number[] = [];
   /** Nodes that refuse connections. */
   readonly refusing = new Set<string>();
@@ -33,7 +33,7 @@ export class ScriptedSource implements TickSource {
   }
 
   async *watch({ node, intervalMs }: TickOptions, signal: AbortSignal): AsyncIterable<WatchTick> {
-    this.asked.push(node?.name);
+    this.watchedNodes.push(node?.name);
     this.intervals.push(intervalMs);
     const name = node?.name ?? 'n1';
     if (this.refusing.has(name)) throw new Error('connection refused');

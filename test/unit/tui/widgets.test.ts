@@ -8,7 +8,7 @@ import {
   pad,
   plain,
   span,
-  spread,
+  justify,
 } from '../../../src/tui/line.js';
 import { makeTheme } from '../../../src/tui/theme.js';
 import { wrap } from '../../../src/tui/views/events.js';
@@ -83,7 +83,7 @@ describe('lines', () => {
         expect(lineWidth(clip(line, width, '…'))).toBeLessThanOrEqual(width);
         expect(lineWidth(pad(line, width))).toBe(width);
         expect(lineWidth(pad(line, width, 'right'))).toBe(width);
-        expect(lineWidth(spread(line, line, width))).toBe(width);
+        expect(lineWidth(justify(line, line, width))).toBe(width);
         expect(lineWidth(joinFitting([line, line, line], width))).toBeLessThanOrEqual(width);
       }),
     );

@@ -104,7 +104,7 @@ export class DiskBackupFiles implements BackupFiles {
       if (summary !== undefined && segments !== undefined)
         return { summary, nodeId: place.nodeId, segments };
     }
-    throw deletedMeanwhile(manifestPath(folder, id, 'pending'));
+    throw deletedConcurrently(manifestPath(folder, id, 'pending'));
   }
 
   link(
@@ -150,12 +150,12 @@ export class DiskBackupFiles implements BackupFiles {
     await writing(place, async (folder) => {
       const present = await poolNames(folder);
       await eachFileName(manifest.segments, (name) => {
-        if (!present.has(name)) throw deletedMeanwhile(join(segmentsFolder(folder), name));
+        if (!present.has(name)) throw deletedConcurrently(join(segmentsFolder(folder), name));
       });
       const [pending, finished] = stagesOf(folder, id);
       const own = (await readManifests(folder)).filter((file) => file.id === id);
       const file = own.find(({ stage }) => stage === 'pending') ?? own[0];
-      if (file === undefined || file.stage === 'deleting') throw deletedMeanwhile(pending);
+      if (file === undefined || file.stage === 'deleting') throw deletedConcurrently(pending);
       if (file.head instanceof KvError || file.head.parts !== parts.length)
         await writeManifest(folder, manifest, file.stage);
       if (file.stage === 'pending') await rename(pending, finished);
@@ -257,7 +257,7 @@ function stagesOf(folder: string, id: string): readonly [pending: string, finish
   return [manifestPath(folder, id, 'pending'), manifestPath(folder, id, 'manifest')];
 }
 
-function deletedMeanwhile(path: string): KvError {
+function deletedConcurrently(path: string): KvError {
   return new KvError('KV_IO_FAILED', `${path} was deleted during the backup`);
 }
 

@@ -45,7 +45,7 @@ interface Found {
 }
 
 /** Maps names that other programs use to the equivalent kv setting. */
-const OTHER_WORDS: Readonly<Record<string, NodeSettingName>> = {
+const SYNONYMS: Readonly<Record<string, NodeSettingName>> = {
   address: 'listen',
   bind: 'listen',
   port: 'listen',
@@ -180,6 +180,6 @@ function unknownKey({ key, value }: FileEntry): string {
 
 function adviceFor(name: string, show: (near: string) => string): string {
   const names = NODE_SETTINGS.map((setting) => setting.name);
-  const near = nearest(name, names) ?? OTHER_WORDS[name];
+  const near = nearest(name, names) ?? SYNONYMS[name];
   return near === undefined ? 'no setting has a similar name' : `did you mean ${show(near)}?`;
 }

@@ -180,7 +180,7 @@ export class AccessGate {
     const { call, rule, handler } = arrival;
     const review = (): void => {
       const refusal = authorizeNeed(caller, requested.need);
-      // A session refuses each new operation, and still owes the replies to earlier ones.
+      // A session refuses each new operation, and must still reply to earlier ones.
       if (refusal === undefined || rule === 'per-operation') return;
       streams.delete(stream);
       fail(arrival, refusal);

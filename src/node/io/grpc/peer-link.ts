@@ -150,13 +150,13 @@ export class GrpcPeerLink implements ReplaceableLink {
   async meta(request: MetaRequest, remainingMs: number): Promise<MetaReply> {
     const message = { ...this.#about(remainingMs), body: metaRequestBody(request) };
     const isAdmin = request.kind === 'admin';
-    // An order must not even reach another node.
+    // A mutation must not even reach another node.
     const refusal = isAdmin ? refuseOtherNode(this.address, this.remote()) : undefined;
     if (refusal !== undefined) throw refusal;
     const connection = isAdmin ? this.#adminConnection : this.#controlConnection;
     const response = await this.#counted(
       isAdmin && request.call.order
-        ? connection.order(PeerService.meta, message, remainingMs)
+        ? connection.mutate(PeerService.meta, message, remainingMs)
         : connection.unary(PeerService.meta, message, remainingMs),
     );
     return this.#parsed(connection, () => metaReplyOf(this.#bodyOf(connection, response)));

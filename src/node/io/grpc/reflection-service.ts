@@ -21,7 +21,7 @@ import { unreachable } from '../../../stdx/unreachable.js';
 
 type MessageResponse = ServerReflectionResponse['messageResponse'];
 
-/** The answers to all requests that can succeed. */
+/** The responses to all requests that can succeed. */
 interface Responses {
   readonly services: MessageResponse;
   readonly byFile: ReadonlyMap<string, MessageResponse>;

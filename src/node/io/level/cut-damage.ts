@@ -28,7 +28,7 @@ interface Cut {
 
 /**
  * Plans to empty the damaged parts of a closed LevelDB. Each file keeps its name and length, so the
- * MANIFEST stays valid. Returns undefined if that cannot mend it, or would lose most of it.
+ * MANIFEST stays valid. Returns undefined if that cannot repair it, or would lose most of it.
  * @throws KvError KV_STORE_FAILED
  */
 export async function planCut(path: string): Promise<DamageCut | undefined> {

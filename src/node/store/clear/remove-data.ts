@@ -10,7 +10,7 @@ import {
   keyAfter,
   swapCopy,
   takeHeads,
-  writeBeside,
+  writeSystemKeys,
   type BackgroundStore,
 } from '../background-store.js';
 import { dataOfSlots } from '../data-range.js';
@@ -86,10 +86,10 @@ async function paxosStateOf(
   { store }: RemovalParts,
   { namespace, runs, refuses }: RemovalRequest,
 ): Promise<readonly Removal[]> {
-  if (!isDone(await writeBeside(store, { operations: [], priority: 'live' })))
+  if (!isDone(await writeSystemKeys(store, { operations: [], priority: 'live' })))
     throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
   const remove: Removal['remove'] = (key, deadlineMs) =>
-    writeBeside(store, {
+    writeSystemKeys(store, {
       operations: [{ type: 'del', key }],
       priority: 'background',
       deadlineMs,
@@ -138,7 +138,7 @@ function tombstoneEntriesOf(
         return dropEntry(store, dataKey, { entry: key, belongsTo: () => true, ...about });
       }
       const operations = [{ type: 'del', key }] as const;
-      return writeBeside(store, { operations, priority: 'background', ...about });
+      return writeSystemKeys(store, { operations, priority: 'background', ...about });
     },
   };
 }

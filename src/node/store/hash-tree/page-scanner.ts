@@ -5,7 +5,7 @@ import { pause } from '../../../env/pause.js';
 import type { HeadEntry, KeyRange, Storage } from '../../../env/storage.js';
 import { wholeHeads } from '../../../env/whole-head.js';
 import { asError } from '../../../stdx/as-error.js';
-import { writeBeside } from '../background-store.js';
+import { writeSystemKeys } from '../background-store.js';
 import type { ApplyOutcome, SystemWrite } from '../mutation.js';
 import { PageScan } from './page-scan.js';
 import { FirstPageWatch, PageWatch, type Watch } from './page-watch.js';
@@ -23,7 +23,7 @@ export interface TreeStore {
 
 /** Asks the writer for a batch, even if no record has changed. @throws KvError */
 export async function requestBatch(store: TreeStore): Promise<void> {
-  const outcome = await writeBeside(store, { operations: [], priority: 'background' });
+  const outcome = await writeSystemKeys(store, { operations: [], priority: 'background' });
   if (outcome.kind === 'failed') throw outcome.error;
   if (outcome.kind === 'overloaded') throw new KvError('KV_OVERLOADED', 'the store queue is full');
 }
@@ -47,7 +47,7 @@ interface ScanScope {
    * removes the hash of the head from it.
    */
   readonly readsValues?: boolean;
-  /** Rests for as long as it works. A page can cover millions of records. */
+  /** Pauses for as long as it works. A page can cover millions of records. */
   readonly pauses?: boolean;
   /** Asked after each rest. True ends the scan, which is then incomplete. */
   readonly isStopped?: (() => boolean) | undefined;

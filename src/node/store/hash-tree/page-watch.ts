@@ -19,7 +19,7 @@ export interface LeafChange {
 
 /** Observes the changes of all batches after it is registered. */
 export interface Watch {
-  see(change: LeafChange): void;
+  observe(change: LeafChange): void;
 }
 
 /** Collects the changes to one page while its records are scanned. */
@@ -37,7 +37,7 @@ export class PageWatch implements Watch {
     this.id = id;
   }
 
-  see({ id, place, hash, isUnreadable }: LeafChange): void {
+  observe({ id, place, hash, isUnreadable }: LeafChange): void {
     if (id !== this.id) return;
     this.isBroken ||= isUnreadable;
     this.touched.add(place);
@@ -57,7 +57,7 @@ export class FirstPageWatch implements Watch {
     this.#from = from;
   }
 
-  see({ id }: LeafChange): void {
+  observe({ id }: LeafChange): void {
     if (id >= this.#from) this.first = Math.min(this.first, id);
   }
 }

@@ -58,7 +58,7 @@ export class RangeScan implements Watch {
     return this.unreliable !== undefined || this.#cursor === this.#range.lt;
   }
 
-  see(change: LeafChange): void {
+  observe(change: LeafChange): void {
     const { dataKey } = change;
     const { gte, lt } = this.#range;
     if (compareBytes(dataKey, gte) < 0 || compareBytes(dataKey, lt) >= 0) return;
@@ -81,7 +81,7 @@ export class RangeScan implements Watch {
     this.#cursor = unfinished?.start ?? range.lt;
     this.spans.splice(this.spans.length, this.spans.length, spans);
     this.#missed = undefined;
-    for (const change of missed) this.see(change);
+    for (const change of missed) this.observe(change);
     return heads;
   }
 }

@@ -90,11 +90,11 @@ export class SpanTable implements Watch {
     return records;
   }
 
-  see({ dataKey, hash, records, isUnreadable }: LeafChange): void {
+  observe({ dataKey, hash, records, isUnreadable }: LeafChange): void {
     const slot = slotIdOfData(dataKey);
     const spans = this.#slots.get(slot);
     if (spans === undefined) {
-      if (records !== 0) this.#seeSmall(slot, hash, records);
+      if (records !== 0) this.#observeSmall(slot, hash, records);
       return;
     }
     const index = spans.indexOf(dataKey);
@@ -134,7 +134,7 @@ export class SpanTable implements Watch {
   }
 
   /** No count is stored for a small slot, so a sample of its new records prompts counting it. */
-  #seeSmall(slot: SlotId, hash: Hash64, records: number): void {
+  #observeSmall(slot: SlotId, hash: Hash64, records: number): void {
     const { slotRecords, spanRecords } = this.limits;
     const before = this.#counted.get(slot);
     if (before === undefined) {

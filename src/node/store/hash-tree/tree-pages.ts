@@ -161,7 +161,7 @@ export class TreePages implements Derivation {
     const delta = new TreeDelta();
     for (const change of changes) {
       this.#budget.spent(change);
-      this.#see(change, delta);
+      this.#observe(change, delta);
     }
     const deltas = delta.leaves().filter((one) => this.#change(one, sequence));
     if (deltas.length === 0) return [];
@@ -192,7 +192,7 @@ export class TreePages implements Derivation {
   }
 
   /** Passes one record change to the watches and adds it to the delta. */
-  #see({ dataKey, before, after }: RecordChange, delta: TreeDelta): void {
+  #observe({ dataKey, before, after }: RecordChange, delta: TreeDelta): void {
     const namespace = namespaceOfData(dataKey);
     const leaf = leafOf(tokenOfData(dataKey));
     const id = keys.pageIdOf(namespace, leaf);
@@ -203,7 +203,7 @@ export class TreePages implements Derivation {
     const hash = after === undefined ? removed : xorOf(removed, itemHash(dataKey, after));
     const records = Number(after !== undefined) - Number(before !== undefined);
     const change = { dataKey, id, place, hash, records, isUnreadable };
-    for (const watch of this.#watches) watch.see(change);
+    for (const watch of this.#watches) watch.observe(change);
     delta.add(namespace, leaf, hash);
   }
 

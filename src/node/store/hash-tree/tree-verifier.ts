@@ -53,7 +53,7 @@ export interface TreeVerifierParts {
 }
 
 /**
- * Compares leaves with their records while batches continue to change both. It rests for as
+ * Compares leaves with their records while batches continue to change both. It pauses for as
  * long as it works.
  */
 export class TreeVerifier {

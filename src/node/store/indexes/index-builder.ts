@@ -8,7 +8,7 @@ import {
   swapCopy,
   takeEntries,
   takeHeads,
-  writeBeside,
+  writeSystemKeys,
   type BackgroundStore,
 } from '../background-store.js';
 import type { ApplyOutcome } from '../mutation.js';
@@ -50,7 +50,7 @@ export async function buildIndexes(parts: IndexBuilderParts, signal: AbortSignal
   }
   if (signal.aborted) return;
   const mark = { type: 'put', key: INDEXED_KEY, value: sealU48(INDEXED_KEY, INDEXES) } as const;
-  check(await writeBeside(parts.store, { operations: [mark], priority: 'background' }));
+  check(await writeSystemKeys(parts.store, { operations: [mark], priority: 'background' }));
 }
 
 interface Page {
@@ -85,7 +85,7 @@ async function enter({ store, clock }: IndexBuilderParts, { key, head }: HeadEnt
     check(await swapCopy(store, change));
   } else {
     const operations = entriesOfRecord({ dataKey: key, before: undefined, after: copy });
-    check(await writeBeside(store, { operations, priority: 'background', deadlineMs }));
+    check(await writeSystemKeys(store, { operations, priority: 'background', deadlineMs }));
   }
 }
 

@@ -102,7 +102,7 @@ export class Collector {
   #sleeping: Deferred<void> | undefined;
   #wakeAt = { garbageBytes: 0, logBytes: 0, ms: 0 };
   #isCollecting = false;
-  /** The room above the reserve that the log would have without garbage, at the last look. */
+  /** The room above the reserve that the log would have without garbage, at the last check. */
   #spareBytes = Infinity;
   /** While space is short, the garbage in a backup's segments, which no collection would free. */
   #pinnedBytes = 0;

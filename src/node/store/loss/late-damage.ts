@@ -6,7 +6,7 @@ import { SHARD_FOLDER } from '../store.js';
 import { damagedTableIn } from './check-tables.js';
 import { noteFirstDamage } from './run-note.js';
 
-/** A start met a damaged table that its check had not reached. The next start mends the index. */
+/** A start met a damaged table that its check had not reached. The next start repairs the index. */
 export class LateTableDamage extends KvError {
   constructor(damage: StoreDamage) {
     super('KV_STORE_FAILED', `${damage.message}: check the disk, then start the node again`);

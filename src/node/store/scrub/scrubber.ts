@@ -18,7 +18,7 @@ import { toHex } from '../../../stdx/bytes.js';
 import { midSentence } from '../../../stdx/wording.js';
 import type { EventSink } from '../../services.js';
 import { BackgroundLoop } from '../background-loop.js';
-import { keyAfter, readCopy, writeBeside, type BackgroundStore } from '../background-store.js';
+import { keyAfter, readCopy, writeSystemKeys, type BackgroundStore } from '../background-store.js';
 import { Pace, idleRatioWhenLate, type PaceBounds } from '../pace.js';
 import type { PurgeWatermarks } from '../purge-watermarks.js';
 import { decodeHead } from '../read-many.js';
@@ -58,7 +58,7 @@ const CATCH_UP = 2;
  * affected. Corruption in rarely read records would otherwise go unnoticed.
  *
  * A pass reads the index in key order and the log in segment order, side by side, so all its reads
- * are sequential. It spreads them over a cycle, rests less when it falls behind, and resumes after
+ * are sequential. It spreads them over a cycle, pauses less when it falls behind, and resumes after
  * a restart.
  */
 export class Scrubber extends BackgroundLoop {
@@ -316,7 +316,11 @@ export class Scrubber extends BackgroundLoop {
     const deadlineMs = this.#notedMs + STORE_LIMITS.backgroundSwapMs;
     const operations = placeOperations(this.#place, this.#logPass.place);
     const place = this.#place;
-    const outcome = await writeBeside(store, { operations, priority: 'background', deadlineMs });
+    const outcome = await writeSystemKeys(store, {
+      operations,
+      priority: 'background',
+      deadlineMs,
+    });
     if (outcome.kind === 'failed') throw outcome.error;
     if (outcome.kind === 'written') this.#notedPlace = place;
   }

@@ -20,7 +20,7 @@ export interface TableWatchParts {
   readonly isRestorable: () => boolean;
 }
 
-/** A check rests least once it is this share of its interval behind. */
+/** A check's pauses are shortest once it is this share of its interval behind. */
 const URGENT_SHARE = 1 / 8;
 
 /**

@@ -12,7 +12,7 @@ import {
   keyAfter,
   swapCopy,
   takeEntries,
-  writeBeside,
+  writeSystemKeys,
   type BackgroundStore,
 } from '../background-store.js';
 import { readStampValue, readTombstoneKey } from '../indexes/index-keys.js';
@@ -180,7 +180,7 @@ async function drop(parts: PurgeParts, key: Uint8Array): Promise<PurgeEnd> {
     priority: 'background',
     deadlineMs: backgroundDeadline(parts),
   } as const;
-  return endOf(await writeBeside(parts.store, write));
+  return endOf(await writeSystemKeys(parts.store, write));
 }
 
 /** @throws KvError when the store is closing or has failed */

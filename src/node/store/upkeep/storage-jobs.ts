@@ -88,7 +88,7 @@ export class StorageJobs {
       this.#work({ kind, range }, progress),
     );
     this.#jobs.set(kind, job);
-    this.#emitEvent('info', `${WORDS[kind]} of the store has started`);
+    this.#emitEvent('info', `${LABELS[kind]} of the store has started`);
     void job.ended.then(() => {
       this.#count(job.view());
     });
@@ -121,7 +121,7 @@ export class StorageJobs {
       : '';
     const ended = state === 'failed' ? `failed: ${reason}` : `is ${state}`;
     const severity = differs ? 'bad' : state === 'failed' ? 'warn' : 'info';
-    this.#emitEvent(severity, `${WORDS[kind]} of the store ${ended}${found}`);
+    this.#emitEvent(severity, `${LABELS[kind]} of the store ${ended}${found}`);
   }
 
   #emitEvent(severity: 'info' | 'warn' | 'bad', message: string): void {
@@ -145,7 +145,7 @@ function refuseOther(
     compact: 'retry when it finishes, or stop it first',
     verify: 'retry when it finishes; it stops within a minute if no client is waiting for it',
   }[kind];
-  throw new KvError('KV_NOT_READY', `${WORDS[kind]} of ${what} is running on ${node}: ${next}`);
+  throw new KvError('KV_NOT_READY', `${LABELS[kind]} of ${what} is running on ${node}: ${next}`);
 }
 
 const RUNNING_GAUGES = {
@@ -163,7 +163,7 @@ const RUNNING_GAUGES = {
   },
 };
 
-const WORDS: Readonly<Record<StorageJobKind, string>> = {
+const LABELS: Readonly<Record<StorageJobKind, string>> = {
   flush: 'a flush',
   compact: 'a compaction',
   verify: 'a verification',

@@ -59,8 +59,8 @@ export class ModelDetector {
     }
     lastHeardMs[at] = nowMs;
     const pair = { observer, other };
-    if (direct && this.#weigh(pair, { kind: 'answered' }, nowMs)) return;
-    this.#weigh(pair, { kind: 'heartbeat' }, nowMs);
+    if (direct && this.#applyEvidence(pair, { kind: 'answered' }, nowMs)) return;
+    this.#applyEvidence(pair, { kind: 'heartbeat' }, nowMs);
   }
 
   /** Records a reply to a probe. */
@@ -68,14 +68,14 @@ export class ModelDetector {
     const suspicion = this.#suspicionOf(pair);
     if (suspicion.kind !== 'down')
       this.#pairs.lastHeardMs[pair.observer * this.#pairs.nodes + pair.other] = nowMs;
-    this.#weigh(pair, { kind: 'answered' }, nowMs);
+    this.#applyEvidence(pair, { kind: 'answered' }, nowMs);
   }
 
   /** Records a probe round without a reply. */
   probeFailed({ startedMs, observer, other }: Probing, indirect: number, nowMs: number): void {
     const pair = { observer, other };
     const silentMs = nowMs - this.#lastHeardMs(pair);
-    this.#weigh(pair, { kind: 'unanswered', startedMs, indirect, silentMs }, nowMs);
+    this.#applyEvidence(pair, { kind: 'unanswered', startedMs, indirect, silentMs }, nowMs);
   }
 
   /**
@@ -103,7 +103,7 @@ export class ModelDetector {
         silentMs,
         suspectPhi: GOSSIP_LIMITS.suspectPhi,
       } as const;
-      this.#weigh({ observer, other: at - row }, evidence, nowMs);
+      this.#applyEvidence({ observer, other: at - row }, evidence, nowMs);
     }
   }
 
@@ -121,7 +121,11 @@ export class ModelDetector {
     return due.slice(0, Math.max(0, room)).map(([other, lastHeardMs]) => {
       const suspicion = this.#suspicionOf({ observer, other });
       const first = suspicion.kind === 'suspect' && suspicion.sinceMs === nowMs;
-      this.#weigh({ observer, other }, { kind: 'probing', silentMs: nowMs - lastHeardMs }, nowMs);
+      this.#applyEvidence(
+        { observer, other },
+        { kind: 'probing', silentMs: nowMs - lastHeardMs },
+        nowMs,
+      );
       return { observer, other, startedMs: nowMs, first };
     });
   }
@@ -134,7 +138,7 @@ export class ModelDetector {
   }
 
   /** True when the liveness changed. */
-  #weigh(pair: Pair, evidence: Evidence, nowMs: number): boolean {
+  #applyEvidence(pair: Pair, evidence: Evidence, nowMs: number): boolean {
     const before = this.#suspicionOf(pair);
     const { next, event } = evaluate(before, evidence, nowMs);
     const { observer, other } = pair;

@@ -20,7 +20,7 @@ function watchOf(
   responses: readonly (Health | KvError)[],
   options: Partial<StatusWatch> = {},
 ): { readonly watch: StatusWatch; readonly said: string[] } {
-  const said: string[] = [];
+  const notes: string[] = [];
   let at = 0;
   const watch: StatusWatch = {
     fetch: async (): Promise<StatusView> => {
@@ -31,11 +31,11 @@ function watchOf(
     intervalMs: 1,
     until: 'healthy',
     timeoutMs: 60_000,
-    seen: async ({ health }) => void said.push(health),
-    lost: async ({ code }) => void said.push(code),
+    seen: async ({ health }) => void notes.push(health),
+    lost: async ({ code }) => void notes.push(code),
     ...options,
   };
-  return { watch, said };
+  return { watch, said: notes };
 }
 
 const never = new AbortController().signal;

@@ -108,8 +108,8 @@ describe('paths', () => {
 
 describe('records', () => {
   const record = async (members: string): Promise<string | undefined> => {
-    const usual = '{"key":"a","value":"b"}\n'.repeat(200);
-    return (await read(`${usual}{"key":"k",${members}}`, { key: undefined })).at(-1);
+    const typical = '{"key":"a","value":"b"}\n'.repeat(200);
+    return (await read(`${typical}{"key":"k",${members}}`, { key: undefined })).at(-1);
   };
   const siblings = (count: number): string => Array<string>(count).fill('{"value":""}').join();
 

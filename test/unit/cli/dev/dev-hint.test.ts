@@ -3,7 +3,7 @@ import { devDir } from '../../../../src/cli/dev/dev-dir.js';
 import { devHint, nodesHint } from '../../../../src/cli/dev/dev-hint.js';
 import type { DevState } from '../../../../src/cli/dev/dev-state.js';
 
-const usual = devDir(undefined, process.env);
+const typical = devDir(undefined, process.env);
 
 function stateOf(dir: string): DevState {
   const node = { state: 'running', listen: '127.0.0.1:7402', peer: '', http: '' } as const;
@@ -16,8 +16,8 @@ function stateOf(dir: string): DevState {
 
 describe('a suggested command for a local cluster', () => {
   it('needs no flags for the default directory', () => {
-    expect(devHint(usual, 'kv dev start n2')).toBe('kv dev start n2');
-    expect(nodesHint(stateOf(usual), 'kv status')).toBe('kv status');
+    expect(devHint(typical, 'kv dev start n2')).toBe('kv dev start n2');
+    expect(nodesHint(stateOf(typical), 'kv status')).toBe('kv status');
   });
 
   it('includes any other directory, quoted for the shell', () => {

@@ -30,16 +30,16 @@ function partlyRead(...chunks: readonly Uint8Array[]): Input {
 }
 
 /** The notes printed during the current test. */
-let told: string[] = [];
+let messages: string[] = [];
 
 function readValue(source: ValueSource, stdin: Input): Promise<Uint8Array> {
   return readAndTell(source, stdin, async (line) => {
-    told.push(line);
+    messages.push(line);
   });
 }
 
 beforeEach(() => {
-  told = [];
+  messages = [];
 });
 
 const failure = (code: string, message: string): object =>
@@ -80,13 +80,13 @@ describe('the value of put', () => {
       ).toString();
 
     expect([await literal('-'), await literal(''), await literal('-5')]).toEqual(['-', '', '-5']);
-    expect(told).toEqual([]);
+    expect(messages).toEqual([]);
   });
 
   it('from standard input prints a note with its length and how to store a literal -', async () => {
     await readValue({ argument: '-', file: undefined }, input(file, Uint8Array.from([1, 2])));
 
-    expect(told).toEqual([
+    expect(messages).toEqual([
       'value: 2 bytes from standard input; to store a literal -, use --value=-',
     ]);
   });
@@ -94,7 +94,7 @@ describe('the value of put', () => {
   it('from partly read standard input prints a note about shell loops', async () => {
     await readValue({ argument: '-', file: undefined }, partlyRead(Uint8Array.from([1])));
 
-    expect(told).toEqual([
+    expect(messages).toEqual([
       expect.stringMatching(/^value: the last 1 byte of .*shell loop.*--value=-/),
     ]);
   });
@@ -131,7 +131,7 @@ describe('the value of put', () => {
     expect([...(await readValue({ argument: undefined, file: undefined }, stdin))]).toEqual([
       1, 2, 3,
     ]);
-    expect(told).toEqual(['value: 3 bytes from standard input, because no VALUE was given']);
+    expect(messages).toEqual(['value: 3 bytes from standard input, because no VALUE was given']);
   });
 
   it('is reported missing, with a pointer to help, if standard input is /dev/null', async () => {

@@ -12,7 +12,7 @@ describe('an aborted plan watch', () => {
     const { client } = cluster.client('c1');
     const caller = new MemberCaller(client, await cluster.run(client.describe()));
     const leaving = new AbortController();
-    const told: string[] = [];
+    const messages: string[] = [];
     const followed = followPlan(
       {
         query: async (query) => {
@@ -23,13 +23,13 @@ describe('an aborted plan watch', () => {
       },
       plan,
       {
-        seen: async () => void told.push('seen'),
-        lost: async () => void told.push('lost'),
+        seen: async () => void messages.push('seen'),
+        lost: async () => void messages.push('lost'),
         signal: leaving.signal,
       },
     );
     await expect(cluster.run(followed)).rejects.toThrow();
-    expect(told).toEqual([]);
+    expect(messages).toEqual([]);
   });
 });
 

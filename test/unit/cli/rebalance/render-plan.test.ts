@@ -63,11 +63,11 @@ describe('plan output', () => {
   it.each([
     [{ copiedRanges: 0, movedBytes: 0 }, '640 of 768 ranges, and nothing is copied'],
     [{ copiedRanges: 12, movedBytes: 0 }, '640 of 768 ranges, of which 12 are copied'],
-  ])('omits the time estimate when no bytes are known to move: %j', (figures, said) => {
+  ])('omits the time estimate when no bytes are known to move: %j', (figures, message) => {
     const preview = stagedPlan.preview && { ...stagedPlan.preview, ...figures };
     const frame = { checks: 'enabled', next } as const;
     const text = renderPlan({ ...stagedPlan, preview }, frame, PLAIN_OPTIONS);
-    expect(text).toContain(`${said}\n`);
+    expect(text).toContain(`${message}\n`);
   });
 
   it.each(names)('%s has the same text in colour and fits 80 columns', (name) => {
@@ -108,8 +108,8 @@ describe('plan output', () => {
       '\npaused: joining node n6 is down; start it or cancel the plan\n',
     );
     expect(of({ waitsFor: 'n6: too few owners' })).toContain('\nwaiting for n6: too few owners\n');
-    const told = of({ waitsFor: '' }, { waitsFor: 'n2 to apply the step' });
-    expect(told).toContain('\nwaiting for n6: n2 to apply the step\n');
+    const reported = of({ waitsFor: '' }, { waitsFor: 'n2 to apply the step' });
+    expect(reported).toContain('\nwaiting for n6: n2 to apply the step\n');
     expect(of({ waitsFor: '' })).not.toContain('waiting');
   });
 

@@ -17,7 +17,7 @@ const streams: PlanReport['streams'] = [
 
 /** A cluster in which n6 reports these streams. Pass null for no running plan. */
 function moving(
-  told: Partial<PlanReport> = { streams },
+  reported: Partial<PlanReport> = { streams },
   plan: PlanView | null = runningPlan().plan,
 ): StatusView {
   return {
@@ -25,7 +25,7 @@ function moving(
     plan: plan ?? undefined,
     nodes: exampleStatus.nodes.map((node) =>
       node.name === 'n6' && node.report !== undefined
-        ? { ...node, report: { ...node.report, planReport: report(told) } }
+        ? { ...node, report: { ...node.report, planReport: report(reported) } }
         : node,
     ),
   };

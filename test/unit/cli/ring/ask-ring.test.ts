@@ -7,11 +7,11 @@ import { exampleRing } from '../../../support/views/example-views.js';
 
 /** A client for one node whose `describe` returns these epochs in order. */
 function clientOf(epochs: readonly number[]): Pick<KvClient, 'askAny'> {
-  let asked = 0;
+  let calls = 0;
   const { described, namespaces, status } = ringResponses;
   const node: Pick<AdminCalls, 'describe' | 'namespaces' | 'status' | 'ring'> = {
     describe: async () => {
-      const epoch = epochs[Math.min(asked++, epochs.length - 1)] ?? 0;
+      const epoch = epochs[Math.min(calls++, epochs.length - 1)] ?? 0;
       return { ...described, epoch };
     },
     namespaces: async () => namespaces,

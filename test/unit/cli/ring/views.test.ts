@@ -228,14 +228,14 @@ describe('a ring simulation', () => {
   });
 
   it('marks joining and leaving nodes, as the balance view does', () => {
-    const becoming = ({ nodes }: Balance) =>
+    const transitions = ({ nodes }: Balance) =>
       nodes.flatMap(({ node, becomes }) => (becomes === undefined ? [] : [[node, becomes]]));
 
-    expect(becoming(trial(ringResponses, { ...adding(1), remove: ['n4'] }))).toEqual([
+    expect(transitions(trial(ringResponses, { ...adding(1), remove: ['n4'] }))).toEqual([
       ['n4', 'leaving'],
       ['new1', 'joining'],
     ]);
-    expect(becoming(balance(stagedResponses(REPLACE, LEAVE)))).toEqual([
+    expect(transitions(balance(stagedResponses(REPLACE, LEAVE)))).toEqual([
       ['n4', 'leaving'],
       ['n5', 'leaving'],
       ['n6', 'joining'],

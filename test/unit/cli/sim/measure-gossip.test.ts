@@ -80,8 +80,8 @@ describe('the plan of kv sim gossip', () => {
     [{ minutes: '0' }, '--minutes takes a number from 0.05 to 10080, not "0"'],
     [{ hours: '169' }, '--hours takes a number from 0.001 to 168, not "169"'],
     [{ seed: 'x' }, '--seed takes whole numbers'],
-  ])('rejects %j', (flags, says) => {
-    expect(() => gossipPlan({ ...FLAGS, ...flags })).toThrow(says);
+  ])('rejects %j', (flags, message) => {
+    expect(() => gossipPlan({ ...FLAGS, ...flags })).toThrow(message);
   });
 });
 
@@ -125,15 +125,15 @@ describe('the report of kv sim gossip', () => {
 
   it('has one row per loss rate and the same figures for the same seed', async () => {
     const plan = gossipPlan({ ...FLAGS, nodes: '8', loss: '0,30', minutes: '0.2' });
-    const told: string[] = [];
-    const reportProgress = async (text: () => string): Promise<void> => void told.push(text());
+    const messages: string[] = [];
+    const reportProgress = async (text: () => string): Promise<void> => void messages.push(text());
     const report = await measureGossip(plan, reportProgress);
     const comparable = (rows: readonly GossipRow[]): object[] =>
       rows.map((row) => ({ ...row, cpuMsToReachAll: 0 }));
     expect(report.rows.map(({ lossPercent }) => lossPercent)).toEqual([0, 30]);
     expect(report.rows[0]).toMatchObject({ suspicions: 0, deaths: 0 });
     expect(report.rows[0]?.cpuMsToReachAll).toBeGreaterThan(0);
-    expect(told).toContain('30 % loss: propagating update 5 of 5');
+    expect(messages).toContain('30 % loss: propagating update 5 of 5');
     const again = await measureGossip({ ...plan, losses: [0.3] }, reportProgress);
     expect(comparable(again.rows)).toEqual(comparable(report.rows.slice(1)));
   });

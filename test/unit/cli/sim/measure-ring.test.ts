@@ -14,7 +14,7 @@ const FLAGS = {
   seeds: undefined,
 };
 
-const STUDY: RingMeasurement = {
+const MEASUREMENT: RingMeasurement = {
   replicated: 1.0052,
   primary: 1.0285,
   replicaSets: 38_057,
@@ -29,8 +29,8 @@ const REPORT: RingReport = {
   replicationFactor: 3,
   racks: 1,
   seeds: [1],
-  allocated: STUDY,
-  random: { ...STUDY, replicated: 1.1688, primary: 1.3321, replicaSets: 37_859 },
+  allocated: MEASUREMENT,
+  random: { ...MEASUREMENT, replicated: 1.1688, primary: 1.3321, replicaSets: 37_859 },
 };
 
 describe('the plan of kv sim ring', () => {
@@ -58,8 +58,8 @@ describe('the plan of kv sim ring', () => {
     [{ nodes: '3', racks: '4' }, '--racks takes a number from 1 to 3, not "4"'],
     [{ seeds: '1..101' }, '--seeds takes a number from 1 to 100, not 101'],
     [{ seeds: '5..1' }, '--seeds ends before it starts'],
-  ])('rejects %j', (flags, says) => {
-    expect(() => ringPlan({ ...FLAGS, ...flags })).toThrow(says);
+  ])('rejects %j', (flags, message) => {
+    expect(() => ringPlan({ ...FLAGS, ...flags })).toThrow(message);
   });
 });
 
@@ -84,7 +84,7 @@ describe('the report of kv sim ring', () => {
 
   it('handles racks, several seeds and a ring with no removable node', () => {
     const text = renderRingReport(
-      { ...REPORT, racks: 3, seeds: [3, 4, 5], random: { ...STUDY, removed: undefined } },
+      { ...REPORT, racks: 3, seeds: [3, 4, 5], random: { ...MEASUREMENT, removed: undefined } },
       PLAIN_OPTIONS,
     );
     expect(text).toContain('3 racks (replicas: worst rack)\nmedians of seeds 3..5\n');
@@ -92,11 +92,11 @@ describe('the report of kv sim ring', () => {
   });
 
   it('compares allocated and random tokens and reports progress for every join', async () => {
-    const told: string[] = [];
+    const messages: string[] = [];
     const plan = ringPlan({ ...FLAGS, nodes: '10', vnodes: '8', seeds: '1..3' });
-    const report = await measureRing(plan, async (text) => void told.push(text()));
+    const report = await measureRing(plan, async (text) => void messages.push(text()));
     expect(report.allocated.replicated).toBeLessThan(report.random.replicated);
-    expect(told).toHaveLength(2 * 3 * 11);
-    expect(told.at(-1)).toBe('random tokens, seed 3: 11 of 11 nodes');
+    expect(messages).toHaveLength(2 * 3 * 11);
+    expect(messages.at(-1)).toBe('random tokens, seed 3: 11 of 11 nodes');
   });
 });

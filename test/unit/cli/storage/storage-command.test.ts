@@ -16,29 +16,29 @@ const done: StorageJobView = { ...running, state: 'done', doneParts: 4 };
 describe('a watched storage job', () => {
   it('is started once and polled until it ends', async () => {
     const responses = [running, running, done];
-    const asked: string[] = [];
+    const requests: string[] = [];
     const seen: StorageJobView[] = [];
     const end = await followJob(
       {
         range: undefined,
-        call: async (action) => (asked.push(action), responses.shift() ?? done),
+        call: async (action) => (requests.push(action), responses.shift() ?? done),
       },
       new AbortController().signal,
       async (job) => void seen.push(job),
     );
     expect(end).toEqual(done);
-    expect(asked).toEqual(['start', 'status', 'status']);
+    expect(requests).toEqual(['start', 'status', 'status']);
     expect(seen).toHaveLength(2);
   });
 
   it('sends no more requests after an interrupt', async () => {
     const abort = new AbortController();
-    const asked: string[] = [];
+    const requests: string[] = [];
     const following = followJob(
       {
         range: undefined,
         call: async (action) => {
-          asked.push(action);
+          requests.push(action);
           abort.abort();
           return running;
         },
@@ -47,7 +47,7 @@ describe('a watched storage job', () => {
       async () => undefined,
     );
     await expect(following).rejects.toBeInstanceOf(Interrupted);
-    expect(asked).toEqual(['start']);
+    expect(requests).toEqual(['start']);
   });
 
   it('is not confused with a job on another range', async () => {
@@ -98,10 +98,10 @@ describe('the exit code of a verification', () => {
       /DIFFERS.*7 slots.*0x00001000 0x6b210000.*\.\./,
     ],
     [{ unreadable: 2 }, /cannot read records in 2 slots/],
-  ])('is 5, with advice, for %o', (verdict, says) => {
+  ])('is 5, with advice, for %o', (verdict, message) => {
     expect(verdictExit(all(of({}), of(verdict)))).toBe(5);
     const [first, second] = verdictLines(of(verdict));
-    expect(first).toMatch(says);
+    expect(first).toMatch(message);
     expect(second).toMatch(/verify the node again/);
   });
 

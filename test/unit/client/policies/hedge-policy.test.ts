@@ -12,7 +12,7 @@ import {
   ScriptedNodes,
   supersededBy,
   versionOf,
-  type Asked,
+  type ReceivedRequest,
   type ScriptedOptions,
 } from '../scripted-nodes.js';
 
@@ -39,16 +39,16 @@ const putIfAbsent: Call = (client) => client.put('k', 'v', { ifAbsent: true, ...
 /** A client whose nodes succeed after 1 ms, unless `reply` says otherwise. */
 class HedgingClient {
   readonly nodes: ScriptedNodes;
-  reply: (asked: Asked) => Reply = () => PROMPT;
+  reply: (request: ReceivedRequest) => Reply = () => PROMPT;
 
   /** A node's data centre is the first letter of its name. */
   constructor(options: ScriptedOptions = {}, names = ['a1', 'a2', 'a3']) {
     const read = responseAsStore(new Map());
     let reply = PROMPT;
     this.nodes = new ScriptedNodes(
-      (asked): ClientResult | KvError => {
-        reply = this.reply(asked);
-        return reply.result ?? (isWrite(asked.request) ? acknowledged(asked) : read(asked));
+      (request): ClientResult | KvError => {
+        reply = this.reply(request);
+        return reply.result ?? (isWrite(request.request) ? acknowledged(request) : read(request));
       },
       {
         endpoints: [{ host: names[0]!, port: 1 }],
@@ -69,10 +69,10 @@ class HedgingClient {
   /** Runs a call whose attempts get the given replies, in order. */
   async run(call: Call, ...replies: Reply[]) {
     const { nodes } = this;
-    const [from, startMs] = [nodes.asked.length, nodes.scheduler.nowMs()];
+    const [from, startMs] = [nodes.requests.length, nodes.scheduler.nowMs()];
     if (replies.length > 0) this.reply = () => replies.shift() ?? PROMPT;
     const result = await nodes.end(call(nodes.client));
-    return { result, asked: nodes.asked.slice(from), tookMs: nodes.scheduler.nowMs() - startMs };
+    return { result, asked: nodes.requests.slice(from), tookMs: nodes.scheduler.nowMs() - startMs };
   }
 
   /** Returns the nodes that a few calls use. */
@@ -107,7 +107,7 @@ function viewOf(nodeId: string, names: readonly string[]): DescribeView {
 
 const slow =
   (name: string, reply: Reply) =>
-  ({ node }: Asked): Reply =>
+  ({ node }: ReceivedRequest): Reply =>
     node === name ? reply : PROMPT;
 
 describe('an operation on a stalled node', () => {
@@ -142,7 +142,7 @@ describe('an operation on a stalled node', () => {
     stage.reply = () => ({ afterMs: 100 });
     const waiting = call(nodes.client);
     await nodes.scheduler.advance(2 * LIMITS.stallMinMs);
-    const stalled = nodes.asked.at(-1)?.node;
+    const stalled = nodes.requests.at(-1)?.node;
     stage.reply = () => PROMPT;
     expect(await stage.used()).toEqual(['a1', 'a2', 'a3'].filter((name) => name !== stalled));
     expect(await nodes.end(waiting)).toMatchObject({ coordinator: stalled });

@@ -10,7 +10,7 @@ it.each([
   ['cancelled', 'p-43 cancelled: n6 joins', undefined],
 ] as const)(
   'kv job cancel reports the outcome of a plan that ended during the prompt: %s',
-  async (end, says, exit) => {
+  async (end, message, exit) => {
     const ended: EndedPlan = { id: 43, end, epoch: 50, changes: ['n6 joins'] };
     const views = [runningPlan(), { ...noPlan, ended: [ended] }];
     const nodes = {
@@ -20,7 +20,7 @@ it.each([
       },
     };
     const run = await runCommand(JobCancel, ['p-43', '--yes'], { nodes });
-    expect(run.stdout + run.stderr).toContain(says);
+    expect(run.stdout + run.stderr).toContain(message);
     expect(run.exit).toBe(exit);
   },
 );

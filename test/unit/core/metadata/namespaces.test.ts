@@ -11,10 +11,10 @@ import { effectiveReplication } from '../../../../src/core/metadata/replication.
 import { after, clusterOf, clusterOfSize, nodeOf } from '../../../support/metadata/states.js';
 
 function create(name: string, spec: Partial<NamespaceSpec> = {}): MetadataChange {
-  const usual = { mode: 'lww', replication: undefined, defaultTtlMs: undefined } as const;
+  const defaults = { mode: 'lww', replication: undefined, defaultTtlMs: undefined } as const;
   return {
     kind: 'create-namespace',
-    namespace: { ...usual, defaultLevel: 'quorum', name, ...spec },
+    namespace: { ...defaults, defaultLevel: 'quorum', name, ...spec },
   };
 }
 

@@ -70,38 +70,38 @@ describe('the next voters while nodes are down', () => {
    * Returns each voter set, as node numbers, until the set is stable. Checks that a majority of
    * each is up.
    */
-  const wayOf = (begun: ClusterMetadata, down: readonly number[]): readonly string[] => {
+  const pathOf = (begun: ClusterMetadata, down: readonly number[]): readonly string[] => {
     const isUp = (id: string): boolean => !down.includes(Number.parseInt(id, 16));
-    const way: string[] = [];
+    const path: string[] = [];
     let state = begun;
     for (let next = nextVoters(state, isUp); next !== undefined; next = nextVoters(state, isUp)) {
       expect(next.filter(isUp).length).toBeGreaterThanOrEqual(majority(next.length));
       state = after(state, { kind: 'voters', voters: next });
-      way.push(next.map((id) => Number.parseInt(id, 16)).join(' '));
+      path.push(next.map((id) => Number.parseInt(id, 16)).join(' '));
     }
-    return way;
+    return path;
   };
 
   it('exclude a leaving node even if its only replacement is down', () => {
-    expect(wayOf(firstLeaves(6), [6])).toEqual(['2 3 4 5', '2 3 4']);
+    expect(pathOf(firstLeaves(6), [6])).toEqual(['2 3 4 5', '2 3 4']);
   });
 
   it('use a substitute until the preferred node is up', () => {
     const state = firstLeaves(7);
-    expect(wayOf(state, [6])).toEqual(['2 3 4 5 7']);
+    expect(pathOf(state, [6])).toEqual(['2 3 4 5 7']);
     const settled = after(state, { kind: 'voters', voters: [2, 3, 4, 5, 7].map(idOf) });
-    expect(wayOf(settled, [])).toEqual(['2 3 4 5 6']);
+    expect(pathOf(settled, [])).toEqual(['2 3 4 5 6']);
   });
 
   it('drop a down node first if the majority depends on the leaving node', () => {
-    expect(wayOf(firstLeaves(3), [2])).toEqual(['1 3', '3']);
-    expect(wayOf(firstLeaves(6), [2, 3, 6]).at(-1)).not.toContain('1');
+    expect(pathOf(firstLeaves(3), [2])).toEqual(['1 3', '3']);
+    expect(pathOf(firstLeaves(6), [2, 3, 6]).at(-1)).not.toContain('1');
   });
 
   it('keep a down node that is not leaving', () => {
     const state = firstLeaves(6);
     const members = state.members.map((member) => ({ ...member, state: 'normal' as const }));
-    expect(wayOf({ ...state, members }, [2, 3])).toEqual([]);
+    expect(pathOf({ ...state, members }, [2, 3])).toEqual([]);
   });
 });
 

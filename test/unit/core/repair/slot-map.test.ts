@@ -14,7 +14,7 @@ describe('a slot map', () => {
 
   it('matches an array model and uses the fewest possible runs', () => {
     fc.assert(
-      fc.property(fc.array(change, { maxLength: 12 }), run, (changes, asked) => {
+      fc.property(fc.array(change, { maxLength: 12 }), run, (changes, request) => {
         const map = new SlotMap();
         const naive = new Array<number>(FIRST).fill(0);
         for (const {
@@ -29,10 +29,10 @@ describe('a slot map', () => {
         }
         expect(naive.map((_, slot) => map.at(slot))).toEqual(naive);
         const parts = map
-          .within(asked)
+          .within(request)
           .flatMap(({ from, to, value }) => new Array<number>(to - from).fill(value));
-        expect(parts).toEqual(naive.slice(asked.from, asked.to));
-        expect(map.lowest(asked)).toBe(Math.min(...naive.slice(asked.from, asked.to)));
+        expect(parts).toEqual(naive.slice(request.from, request.to));
+        expect(map.lowest(request)).toBe(Math.min(...naive.slice(request.from, request.to)));
         for (const [i, next] of map.runs().slice(1).entries()) {
           const { to, value } = map.runs()[i]!;
           expect(to < next.from || value !== next.value).toBe(true);

@@ -11,19 +11,19 @@ const LOG: LogFigures = {
   ...{ migration: undefined, rebuilt: undefined },
 };
 
-const told = (damage: Parameters<typeof damageAlerts>[0]['damage']): readonly string[] =>
+const messages = (damage: Parameters<typeof damageAlerts>[0]['damage']): readonly string[] =>
   damageAlerts({ name: 'n3', damage }).map(
     ({ severity, code, message }) => `${severity} ${code} ${message}`,
   );
 
 describe('damage alerts', () => {
   it('are not raised for an intact store', () => {
-    expect(told(WHOLE)).toEqual([]);
+    expect(messages(WHOLE)).toEqual([]);
     expect(damageAlerts({ name: 'n3', damage: WHOLE, log: LOG })).toEqual([]);
   });
 
   it('warn about healed corrupt records, because the disk may be failing', () => {
-    expect(told({ rotten: 12, unhealed: 0, unreadable: 0 })).toEqual([
+    expect(messages({ rotten: 12, unhealed: 0, unreadable: 0 })).toEqual([
       'warn KV_ROTTEN_COPIES found 12 corrupt records in the last day, now healed: check its disk, and replace it if this recurs',
     ]);
   });
@@ -36,11 +36,11 @@ describe('damage alerts', () => {
   });
 
   it('are more severe while some records are not healed', () => {
-    expect(told({ rotten: 1, unhealed: 1, unreadable: 0 })[0]).toMatch(
+    expect(messages({ rotten: 1, unhealed: 1, unreadable: 0 })[0]).toMatch(
       /^bad KV_ROTTEN_COPIES found 1 corrupt record in the last day, 1 not healed yet:/,
     );
     const many = STORE_LIMITS.corruptRemembered;
-    expect(told({ rotten: many, unhealed: 2, unreadable: 0 })[0]).toContain(
+    expect(messages({ rotten: many, unhealed: 2, unreadable: 0 })[0]).toContain(
       `found at least ${many}`,
     );
   });
@@ -66,7 +66,7 @@ describe('damage alerts', () => {
   });
 
   it('report unreadable parts separately', () => {
-    expect(told({ rotten: 0, unhealed: 0, unreadable: 2 })).toEqual([
+    expect(messages({ rotten: 0, unhealed: 0, unreadable: 2 })).toEqual([
       'bad KV_STORE_UNREADABLE cannot read 2 parts of its store: check its disk, then replace the node, or restart it with --accept-loss',
     ]);
   });

@@ -9,7 +9,7 @@ function holder(
   hints: Partial<HintReport> | undefined,
   repairMarkedSlots = 0,
 ): Parameters<typeof hintAlerts>[0][number] {
-  const usual: HintReport = {
+  const defaults: HintReport = {
     target: N3.nodeId,
     count: 10,
     bytes: 100,
@@ -18,7 +18,7 @@ function holder(
     bytesPerSecond: 0,
     state: 'waiting',
   };
-  return { name, hints: hints === undefined ? [] : [{ ...usual, ...hints }], repairMarkedSlots };
+  return { name, hints: hints === undefined ? [] : [{ ...defaults, ...hints }], repairMarkedSlots };
 }
 
 describe('hint alerts', () => {

@@ -4,16 +4,16 @@ import { LeftCluster } from '../../../../src/core/left-cluster.js';
 import { NodeReadiness } from '../../../../src/node/admin/node-readiness.js';
 import type { EventSink } from '../../../../src/node/services.js';
 
-let told: string[];
+let messages: string[];
 let changes: number;
 let readiness: NodeReadiness;
 
 beforeEach(() => {
-  told = [];
+  messages = [];
   changes = 0;
   const events: EventSink = {
     emit: ({ severity, message }) => {
-      told.push(`${severity}: ${message}`);
+      messages.push(`${severity}: ${message}`);
     },
   };
   readiness = new NodeReadiness(events);
@@ -40,7 +40,7 @@ describe('a drained node', () => {
     readiness.setDrained(true);
     readiness.setDrained(false);
     expect(readiness.refusesClients()).toBeUndefined();
-    expect(told).toEqual(['warn: drained: rejects clients', 'info: accepts clients again']);
+    expect(messages).toEqual(['warn: drained: rejects clients', 'info: accepts clients again']);
     expect(changes).toBe(3);
   });
 
@@ -63,7 +63,7 @@ describe('a node that is no longer a member', () => {
   it('does not report a planned departure as a failure', () => {
     readiness.fail(new LeftCluster('n4', 'kv'));
     readiness.fail(new KvError('KV_IDENTITY_REMOVED', 'n4 was removed'));
-    expect(told).toEqual([expect.stringMatching(/^info: n4 has left cluster kv: /)]);
+    expect(messages).toEqual([expect.stringMatching(/^info: n4 has left cluster kv: /)]);
   });
 
   it('differs from a node with a failed store, which returns KV_STORE_FAILED', () => {

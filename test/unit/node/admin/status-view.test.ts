@@ -31,8 +31,8 @@ function twoCentres(count: number): ViewsUnderTest {
 }
 
 function madeWith(spec: Partial<NamespaceSpec>): MetadataChange {
-  const usual = { name: 'orders', mode: 'lww', replication: undefined } as const;
-  const namespace = { ...usual, defaultTtlMs: undefined, defaultLevel: 'quorum', ...spec };
+  const defaults = { name: 'orders', mode: 'lww', replication: undefined } as const;
+  const namespace = { ...defaults, defaultTtlMs: undefined, defaultLevel: 'quorum', ...spec };
   return { kind: 'create-namespace', namespace };
 }
 

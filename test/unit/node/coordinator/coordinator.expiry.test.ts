@@ -48,10 +48,10 @@ describe('expiry', () => {
     written(await cluster.run('n1', put('k', 'v', { ttlMs: 3_000, level: 'all' })));
     n3.process.jumpClock(5_000);
     n3.believes.set(n2.id, 'down');
-    let asked = 0;
+    let calls = 0;
     n1.intercept = () => {
-      asked += 1;
-      return asked > 1;
+      calls += 1;
+      return calls > 1;
     };
     const error = failed(await cluster.run('n3', get('k'), 300));
     expect(error.code).toBe('KV_READ_TIMEOUT');

@@ -70,8 +70,8 @@ describe('a write to a moving key', () => {
       move(step);
       for (const node of cluster.nodes) node.served.length = 0;
       written(await cluster.run(gainer.name, put(key, step, { level: 'all' })));
-      const asked = cluster.nodes.filter(({ served }) => served.length > 0);
-      expect(names(...asked), step).toEqual(owners);
+      const queried = cluster.nodes.filter(({ served }) => served.length > 0);
+      expect(names(...queried), step).toEqual(owners);
       cluster.publish(state);
     }
   });
@@ -155,8 +155,8 @@ describe('a read of a moving key', () => {
     for (const { name } of cluster.nodes) {
       for (const node of cluster.nodes) node.served.length = 0;
       expect(text(read(await cluster.run(name, get(key))).value)).toBe('w');
-      const asked = cluster.nodes.filter(({ served }) => served.length > 0);
-      expect(names(...asked)).toEqual(names(...kept));
+      const queried = cluster.nodes.filter(({ served }) => served.length > 0);
+      expect(names(...queried)).toEqual(names(...kept));
     }
   });
 

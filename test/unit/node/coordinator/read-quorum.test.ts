@@ -19,7 +19,7 @@ let quorum: ReadQuorum;
 beforeEach(() => {
   quorum = new ReadQuorum({ requirement: QUORUM, order: [2, 0, 1], wantsRecord: true }, 3);
   expect(quorum.next()).toEqual({
-    kind: 'ask',
+    kind: 'send',
     toSend: [
       { replica: 2, mode: 'value' },
       { replica: 0, mode: 'digest' },
@@ -36,7 +36,7 @@ describe('a read quorum', () => {
     quorum.recordReply(0, { digest: digest(1), full: false });
     expect(quorum.next()).toEqual({ kind: 'wait' });
     markAllLate();
-    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'value' }] });
+    expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 1, mode: 'value' }] });
     quorum.recordReply(1, { digest: digest(1), full: true });
     expect(quorum.next()).toEqual({ kind: 'agreed', from: 1 });
   });
@@ -44,7 +44,7 @@ describe('a read quorum', () => {
   it('requests a digest from a spare when it has the value and another replica is silent', () => {
     quorum.recordReply(2, { digest: digest(1), full: true });
     markAllLate();
-    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'digest' }] });
+    expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 1, mode: 'digest' }] });
   });
 
   it('still accepts a late reply', () => {
@@ -58,9 +58,9 @@ describe('a read quorum', () => {
   it('requests the value from a replica that sent a digest when the first source fails', () => {
     quorum.recordReply(0, { digest: digest(1), full: false });
     quorum.lose(2);
-    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'value' }] });
+    expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 1, mode: 'value' }] });
     quorum.recordReply(1, { digest: undefined, full: true });
-    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 0, mode: 'value' }] });
+    expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 0, mode: 'value' }] });
     quorum.recordReply(0, { digest: digest(1), full: true });
     expect(quorum.next()).toEqual({ kind: 'differ', newest: [0] });
   });
@@ -68,10 +68,10 @@ describe('a read quorum', () => {
   it('discards the reply of a replica that later fails', () => {
     quorum.recordReply(2, { digest: digest(1), full: true });
     quorum.recordReply(0, { digest: digest(2), full: false });
-    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 0, mode: 'value' }] });
+    expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 0, mode: 'value' }] });
     quorum.lose(0);
     expect(quorum.readOf(0)).toBeUndefined();
-    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'digest' }] });
+    expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 1, mode: 'digest' }] });
     quorum.recordReply(1, { digest: digest(1), full: false });
     expect(quorum.next()).toEqual({ kind: 'agreed', from: 2 });
   });
@@ -80,10 +80,10 @@ describe('a read quorum', () => {
     beforeEach(() => {
       quorum.recordReply(2, { digest: digest(1), full: true });
       quorum.recordReply(0, { digest: digest(2), full: false });
-      expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 0, mode: 'value' }] });
+      expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 0, mode: 'value' }] });
       expect(quorum.next()).toEqual({ kind: 'wait' });
       markAllLate();
-      expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'value' }] });
+      expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 1, mode: 'value' }] });
       expect(quorum.next()).toEqual({ kind: 'wait' });
     });
 
@@ -116,15 +116,15 @@ describe('a read quorum', () => {
     quorum.recordReply(2, { digest: digest(1), full: true });
     quorum.recordReply(0, { digest: digest(2), full: false });
     quorum.recordReply(1, { digest: digest(2), full: false });
-    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 0, mode: 'value' }] });
+    expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 0, mode: 'value' }] });
     markAllLate();
-    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 1, mode: 'value' }] });
+    expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 1, mode: 'value' }] });
   });
 
   it('gathers every record of the newest version when their bytes differ', () => {
     quorum.recordReply(2, { digest: digest(5, 1), full: true });
     quorum.recordReply(0, { digest: digest(5, 2), full: false });
-    expect(quorum.next()).toEqual({ kind: 'ask', toSend: [{ replica: 0, mode: 'value' }] });
+    expect(quorum.next()).toEqual({ kind: 'send', toSend: [{ replica: 0, mode: 'value' }] });
     quorum.recordReply(0, { digest: digest(5, 2), full: true });
     expect(quorum.next()).toEqual({ kind: 'differ', newest: [2, 0] });
   });
@@ -144,7 +144,7 @@ describe('read repair', () => {
       winner,
     });
     expect(targets).toEqual([1, 3]);
-    expect(confirmations.states).toEqual(['confirmed', 'pending', 'unasked', 'pending']);
+    expect(confirmations.states).toEqual(['confirmed', 'pending', 'unsent', 'pending']);
   });
 
   it('finishes immediately when enough replicas already hold the winner', () => {

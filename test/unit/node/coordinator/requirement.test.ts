@@ -113,7 +113,7 @@ describe('levels for a moving key', () => {
   }
 
   /** The groups as text: `old 2 of 0,1,2`. */
-  function asked(level: CountedLevel, plan: ReplicaPlan, use: RequirementUse): string {
+  function requiredBy(level: CountedLevel, plan: ReplicaPlan, use: RequirementUse): string {
     const requirement = requirementOf(level, plan, { localDc: 'a', use });
     if (requirement instanceof KvError) return requirement.message;
     return requirement.groups
@@ -125,22 +125,26 @@ describe('levels for a moving key', () => {
     for (const reads of ['old', 'next'] as const)
       for (const use of ['write', 'repair'] as const) {
         const plan = movingPlan(reads);
-        expect(asked('quorum', plan, use)).toBe('old 2 of 0,1,2 and next 2 of 1,2,3');
-        expect(asked('all', plan, use)).toBe('old 3 of 0,1,2 and next 3 of 1,2,3');
+        expect(requiredBy('quorum', plan, use)).toBe('old 2 of 0,1,2 and next 2 of 1,2,3');
+        expect(requiredBy('all', plan, use)).toBe('old 3 of 0,1,2 and next 3 of 1,2,3');
       }
-    expect(asked('one', movingPlan('old'), 'write')).toBe('old 1 of 0,1,2 and next 1 of 1,2,3');
+    expect(requiredBy('one', movingPlan('old'), 'write')).toBe(
+      'old 1 of 0,1,2 and next 1 of 1,2,3',
+    );
   });
 
   it('apply to both sets for reads, until reads switch to the new owners', () => {
-    expect(asked('quorum', movingPlan('old'), 'read')).toBe('old 2 of 0,1,2 and next 2 of 1,2,3');
-    expect(asked('quorum', movingPlan('next'), 'read')).toBe('next 2 of 1,2,3');
+    expect(requiredBy('quorum', movingPlan('old'), 'read')).toBe(
+      'old 2 of 0,1,2 and next 2 of 1,2,3',
+    );
+    expect(requiredBy('quorum', movingPlan('next'), 'read')).toBe('next 2 of 1,2,3');
   });
 
   it('that need one replica read and repair only the set with complete data', () => {
     for (const level of ['one', 'local-one'] as const)
       for (const use of ['read', 'repair'] as const) {
-        expect(asked(level, movingPlan('old'), use)).toBe('old 1 of 0,1,2');
-        expect(asked(level, movingPlan('next'), use)).toBe('next 1 of 1,2,3');
+        expect(requiredBy(level, movingPlan('old'), use)).toBe('old 1 of 0,1,2');
+        expect(requiredBy(level, movingPlan('next'), use)).toBe('next 1 of 1,2,3');
       }
   });
 
@@ -153,17 +157,17 @@ describe('levels for a moving key', () => {
           forgotten.includes(i) ? { ...one, isForgotten: true } : one,
         ),
       });
-    expect(asked('quorum', without(0), 'write')).toBe('old 2 of 0,1,2 and next 2 of 1,2,3');
-    expect(asked('all', without(0), 'write')).toBe('old 2 of 0,1,2 and next 3 of 1,2,3');
-    expect(asked('quorum', without(0, 1), 'read')).toMatch(/^old 1 of 0,1,2 and next /);
-    expect(asked('two', without(0, 1), 'read')).toMatch(/^old 1 of 0,1,2 and /);
-    expect(asked('three', without(0), 'write')).toBe('old 2 of 0,1,2 and next 3 of 1,2,3');
+    expect(requiredBy('quorum', without(0), 'write')).toBe('old 2 of 0,1,2 and next 2 of 1,2,3');
+    expect(requiredBy('all', without(0), 'write')).toBe('old 2 of 0,1,2 and next 3 of 1,2,3');
+    expect(requiredBy('quorum', without(0, 1), 'read')).toMatch(/^old 1 of 0,1,2 and next /);
+    expect(requiredBy('two', without(0, 1), 'read')).toMatch(/^old 1 of 0,1,2 and /);
+    expect(requiredBy('three', without(0), 'write')).toBe('old 2 of 0,1,2 and next 3 of 1,2,3');
   });
 
   it('always need a next owner, even if all owners are forgotten', () => {
     const { replicas, ...plan } = movingPlan('old');
     const forgotten = replicas.map((one) => ({ ...one, isForgotten: true }));
-    expect(asked('quorum', makeReplicaPlan({ ...plan, replicas: forgotten }), 'write')).toBe(
+    expect(requiredBy('quorum', makeReplicaPlan({ ...plan, replicas: forgotten }), 'write')).toBe(
       'old 0 of 0,1,2 and next 1 of 1,2,3',
     );
   });
@@ -176,17 +180,17 @@ describe('levels for a moving key', () => {
     const move = { old: [0], next: [1], reads: 'old' } as const;
     const plan = makeReplicaPlan({ epoch: 3, namespace: 1, replicas, move });
     for (const level of ['one', 'local-one'] as const) {
-      expect(asked(level, plan, 'write'), level).toBe('old 0 of 0 and next 1 of 1');
-      expect(asked(level, plan, 'read'), level).toBe('old 1 of 0');
+      expect(requiredBy(level, plan, 'write'), level).toBe('old 0 of 0 and next 1 of 1');
+      expect(requiredBy(level, plan, 'read'), level).toBe('old 1 of 0');
     }
   });
 
   it('are counted in each data centre of each set', () => {
     const plan = movingPlan('old', ['a', 'b', 'a', 'b']);
-    expect(asked('each-quorum', plan, 'write')).toBe(
+    expect(requiredBy('each-quorum', plan, 'write')).toBe(
       'old 2 of 0,2 and old 1 of 1 and next 2 of 1,3 and next 1 of 2',
     );
-    expect(asked('local-quorum', plan, 'write')).toBe('old 2 of 0,2 and next 1 of 2');
+    expect(requiredBy('local-quorum', plan, 'write')).toBe('old 2 of 0,2 and next 1 of 2');
   });
 
   it('are unreachable if either set is too small', () => {
@@ -196,20 +200,20 @@ describe('levels for a moving key', () => {
       ...parts,
       move: { old: [0], next: [0, 1, 2], reads: 'next' },
     });
-    expect(asked('two', growing, 'write')).toBe(
+    expect(requiredBy('two', growing, 'write')).toBe(
       'level two needs 2 replicas, but a key has 1 replica until the rebalance finishes; use a lower level, or add nodes',
     );
-    expect(asked('two', growing, 'read')).toBe('next 2 of 0,1,2');
+    expect(requiredBy('two', growing, 'read')).toBe('next 2 of 0,1,2');
     const shrinking = makeReplicaPlan({
       ...parts,
       move: { old: [0, 1, 2], next: [0], reads: 'old' },
     });
-    expect(asked('two', shrinking, 'write')).toContain('has 1 replica after the rebalance;');
+    expect(requiredBy('two', shrinking, 'write')).toContain('has 1 replica after the rebalance;');
   });
 
   it('are the same for every use when nothing moves', () => {
     for (const use of USES)
-      expect(asked('quorum', planOver('a', 'a', 'a'), use)).toBe('undefined 2 of 0,1,2');
+      expect(requiredBy('quorum', planOver('a', 'a', 'a'), use)).toBe('undefined 2 of 0,1,2');
   });
 
   it('need as many replicas as the larger set does', () => {

@@ -10,7 +10,7 @@ import { TestCluster } from '../coordinator/test-cluster.js';
 
 let cluster: TestCluster;
 let key: string;
-let keeper: CoordinatingNode;
+let holder: CoordinatingNode;
 let leaver: CoordinatingNode;
 let gainer: CoordinatingNode;
 
@@ -24,7 +24,7 @@ beforeEach(async () => {
   const [first] = cluster.nodes.filter((node) => node !== leaver && has(node));
   const [free] = cluster.nodes.filter((node) => !has(node));
   assert(first !== undefined && free !== undefined, 'three of four nodes own the key');
-  [keeper, gainer] = [first, free];
+  [holder, gainer] = [first, free];
 });
 
 /** Delivers a hint for `target` in a step of the plan. Returns the recipients and the outcome. */
@@ -34,7 +34,7 @@ async function deliver(
   how: { readonly isLeaving?: boolean; readonly down?: readonly CoordinatingNode[] } = {},
 ): Promise<readonly [readonly string[], Delivery]> {
   cluster.publish(cluster.leaving('n4', step));
-  const { metadata, coordinator } = keeper;
+  const { metadata, coordinator } = holder;
   const delivery = new HintDelivery({
     metadata,
     send: (to, envelope, done) => {
@@ -68,7 +68,7 @@ describe('a hint for a moving key', () => {
   it.each(['prepare', 'write-both', 'read-new', 'done'] as const)(
     'goes only to its target in step %s if the target remains an owner',
     async (step) => {
-      expect(await deliver(keeper, step)).toEqual([[keeper.name], 'delivered']);
+      expect(await deliver(holder, step)).toEqual([[holder.name], 'delivered']);
     },
   );
 

@@ -17,14 +17,14 @@ let cluster: TestCluster;
 let n1: CoordinatingNode;
 let n3: CoordinatingNode;
 let liveness: LivenessState;
-let told: string[];
+let messages: string[];
 let corrupt: CorruptTarget[];
 
 beforeEach(async () => {
   cluster = await TestCluster.start();
   [n1, n3] = [cluster.node('n1'), cluster.node('n3')];
   liveness = 'down';
-  told = [];
+  messages = [];
   corrupt = [];
 });
 
@@ -44,7 +44,7 @@ function begin(options: Partial<HintServiceParts> = {}): HintService {
       linkTo: (nodeId) => n1.links.get(nodeId),
       nameOf: (nodeId) => cluster.nodes.find(({ id }) => id === nodeId)?.name ?? nodeId,
     },
-    events: { emit: ({ message }) => void told.push(message) },
+    events: { emit: ({ message }) => void messages.push(message) },
     hlc: n1.hlc,
     send: (to, envelope, done) => {
       n1.coordinator.send(to, envelope, done);
@@ -223,11 +223,11 @@ describe('hint events', () => {
     await cluster.scheduler.advance(2_000);
     await keep(hints, 'b', 'c');
     await cluster.scheduler.advance(2_000);
-    expect(told).toEqual(['stored 1 hint for n3']);
+    expect(messages).toEqual(['stored 1 hint for n3']);
     liveness = 'up';
     await cluster.scheduler.until(() => hints.count === 0, 10_000);
     await cluster.scheduler.advance(2_000);
-    expect(told).toEqual([
+    expect(messages).toEqual([
       'stored 1 hint for n3',
       'stored 2 hints for n3',
       'started replaying 3 hints to n3',
@@ -244,7 +244,7 @@ describe('hints over the size limit', () => {
 
     expect(hints.marks.count).toBe(2);
     expect(n1.metrics.value('kv_node_hints_refused_total')).toBe(2);
-    expect(told).toEqual([
+    expect(messages).toEqual([
       'stored 3 hints for n3',
       'has no room for 2 hints for n3; their ranges are marked for repair',
     ]);

@@ -134,8 +134,8 @@ describe('an indirect boot claim', () => {
   });
 
   it('never lowers the sequence, and does not treat a missing one as zero', () => {
-    const untold = { ...claim, boot: 6, nonce: 'a'.repeat(16), sequence: undefined };
-    expect(evaluateStart(seen, untold)).toMatchObject({
+    const unannounced = { ...claim, boot: 6, nonce: 'a'.repeat(16), sequence: undefined };
+    expect(evaluateStart(seen, unannounced)).toMatchObject({
       verdict: 'plausible',
       seen: { boot: 6, sequence: 100 },
     });
@@ -209,23 +209,23 @@ describe('a peer', () => {
   const removed = after(metadata, { kind: 'remove', nodeId: idOf(3) });
 
   it('may send any request if it is a member or names this cluster', () => {
-    for (const asked of ['data', 'control', 'prepare', 'learn', 'report'] as const) {
-      expect(refuseRequest(helloOf(2, { clusterId: '' }), metadata, asked)).toBeUndefined();
-      expect(refuseRequest(helloOf(9), metadata, asked)).toBeUndefined();
+    for (const requestKind of ['data', 'control', 'prepare', 'learn', 'report'] as const) {
+      expect(refuseRequest(helloOf(2, { clusterId: '' }), metadata, requestKind)).toBeUndefined();
+      expect(refuseRequest(helloOf(9), metadata, requestKind)).toBeUndefined();
     }
   });
 
   it('may only join and pull if it belongs to no cluster', () => {
-    for (const asked of ['join', 'pull'] as const)
-      expect(refuseRequest(joiner, metadata, asked)).toBeUndefined();
-    for (const asked of ['data', 'control', 'prepare', 'accept', 'learn', 'report'] as const)
-      expect(refuseRequest(joiner, metadata, asked)?.code).toBe('KV_CLUSTER_MISMATCH');
+    for (const requestKind of ['join', 'pull'] as const)
+      expect(refuseRequest(joiner, metadata, requestKind)).toBeUndefined();
+    for (const requestKind of ['data', 'control', 'prepare', 'accept', 'learn', 'report'] as const)
+      expect(refuseRequest(joiner, metadata, requestKind)?.code).toBe('KV_CLUSTER_MISMATCH');
   });
 
   it('may only gossip if it was removed, so that it learns of the removal', () => {
     expect(refuseRequest(helloOf(3), removed, 'control')).toBeUndefined();
-    for (const asked of ['data', 'prepare', 'accept', 'learn'] as const)
-      expect(refuseRequest(helloOf(3), removed, asked)?.code).toBe('KV_IDENTITY_REMOVED');
+    for (const requestKind of ['data', 'prepare', 'accept', 'learn'] as const)
+      expect(refuseRequest(helloOf(3), removed, requestKind)?.code).toBe('KV_IDENTITY_REMOVED');
   });
 
   it('may only join and pull while the local node belongs to no cluster', () => {

@@ -20,7 +20,7 @@ const NONCE = 'a'.repeat(16);
 let under: StoreUnderTest;
 let disk: MemoryDisk;
 let storage: Storage;
-let keeper: PeerMemoryWriter;
+let writer: PeerMemoryWriter;
 let failures: KvError[];
 /** Number of synced writes. */
 let writes: number;
@@ -28,7 +28,7 @@ let writes: number;
 async function open(): Promise<void> {
   storage = await disk.openStorage('meta', OPTIONS);
   const stored = await loadPeers(storage);
-  keeper = new PeerMemoryWriter({
+  writer = new PeerMemoryWriter({
     storage,
     stored,
     clock: under.clock,
@@ -51,7 +51,7 @@ beforeEach(async () => {
 
 const see = (n: number, seen: Partial<SeenStart> = {}): void => {
   const claim = { nodeId: idOf(n), boot: 1, nonce: NONCE, sequence: 10, direct: true };
-  keeper.memory.observe({ ...claim, ...seen });
+  writer.memory.observe({ ...claim, ...seen });
 };
 
 function keyOf(n: number): Uint8Array {
@@ -121,21 +121,21 @@ describe('a peer boot record', () => {
 
   it('survives a restart and is used to check later claims', async () => {
     see(2, { boot: 7, sequence: 70 });
-    await keeper.close();
+    await writer.close();
     disk.crash();
     await open();
-    expect(keeper.memory.seen(idOf(2))).toMatchObject({ boot: 7, sequence: 70 });
+    expect(writer.memory.seen(idOf(2))).toMatchObject({ boot: 7, sequence: 70 });
     const claim = { nodeId: idOf(2), nonce: 'b'.repeat(16), direct: true };
-    expect(keeper.memory.observe({ ...claim, boot: 6, sequence: 80 })).toBe('rolled-back');
-    expect(keeper.memory.observe({ ...claim, boot: 8, sequence: 69 })).toBe('rolled-back');
-    expect(keeper.memory.observe({ ...claim, boot: 7, sequence: 80 })).toBe('clone');
-    expect(keeper.memory.observe({ ...claim, boot: 8, sequence: 70 })).toBe('plausible');
+    expect(writer.memory.observe({ ...claim, boot: 6, sequence: 80 })).toBe('rolled-back');
+    expect(writer.memory.observe({ ...claim, boot: 8, sequence: 69 })).toBe('rolled-back');
+    expect(writer.memory.observe({ ...claim, boot: 7, sequence: 80 })).toBe('clone');
+    expect(writer.memory.observe({ ...claim, boot: 8, sequence: 70 })).toBe('plausible');
   });
 
   it('is flushed on close in bounded batches, and not written afterwards', async () => {
     const many = 2 * LIMITS.peerMemoryBatch + 5;
     for (let n = 1; n <= many; n++) see(n);
-    await keeper.close();
+    await writer.close();
     expect(writes).toBe(3);
     expect(await keys()).toBe(many);
     see(1, { boot: 2 });
@@ -157,23 +157,23 @@ describe('a peer boot record', () => {
 
   it('is also evicted from disk when there are too many nodes', async () => {
     for (let n = 1; n <= LIMITS.peersRemembered; n++) see(n);
-    await keeper.close();
+    await writer.close();
     expect(await keys()).toBe(LIMITS.peersRemembered);
     await storage.close();
     await open();
     // No peer has been seen since the reload, so the first one loaded is evicted first.
     see(LIMITS.peersRemembered + 1);
-    await keeper.close();
+    await writer.close();
     expect(await keys()).toBe(LIMITS.peersRemembered);
     expect(await durable(LIMITS.peersRemembered + 1)).toBeDefined();
   });
 
   it('is not stored for a malformed claim', async () => {
-    keeper.memory.observe({ nodeId: 'n2', boot: 1, nonce: NONCE, sequence: 1, direct: true });
+    writer.memory.observe({ nodeId: 'n2', boot: 1, nonce: NONCE, sequence: 1, direct: true });
     see(3, { nonce: 'short' });
     see(4, { sequence: 2 ** 60 });
     see(5);
-    await keeper.close();
+    await writer.close();
     expect(await keys()).toBe(1);
     expect(await durable(5)).toBeDefined();
   });
@@ -182,7 +182,7 @@ describe('a peer boot record', () => {
 describe('a stored boot record', () => {
   it('has the documented key and value', async () => {
     see(2);
-    await keeper.close();
+    await writer.close();
     const key = keyOf(2);
     expect([...key]).toEqual([0x70, 0, 0, 0, 0, 0, 0, 0, 2]);
     const value = await storage.get(key);
@@ -194,12 +194,12 @@ describe('a stored boot record', () => {
   it('is ignored and deleted if it is corrupt', async () => {
     see(2);
     see(3);
-    await keeper.close();
+    await writer.close();
     await storage.close();
     disk.damage('meta', keyOf(2), (value) => value.map((byte, i) => (i === 9 ? byte ^ 1 : byte)));
     await open();
-    expect(keeper.memory.seen(idOf(2))).toBeUndefined();
-    expect(keeper.memory.seen(idOf(3))).toBeDefined();
+    expect(writer.memory.seen(idOf(2))).toBeUndefined();
+    expect(writer.memory.seen(idOf(3))).toBeDefined();
     await under.scheduler.advance(LIMITS.peerMemoryLaterMs);
     expect(await keys()).toBe(1);
   });
@@ -219,14 +219,14 @@ describe('a failure to write boot records', () => {
     expect(failures).toMatchObject([{ code: 'KV_STORE_FAILED' }]);
     see(3);
     await under.scheduler.advance(10_000);
-    await keeper.close();
+    await writer.close();
     expect(failures).toHaveLength(1);
   });
 
   it('is also reported on close', async () => {
     disk.failWrites('meta');
     see(2);
-    await keeper.close();
+    await writer.close();
     expect(failures).toHaveLength(1);
   });
 });

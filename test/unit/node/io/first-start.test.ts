@@ -68,12 +68,12 @@ describe('nodes started with the same --init --join', () => {
   });
 
   it('never create two clusters, whichever nodes can reach each other', () => {
-    const heard = fc.constantFrom(waiting, starting, silent);
+    const received = fc.constantFrom(waiting, starting, silent);
     fc.assert(
-      fc.property(fc.array(heard, { minLength: 9, maxLength: 9 }), (says) => {
+      fc.property(fc.array(received, { minLength: 9, maxLength: 9 }), (message) => {
         const beginners = founders.filter((own, i) => {
           const responses = founders.flatMap((other, j) =>
-            other === own ? [] : [says[3 * i + j]!(other)],
+            other === own ? [] : [message[3 * i + j]!(other)],
           );
           return firstStep({ own, founders }, responses).kind === 'begin';
         });

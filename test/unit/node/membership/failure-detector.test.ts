@@ -10,9 +10,9 @@ import { assert } from '../../../../src/stdx/assert.js';
 const TICK = 250;
 
 /** A detector that monitors node `a`, ticks regularly and records its transitions as text. */
-class Story {
+class Recorder {
   readonly detector = new FailureDetector(0);
-  readonly told: string[] = [];
+  readonly events: string[] = [];
   nowMs = 0;
   #dueMs = TICK;
 
@@ -58,13 +58,13 @@ class Story {
   record(transition: Transition | undefined): void {
     if (transition === undefined) return;
     const at = (this.nowMs / 1000).toFixed(2);
-    this.told.push(`${at} ${transition.nodeId} ${transition.event.message}`);
+    this.events.push(`${at} ${transition.nodeId} ${transition.event.message}`);
   }
 }
 
 describe('the failure detector', () => {
   it('treats an unmonitored node as down and a new one as suspect', () => {
-    const { detector } = new Story();
+    const { detector } = new Recorder();
     expect(detector.stateOf('a')).toBe('suspect');
     expect(detector.stateOf('b')).toBe('down');
     expect(detector.heartbeat('b', true, 0)).toBeUndefined();
@@ -72,11 +72,11 @@ describe('the failure detector', () => {
   });
 
   it('suspects after 3.5 s of silence and counts the age from the last heartbeat', () => {
-    const story = new Story();
-    story.pass(30_000, true);
-    story.pass(4_000, false);
-    expect(story.told).toEqual(['1.00 a up', '33.50 a suspected (phi 1.5, silent 3.5 s)']);
-    expect(story.detector.diagnose('a', story.nowMs)).toMatchObject({
+    const recorder = new Recorder();
+    recorder.pass(30_000, true);
+    recorder.pass(4_000, false);
+    expect(recorder.events).toEqual(['1.00 a up', '33.50 a suspected (phi 1.5, silent 3.5 s)']);
+    expect(recorder.detector.diagnose('a', recorder.nowMs)).toMatchObject({
       liveness: 'suspect',
       forMs: 500,
       silentMs: 4000,
@@ -85,80 +85,79 @@ describe('the failure detector', () => {
   });
 
   it('waits longer for a node with rare heartbeats, and does not count an outage as an interval', () => {
-    const story = new Story();
+    const recorder = new Recorder();
     const beatEvery = (intervalMs: number, count: number): void => {
       for (let i = 0; i < count; i++) {
-        story.pass(intervalMs, false);
-        story.record(story.detector.heartbeat('a', false, story.nowMs));
+        recorder.pass(intervalMs, false);
+        recorder.record(recorder.detector.heartbeat('a', false, recorder.nowMs));
       }
     };
     beatEvery(3000, 40);
-    expect(story.told).toHaveLength(1);
-    story.pass(9_000, false);
-    expect(story.detector.stateOf('a')).toBe('up');
-    story.pass(100_000, false);
-    expect(story.detector.stateOf('a')).toBe('suspect');
-    const { phi } = story.diagnosis();
-    story.record(story.detector.heartbeat('a', true, story.nowMs));
-    expect(story.detector.stateOf('a')).toBe('up');
-    story.pass(3000, false);
-    expect(story.diagnosis().phi).toBeCloseTo((phi / 109_000) * 3000, 2);
+    expect(recorder.events).toHaveLength(1);
+    recorder.pass(9_000, false);
+    expect(recorder.detector.stateOf('a')).toBe('up');
+    recorder.pass(100_000, false);
+    expect(recorder.detector.stateOf('a')).toBe('suspect');
+    const { phi } = recorder.diagnosis();
+    recorder.record(recorder.detector.heartbeat('a', true, recorder.nowMs));
+    expect(recorder.detector.stateOf('a')).toBe('up');
+    recorder.pass(3000, false);
+    expect(recorder.diagnosis().phi).toBeCloseTo((phi / 109_000) * 3000, 2);
   });
 
   it('does not suspect a node for silence during a local stall', () => {
-    const story = new Story();
-    story.pass(10_000, true);
-    story.stall(30_000);
-    for (const transition of story.detector.tick(story.nowMs)) story.record(transition);
-    expect(story.detector.stateOf('a')).toBe('up');
-    expect(story.diagnosis().silentMs).toBe(250);
+    const recorder = new Recorder();
+    recorder.pass(10_000, true);
+    recorder.stall(30_000);
+    for (const transition of recorder.detector.tick(recorder.nowMs)) recorder.record(transition);
+    expect(recorder.detector.stateOf('a')).toBe('up');
+    expect(recorder.diagnosis().silentMs).toBe(250);
     // With no heartbeat after the stall, the node is still suspected, but later than usual.
-    story.pass(8_000, false);
-    expect(story.told.at(-1)).toMatch(/suspected \(phi 2\.\d, silent [56]\.\d s\)/);
+    recorder.pass(8_000, false);
+    expect(recorder.events.at(-1)).toMatch(/suspected \(phi 2\.\d, silent [56]\.\d s\)/);
   });
 
   it('discards a probe round that a stall interrupted', () => {
-    const story = new Story();
-    story.pass(3_000, true);
-    story.pass(6_500, false);
-    const ticket = story.beginProbe();
+    const recorder = new Recorder();
+    recorder.pass(3_000, true);
+    recorder.pass(6_500, false);
+    const ticket = recorder.beginProbe();
     expect(ticket).toEqual({ nodeId: 'a', startedMs: 9500 });
-    story.stall(3_000);
-    expect(story.detector.probeFailed(ticket, 3, story.nowMs)).toBeUndefined();
-    expect(story.detector.stateOf('a')).toBe('suspect');
+    recorder.stall(3_000);
+    expect(recorder.detector.probeFailed(ticket, 3, recorder.nowMs)).toBeUndefined();
+    expect(recorder.detector.stateOf('a')).toBe('suspect');
     for (const verdict of [undefined, undefined, 'down']) {
-      const again = story.beginProbe();
-      const transition = story.detector.probeFailed(again, 3, story.nowMs + 600);
+      const again = recorder.beginProbe();
+      const transition = recorder.detector.probeFailed(again, 3, recorder.nowMs + 600);
       expect(transition?.to).toBe(verdict);
-      story.nowMs += 1_000;
+      recorder.nowMs += 1_000;
     }
   });
 
   it('limits concurrent probes, and probes the longest-silent node first', () => {
-    const story = new Story(['a', 'b', 'c']);
-    story.detector.heartbeat('b', false, 100);
-    story.nowMs = 100;
-    story.pass(10_000, false);
-    expect(story.detector.beginProbes(2, story.nowMs).map((ticket) => ticket.nodeId)).toEqual([
-      'a',
-      'c',
-    ]);
-    expect(story.detector.beginProbes(2, story.nowMs).map((ticket) => ticket.nodeId)).toEqual([
-      'b',
-    ]);
-    expect(story.detector.beginProbes(2, story.nowMs)).toEqual([]);
+    const recorder = new Recorder(['a', 'b', 'c']);
+    recorder.detector.heartbeat('b', false, 100);
+    recorder.nowMs = 100;
+    recorder.pass(10_000, false);
+    expect(recorder.detector.beginProbes(2, recorder.nowMs).map((ticket) => ticket.nodeId)).toEqual(
+      ['a', 'c'],
+    );
+    expect(recorder.detector.beginProbes(2, recorder.nowMs).map((ticket) => ticket.nodeId)).toEqual(
+      ['b'],
+    );
+    expect(recorder.detector.beginProbes(2, recorder.nowMs)).toEqual([]);
   });
 
   it('drops a node that is no longer monitored, and starts a new one with no silence', () => {
-    const story = new Story();
-    story.pass(60_000, false);
-    story.detector.watchOnly(new Set(['b']), story.nowMs);
-    expect(story.detector.stateOf('a')).toBe('down');
-    expect(story.detector.diagnose('b', story.nowMs)).toMatchObject({
+    const recorder = new Recorder();
+    recorder.pass(60_000, false);
+    recorder.detector.watchOnly(new Set(['b']), recorder.nowMs);
+    expect(recorder.detector.stateOf('a')).toBe('down');
+    expect(recorder.detector.diagnose('b', recorder.nowMs)).toMatchObject({
       liveness: 'suspect',
       silentMs: 0,
     });
-    expect(story.detector.probeSucceeded('a', story.nowMs)).toBeUndefined();
-    expect(story.detector.left('a', 'stops', story.nowMs)).toBeUndefined();
+    expect(recorder.detector.probeSucceeded('a', recorder.nowMs)).toBeUndefined();
+    expect(recorder.detector.left('a', 'stops', recorder.nowMs)).toBeUndefined();
   });
 });

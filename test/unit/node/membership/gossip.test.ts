@@ -73,21 +73,21 @@ describe('a gossip message', () => {
   it('stays under 64 KiB with 1000 nodes, however much has changed', () => {
     const [old, fresh] = [table(1, 1000), table(2, 1000, { beats: 9 })];
     const empty = table(3, 1000, { without: new Set(Array.from({ length: 1000 }, (_, i) => i)) });
-    for (const [asking, responding] of [
+    for (const [initiating, responding] of [
       [old, fresh],
       [fresh, old],
       [empty, fresh],
       [fresh, empty],
     ] as const) {
-      const digests = makeDigests(asking, turn);
+      const digests = makeDigests(initiating, turn);
       const value = { ...digests, digests: [...digests.digests], wallMs: 1.7e12 };
       const body = { $case: 'gossipDigests', value } as const;
       const request = WireRequest.encode({ id: 77, remainingMs: 2000, body }).finish();
       expect(request.length).toBeLessThanOrEqual(GOSSIP_LIMITS.messageBytes);
-      const response = replyToDigests(responding, { ...digests, from: asking.selfId }, turn);
+      const response = replyToDigests(responding, { ...digests, from: initiating.selfId }, turn);
       expect(wireBytes(response)).toBeLessThanOrEqual(GOSSIP_LIMITS.messageBytes);
-      applyDeltas(asking, response.deltas, OLD);
-      const last = { deltas: deltasFor(asking, response.wanted, turn), wanted: [] };
+      applyDeltas(initiating, response.deltas, OLD);
+      const last = { deltas: deltasFor(initiating, response.wanted, turn), wanted: [] };
       expect(wireBytes(last)).toBeLessThanOrEqual(GOSSIP_LIMITS.messageBytes);
     }
   });
@@ -103,8 +103,8 @@ describe('a gossip message', () => {
         { name: 'long', value: 'x'.repeat(1000), version: 1 },
       ],
     };
-    const wish = { deltas: [delta], wanted: [] };
-    const encoded = wireBytes(wish) - wireBytes({ deltas: [], wanted: [] });
+    const request = { deltas: [delta], wanted: [] };
+    const encoded = wireBytes(request) - wireBytes({ deltas: [], wanted: [] });
     expect(deltaBytes(delta)).toBeGreaterThanOrEqual(encoded);
     expect(deltaBytes(delta)).toBeLessThanOrEqual(encoded + 8);
     const digest = { nodeId: idOf(5), boot: 16_384, version: 127 };
@@ -132,8 +132,8 @@ describe('a gossip message', () => {
     const [old, fresh] = [table(1, 100), table(2, 100, { beats: 9 })];
     const seen = new Set<string>();
     for (let rotation = 0; rotation < 100; rotation += 7) {
-      const heard = { ...makeDigests(old, turn), from: old.selfId };
-      const response = replyToDigests(fresh, heard, { rotation, round: OLD, budgetBytes: 1000 });
+      const received = { ...makeDigests(old, turn), from: old.selfId };
+      const response = replyToDigests(fresh, received, { rotation, round: OLD, budgetBytes: 1000 });
       expect(response.deltas.length).toBeLessThan(20);
       for (const delta of response.deltas) seen.add(delta.nodeId);
     }
@@ -144,8 +144,8 @@ describe('a gossip message', () => {
     const [old, fresh] = [table(1, 100), table(2, 100, { beats: 9 })];
     const seen = new Set<string>();
     for (let rotation = 0; rotation < 100; rotation += 7) {
-      const heard = { ...makeDigests(fresh, turn), from: fresh.selfId };
-      const response = replyToDigests(old, heard, { rotation, round: OLD, budgetBytes: 1000 });
+      const received = { ...makeDigests(fresh, turn), from: fresh.selfId };
+      const response = replyToDigests(old, received, { rotation, round: OLD, budgetBytes: 1000 });
       expect(response.wanted.length).toBeLessThan(30);
       for (const { nodeId } of response.wanted) seen.add(nodeId);
     }
@@ -173,14 +173,14 @@ describe('a gossip message', () => {
   });
 
   it('pushes recent changes to a node that sent partial digests', () => {
-    const [asking, responding] = [table(1, 10), table(2, 10)];
+    const [initiating, responding] = [table(1, 10), table(2, 10)];
     applyDeltas(responding, [stateFact(endpoint(7), 'epoch', '1045')], OLD);
     const part = { digests: [{ nodeId: idOf(3), boot: 40, version: 6 }], complete: false };
-    const response = replyToDigests(responding, { ...part, from: asking.selfId }, turn);
+    const response = replyToDigests(responding, { ...part, from: initiating.selfId }, turn);
     expect(response.deltas.map((delta) => delta.nodeId)).toEqual([idOf(7)]);
     const whole = replyToDigests(
       responding,
-      { ...part, complete: true, from: asking.selfId },
+      { ...part, complete: true, from: initiating.selfId },
       turn,
     );
     expect(whole.deltas).toHaveLength(9);

@@ -70,12 +70,12 @@ describe('the prober', () => {
     cluster.node('n2').process.pause();
     const { membership } = cluster.node('n1');
     const request = { kind: 'probe-for', nodeId: N2, timeoutMs: 500 } as const;
-    const asked = Array.from({ length: GOSSIP_LIMITS.probesForOthers + 1 }, () =>
+    const queried = Array.from({ length: GOSSIP_LIMITS.probesForOthers + 1 }, () =>
       membership
         .handleControl({ nodeId: idOf('n3') }, request, 1_000)
         .catch((error: unknown) => error),
     );
-    const responses = await cluster.scheduler.settle(Promise.all(asked), 2_000);
+    const responses = await cluster.scheduler.settle(Promise.all(queried), 2_000);
     expect(responses.slice(0, -1)).toEqual(
       Array.from({ length: GOSSIP_LIMITS.probesForOthers }, () => ({
         kind: 'probed',

@@ -21,8 +21,8 @@ function transcript(start: Suspicion, lines: readonly Line[]): string {
     .map(([seconds, evidence]) => {
       const { next, event } = evaluate(suspicion, evidence, seconds * 1000);
       suspicion = next;
-      const told = event === undefined ? '' : `, ${event.severity}: ${event.message}`;
-      return `${seconds.toFixed(1)} ${evidence.kind}: ${livenessOf(next)}${told}`;
+      const reported = event === undefined ? '' : `, ${event.severity}: ${event.message}`;
+      return `${seconds.toFixed(1)} ${evidence.kind}: ${livenessOf(next)}${reported}`;
     })
     .join('\n');
 }
@@ -34,7 +34,7 @@ const silence = (seconds: number): Evidence => ({
   suspectPhi: 1.5,
 });
 const probing = (seconds: number): Evidence => ({ kind: 'probing', silentMs: seconds * 1000 });
-const unanswered = (begun: number, silent: number, indirect = 3): Evidence => ({
+const probeFailed = (begun: number, silent: number, indirect = 3): Evidence => ({
   kind: 'unanswered',
   startedMs: begun * 1000,
   silentMs: silent * 1000,
@@ -50,12 +50,12 @@ describe('suspicion', () => {
       [3.4, silence(3.4)],
       [3.7, silence(3.7)],
       [3.7, probing(3.7)],
-      [4.8, unanswered(3.7, 4.8)],
+      [4.8, probeFailed(3.7, 4.8)],
       [4.8, probing(4.8)],
-      [5.9, unanswered(4.8, 5.9)],
+      [5.9, probeFailed(4.8, 5.9)],
       [6.1, probing(6.1)],
       [6.1, silence(6.1)],
-      [6.6, unanswered(6.1, 6.6)],
+      [6.6, probeFailed(6.1, 6.6)],
       [60, silence(60)],
       [190, heartbeat],
       [198.6, heartbeat],
@@ -83,14 +83,14 @@ describe('suspicion', () => {
       [3.7, silence(3.7)],
       [3.7, probing(3.7)],
       [4, responded],
-      [4.2, unanswered(3.7, 0.2)],
+      [4.2, probeFailed(3.7, 0.2)],
       [8, silence(4)],
       [8, probing(4)],
-      [8.5, unanswered(8, 4.5)],
+      [8.5, probeFailed(8, 4.5)],
       [9, probing(5)],
-      [9.5, unanswered(9, 5.5)],
+      [9.5, probeFailed(9, 5.5)],
       [10.5, probing(6.5)],
-      [11, unanswered(10.5, 7)],
+      [11, probeFailed(10.5, 7)],
       [12, responded],
     ];
     expect(transcript(UP, lines)).toMatchInlineSnapshot(`
@@ -113,11 +113,11 @@ describe('suspicion', () => {
     const lines: Line[] = [
       [3.7, silence(3.7)],
       [3.7, probing(3.7)],
-      [4.7, unanswered(3.7, 4.7)],
+      [4.7, probeFailed(3.7, 4.7)],
       [4.8, probing(4.8)],
-      [5.8, unanswered(4.8, 5.8)],
+      [5.8, probeFailed(4.8, 5.8)],
       [5.9, probing(5.9)],
-      [7, unanswered(5.9, 7)],
+      [7, probeFailed(5.9, 7)],
     ];
     expect(transcript(UP, lines)).toContain('7.0 unanswered: suspect');
   });
@@ -126,11 +126,11 @@ describe('suspicion', () => {
     const lines: Line[] = [
       [10, silence(10)],
       [10, probing(10)],
-      [11, unanswered(10, 11)],
+      [11, probeFailed(10, 11)],
       [11.1, probing(11.1)],
-      [12.2, unanswered(11.1, 12.2)],
+      [12.2, probeFailed(11.1, 12.2)],
       [12.3, probing(12.3)],
-      [13.4, unanswered(12.3, 13.4)],
+      [13.4, probeFailed(12.3, 13.4)],
     ];
     expect(transcript(UP, lines)).toMatch(
       /11.0 unanswered: suspect\n.*\n12.2 unanswered: suspect\n.*\n13.4 unanswered: down/,
@@ -141,9 +141,9 @@ describe('suspicion', () => {
     const failing: Line[] = [
       [10, silence(10)],
       [10, probing(10)],
-      [11, unanswered(10, 11)],
+      [11, probeFailed(10, 11)],
       [11.1, probing(11.1)],
-      [12.2, unanswered(11.1, 12.2)],
+      [12.2, probeFailed(11.1, 12.2)],
     ];
     for (const interruption of [responded, { kind: 'stalled' } as const]) {
       const lines: Line[] = [
@@ -151,7 +151,7 @@ describe('suspicion', () => {
         [12.3, interruption],
         [20, silence(8)],
         [20, probing(8)],
-        [21, unanswered(20, 9)],
+        [21, probeFailed(20, 9)],
       ];
       expect(transcript(UP, lines)).toContain('21.0 unanswered: suspect');
     }
@@ -161,12 +161,12 @@ describe('suspicion', () => {
     const lines: Line[] = [
       [3.7, silence(3.7)],
       [3.7, probing(3.7)],
-      [4.8, unanswered(3.7, 4.8)],
+      [4.8, probeFailed(3.7, 4.8)],
       [4.8, probing(4.8)],
-      [5.9, unanswered(4.8, 5.9)],
+      [5.9, probeFailed(4.8, 5.9)],
       [6.5, probing(6.5)],
       [11, { kind: 'stalled' }],
-      [11, unanswered(6.5, 6.5)],
+      [11, probeFailed(6.5, 6.5)],
     ];
     expect(transcript(UP, lines)).toContain('11.0 unanswered: suspect');
   });
@@ -184,11 +184,11 @@ describe('suspicion', () => {
   it('treats a node not seen since startup as suspect, then as down with that reason', () => {
     const lines: Line[] = [
       [0.2, probing(0.2)],
-      [1.3, unanswered(0.2, 1.3)],
+      [1.3, probeFailed(0.2, 1.3)],
       [1.3, probing(1.3)],
-      [2.4, unanswered(1.3, 2.4)],
+      [2.4, probeFailed(1.3, 2.4)],
       [6.2, probing(6.2)],
-      [7.3, unanswered(6.2, 7.3, 1)],
+      [7.3, probeFailed(6.2, 7.3, 1)],
     ];
     expect(reasonOf(initialSuspicion(0))).toBe('not seen yet');
     expect(transcript(initialSuspicion(0), lines)).toMatchInlineSnapshot(`

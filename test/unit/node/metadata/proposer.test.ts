@@ -109,9 +109,9 @@ describe('a proposal', () => {
   it('reports the state of each voter', () => {
     const proposal = afterResponses([1, rejected(9)], [2, silent]);
     expect(explainVoters(proposal)).toEqual([
-      { nodeId: idOf(1), answers: true, state: 'answers' },
-      { nodeId: idOf(2), answers: false, state: 'down 14s' },
-      { nodeId: idOf(3), answers: false, state: 'no answer' },
+      { nodeId: idOf(1), responds: true, state: 'answers' },
+      { nodeId: idOf(2), responds: false, state: 'down 14s' },
+      { nodeId: idOf(3), responds: false, state: 'no answer' },
     ]);
   });
 });

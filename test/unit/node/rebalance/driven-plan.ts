@@ -75,8 +75,8 @@ export class DrivenPlan {
     this.driver = new PlanDriver({
       ...common,
       fetch: async () => {
-        const asked = [1, 2, 3, 4].map(idOf).filter((nodeId) => !this.silent.has(nodeId));
-        return new Map(asked.map((nodeId) => [nodeId, this.#reportOf(nodeId)]));
+        const queried = [1, 2, 3, 4].map(idOf).filter((nodeId) => !this.silent.has(nodeId));
+        return new Map(queried.map((nodeId) => [nodeId, this.#reportOf(nodeId)]));
       },
       hasDriven: (plan) => this.#follower.hasDriven(plan),
     });

@@ -8,21 +8,21 @@ import { ViewsUnderTest } from '../store/clear/views-under-test.js';
 /** Three nodes in each of two data centres, with an extra namespace that has six replicas. */
 function sixNodes(defaultLevel: NamespaceSpec['defaultLevel']): ViewsUnderTest {
   const nodes = [1, 2, 3, 4, 5, 6].map((n) => nodeOf(n, { dc: n <= 3 ? 'dc1' : 'dc2' }));
-  const usual = { mode: 'lww', replication: undefined, defaultTtlMs: undefined } as const;
-  const namespace = { ...usual, name: 'orders', defaultLevel };
+  const defaults = { mode: 'lww', replication: undefined, defaultTtlMs: undefined } as const;
+  const namespace = { ...defaults, name: 'orders', defaultLevel };
   return new ViewsUnderTest(after(clusterOf(nodes), { kind: 'create-namespace', namespace }));
 }
 
 it('an outage is refused if a data centre would lose a quorum that the default level needs', () => {
   const stateOf = (nodeId: string): LivenessState => (nodeId === idOf(5) ? 'down' : 'up');
-  const order = (level: string, name: string) => () => {
+  const request = (level: string, name: string) => () => {
     refuseOutage(sixNodes(level).now, [name], { reports: new Map(), stateOf });
   };
-  expect(order('quorum', 'n4')).not.toThrow();
+  expect(request('quorum', 'n4')).not.toThrow();
   for (const level of ['local-quorum', 'each-quorum']) {
-    expect(order(level, 'n4')).toThrow(
+    expect(request(level, 'n4')).toThrow(
       'without n4, 6 ranges of orders would have no quorum: bring the other nodes back first',
     );
-    expect(order(level, 'n1')).not.toThrow();
+    expect(request(level, 'n1')).not.toThrow();
   }
 });

@@ -24,7 +24,7 @@ describe('replicas lost', () => {
    * Returns the replica check's message for these changes, with three nodes in each of two data
    * centres.
    */
-  function said(...changes: readonly MetadataChange[]): string | undefined {
+  function messages(...changes: readonly MetadataChange[]): string | undefined {
     const there = [4, 5, 6].map((n) => nodeOf(n, { dc: 'dc2' }));
     const views = new ViewsUnderTest(clusterOf([nodeOf(1), nodeOf(2), nodeOf(3), ...there]));
     views.change({ kind: 'open' }, ...changes, { kind: 'begin-plan' });
@@ -38,12 +38,12 @@ describe('replicas lost', () => {
     // A namespace's id is the epoch that created it.
     const replication = { dc1: 1, dc2: 3 };
     expect(
-      said(
+      messages(
         { kind: 'create-namespace', namespace: { ...ORDERS, replication: { dc1: 3, dc2: 1 } } },
         { kind: 'stage-replication', namespace: 8, replication },
       ),
     ).toBe('orders will have 1 replica in dc1, not 3, as requested');
-    expect(said({ kind: 'stage-leave', nodeId: idOf(5), isDead: false })).toBe(
+    expect(messages({ kind: 'stage-leave', nodeId: idOf(5), isDead: false })).toBe(
       'default would have 2 replicas in dc2, not 3',
     );
   });

@@ -55,8 +55,8 @@ describe('a leaving node with hints', () => {
     driven.areHintsPaused = true;
     driven.start();
     await driven.advance(SOON_MS);
-    const told = 'n4 to deliver its hints, which are paused: resume the hints for n1';
-    expect(driven.driver.waitsFor).toBe(told);
+    const reported = 'n4 to deliver its hints, which are paused: resume the hints for n1';
+    expect(driven.driver.waitsFor).toBe(reported);
   });
 
   it('holds up the plan while it is still loading its hints after startup', async () => {

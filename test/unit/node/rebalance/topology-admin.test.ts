@@ -53,7 +53,10 @@ beforeEach(() => {
   });
 });
 
-function order(change: TopologyChange, how: Partial<TopologyChangeRequest> = {}): Promise<unknown> {
+function request(
+  change: TopologyChange,
+  how: Partial<TopologyChangeRequest> = {},
+): Promise<unknown> {
   return admin.change({ change, checks: 'skip', commit: false, dryRun: false, ...how }, 1_000);
 }
 
@@ -61,7 +64,7 @@ async function refusal(
   change: TopologyChange,
   how?: Partial<TopologyChangeRequest>,
 ): Promise<KvError> {
-  const end: unknown = await order(change, how).catch((error: unknown) => error);
+  const end: unknown = await request(change, how).catch((error: unknown) => error);
   if (end instanceof KvError) return end;
   throw new Error('the request was not rejected', { cause: end });
 }
@@ -97,19 +100,19 @@ describe('a plan in which all members leave', () => {
   });
 
   it('is rejected with advice to add the new nodes first', async () => {
-    await order({ action: 'leave', node: 'n1' });
-    await order({ action: 'leave', node: 'n2' });
+    await request({ action: 'leave', node: 'n1' });
+    await request({ action: 'leave', node: 'n2' });
     const { message, hints } = await refusal(LEAVE);
     expect(message).toContain('add the new nodes first, then retire the old ones');
     expect(hints).toEqual(['kv cluster plan']);
-    await order({ action: 'commit' });
+    await request({ action: 'commit' });
     expect(views.now.metadata.plan?.changes).toHaveLength(3);
   });
 
   it('does not start, even if it was staged by concurrent requests', async () => {
-    await order({ action: 'leave', node: 'n1' });
+    await request({ action: 'leave', node: 'n1' });
     meanwhile.push({ kind: 'stage-leave', nodeId: idOf(2), isDead: false });
-    await order(LEAVE);
+    await request(LEAVE);
     const { hints } = await refusal({ action: 'commit' });
     expect(hints).toEqual(['kv cluster plan']);
   });
@@ -118,7 +121,7 @@ describe('a plan in which all members leave', () => {
 it('a node cannot be replaced while a rebalance is staged, because a vnode could get two owners', async () => {
   views = new ViewsUnderTest(fourNodes());
   const token = views.now.metadata.members[0]?.tokens[0] ?? 0;
-  await order({ action: 'rebalance', moves: [{ token, to: 'n2' }] });
+  await request({ action: 'rebalance', moves: [{ token, to: 'n2' }] });
   views.change({ kind: 'stage-join', member: nodeOf(5), tokens: [4096], replaces: undefined });
   const { code, message } = await refusal({ action: 'replace', node: 'n1', by: 'n5' });
   expect(code).toBe('KV_PLAN_REFUSED');

@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 
 function countOf(kind: string): number {
-  return replicas.asked.filter((one) => one.endsWith(` ${kind}`)).length;
+  return replicas.requests.filter((one) => one.endsWith(` ${kind}`)).length;
 }
 
 async function putMany(prefix: string, count: number, where: readonly number[]): Promise<void> {
@@ -48,7 +48,7 @@ describe('a replica that gains a range', () => {
     await replicas.repair(MOVE);
     expectEqual();
     expect(countOf('scan')).toBeGreaterThanOrEqual(6);
-    expect(replicas.asked.filter((one) => one === '3 apply')).toHaveLength(countOf('scan'));
+    expect(replicas.requests.filter((one) => one === '3 apply')).toHaveLength(countOf('scan'));
   });
 
   it('receives small pages when the rate limit is low', async () => {
@@ -131,7 +131,7 @@ describe('a replica that gains a range', () => {
 
   it('waits for corrupt records on the source to be healed', async () => {
     for (let i = 0; i < 5; i++) await replicas.put(`{t}${i}`, { ms: 5 }, OLD);
-    for (const replica of OLD) replicas.rot(`{t}${replica}`, replica);
+    for (const replica of OLD) replicas.corrupt(`{t}${replica}`, replica);
     const { clock } = replicas.stores[0]!;
     replicas.heal = async (replica, dataKey) => {
       await pause(clock, REPAIR_LIMITS.healMs / 2, new AbortController().signal);
@@ -144,7 +144,7 @@ describe('a replica that gains a range', () => {
 
   it('does not complete the move if a record is unreadable on every replica', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
-    replicas.rot('a', 0);
+    replicas.corrupt('a', 0);
     await expect(replicas.repair({ ...MOVE, isWhole: false })).rejects.toThrow('cannot be read');
   });
 
@@ -194,8 +194,8 @@ describe('a replica that lost a range', () => {
     expectEqual();
     expect([countOf('list'), countOf('sums'), countOf('fetch')]).toEqual([0, 0, 0]);
     // The driver scans its own store.
-    expect(replicas.asked).toContain('1 scan');
-    expect(replicas.asked).not.toContain('2 scan');
+    expect(replicas.requests).toContain('1 scan');
+    expect(replicas.requests).not.toContain('2 scan');
   });
 
   it('receives only the differing slots if it still has most records', async () => {
@@ -223,9 +223,9 @@ describe('a bulk copy', () => {
   it('reads from the local data centre if a replica there has the range', async () => {
     replicas.distances = ['far', 'near', 'here'];
     await replicas.repair(MOVE);
-    expect(replicas.asked).toContain('2 scan');
-    expect(replicas.asked).not.toContain('1 scan');
-    expect(replicas.asked).not.toContain('3 scan');
+    expect(replicas.requests).toContain('2 scan');
+    expect(replicas.requests).not.toContain('1 scan');
+    expect(replicas.requests).not.toContain('3 scan');
   });
 
   it('falls back to listing records if no source supports scans', async () => {

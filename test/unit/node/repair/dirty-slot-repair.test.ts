@@ -25,5 +25,5 @@ it('clears the dirty slots of dropped namespaces, and repairs the others', async
   node.cycle.start();
   await under.scheduler.until(() => !marks.has({ namespace: orders, slot: 7 }), 60_000);
   expect(marks.from(0, 10)).toEqual([{ namespace: unheard, slot: 7 }]);
-  expect(node.told[0]).toBe('2 slots marked for repair: hints were dropped');
+  expect(node.events[0]).toBe('2 slots marked for repair: hints were dropped');
 });

@@ -76,7 +76,7 @@ describe.each([
     replicas.old = [1];
     expect(await replicas.repair()).toMatchObject({ sent: 2 });
     expectEqual();
-    expect(replicas.asked.filter((one) => one.endsWith('spans'))).toEqual([]);
+    expect(replicas.requests.filter((one) => one.endsWith('spans'))).toEqual([]);
     expect(replicas.paced).toBeGreaterThan(RECORDS * 'v5'.length);
   });
 
@@ -103,7 +103,7 @@ describe.each([
   it('heals an unreadable record, even if it kept the slot from being split', async () => {
     for (let i = 0; i < RECORDS; i++) await replicas.put(keyAt(i), { ms: 5 }, ALL);
     replicas.heal = (replica, dataKey) => replicas.healFrom(0, replica, dataKey);
-    replicas.rot(keyAt(3), 1);
+    replicas.corrupt(keyAt(3), 1);
     await replicas.put(keyAt(420), { ms: 6 }, [0]);
     await replicas.repair();
     expect(expectEqual()).toContain(`${keyAt(3)}=v5`);
@@ -117,7 +117,7 @@ it('the spans of a very large slot are compared in pages', async () => {
   await replicas.put('{tag}999', { ms: 6 }, [1]);
   for (const store of replicas.stores) await store.split();
   expect(await replicas.repair()).toMatchObject({ sent: 2 });
-  expect(replicas.asked.filter((one) => one === '1 spans')).toHaveLength(2);
+  expect(replicas.requests.filter((one) => one === '1 spans')).toHaveLength(2);
   expect(replicas.listed).toBe(3);
 });
 

@@ -40,7 +40,7 @@ describe('a repair of moving ranges', () => {
   it('sends no purge request', async () => {
     await replicas.raiseWatermark(10, ALL);
     await replicas.repair({ isMoving: true });
-    expect(replicas.asked.filter((request) => request.includes('settle'))).toEqual([]);
+    expect(replicas.requests.filter((request) => request.includes('settle'))).toEqual([]);
   });
 
   it('records the repair time on all replicas', async () => {

@@ -20,7 +20,7 @@ describe('a repair of equal replicas', () => {
   it('requests hashes once, reads no records and stores the repair time on all owners', async () => {
     for (let i = 0; i < 50; i++) await replicas.put(`k${i}`, { ms: 5 }, ALL);
     expect(await replicas.repair()).toEqual({ differing: 0, sent: 0, sentBytes: 0, dropped: 0 });
-    expect(replicas.asked.sort()).toEqual(
+    expect(replicas.requests.sort()).toEqual(
       ['begin', 'hashes', 'complete'].flatMap((kind) => ALL.map((i) => `${i + 1} ${kind}`)).sort(),
     );
     const run = { from: 0, to: SLOT_COUNT };
@@ -100,10 +100,10 @@ describe('a repair of replicas that differ', () => {
   it('reports progress as it runs', async () => {
     for (let i = 0; i < 5; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     const result = await replicas.repair();
-    expect(replicas.told.length).toBeGreaterThanOrEqual(10);
-    expect(replicas.told[0]).toEqual({ differing: 1, sent: 0, sentBytes: 0, dropped: 0 });
-    expect(replicas.told.at(-1)).toEqual(result);
-    const sent = replicas.told.map((soFar) => soFar.sent);
+    expect(replicas.progress.length).toBeGreaterThanOrEqual(10);
+    expect(replicas.progress[0]).toEqual({ differing: 1, sent: 0, sentBytes: 0, dropped: 0 });
+    expect(replicas.progress.at(-1)).toEqual(result);
+    const sent = replicas.progress.map((soFar) => soFar.sent);
     expect(sent).toEqual([...sent].sort((a, b) => a - b));
   });
 
@@ -156,7 +156,7 @@ describe('a repair of replicas that differ', () => {
   it('requests healing of an unreadable record that it lists, and waits for it', async () => {
     await replicas.put('{t}a', { ms: 5 }, ALL);
     await replicas.put('{t}b', { ms: 5 }, [0]);
-    replicas.rot('{t}a', 1);
+    replicas.corrupt('{t}a', 1);
     replicas.heal = (replica, dataKey) => replicas.healFrom(0, replica, dataKey);
     await replicas.repair();
     expect(replicas.contents()[1]).toBe('{t}a=v5 {t}b=v5');
@@ -166,7 +166,7 @@ describe('a repair of replicas that differ', () => {
     await replicas.put('{t}a', { ms: 4 }, [0, 2]);
     await replicas.put('{t}a', { ms: 5 }, [1]);
     await replicas.put('{t}b', { ms: 5 }, [0]);
-    replicas.rot('{t}a', 1);
+    replicas.corrupt('{t}a', 1);
     await expect(replicas.repair({ watermarkMs: 3 })).rejects.toThrow('a record cannot be read');
     // Everything else is repaired, but the range is not recorded as in sync.
     const whole = '{t}a=v4 {t}b=v5';
@@ -176,13 +176,13 @@ describe('a repair of replicas that differ', () => {
 
   it("fails if a key's only record is unreadable", async () => {
     await replicas.put('{t}a', { ms: 5 }, [1]);
-    replicas.rot('{t}a', 1);
+    replicas.corrupt('{t}a', 1);
     await expect(replicas.repair({ isWhole: false })).rejects.toThrow('a record cannot be read');
   });
 
   it("fails if a key's only record is unreadable, even after the hashes were recomputed", async () => {
     await replicas.put('{t}a', { ms: 5 }, [1]);
-    replicas.rot('{t}a', 1);
+    replicas.corrupt('{t}a', 1);
     const { hashTree, scheduler } = replicas.stores[1]!;
     hashTree.recompute([pageIdOf(1, replicas.leafOf('{t}a'))]);
     await scheduler.until(() => hashTree.isComplete(), 60_000);
@@ -193,7 +193,7 @@ describe('a repair of replicas that differ', () => {
     await replicas.put('{t}a', { ms: 4 }, [0]);
     await replicas.put('{t}a', { ms: 3 }, [1, 2]);
     replicas.before = async (replica, { kind }) => {
-      if (kind === 'apply' && replica === 1) replicas.rot('{t}a', 1);
+      if (kind === 'apply' && replica === 1) replicas.corrupt('{t}a', 1);
     };
     await expect(replicas.repair()).rejects.toThrow('a record cannot be read or healed');
     expect(replicas.contents()[1]).toBe('{t}a=corrupt');

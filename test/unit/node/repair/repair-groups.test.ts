@@ -73,9 +73,9 @@ describe.each(['leaves', 'joins'] as const)('range groups while a node %s', (wha
   }
 
   it('are unchanged in the prepare step', () => {
-    const usual = JSON.stringify(allIn(clusterViewOf(before)));
-    expect(JSON.stringify(allIn(viewIn('prepare')))).toBe(usual);
-    expect(usual).not.toContain('isMoving');
+    const typical = JSON.stringify(allIn(clusterViewOf(before)));
+    expect(JSON.stringify(allIn(viewIn('prepare')))).toBe(typical);
+    expect(typical).not.toContain('isMoving');
   });
 
   it.each(['write-both', 'read-new'] as const)(
@@ -101,14 +101,14 @@ describe.each(['leaves', 'joins'] as const)('range groups while a node %s', (wha
   );
 
   it('do not split ranges that are not moving', () => {
-    const usual = new Set(
+    const typical = new Set(
       clusterViewOf(before)
         .ring.ranges()
         .map(({ start }) => start),
     );
     const still = allIn(viewIn('write-both')).filter(({ isMoving }) => isMoving !== true);
     for (const { runs } of still)
-      for (const { from } of runs) expect(from === 0 || usual.has(from * SLOT_SIZE)).toBe(true);
+      for (const { from } of runs) expect(from === 0 || typical.has(from * SLOT_SIZE)).toBe(true);
   });
 
   it('match the new ring once the plan is done', () => {

@@ -27,13 +27,13 @@ let pressure: number;
 /** Whether the partner only reads records, rather than writing them. */
 let reads: boolean;
 let code: 'KV_OVERLOADED' | 'KV_UNREACHABLE' | 'KV_READ_TIMEOUT';
-let asked: number;
+let calls: number;
 let waits: number[];
 
 const partner: RepairPartner = {
   name: 'n2',
   call: async () => {
-    asked += 1;
+    calls += 1;
     nowMs += takesMs;
     const load = { state: clients, pressure: clients === 'none' ? 0 : pressure };
     if (refusals === 0 && reads)
@@ -45,7 +45,7 @@ const partner: RepairPartner = {
 };
 
 beforeEach(() => {
-  [nowMs, takesMs, queuedBytes, refusals, asked] = [0, 10, 0, 0, 0];
+  [nowMs, takesMs, queuedBytes, refusals, calls] = [0, 10, 0, 0, 0];
   code = 'KV_OVERLOADED';
   [clients, pressure, reads] = ['none', 1, false];
   waits = [];
@@ -61,7 +61,7 @@ async function call(request: RepairRequestBody = APPLY, nodeId = 'b'): Promise<v
 }
 
 /** Sends several requests, far enough apart that each reply can change the rate. */
-async function askOften(times: number): Promise<void> {
+async function callRepeatedly(times: number): Promise<void> {
   for (let i = 0; i < times; i++) {
     nowMs += REPAIR_LIMITS.paceMs;
     await call();
@@ -71,7 +71,7 @@ async function askOften(times: number): Promise<void> {
 /** Serves clients for long enough that the rate reaches its maximum. */
 async function serveClients(): Promise<void> {
   clients = 'served';
-  await askOften(50);
+  await callRepeatedly(50);
   expect(rateOf('b')).toBe(MAX);
 }
 
@@ -81,14 +81,14 @@ function rateOf(nodeId: string): number | undefined {
 
 describe('the repair rate to a node', () => {
   it('stays at the maximum while the node replies normally', async () => {
-    await askOften(20);
+    await callRepeatedly(20);
     expect(pace.slowest(['a', 'b'])).toEqual({ nodeId: 'a', bytesPerSecond: MAX, why: '' });
   });
 
   it('halves when the node rejects a request, which is retried after a delay', async () => {
     refusals = 2;
     await call();
-    expect(asked).toBe(3);
+    expect(calls).toBe(3);
     expect(waits).toEqual([REPAIR_LIMITS.refusedMs, 2 * REPAIR_LIMITS.refusedMs]);
     // Rejections halve the rate at most once per interval, and the successful reply doubles it.
     expect(rateOf('b')).toBe(MAX);
@@ -103,7 +103,7 @@ describe('the repair rate to a node', () => {
     takesMs = 150;
     await serveClients();
     takesMs = 700;
-    await askOften(1);
+    await callRepeatedly(1);
     expect(rateOf('b')).toBe(MAX / 2);
     expect(pace.slowest(['b'])?.why).toContain('slowly');
   });
@@ -112,21 +112,21 @@ describe('the repair rate to a node', () => {
     takesMs = 1;
     await serveClients();
     takesMs = REPAIR_LIMITS.slowMs;
-    await askOften(5);
+    await callRepeatedly(5);
     expect(rateOf('b')).toBe(MAX);
   });
 
   it('halves for every very slow reply', async () => {
     await serveClients();
     takesMs = REPAIR_LIMITS.slowestMs + 1;
-    await askOften(2);
+    await callRepeatedly(2);
     expect(rateOf('b')).toBe(MAX / 4);
   });
 
   it('halves while the node has a long write queue', async () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
-    await askOften(1);
+    await callRepeatedly(1);
     expect(pace.slowest(['b'])).toMatchObject({ bytesPerSecond: MAX / 2 });
     expect(pace.slowest(['b'])?.why).toContain('long write queue');
   });
@@ -134,7 +134,7 @@ describe('the repair rate to a node', () => {
   it('does not halve for a slow or busy disk on a node without clients', async () => {
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     takesMs = REPAIR_LIMITS.slowestMs + 1;
-    await askOften(5);
+    await callRepeatedly(5);
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
   });
 
@@ -149,23 +149,23 @@ describe('the repair rate to a node', () => {
   it('has a minimum, and rises in steps back to the maximum', async () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
-    await askOften(50);
+    await callRepeatedly(50);
     expect(rateOf('b')).toBe(REPAIR_LIMITS.minBytesPerSecond);
     queuedBytes = 0;
-    await askOften(1);
+    await callRepeatedly(1);
     const { minBytesPerSecond, carefulStep } = REPAIR_LIMITS;
     expect(rateOf('b')).toBe(minBytesPerSecond + minBytesPerSecond / carefulStep);
     expect(pace.slowest(['b'])?.why).not.toBe('');
-    await askOften(50);
+    await callRepeatedly(50);
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
   });
 
   it('halves right after an increase that was too much', async () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
-    await askOften(3);
+    await callRepeatedly(3);
     queuedBytes = 0;
-    await askOften(1);
+    await callRepeatedly(1);
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     const before = rateOf('b') ?? 0;
     await call();
@@ -179,63 +179,63 @@ describe('the repair rate to a node', () => {
       bytesPerSecond: REPAIR_LIMITS.carefulBytesPerSecond,
       why: 'serves clients',
     });
-    await askOften(1);
+    await callRepeatedly(1);
     const { carefulBytesPerSecond: first, carefulStep } = REPAIR_LIMITS;
     expect(rateOf('b')).toBe(first + first / carefulStep);
-    await askOften(50);
+    await callRepeatedly(50);
     expect(rateOf('b')).toBe(MAX);
   });
 
   it('stays at the maximum on a node that has only a few clients', async () => {
     [clients, pressure] = ['late', 0];
-    await askOften(10);
+    await callRepeatedly(10);
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
   });
 
   it('falls only as far as the node is busy, and further when it gets busier', async () => {
     [clients, pressure] = ['late', 1 / 31];
-    await askOften(10);
+    await callRepeatedly(10);
     expect(rateOf('b')).toBe(MAX / 2);
     [clients, pressure] = ['served', 1];
-    await askOften(1);
+    await callRepeatedly(1);
     expect(rateOf('b')).toBe(REPAIR_LIMITS.carefulBytesPerSecond);
   });
 
   it('halves when clients are waiting, even on a node that only reads records', async () => {
     clients = 'served';
-    await askOften(10);
+    await callRepeatedly(10);
     const before = rateOf('b') ?? 0;
     clients = 'late';
     reads = true;
-    await askOften(1);
+    await callRepeatedly(1);
     expect(rateOf('b')).toBe(Math.floor(before / 2));
     expect(pace.slowest(['b'])?.why).toContain('clients waiting');
   });
 
   it('recovers quickly when client traffic stops', async () => {
     clients = 'late';
-    await askOften(10);
+    await callRepeatedly(10);
     expect(rateOf('b')).toBe(REPAIR_LIMITS.minBytesPerSecond);
     clients = 'none';
-    await askOften(5);
+    await callRepeatedly(5);
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
   });
 
   it('resets to the maximum after a period without requests', async () => {
     clients = 'late';
-    await askOften(5);
+    await callRepeatedly(5);
     nowMs += 60_001;
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
   });
 
   it('does not restart low when client traffic is intermittent', async () => {
     clients = 'served';
-    await askOften(40);
+    await callRepeatedly(40);
     expect(rateOf('b')).toBe(MAX);
     clients = 'none';
-    await askOften(1);
+    await callRepeatedly(1);
     clients = 'served';
-    await askOften(1);
+    await callRepeatedly(1);
     expect(rateOf('b')).toBe(MAX);
   });
 
@@ -252,7 +252,7 @@ describe('a failed repair request', () => {
   it('fails the repair after too many rejections', async () => {
     refusals = Infinity;
     await expect(call()).rejects.toThrow('not now');
-    expect(asked).toBe(5);
+    expect(calls).toBe(5);
     expect(waits.at(-1)).toBe(REPAIR_LIMITS.refusedMaxMs);
   });
 
@@ -261,7 +261,7 @@ describe('a failed repair request', () => {
     await expect(call(COMPLETE)).rejects.toThrow('not now');
     code = 'KV_UNREACHABLE';
     await expect(call()).rejects.toThrow('not now');
-    expect(asked).toBe(2);
+    expect(calls).toBe(2);
     expect(waits).toEqual([]);
   });
 

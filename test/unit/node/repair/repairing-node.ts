@@ -44,9 +44,9 @@ export class RepairingNode {
   readonly marks: DirtySlots;
   readonly cycle: RepairCycle;
   readonly marked: DirtySlotRepair;
-  readonly told: string[] = [];
+  readonly events: string[] = [];
   /** Requests sent to the other nodes, in order. */
-  readonly asked: RepairRequest[] = [];
+  readonly requests: RepairRequest[] = [];
   /** Sees each request before its recipient does. */
   before: (request: RepairRequest) => void = () => undefined;
   /** How long the other nodes have been up. */
@@ -64,7 +64,7 @@ export class RepairingNode {
     const nowMs = (): number => 100 * DAY_MS + clock.monotonicMs();
     this.times = new RepairTimes({ store, clock, log });
     this.marks = new DirtySlots({ store, clock, nowMs });
-    const events = { emit: ({ message }: { message: string }) => void this.told.push(message) };
+    const events = { emit: ({ message }: { message: string }) => void this.events.push(message) };
     const hlc: HlcService = {
       observe: () => undefined,
       read: () => ({ ms: nowMs(), logical: 0 }),
@@ -158,8 +158,9 @@ export class RepairingNode {
 
   /** Counts the `complete` requests sent to other nodes for a namespace. */
   completed(namespace: number): number {
-    return this.asked.filter((one) => one.namespace === namespace && one.body.kind === 'complete')
-      .length;
+    return this.requests.filter(
+      (one) => one.namespace === namespace && one.body.kind === 'complete',
+    ).length;
   }
 
   #metadata(): MetadataService {
@@ -186,7 +187,7 @@ export class RepairingNode {
       control: nothing,
       meta: nothing,
       repair: async (request, remainingMs) => {
-        this.asked.push(request);
+        this.requests.push(request);
         this.before(request);
         return await this.#respond(request, remainingMs);
       },

@@ -41,21 +41,21 @@ describe('a slot that differs in a few records', () => {
     // Three replicas list the two records and the few others in the same parts.
     expect(replicas.listed).toBeGreaterThanOrEqual(6);
     expect(replicas.listed).toBeLessThan(60);
-    expect(replicas.asked.filter((one) => one === '3 list')).toHaveLength(1);
+    expect(replicas.requests.filter((one) => one === '3 list')).toHaveLength(1);
   });
 
   it('is summed with other slots in one request', async () => {
     for (let i = 0; i < 50; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     expect(await replicas.repair()).toMatchObject({ differing: 50, sent: 100 });
     expectEqual();
-    expect(replicas.asked.filter((one) => one === '2 sums')).toHaveLength(1);
+    expect(replicas.requests.filter((one) => one === '2 sums')).toHaveLength(1);
   });
 
   it('is summed in several requests when many slots differ', async () => {
     const slots = REPAIR_LIMITS.sumSlots * 2 + 1;
     for (let i = 0; i < slots; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     expect(await replicas.repair()).toMatchObject({ differing: slots, sent: 2 * slots });
-    expect(replicas.asked.filter((one) => one === '2 sums')).toHaveLength(3);
+    expect(replicas.requests.filter((one) => one === '2 sums')).toHaveLength(3);
   });
 
   it('is summed with a new seed in each request, so that a collision does not persist', async () => {
@@ -95,7 +95,7 @@ describe('a slot that differs in a few records', () => {
     }
     expect(await replicas.repair()).toMatchObject({ differing: 1, sent: 4 * many });
     expect(expectEqual().split(' ')).toHaveLength(COPIES + 2 * many);
-    expect(replicas.asked.filter((one) => one === '1 list').length).toBeGreaterThan(1);
+    expect(replicas.requests.filter((one) => one === '1 list').length).toBeGreaterThan(1);
     expect(replicas.listed).toBeLessThan(2 * many + 6 * COPIES);
   });
 
@@ -103,7 +103,7 @@ describe('a slot that differs in a few records', () => {
     await fillSlot();
     replicas.heal = (replica, dataKey) => replicas.healFrom(0, replica, dataKey);
     await replicas.raiseWatermark(10, ALL);
-    replicas.rot(keyAt(3), 1);
+    replicas.corrupt(keyAt(3), 1);
     await replicas.put(keyAt(120), { ms: 11 }, [0]);
     await replicas.repair();
     expect(expectEqual()).toContain(`${keyAt(3)}=v5`);
@@ -114,7 +114,7 @@ describe('a slot that differs in a few records', () => {
 it("a record that no replica can read resets its slot's watermark on all of them", async () => {
   await fillSlot();
   await replicas.raiseWatermark(10, ALL);
-  for (const replica of ALL) replicas.rot(keyAt(3), replica);
+  for (const replica of ALL) replicas.corrupt(keyAt(3), replica);
   await replicas.put(keyAt(120), { ms: 11 }, [0]);
   await expect(replicas.repair()).rejects.toThrow('3 records cannot be read');
   // All three replicas list the record's part four times before the repair gives up.
@@ -137,7 +137,7 @@ describe('a slot that a partner cannot sum', () => {
     expect(await replicas.repair({ partners })).toMatchObject({ differing: 2, sent: 4 });
     expectEqual();
     expect(replicas.listed).toBeGreaterThanOrEqual(3 * COPIES);
-    expect(replicas.asked.filter((one) => one === '1 sums')).toHaveLength(2);
+    expect(replicas.requests.filter((one) => one === '1 sums')).toHaveLength(2);
   });
 
   it('fails the repair instead of looping if the reply has no slots', async () => {
@@ -161,7 +161,7 @@ describe('a replica on a release without sums', () => {
     const differing = REPAIR_LIMITS.sumSlots * 2 + 1;
     expect(await replicas.repair()).toMatchObject({ differing, sent: 2 * differing });
     expectEqual();
-    expect(replicas.asked.filter((one) => one === '2 sums')).toHaveLength(1);
+    expect(replicas.requests.filter((one) => one === '2 sums')).toHaveLength(1);
     expect(replicas.listed).toBeGreaterThan(3 * COPIES);
   });
 

@@ -11,14 +11,14 @@ const SEED = { hi: 1, lo: 2 };
 const SCOPE = { namespace: 1, deadlineMs: 60_000 };
 const LIMITS = { slotRecords: 16, spanRecords: 4 };
 
-interface Scene {
+interface Case {
   readonly under: TreeUnderTest;
   readonly reader: SlotReader;
   readonly slots: readonly number[];
 }
 
 /** Fills one slot for each count. The reader's clock advances `stepMs` whenever it is read. */
-async function sceneOf(counts: readonly number[], stepMs = 0): Promise<Scene> {
+async function scenarioOf(counts: readonly number[], stepMs = 0): Promise<Case> {
   const under = await TreeUnderTest.openWithSpans(LIMITS);
   for (const [tag, count] of counts.entries())
     await Promise.all(
@@ -38,7 +38,7 @@ async function sceneOf(counts: readonly number[], stepMs = 0): Promise<Scene> {
 
 describe('slot sums', () => {
   it('cover as many slots as fit in the record limit', async () => {
-    const { reader, slots, under } = await sceneOf([16]);
+    const { reader, slots, under } = await scenarioOf([16]);
     const fitting = REPAIR_LIMITS.sumKeys / 16;
     const many = Array.from({ length: fitting + 5 }, () => slots[0]!);
     const sums = reader.sums(SCOPE, { slots: many, seed: SEED });
@@ -46,12 +46,12 @@ describe('slot sums', () => {
   });
 
   it('cover as many slots as fit in the time limit', async () => {
-    const { reader, slots } = await sceneOf([3, 3, 3], REPAIR_LIMITS.sumMs / 2);
+    const { reader, slots } = await scenarioOf([3, 3, 3], REPAIR_LIMITS.sumMs / 2);
     expect(await reader.sums(SCOPE, { slots, seed: SEED })).toHaveLength(2);
   });
 
   it('are omitted for a large slot, which is not read', async () => {
-    const { reader, slots, under } = await sceneOf([100, 3]);
+    const { reader, slots, under } = await scenarioOf([100, 3]);
     const before = under.hashTree.readLimit.total.entries;
     const sums = await reader.sums(SCOPE, { slots, seed: SEED });
     expect(sums.map((of) => of !== undefined)).toEqual([false, true]);
@@ -64,7 +64,7 @@ it.each([
   ['list', 3],
   ['list', 100],
 ] as const)('a %s request fails if the index hides one of %i records', async (kind, count) => {
-  const { reader, slots, under } = await sceneOf([count]);
+  const { reader, slots, under } = await scenarioOf([count]);
   const request = { slot: slots[0]!, after: undefined, parts: [], slots, seed: SEED };
   await reader[kind](SCOPE, request);
   under.disk.damage(SHARD_FOLDER, dataKeyOf('{0}1'), () => undefined);
@@ -72,7 +72,7 @@ it.each([
 });
 
 it('a listing of long keys ends at the byte limit', async () => {
-  const { reader, slots, under } = await sceneOf([1]);
+  const { reader, slots, under } = await scenarioOf([1]);
   const keys = Array.from({ length: 600 }, (_, i) => `{0}${i}`.padEnd(2_000, 'x'));
   await Promise.all(keys.map((key) => under.apply({ key, ms: 5 })));
   await under.split();
@@ -83,7 +83,7 @@ it('a listing of long keys ends at the byte limit', async () => {
 });
 
 it('a slot scan stops before the request deadline, and reports its position', async () => {
-  const { reader, slots } = await sceneOf([10], REPAIR_LIMITS.sumMs / 5);
+  const { reader, slots } = await scenarioOf([10], REPAIR_LIMITS.sumMs / 5);
   const runs = slots.map((slot) => ({ from: slot, to: slot + 1 }));
   const { copies, until } = await reader.scan(1, { runs, after: undefined, pageBytes: 1000 });
   expect(copies).toHaveLength(5);

@@ -27,13 +27,13 @@ beforeEach(async () => {
   n1 = cluster.node('n1');
 });
 
-type Asked =
+type ReceivedRequest =
   | ({ readonly kind: 'read' } & Partial<ReadRequest>)
   | ({ readonly kind: 'write'; readonly record: Uint8Array } & Partial<WriteRequest>);
 
 /** Sends a request to n1's replica, as a peer would. Time passes only while the scheduler runs. */
 function begin(
-  request: Asked,
+  request: ReceivedRequest,
   remainingMs = 1_000,
   replica: Pick<Replica, 'handle'> = n1.replica,
 ): Promise<DataReply> {
@@ -47,7 +47,11 @@ function begin(
   });
 }
 
-async function call(request: Asked, remainingMs?: number, replica?: Replica): Promise<DataReply> {
+async function call(
+  request: ReceivedRequest,
+  remainingMs?: number,
+  replica?: Replica,
+): Promise<DataReply> {
   return await cluster.scheduler.settle(begin(request, remainingMs, replica), 10_000);
 }
 

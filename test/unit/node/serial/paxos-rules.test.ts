@@ -28,7 +28,7 @@ const REPLICAS = [0, 1, 2];
 const isQuorum: IsQuorum = (passes) => REPLICAS.filter(passes).length >= 2;
 
 /** Runs rival ballots over a network that drops and reorders messages. Returns what went wrong. */
-function race(seed: number, survey: typeof quorumStateOf): string | undefined {
+function race(seed: number, quorumState: typeof quorumStateOf): string | undefined {
   const random = Prng.named(`${seed}`);
   const nodes = REPLICAS.map(() => ({
     state: EMPTY,
@@ -85,7 +85,7 @@ function race(seed: number, survey: typeof quorumStateOf): string | undefined {
       node.promised = ballot;
       states[at] = { watermarkMs: 0, ...node.state };
       if (states.filter(Boolean).length !== 2) return;
-      const { isDecided, version = ballotAt(0), after } = survey(states, isQuorum);
+      const { isDecided, version = ballotAt(0), after } = quorumState(states, isQuorum);
       proposals.set(ms, {
         proposal: { version: ballot, after, receipts: [], records: [] },
         parent: version.ms,
@@ -101,8 +101,8 @@ function race(seed: number, survey: typeof quorumStateOf): string | undefined {
 }
 
 describe('the rules of Paxos', () => {
-  const failures = (survey: typeof quorumStateOf): readonly string[] =>
-    Array.from({ length: 500 }, (_, seed) => race(seed, survey) ?? []).flat();
+  const failures = (quorumState: typeof quorumStateOf): readonly string[] =>
+    Array.from({ length: 500 }, (_, seed) => race(seed, quorumState) ?? []).flat();
 
   it('decide one chain, and commit each decision on a quorum before the next', () => {
     expect(failures(quorumStateOf)).toEqual([]);

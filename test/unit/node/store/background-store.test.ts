@@ -180,10 +180,10 @@ describe('system data', () => {
   });
 
   it('is derived from every change and its previous record, in the same batch', async () => {
-    const told: string[] = [];
+    const messages: string[] = [];
     under.derivations.push({
       derive: (changes, sequence) => {
-        told.push(...changes.map((change) => textOf(sequence, change)));
+        messages.push(...changes.map((change) => textOf(sequence, change)));
         return [{ type: 'put', key: KEY, value: utf8Encode(`at ${sequence}`) }];
       },
     });
@@ -192,16 +192,16 @@ describe('system data', () => {
     await Promise.all([under.apply({ ms: 1 }), under.apply({ ms: 2 })]);
     await under.apply({ ms: 2 });
     await under.swap({ ms: 2 }, undefined);
-    expect(told).toEqual([`${from + 1}: nothing -> 2`, `${from + 2}: 2 -> nothing`]);
+    expect(messages).toEqual([`${from + 1}: nothing -> 2`, `${from + 2}: 2 -> nothing`]);
     for await (const { value } of store.scan({ gte: KEY, lt: utf8Encode('g2') }))
       expect(utf8Decode(value)).toBe(`at ${from + 2}`);
   });
 
   it('is derived from the record that the batch in flight writes', async () => {
-    const told: string[] = [];
+    const messages: string[] = [];
     under.derivations.push({
       derive: (changes, sequence) => {
-        told.push(...changes.map((change) => textOf(sequence, change)));
+        messages.push(...changes.map((change) => textOf(sequence, change)));
         return [];
       },
     });
@@ -213,7 +213,7 @@ describe('system data', () => {
     await turn();
     await under.gate.open();
     await Promise.all(writes);
-    expect(told).toEqual([`${from + 1}: nothing -> 1`, `${from + 2}: 1 -> 2`]);
+    expect(messages).toEqual([`${from + 1}: nothing -> 1`, `${from + 2}: 1 -> 2`]);
   });
 });
 

@@ -20,10 +20,10 @@ let responses: boolean;
 
 function reserveOf(reserveBytes: number): DiskReserve {
   const clock = new SimProcess('n1', scheduler);
-  const asked = {
+  const requested = {
     freeBytes: () => (responses ? disk.freeBytes() : Promise.reject(new Error('no such mount'))),
   };
-  const env = { clock, disk: asked, metrics, log: log.logger('disk') };
+  const env = { clock, disk: requested, metrics, log: log.logger('disk') };
   const sink = {
     emit: ({ severity, message }: { severity: string; message: string }) =>
       void events.push(`${severity}: ${message}`),

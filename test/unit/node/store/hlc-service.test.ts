@@ -67,7 +67,7 @@ describe('issued versions', () => {
 
   it('never repeat across crashes and backward steps of the wall clock', async () => {
     const all: Version[] = [];
-    for (let life = 0; life < 8; life++) {
+    for (let incarnation = 0; incarnation < 8; incarnation++) {
       for (let i = 0; i < 50; i++) all.push(hlc.issue());
       await under.scheduler.advance(700);
       all.push(hlc.issue());

@@ -17,7 +17,7 @@ function runOf(key = 'k'): { readonly from: number; readonly to: number } {
   return { from: slot, to: slot + 1 };
 }
 
-async function bury(ms: number, key = 'k'): Promise<ApplyOutcome> {
+async function putTombstone(ms: number, key = 'k'): Promise<ApplyOutcome> {
   const { namespace, token } = decodeDataKey(dataKeyOf(key));
   const version = { ms, logical: 0, writerHi: 0, writerLo: 1 };
   const record = encodeRecord(dataKeyOf(key), {
@@ -64,8 +64,8 @@ describe('a purge watermark', () => {
   });
 
   it('hides only tombstones at or below it', async () => {
-    await bury(10);
-    await bury(11, 'other');
+    await putTombstone(10);
+    await putTombstone(11, 'other');
     expect(await under.textOf()).toBe('');
     await under.store.watermarks.raise(NAMESPACE, [runOf(), runOf('other')], 10);
     expect((await under.read()).kind).toBe('missing');

@@ -14,23 +14,23 @@ describe('the sequence that a store reports', () => {
       const prng = new Prng(seed);
       const under = await StoreUnderTest.open();
       const ends = ['lost', 'kept'] as const;
-      let told = under.store.sequence();
+      let reported = under.store.sequence();
       let highest = 0;
       for (let step = 0; step < 400; step++) {
         const dice = prng.int(20);
         if (dice === 0) {
           await under.crash(ends[prng.int(2)]);
-          expect(under.store.openedSequence()).toBeGreaterThanOrEqual(told);
+          expect(under.store.openedSequence()).toBeGreaterThanOrEqual(reported);
           expect(under.store.sequence()).toBe(under.store.openedSequence());
           await under.gate.open();
         } else if (dice < 4) under.gate.shut('sync');
         else if (dice < 9 && under.gate.waiting > 0) await under.gate.release();
         else void under.apply({ key: `k${prng.int(5)}`, ms: step + 1 });
         if (prng.int(2) === 0) await turn();
-        told = under.store.sequence();
-        highest = Math.max(highest, told);
+        reported = under.store.sequence();
+        highest = Math.max(highest, reported);
       }
-      expect(told).toBe(highest);
+      expect(reported).toBe(highest);
       expect(highest).toBeGreaterThan(50);
     },
   );

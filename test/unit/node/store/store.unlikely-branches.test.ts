@@ -117,10 +117,10 @@ describe('a clock ceiling', () => {
     const hlc = await start();
     const before = under.store.sequence();
     await under.scheduler.advance(LIMITS.hlcTickMs * 10);
-    const usual = under.store.sequence() - before;
+    const typical = under.store.sequence() - before;
     unlikely.choose('clock.early-reserve');
     await under.scheduler.advance(LIMITS.hlcTickMs * 10);
-    expect(under.store.sequence() - before - usual).toBeGreaterThan(usual);
+    expect(under.store.sequence() - before - typical).toBeGreaterThan(typical);
     expect(hlc.issue().ms).toBe(under.clock.wallMs());
   });
 

@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { endOf, isLasting, lastEndOf, machinesOf } from '../../../../src/sim/faults/fault-parts.js';
+import {
+  endOf,
+  hasDuration,
+  lastEndOf,
+  machinesOf,
+} from '../../../../src/sim/faults/fault-parts.js';
 import type { Fault, ScheduledFault } from '../../../../src/sim/faults/fault.js';
 import { formatScenario } from '../../../../src/sim/faults/format-scenario.js';
 import {
@@ -314,7 +319,7 @@ describe('across seeds, heavy schedules include', () => {
 
   it("a crash while another node's data is damaged", () => {
     const isDamaged = ({ fault }: ScheduledFault): boolean =>
-      DAMAGES.includes(fault.kind) && isLasting(fault);
+      DAMAGES.includes(fault.kind) && hasDuration(fault);
     expect(
       some(
         (one, faults) =>

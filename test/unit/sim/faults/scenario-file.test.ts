@@ -168,8 +168,8 @@ describe('a scenario file', () => {
     ['every 1s to 2s rot n1', 'line 1: "to" is not valid: expected from'],
     ['every 1ms from 0s to 1m rot n1', 'line 1: there are more than 10000 faults'],
   ])('reports the line, the word and the expected input for %j', (text, message) => {
-    const said = messageOf(text);
-    expect(said.slice(0, message.length)).toBe(message);
-    expect(said).not.toContain('\n');
+    const output = messageOf(text);
+    expect(output.slice(0, message.length)).toBe(message);
+    expect(output).not.toContain('\n');
   });
 });

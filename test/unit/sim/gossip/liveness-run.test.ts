@@ -12,8 +12,8 @@ import { Scheduler } from '../../../../src/sim/scheduler.js';
 
 const SETTLE_MS = 20_000;
 
-const wholeRun = (scene: LivenessScenario): Promise<WholeRun> =>
-  WholeRun.of(scene, new Scheduler(eachTurn));
+const wholeRun = (scenario: LivenessScenario): Promise<WholeRun> =>
+  WholeRun.of(scenario, new Scheduler(eachTurn));
 
 /** The figures for `durationMs` after gossip has settled. */
 async function counted(run: LivenessRun, durationMs: number): Promise<LivenessFigures> {
@@ -25,8 +25,8 @@ async function counted(run: LivenessRun, durationMs: number): Promise<LivenessFi
 
 describe('full nodes and the gossip model', () => {
   it('suspect no node without message loss', async () => {
-    const scene = { nodes: 20, loss: 0, seed: 1 };
-    for (const run of [await wholeRun(scene), new ModelRun(scene)]) {
+    const scenario = { nodes: 20, loss: 0, seed: 1 };
+    for (const run of [await wholeRun(scenario), new ModelRun(scenario)]) {
       const { suspicions, deaths, sentBytes } = await counted(run, 30_000);
       expect({ suspicions, deaths }).toEqual({ suspicions: 0, deaths: 0 });
       expect(sentBytes).toBeGreaterThan(0);
@@ -34,7 +34,7 @@ describe('full nodes and the gossip model', () => {
   });
 
   it('give figures determined by the seed', async () => {
-    for (const of of [wholeRun, async (scene: LivenessScenario) => new ModelRun(scene)]) {
+    for (const of of [wholeRun, async (scenario: LivenessScenario) => new ModelRun(scenario)]) {
       const figures = async (seed: number): Promise<LivenessFigures> =>
         counted(await of({ nodes: 15, loss: 0.3, seed }), 20_000);
       const first = await figures(7);
@@ -44,9 +44,9 @@ describe('full nodes and the gossip model', () => {
   });
 
   it('have similar traffic and suspicion rates', async () => {
-    const scene = { nodes: 30, loss: 0.4, seed: 3 };
-    const whole = await counted(await wholeRun(scene), 300_000);
-    const model = await counted(new ModelRun(scene), 300_000);
+    const scenario = { nodes: 30, loss: 0.4, seed: 3 };
+    const whole = await counted(await wholeRun(scenario), 300_000);
+    const model = await counted(new ModelRun(scenario), 300_000);
     expect(model.sentBytes / whole.sentBytes).toBeGreaterThan(0.95);
     expect(model.sentBytes / whole.sentBytes).toBeLessThan(1.05);
     expect(whole.suspicions).toBeGreaterThan(50);

@@ -8,7 +8,7 @@ describe('an update', () => {
     { nodes: 2, max: 2 },
     { nodes: 300, max: 6 },
     { nodes: 1000, max: 7 },
-  ])('reaches all $nodes nodes within $most rounds at 5 % loss', ({ nodes, max }) => {
+  ])('reaches all $nodes nodes within $max rounds at 5 % loss', ({ nodes, max }) => {
     for (const seed of [1, 2, 3]) {
       const rounds = roundsToReachAll({ nodes, loss: 0.05, seed });
       expect(rounds).toBeGreaterThan(0);

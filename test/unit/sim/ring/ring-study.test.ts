@@ -14,11 +14,11 @@ function measurement(
   nodes: number,
   seed = 1,
 ): [RingMeasurement, number[]] {
-  const told: number[] = [];
+  const reported: number[] = [];
   const joins = measureRingGrowth({ layout: { ...LAYOUT, ...layout }, nodes, seed });
   for (let step = joins.next(); ; step = joins.next()) {
-    if (step.done === true) return [step.value, told];
-    told.push(step.value);
+    if (step.done === true) return [step.value, reported];
+    reported.push(step.value);
   }
 }
 

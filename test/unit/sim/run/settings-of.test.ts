@@ -35,8 +35,8 @@ describe('the settings of a simulated cluster', () => {
   });
 
   it('use the requested grace period', () => {
-    const asked = seeds.map((seed) => settingsOf(chanceOf(seed, 'settings'), 45_000));
-    expect(new Set(asked.map(({ graceMs }) => graceMs))).toEqual(new Set([45_000]));
-    expect(asked[0]?.hintWindowMs).toBe(30_000);
+    const chosen = seeds.map((seed) => settingsOf(chanceOf(seed, 'settings'), 45_000));
+    expect(new Set(chosen.map(({ graceMs }) => graceMs))).toEqual(new Set([45_000]));
+    expect(chosen[0]?.hintWindowMs).toBe(30_000);
   });
 });

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { frame } from '../../../../src/tui/frame.js';
 import { plain } from '../../../../src/tui/line.js';
 import { fakeTick, SIX_NODES } from '../../../support/tui/fake-cluster.js';
-import { LOOKS } from '../looks.js';
+import { THEMES } from '../looks.js';
 import { Bench } from '../states.js';
 
 it('the overview lists the largest namespaces that fit', () => {
@@ -16,7 +16,7 @@ it('the overview lists the largest namespaces that fit', () => {
     ...tick,
     status: { ...tick.status, usage: { namespaces } },
   });
-  expect(frame(state, LOOKS.mono).map(plain).join('\n')).toContain(
+  expect(frame(state, THEMES.mono).map(plain).join('\n')).toContain(
     'data space4 ~40.0k keys 4.0 MiB   space3 ~30.0k keys 3.0 MiB   and 2 more',
   );
 });

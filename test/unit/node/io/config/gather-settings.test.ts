@@ -67,9 +67,9 @@ describe('environment variables', () => {
     ['KV_NODE_PORT', 'KV_NODE_LISTEN'],
     ['KV_NODE_DATA_DIRECTORY', 'KV_NODE_DATA_DIR'],
     ['KV_NODE_SEEDS', 'KV_NODE_JOIN'],
-  ])('are rejected if there is no such setting: %s', (name, meant) => {
+  ])('are rejected if there is no such setting: %s', (name, suggestion) => {
     expect(() => inVariables({ [name]: '7400' })).toThrow(
-      `unknown setting: ${name}: did you mean ${meant}?`,
+      `unknown setting: ${name}: did you mean ${suggestion}?`,
     );
   });
 
@@ -173,9 +173,9 @@ describe('a settings file', () => {
     ['name = ["a", "b"]', '1:8: name: use one value, not a list'],
     ['join = [7400]', '1:8: join: put each list item in quotes'],
     ['name = 2026-01-01', '1:8: name: put the value in quotes'],
-  ])('locates the error in %j', (content, told) => {
+  ])('locates the error in %j', (content, reported) => {
     const lines = complaint(`${content}\n`);
-    expect(lines[0]).toContain(told);
+    expect(lines[0]).toContain(reported);
     expect(lines).toHaveLength(3);
   });
 

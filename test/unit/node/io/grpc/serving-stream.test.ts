@@ -12,7 +12,7 @@ import { LogRecorder, MetricsRecorder } from '../../../../../src/sim/recorders.j
 
 const WAITING = 50_000;
 
-function notAsked(): never {
+function notCalled(): never {
   throw new Error('the stream must not call this');
 }
 
@@ -28,12 +28,12 @@ function openCall(): FrameServerCall {
     cancelled: false,
     metadata: new Metadata(),
     getPeer: () => 'test',
-    sendMetadata: notAsked,
-    getDeadline: notAsked,
-    getPath: notAsked,
-    getHost: notAsked,
-    getAuthContext: notAsked,
-    getMetricsRecorder: notAsked,
+    sendMetadata: notCalled,
+    getDeadline: notCalled,
+    getPath: notCalled,
+    getHost: notCalled,
+    getAuthContext: notCalled,
+    getMetricsRecorder: notCalled,
   });
 }
 

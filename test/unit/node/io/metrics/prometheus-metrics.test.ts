@@ -6,12 +6,12 @@ describe('a counter backed by a callback', () => {
     const metrics = new PrometheusMetrics();
     let bytes = 5;
     metrics.counterFrom({ name: 'kv_moved_total', help: 'Moved.' }, () => bytes);
-    const told = async (): Promise<readonly string[]> =>
+    const messages = async (): Promise<readonly string[]> =>
       (await metrics.registry.metrics()).split('\n').filter((line) => !line.startsWith('# HELP'));
 
-    expect(await told()).toEqual(['# TYPE kv_moved_total counter', 'kv_moved_total 5', '']);
+    expect(await messages()).toEqual(['# TYPE kv_moved_total counter', 'kv_moved_total 5', '']);
     bytes = 7;
-    expect(await told()).toContain('kv_moved_total 7');
+    expect(await messages()).toContain('kv_moved_total 7');
   });
 });
 
@@ -23,12 +23,12 @@ describe('gauges with a changing label set', () => {
       ['n2', 1],
     ]);
     metrics.gaugesFrom({ name: 'kv_phi', help: 'Silence.', label: 'node' }, () => phis);
-    const told = async (): Promise<readonly string[]> =>
+    const messages = async (): Promise<readonly string[]> =>
       (await metrics.registry.metrics()).split('\n').filter((line) => line.startsWith('kv_phi'));
 
-    expect(await told()).toEqual(['kv_phi{node="n1"} 0.5', 'kv_phi{node="n2"} 1']);
+    expect(await messages()).toEqual(['kv_phi{node="n1"} 0.5', 'kv_phi{node="n2"} 1']);
     phis = new Map([['n2', 2]]);
-    expect(await told()).toEqual(['kv_phi{node="n2"} 2']);
+    expect(await messages()).toEqual(['kv_phi{node="n2"} 2']);
   });
 });
 

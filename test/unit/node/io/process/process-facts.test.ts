@@ -20,12 +20,12 @@ it('the delay of an idle event loop is less than the sampling interval', async (
 });
 
 it('the recent delay covers the time since the previous query', async () => {
-  const someLooks = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 60));
-  await someLooks();
+  const someSamples = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 60));
+  await someSamples();
   const untilMs = performance.now() + 200;
   while (performance.now() < untilMs);
-  await someLooks();
+  await someSamples();
   expect(facts.recentLoopDelayMs()).toBeGreaterThan(100);
-  await someLooks();
+  await someSamples();
   expect(facts.recentLoopDelayMs()).toBeLessThan(100);
 });

@@ -73,7 +73,7 @@ export class CleanerUnderTest extends ClearUnderTest {
   }
 
   /** Returns the log as text. */
-  told(): string {
+  logText(): string {
     return JSON.stringify(this.log.lines.map(({ level, message }) => [level, message]));
   }
 

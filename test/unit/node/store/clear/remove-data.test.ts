@@ -77,7 +77,7 @@ describe('clearing ranges', () => {
   it('removes unreadable and newer-format records, and counts the corrupt ones as healed', async () => {
     await fill(6);
     const [corrupt, unknown] = [keyAt({ token: inRun(2), name: 'k2' }), { token: inRun(3) }];
-    under.rot({ token: inRun(2), name: 'k2' });
+    under.corrupt({ token: inRun(2), name: 'k2' });
     const newer = seal(keyAt(unknown), new Uint8Array(40).fill(2));
     under.disk.damage(SHARD_FOLDER, keyAt(unknown), () => newer);
     under.disk.failReads(SHARD_FOLDER, keyAt({ token: inRun(4), name: 'k4' }));
@@ -257,17 +257,17 @@ describe('a clear', () => {
     const key = tombstoneKey(keyAt({ token: inRun(7) }));
     under.disk.damage(SHARD_FOLDER, key, () => stampValue({ ms: 3, logical: 0 }));
     const mine = new KvError('KV_EPOCH_CHANGED', 'mine');
-    const asked: number[] = [];
+    const requests: number[] = [];
     const clearing = under.clear([RUN], {
       refuses: (token) => {
-        asked.push(token);
+        requests.push(token);
         return mine;
       },
     });
     const failure = expect(clearing).rejects.toBe(mine);
     await under.scheduler.advance(1_000);
     await failure;
-    expect(asked).toEqual([inRun(7)]);
+    expect(requests).toEqual([inRun(7)]);
     expect(under.disk.valueOf(SHARD_FOLDER, key)).toBeDefined();
   });
 });

@@ -43,7 +43,7 @@ describe('the unowned range cleaner', () => {
     expect(under.slots()).toEqual(slotsOf(OWN));
     expect(under.counted('records_total')).toBe(4);
     expect(under.counted('ranges')).toBe(0);
-    expect(under.told()).toContain('removing the records of unowned ranges');
+    expect(under.logText()).toContain('removing the records of unowned ranges');
     for (const slot of slotsOf(PARTS)) {
       const isOwn = slotsOf(OWN).includes(slot);
       const run = { from: slot, to: slot + 1 };
@@ -202,7 +202,7 @@ describe('a cleanup pass', () => {
     });
     under.cleaner.start();
     await under.scheduler.advance(SOON);
-    expect(under.told()).toContain('will retry');
+    expect(under.logText()).toContain('will retry');
     expect(under.slots()).toHaveLength(16);
     await under.scheduler.advance(STORE_LIMITS.leftoverAgainMs);
     expect(under.slots()).toEqual(slotsOf(OWN));
@@ -230,7 +230,7 @@ describe('a plan that starts during cleanup', () => {
     await under.scheduler.advance(2 * SOON);
     expect(under.counted('records_total')).toBe(4 * 600);
     expect(under.counted('ranges')).toBe(0);
-    expect(under.told()).not.toContain('warn');
+    expect(under.logText()).not.toContain('warn');
   });
 
   it('loses no write to the new owner, even of a record that was about to be removed', async () => {

@@ -42,8 +42,8 @@ function changeOf(id: number, hash: Hash64 | undefined): LeafChange {
 }
 
 function change(scan: PageScan): void {
-  scan.watch.see(changeOf(ID, itemHash(KEY, OLD)));
-  scan.watch.see(changeOf(ID, itemHash(KEY, NEW)));
+  scan.watch.observe(changeOf(ID, itemHash(KEY, OLD)));
+  scan.watch.observe(changeOf(ID, itemHash(KEY, NEW)));
 }
 
 describe('a page that is computed while it changes', () => {
@@ -56,8 +56,8 @@ describe('a page that is computed while it changes', () => {
 
   it('ignores changes to other pages', () => {
     const scan = scanOf(OLD.encoded);
-    scan.watch.see(changeOf(ID + 1, itemHash(KEY, NEW)));
-    scan.watch.see(changeOf(ID + 1, undefined));
+    scan.watch.observe(changeOf(ID + 1, itemHash(KEY, NEW)));
+    scan.watch.observe(changeOf(ID + 1, undefined));
     expect(scan.result()).toEqual(leavesOf(OLD));
   });
 
@@ -76,18 +76,18 @@ describe('a page that is computed while it changes', () => {
 
   it('has no result if a corrupt record was replaced, because the scan may have read it intact', () => {
     const scan = scanOf(OLD.encoded);
-    scan.watch.see(changeOf(ID, undefined));
-    scan.watch.see(changeOf(ID, itemHash(KEY, NEW)));
+    scan.watch.observe(changeOf(ID, undefined));
+    scan.watch.observe(changeOf(ID, itemHash(KEY, NEW)));
     expect(scan.result()).toBeUndefined();
   });
 });
 
 it('the first page that changes while others are skipped is not skipped', () => {
   const watch = new FirstPageWatch(10);
-  watch.see(changeOf(9, NO_RECORDS));
+  watch.observe(changeOf(9, NO_RECORDS));
   expect(watch.first).toBe(Infinity);
-  watch.see(changeOf(30, NO_RECORDS));
-  watch.see(changeOf(12, NO_RECORDS));
-  watch.see(changeOf(20, NO_RECORDS));
+  watch.observe(changeOf(30, NO_RECORDS));
+  watch.observe(changeOf(12, NO_RECORDS));
+  watch.observe(changeOf(20, NO_RECORDS));
   expect(watch.first).toBe(12);
 });

@@ -97,7 +97,7 @@ describe('the record indexes', () => {
 });
 
 describe('replacing an unreadable record', () => {
-  const rot = (): void => {
+  const corrupt = (): void => {
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => {
       value[20]! ^= 4;
       return value;
@@ -106,14 +106,14 @@ describe('replacing an unreadable record', () => {
 
   it('removes its tombstone entry, which depends only on the key', async () => {
     await under.apply({ ms: 1, tombstone: true });
-    rot();
+    corrupt();
     await under.apply({ ms: 2, repair: true });
     expect(indexEntries(under)).toEqual([]);
   });
 
   it('leaves its expiry entry beside the new one', async () => {
     await under.apply({ ms: 1, expiresAtMs: 50 });
-    rot();
+    corrupt();
     await under.apply({ ms: 2, repair: true, expiresAtMs: 70 });
     expect(indexEntries(under)).toEqual([xEntry(50), xEntry(70)]);
     expect(wantedEntries(under)).toEqual([xEntry(70)]);

@@ -58,20 +58,20 @@ describe('a partly unreadable index', () => {
 
   it('is found and counted while the node runs', async () => {
     const { clock, metrics, scheduler } = under;
-    const told: string[] = [];
+    const messages: string[] = [];
     const watch = new TableWatch({
       env: { clock, disk, metrics, log: under.log.logger('tables') },
       folder: SHARD_FOLDER,
       tableBytes: () => Promise.resolve(0),
       everyMs: STORE_LIMITS.tableCheckEveryMs,
-      onDamage: (detail) => told.push(detail),
+      onDamage: (detail) => messages.push(detail),
       isRestorable: () => true,
     });
     const value = (): number => metrics.value('kv_store_damaged_tables');
     watch.start();
     expect(value()).toBe(0);
     await scheduler.advance(STORE_LIMITS.scrubFirstMs + 1_000);
-    expect(told).toEqual([expect.stringMatching(REASON)]);
+    expect(messages).toEqual([expect.stringMatching(REASON)]);
     expect(value()).toBe(1);
     await scheduler.settle(watch.stop(), 1_000);
   });

@@ -22,7 +22,7 @@ const RECORDS = 2_000;
 let under: StoreUnderTest;
 let scrubber: Scrubber;
 let healed: string[];
-let told: string[];
+let messages: string[];
 let namespaces: number[];
 
 beforeEach(async () => {
@@ -31,7 +31,7 @@ beforeEach(async () => {
     await Promise.all(
       Array.from({ length: 100 }, (_, k) => under.apply({ key: `k${i + k}`, ms: 1 })),
     );
-  [healed, told, namespaces] = [[], [], [1]];
+  [healed, messages, namespaces] = [[], [], [1]];
   scrubber = scrubberOf(under.store);
 });
 afterEach(async () => {
@@ -57,7 +57,7 @@ function scrubberOf(store: BackgroundStore): Scrubber {
         kept.writeSystem(write, done);
       },
     },
-    events: { emit: ({ message }) => told.push(message) },
+    events: { emit: ({ message }) => messages.push(message) },
     cycleMs: CYCLE_MS,
     sizeBytes: () => 0,
     namespaces: () => namespaces,
@@ -67,7 +67,7 @@ function scrubberOf(store: BackgroundStore): Scrubber {
   return opened;
 }
 
-function rot(name: string): void {
+function corrupt(name: string): void {
   under.disk.damage(SHARD_FOLDER, dataKeyOf(name), (record) => {
     record[record.length - 5]! ^= 1;
     return record;
@@ -98,8 +98,8 @@ describe('a scrub', () => {
   });
 
   it('requests healing of a corrupt record until it is healed', async () => {
-    rot('k7');
-    rot('k1234');
+    corrupt('k7');
+    corrupt('k1234');
     await under.scheduler.advance(CYCLE_MS + 60_000);
     expect(new Set(healed)).toEqual(new Set(['k7', 'k1234']));
     expect(scrubber.view().rotten).toBe(2);
@@ -116,7 +116,7 @@ describe('a scrub', () => {
     const slot = token >>> 12;
     const run = { from: slot, to: slot + 1 };
     await under.scheduler.settle(under.store.watermarks.raise(namespace, [run], 5), 60_000);
-    rot('k7');
+    corrupt('k7');
     await under.scheduler.advance(CYCLE_MS + 60_000);
     expect(under.store.watermarks.within(namespace, run)).toEqual([{ ...run, value: 0 }]);
   });
@@ -142,8 +142,8 @@ describe('a scrub', () => {
     await under.scheduler.advance(CYCLE_MS + 120_000);
     expect(scrubber.view().unreadable).toBe(1);
     expect(scrubber.view().endedRecords).toBeGreaterThan(RECORDS * 0.9);
-    expect(told).toHaveLength(1);
-    expect(told[0]).toContain('--accept-loss');
+    expect(messages).toHaveLength(1);
+    expect(messages[0]).toContain('--accept-loss');
     const zero = under.store.watermarks.within(1, run).filter(({ value }) => value === 0);
     expect(zero).toHaveLength(1);
     expect(zero[0]?.from).toBeLessThanOrEqual(0x40000);

@@ -15,7 +15,7 @@ const CELL_BYTES = 20 * MIB;
 let under: TreeUnderTest;
 let jobs: StorageJobs;
 let compacted: Pick<KeyRange, 'gte' | 'lt'>[];
-let told: string[];
+let messages: string[];
 /** Bytes that the engine has in memory and in tables. */
 let memoryBytes: number;
 let tableBytes: number;
@@ -23,7 +23,7 @@ let flushes: number;
 
 beforeEach(async () => {
   under = await TreeUnderTest.open();
-  [compacted, told] = [[], []];
+  [compacted, messages] = [[], []];
   [memoryBytes, tableBytes, flushes] = [23 * MIB, 4 * MIB, 0];
   const { clock, metrics } = under;
   jobs = new StorageJobs({
@@ -52,7 +52,7 @@ beforeEach(async () => {
         under.hashTree.recompute(pages);
       },
     },
-    events: { emit: ({ message }) => told.push(message) },
+    events: { emit: ({ message }) => messages.push(message) },
     namespaces: () => [1],
   });
 });
@@ -76,7 +76,7 @@ describe('a compaction', () => {
     expect(compacted[0]?.gte).toEqual(Uint8Array.of(0));
     expect(compacted.at(-1)?.lt).toEqual(Uint8Array.of(0xff));
     for (const [i, { gte }] of compacted.slice(1).entries()) expect(gte).toEqual(compacted[i]?.lt);
-    expect(told).toEqual([
+    expect(messages).toEqual([
       'a compaction of the store has started',
       'a compaction of the store is done',
     ]);
@@ -94,7 +94,7 @@ describe('a compaction', () => {
     await under.scheduler.advance(3_000);
     const again = start('compact');
     expect(again.doneParts).toBeGreaterThan(0);
-    expect(told).toHaveLength(1);
+    expect(messages).toHaveLength(1);
   });
 
   it('stops between parts, and can be restarted', async () => {
@@ -173,7 +173,7 @@ describe('a verification', () => {
       differing: 1,
       slots: [new DataView(dataKey.buffer).getUint32(5) >>> 12],
     });
-    expect(told.at(-1)).toContain('hashes do not match the records in 1 slot');
+    expect(messages.at(-1)).toContain('hashes do not match the records in 1 slot');
     expect(under.metrics.value('kv_store_verify_differing_slots_total')).toBe(1);
     await under.complete();
     start('verify');

@@ -31,7 +31,7 @@ const LATE = 100_000;
 const ROUND = 500;
 
 /** The two peers and the heartbeat that each knows for every node. */
-interface Scene {
+interface Case {
   readonly nodes: number;
   readonly a: number;
   readonly b: number;
@@ -47,7 +47,7 @@ interface Outcome {
 }
 
 /** `lead` is the number of rounds by which one peer's table is ahead of the other's. */
-function sceneOf(nodes: number, seed: number, lead = 0): Scene {
+function scenarioOf(nodes: number, seed: number, lead = 0): Case {
   const prng = Prng.named(`exchange ${nodes} ${seed}`);
   const [a = 0, b = 1] = prng.shuffle(Array.from({ length: nodes }, (_, i) => i));
   const ages = new Map<number, number>();
@@ -66,7 +66,7 @@ function sceneOf(nodes: number, seed: number, lead = 0): Scene {
   };
 }
 
-function byProduction({ nodes, a, b, known, rotations }: Scene): Outcome {
+function byProduction({ nodes, a, b, known, rotations }: Case): Outcome {
   const ids = new Set(Array.from({ length: nodes }, (_, node) => idOf(node)));
   const [tableA, tableB] = [a, b].map((observer) => {
     const table = new EndpointTable(stateOf(observer, known(observer, observer)));
@@ -104,7 +104,7 @@ function stateOf(node: number, heartbeat: number): EndpointState {
   return { nodeId, boot, nonce, heartbeat, facts: [sequence] };
 }
 
-function byModel({ nodes, a, b, known, rotations }: Scene): Outcome {
+function byModel({ nodes, a, b, known, rotations }: Case): Outcome {
   const pairs = new PairTable(nodes);
   for (const observer of [a, b])
     for (let other = 0; other < nodes; other++)
@@ -148,8 +148,8 @@ describe('the exchange of the gossip model', () => {
     'matches the production code in resulting state and message sizes: $what',
     ({ nodes, seeds }) => {
       for (let seed = 0; seed < seeds; seed++) {
-        const scene = sceneOf(nodes, seed);
-        const [model, production] = [byModel(scene), byProduction(scene)];
+        const scenario = scenarioOf(nodes, seed);
+        const [model, production] = [byModel(scenario), byProduction(scenario)];
         expect(model.bytes).toEqual(production.bytes);
         expect(model.a).toEqual(production.a);
         expect(model.b).toEqual(production.b);
@@ -159,14 +159,14 @@ describe('the exchange of the gossip model', () => {
 
   it.each([-9, 9])('also matches when one peer is ahead on every node: lead %i', (lead) => {
     for (const nodes of [50, 2000, 3000]) {
-      const scene = sceneOf(nodes, 1, lead);
-      expect(byModel(scene)).toEqual(byProduction(scene));
+      const scenario = scenarioOf(nodes, 1, lead);
+      expect(byModel(scenario)).toEqual(byProduction(scenario));
     }
   });
 
   it('fills a message up to the size limit, never beyond', () => {
     for (const nodes of [2000, 3000]) {
-      const { bytes } = byModel(sceneOf(nodes, 1));
+      const { bytes } = byModel(scenarioOf(nodes, 1));
       expect(Math.max(...bytes)).toBeGreaterThan(65_000);
       expect(Math.max(...bytes)).toBeLessThanOrEqual(65_536);
     }
