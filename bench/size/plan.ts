@@ -25,7 +25,7 @@ import { controlCodec } from '../../src/rpc/wire/control-codec.js';
 import { decodePeerFrame } from '../../src/rpc/wire/peer-frame.js';
 import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
 import { idOf } from '../../src/sim/gossip/gossip-members.js';
-import { steadyEndpoint } from '../../src/sim/gossip/standing-endpoint.js';
+import { steadyEndpoint } from '../../src/sim/gossip/steady-endpoint.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
 import { assert } from '../../src/stdx/assert.js';
 import { applied, descriptorOf, largeCluster, VNODES } from './large-cluster.js';

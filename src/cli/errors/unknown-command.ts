@@ -8,7 +8,7 @@ import { errorEnvelope } from '../output/envelope.js';
 import { terminalText } from '../output/terminal-text.js';
 import { isHarmless } from './advice.js';
 import { errorText } from './error-text.js';
-import { commandOfOthers, listsKeys } from './other-words.js';
+import { commandOfOthers, listsKeys } from './synonyms.js';
 
 /** Maximum number of equally likely commands to suggest. */
 const SUGGESTIONS = 3;

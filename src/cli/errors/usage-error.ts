@@ -3,7 +3,7 @@ import { KvError } from '../../core/errors.js';
 import { nearest } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { isHarmless } from './advice.js';
-import { flagOfOthers } from './other-words.js';
+import { flagOfOthers } from './synonyms.js';
 
 /** The command line and accepted flags, used to suggest corrections. */
 export interface Accepts {

@@ -1,14 +1,14 @@
 import type { EndpointState } from '../../node/membership/endpoint-state.js';
 import { EndpointTable } from '../../node/membership/endpoint-table.js';
-import { gossipBytes } from '../../node/membership/gossip-size.js';
 import {
   replyToDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
 } from '../../node/membership/gossip.js';
+import { gossipBytes } from '../../node/membership/gossip-size.js';
 import { idOf } from './gossip-members.js';
-import { oneRoundLater, steadyEndpoint } from './standing-endpoint.js';
+import { oneRoundLater, steadyEndpoint } from './steady-endpoint.js';
 
 /** Bytes of the three messages of an exchange. */
 interface ExchangeBytes {

@@ -12,7 +12,7 @@ import { selectPeers } from '../../node/membership/peer-selection.js';
 import { Prng } from '../../stdx/prng.js';
 import { idOf } from './gossip-members.js';
 import type { LivenessScenario } from './liveness-run.js';
-import { steadyEndpoint } from './standing-endpoint.js';
+import { steadyEndpoint } from './steady-endpoint.js';
 
 /** The result of an exchange for both sides, applied at the end of the round. */
 type Effect = () => void;

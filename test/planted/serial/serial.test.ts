@@ -12,7 +12,7 @@ import { Round } from '../../../src/node/serial/round.js';
 import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.js';
 import { SerialReplica } from '../../../src/node/serial/serial-replica.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { SCENARIOS } from '../../support/serial/stories.js';
+import { SCENARIOS } from '../../support/serial/scenarios.js';
 import { both, inMethod } from '../../support/sim/find-violation.js';
 
 type Plant = ReturnType<typeof inMethod>;

@@ -5,8 +5,8 @@ import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { ballotAt } from '../../../src/node/serial/paxos-rules.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
+import { acceptedByTwo, ADD, GET, put } from '../../support/serial/scenarios.js';
 import { A, B, C, D, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
-import { acceptedByTwo, ADD, GET, put } from '../../support/serial/stories.js';
 
 function stepsOf(result: ClientResult | KvError): readonly string[] | undefined {
   if (result instanceof KvError) throw result;

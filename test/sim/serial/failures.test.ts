@@ -3,8 +3,8 @@ import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { assert } from '../../../src/stdx/assert.js';
+import { acceptedByTwo, ADD, GET } from '../../support/serial/scenarios.js';
 import { A, B, C, D, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
-import { acceptedByTwo, ADD, GET } from '../../support/serial/stories.js';
 
 it('keeps an open decision when the only next owner loses its disk', async () => {
   const stage = await SerialCluster.open();

@@ -5,8 +5,8 @@ import { ballotAt } from '../../../src/node/serial/paxos-rules.js';
 import { encodeId, encodeResult } from '../../../src/node/serial/receipts.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { ADD } from '../../support/serial/scenarios.js';
 import { A, SerialCluster, X } from '../../support/serial/serial-cluster.js';
-import { ADD } from '../../support/serial/stories.js';
 
 const SYNC_MS = 20;
 

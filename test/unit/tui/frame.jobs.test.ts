@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { frame } from '../../../src/tui/frame.js';
-import { THEMES, snapshot, SIZES } from './looks.js';
 import { A_PLAN, atJobs, STAGED } from './states.js';
+import { THEMES, snapshot, SIZES } from './themes.js';
 
 describe('golden frames of plans and repairs', () => {
   for (const [columns, rows] of SIZES) {

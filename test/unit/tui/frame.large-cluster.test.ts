@@ -6,8 +6,8 @@ import { frame } from '../../../src/tui/frame.js';
 import { plain } from '../../../src/tui/line.js';
 import { overviewRows } from '../../../src/tui/rows.js';
 import type { ViewName } from '../../../src/tui/state.js';
-import { THEMES } from './looks.js';
 import { Bench } from './states.js';
+import { THEMES } from './themes.js';
 
 /** The last host is dead, and n500 alone suspects n1. */
 const sees: ClusterShape['sees'] = (observer, member) =>

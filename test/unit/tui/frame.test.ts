@@ -5,8 +5,8 @@ import { lineWidth, plain } from '../../../src/tui/line.js';
 import type { ViewName } from '../../../src/tui/state.js';
 import { fakeTick, type FakeCluster } from '../../support/tui/fake-cluster.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
-import { THEMES, snapshot, SIZES } from './looks.js';
 import { A_PLAN, atJobs, Bench, MANY_NODES, MISSED_WRITES, seasoned, STAGED } from './states.js';
+import { THEMES, snapshot, SIZES } from './themes.js';
 
 const VIEWS: readonly ViewName[] = [
   'overview',

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { commandOfOthers } from '../../../../src/cli/errors/other-words.js';
+import { commandOfOthers } from '../../../../src/cli/errors/synonyms.js';
 import { unknownCommand } from '../../../../src/cli/errors/unknown-command.js';
 
 interface Manifest {
@@ -87,7 +87,7 @@ describe('an unknown command', () => {
 
   it('from another tool always maps to an existing command', () => {
     const words = readFileSync(
-      new URL('../../../../src/cli/errors/other-words.ts', import.meta.url),
+      new URL('../../../../src/cli/errors/synonyms.ts', import.meta.url),
       'utf8',
     );
     const table = words.slice(words.indexOf('{'), words.indexOf('};'));

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { frame } from '../../../../src/tui/frame.js';
 import { plain } from '../../../../src/tui/line.js';
 import { fakeTick, SIX_NODES } from '../../../support/tui/fake-cluster.js';
-import { THEMES } from '../looks.js';
 import { Bench } from '../states.js';
+import { THEMES } from '../themes.js';
 
 it('the overview lists the largest namespaces that fit', () => {
   const tick = fakeTick(SIX_NODES);
