@@ -23,7 +23,7 @@ it.each<[string, 'resent' | 'sent once', Call]>([
   const admin = new GrpcAdminCalls({
     target: { host: 'n1', port: 1 },
     unary: () => Promise.reject(new Error('resent')),
-    order: () => Promise.reject(new Error('sent once')),
+    mutate: () => Promise.reject(new Error('sent once')),
     watch: () => expect.unreachable(),
   });
   await expect(call(admin)).rejects.toThrow(expected);
