@@ -141,9 +141,7 @@ export class FailureDetector {
     const watched = this.#watched.get(nodeId);
     if (watched === undefined) return undefined;
     recordHeartbeat(watched, nowMs, this.#gossipMs);
-    const replied = direct
-      ? this.#applyEvidence(nodeId, { kind: 'answered' }, nowMs)
-      : undefined;
+    const replied = direct ? this.#applyEvidence(nodeId, { kind: 'answered' }, nowMs) : undefined;
     return replied ?? this.#applyEvidence(nodeId, { kind: 'heartbeat' }, nowMs);
   }
 

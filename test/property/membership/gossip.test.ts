@@ -108,7 +108,7 @@ function upTo(state: EndpointState, version: number): EndpointState {
  * Whether `known` is a valid view of the owner's state `moment` up to `version`. It must contain
  * everything up to that version. Facts that the owner updated later may be stale or missing.
  */
-function isKnowledgeOf(known: EndpointState, moment: EndpointState, version: number): boolean {
+function isStateOf(known: EndpointState, moment: EndpointState, version: number): boolean {
   const cut = upTo(moment, version);
   const restated = new Set(
     moment.facts.filter((fact) => fact.version > version).map((fact) => fact.name),
@@ -208,7 +208,7 @@ describe('reconciliation by digests and deltas', () => {
           for (const known of table.states()) {
             const ever = truth.get(`${known.nodeId}/${known.boot}`) ?? [];
             const version = versionOf(known);
-            expect(ever.some((moment) => isKnowledgeOf(known, moment, version))).toBe(true);
+            expect(ever.some((moment) => isStateOf(known, moment, version))).toBe(true);
           }
         }
       }),

@@ -7,7 +7,7 @@ let nowMs: number;
 let served: number;
 /** Event-loop delay. */
 let delayMs: number;
-let looks: number;
+let samples: number;
 /** Total working time of the event loop. */
 let busyMs: number;
 let watch: ClientLoadMonitor;
@@ -15,7 +15,7 @@ let watch: ClientLoadMonitor;
 let tick: () => void;
 
 beforeEach(() => {
-  [nowMs, served, delayMs, looks, busyMs] = [0, 0, 0, 0, 0];
+  [nowMs, served, delayMs, samples, busyMs] = [0, 0, 0, 0, 0];
   watch = new ClientLoadMonitor({
     clock: {
       monotonicMs: () => nowMs,
@@ -27,7 +27,7 @@ beforeEach(() => {
     facts: {
       loopBusyMs: () => busyMs,
       recentLoopDelayMs: () => {
-        looks += 1;
+        samples += 1;
         return delayMs;
       },
     },
@@ -61,7 +61,7 @@ describe('client load', () => {
     loadAfter(LIMITS.clientSampleMs);
     delayMs = 50;
     for (let i = 0; i < 9; i++) expect(loadAfter(LIMITS.clientSampleMs / 10)).toBe('served');
-    expect(looks).toBe(1);
+    expect(samples).toBe(1);
     expect(loadAfter(LIMITS.clientSampleMs / 10)).toBe('late');
   });
 

@@ -65,21 +65,21 @@ describe('a repair of replicas that differ', () => {
   it('limits how far fetches run ahead of the throttle', async () => {
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     const { clock } = replicas.stores[0]!;
-    let [unpaid, max, paying, maxPaying] = [0, 0, 0, 0];
+    let [unpaid, max, throttled, maxThrottled] = [0, 0, 0, 0];
     replicas.before = async (_, { kind }) => {
       if (kind === 'fetch') unpaid += 1;
       max = Math.max(max, unpaid);
     };
     replicas.onPace = async () => {
-      paying += 1;
-      maxPaying = Math.max(maxPaying, paying);
+      throttled += 1;
+      maxThrottled = Math.max(maxThrottled, throttled);
       await pause(clock, 5, new AbortController().signal);
-      paying -= 1;
+      throttled -= 1;
       unpaid -= 1;
     };
     await replicas.repair();
     expect(max).toBe(REPAIR_LIMITS.fetches);
-    expect(maxPaying).toBe(1);
+    expect(maxThrottled).toBe(1);
   });
 
   it('stops in all slots when one fails', async () => {
