@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -11,16 +11,32 @@ import { Stage, type CommandEnd } from '../../support/processes/stage.js';
 const VALUE_BYTES = 900_000;
 const stage = new Stage();
 const [links, copies] = [join(stage.dir, 'new/links'), join(stage.dir, 'copies')];
+const fresh = new Stage();
+/** The digest of each value that the cluster holds. */
+const written = new Map<string, string>();
 let cluster: RealCluster;
 
 beforeAll(async () => {
   cluster = await RealCluster.start(stage, 3);
-  const client = cluster.client();
-  await client.put('large', randomBytes(VALUE_BYTES), { level: 'all' });
-  client.close();
+  await write('large', randomBytes(VALUE_BYTES));
 });
 
-afterAll(() => stage.clear());
+afterAll(() => Promise.all([stage.clear(), fresh.clear()]));
+
+const digestOf = (value: Uint8Array): string => createHash('sha256').update(value).digest('hex');
+
+/** Puts a value on all nodes, or deletes the key. */
+async function write(key: string, value: Uint8Array | undefined): Promise<void> {
+  const client = cluster.client();
+  if (value === undefined) {
+    await client.delete(key, { level: 'all', timeoutMs: 60_000 });
+    written.delete(key);
+  } else {
+    await client.put(key, value, { level: 'all', timeoutMs: 60_000 });
+    written.set(key, digestOf(value));
+  }
+  await client.close();
+}
 
 const offline = (...args: string[]): Promise<CommandEnd> => stage.command(['backup', ...args]);
 const online = (...args: string[]): Promise<CommandEnd> =>
@@ -28,10 +44,7 @@ const online = (...args: string[]): Promise<CommandEnd> =>
 
 it('continues a slow copy after its driver is killed, and keeps it when it is cancelled', async () => {
   const slow = join(stage.dir, 'slow');
-  const client = cluster.client();
-  for (let key = 0; key < 12; key++)
-    await client.put(`k${key}`, randomBytes(VALUE_BYTES), { level: 'all' });
-  client.close();
+  for (let key = 0; key < 12; key++) await write(`k${key}`, randomBytes(VALUE_BYTES));
   const started = await online(
     'create',
     links,
@@ -65,6 +78,8 @@ it('copies each segment once', async () => {
     return result.parts.map(({ copiedBytes }) => copiedBytes > VALUE_BYTES);
   };
   expect(await copiesValue()).toEqual([true, true, true]);
+  await write('latest', randomBytes(10));
+  await write('k0', undefined);
   expect(await copiesValue()).toEqual([false, false, false]);
 });
 
@@ -102,7 +117,21 @@ it('lists, deletes and verifies backups when the cluster and its disks are gone'
     new RegExp(`^${newer.id} +complete .* 3/3 .*\n$`),
   );
   expect((await offline('verify', copies)).code).toBe(0);
-  const part = newer.parts[0]!;
+});
+
+it('restores the newer backup in full after the older one is deleted', async () => {
+  const target = await RealCluster.start(fresh, 1);
+  const restore = ['restore', copies, '-e', target.endpoints(), '--timeout', '60s'];
+  expect((await fresh.json(restore)).document.error).toBeUndefined();
+  const client = target.client();
+  const restored = new Map<string, string>();
+  for await (const entry of client.scan()) restored.set(entry.keyText(), digestOf(entry.value));
+  await client.close();
+  expect(restored).toEqual(written);
+});
+
+it('finds a corrupt record in a backup', async () => {
+  const part = (await readBackups(copies))[0]!.parts[0]!;
   const path = segmentPath(part.folder, (await readSegments(part))[0]!);
   writeFileSync(path, readFileSync(path).fill(0, 500_000, 500_100));
   const { code, stdout } = await offline('verify', copies);

@@ -11,8 +11,11 @@ import {
   type NodeProcess,
 } from '../../support/processes/kv-process.js';
 
-const ROWS = 8_000;
-const KEYS = 5_000;
+/**
+ * Even rows have a key of their own, so no later row hides a lost one. Odd rows share 1,000 keys,
+ * which shows rows that are written out of order.
+ */
+const ROWS = Array.from({ length: 8_000 }, (_, i) => [i % 2 === 0 ? i : i % 2_000, i] as const);
 const cluster = new TestNodes();
 const dir = mkdtempSync(join(tmpdir(), 'kv-import-'));
 const table = join(dir, 'rows.csv');
@@ -33,18 +36,14 @@ const underWay = (): Promise<boolean> =>
 /** Checks that every key holds the number of its last row. */
 async function expectLoaded(prefix: string): Promise<void> {
   const { stdout } = await kv(`export --prefix ${prefix}: --format csv --no-header`);
-  const values = stdout
-    .trimEnd()
-    .split('\n')
-    .map((line) => Number(line.split(',')[1]));
-  expect([values.length, Math.min(...values)]).toEqual([KEYS, ROWS - KEYS]);
+  const exported = new Set(stdout.trimEnd().split('\n').map((line) => line.split(',', 2).join()));
+  const wanted = [...new Map(ROWS)].map(([key, value]) => `${prefix}:${key},${value}`);
+  const missing = wanted.filter((row) => !exported.has(row));
+  expect({ keys: exported.size, missing: missing.slice(0, 5) }).toEqual({ keys: 5_000, missing: [] });
 }
 
 beforeAll(async () => {
-  writeFileSync(
-    table,
-    `k,v\n${Array.from({ length: ROWS }, (_, i) => `${i % KEYS},${i}\n`).join('')}`,
-  );
+  writeFileSync(table, `k,v\n${ROWS.map((row) => `${row.join()}\n`).join('')}`);
   nodes = await cluster.start(3);
   await kv('status --until healthy');
 });

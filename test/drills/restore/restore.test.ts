@@ -70,6 +70,7 @@ describe('three nodes that lose all disks after a backup under load', () => {
   let client: KvClient;
   let earlierMs: number;
   let upToMs: number;
+  let expiresAtMs: number | undefined;
   const restore = (...flags: readonly string[]): readonly string[] => [
     'restore',
     vault,
@@ -92,6 +93,8 @@ describe('three nodes that lose all disks after a backup under load', () => {
       ).toMatchObject({ code: 0 });
     client = old.client();
     for (let i = 0; i < 4; i++) await client.put('cart', `${i}${LARGE.slice(1)}`, CARTS);
+    await client.put('session', 'token', { ttlMs: 3_600_000, ...PATIENT });
+    ({ expiresAtMs } = await client.get('session', PATIENT));
     earlierMs = (await client.put('price', 'right', PATIENT)).version.ms;
     load = new Load(client);
     await load.runWhile(() => load.written.size < 600);
@@ -161,6 +164,11 @@ describe('three nodes that lose all disks after a backup under load', () => {
     expect(value).toBeGreaterThan(load.transfers.filter((ms) => ms < upToMs).length);
     const { values } = await client.get('cart', CARTS);
     expect(values.map((one) => one.text()[0] ?? '').sort()).toEqual(['0', '1', '2', '3']);
+  });
+
+  it('keep the moment at which a value expires', async () => {
+    expect(expiresAtMs).toBeDefined();
+    expect(await client.get('session', PATIENT)).toMatchObject({ found: true, expiresAtMs });
   });
 
   it('are restored by two workers, although one is killed', async () => {

@@ -70,6 +70,12 @@ describe('a secure cluster', () => {
     await kv('put k v --user app', 77);
   });
 
+  it('lets the new user read nothing outside its namespace', async () => {
+    await kv('put secret private');
+    for (const command of ['get secret', 'scan', 'export'])
+      expect(await kv(`${command} --user app`, 77)).not.toContain('private');
+  });
+
   it('creates no namespace for a script', async () => {
     expect(await kv('user create bob --role reader -n ordrs --cert', 2)).toContain(
       'did you mean orders?',

@@ -28,7 +28,7 @@ beforeAll(async () => {
 
 afterAll(() => stage.clear());
 
-function clientWith(tls: TlsFiles | undefined): KvClient {
+function clientWith(tls: TlsFiles | Pick<TlsFiles, 'ca'> | undefined): KvClient {
   const env = systemEnv();
   const transport = new GrpcClientTransport(env, { tls });
   const client = new KvClient({ ...env, transport, endpoints: nodes.map((node) => node.client) });
@@ -108,6 +108,12 @@ describe('a running cluster', () => {
     expect(await total('kv_transport_connections{listener="peer",tls="false",auth="none"}')).toBe(
       0,
     );
+  });
+
+  it('then refuses a client that uses TLS but does not log in', async () => {
+    const anonymous = clientWith({ ca: both });
+    await expect(anonymous.get('plain')).rejects.toMatchObject({ code: 'KV_FORBIDDEN' });
+    await expect(anonymous.put('plain', 'v')).rejects.toMatchObject({ code: 'KV_FORBIDDEN' });
   });
 
   it('moves to a new authority under load', async () => {

@@ -69,6 +69,12 @@ describe('users on a secured cluster', { timeout: 240_000 }, () => {
     expect(await kv(`whoami --cert ${file('new/ops.crt')}`)).toMatch(/^ops\n/);
   });
 
+  it('are refused while they are disabled', async () => {
+    await kv(`user create gone --role reader ${NEW_PASSWORD}`);
+    await kv('user disable gone');
+    expect(await kv(`get k -n orders ${as('gone')}`, 77)).toContain('disabled');
+  });
+
   it('can be recovered through the data directory of a running node', async () => {
     await kv('user revoke-certs admin --confirm admin');
     await kv('user show admin', 77);
