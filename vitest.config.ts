@@ -17,7 +17,7 @@ const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 const PROJECTS: readonly (readonly [name: string, options: Options, folders: string])[] = [
   ['quick', SHARED, '{unit,property}'],
   ['main-processes', WAITING, '{e2e,integration,conformance}'],
-  ['main-clusters', WAITING, '{scenarios,size}'],
+  ['main-scenarios', WAITING, '{scenarios,size}'],
   // Planted bugs replace modules, so each file needs its own.
   ['full-planted', {}, 'planted'],
   ['full-seeds', SHARED, '{sim,long}'],

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { QuorumGroup, Requirement } from '../../../src/node/coordinator/requirement.js';
 import { WriteQuorum, type ReplicaWriteState } from '../../../src/node/coordinator/write-quorum.js';
-import { arbitraryRequirement } from './arbitraries.js';
+import { arbitraryRequirement } from '../../support/coordinator/arbitrary-quorums.js';
 
 type Settled = Extract<ReplicaWriteState, 'confirmed' | 'superseded' | 'failed'>;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { PeerLink } from '../../../src/env/transport.js';
-import { failureOf } from '../metadata/changes.js';
-import { LogCluster } from '../metadata/log-cluster.js';
+import { failureOf } from '../../support/metadata/changes.js';
+import { LogCluster } from '../../support/metadata/log-cluster.js';
 
 const codes = (errors: readonly { readonly code: string }[]): readonly string[] => [
   ...new Set(errors.map((error) => error.code)),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { NodeDescriptor } from '../../../src/core/metadata/cluster-metadata.js';
-import { failureOf } from './changes.js';
-import { LogCluster } from './log-cluster.js';
+import { failureOf } from '../../support/metadata/changes.js';
+import { LogCluster } from '../../support/metadata/log-cluster.js';
 
 describe('a cluster that grows', () => {
   it('has one voter until the third node joins, then three, then five', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { failureOf, release } from './changes.js';
-import { LogCluster } from './log-cluster.js';
+import { failureOf, release } from '../../support/metadata/changes.js';
+import { LogCluster } from '../../support/metadata/log-cluster.js';
 
 describe('the first write', () => {
   it('opens the cluster exactly once under concurrent requests', async () => {

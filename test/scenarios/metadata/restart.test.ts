@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { failureOf, release } from './changes.js';
-import { LogCluster } from './log-cluster.js';
+import { failureOf, release } from '../../support/metadata/changes.js';
+import { LogCluster } from '../../support/metadata/log-cluster.js';
 
 describe('a node that restarts', () => {
   it('loads the cluster metadata before it contacts any peer', async () => {

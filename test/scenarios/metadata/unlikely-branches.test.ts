@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { BUGGIFY_POINTS, type BuggifyPoint } from '../../../src/env/buggify.js';
-import { release } from './changes.js';
-import { LogCluster } from './log-cluster.js';
+import { release } from '../../support/metadata/changes.js';
+import { LogCluster } from '../../support/metadata/log-cluster.js';
 
 const METADATA = (Object.keys(BUGGIFY_POINTS) as BuggifyPoint[]).filter((point) =>
   point.startsWith('metadata.'),

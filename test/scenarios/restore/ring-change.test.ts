@@ -8,7 +8,7 @@ import {
   loggedCluster,
   type Content,
 } from '../../support/restore/backup-dir.js';
-import { restore } from './run-restore.js';
+import { restore } from '../../support/restore/run-restore.js';
 
 const STEPS = ['prepare', 'write-both', 'read-new'];
 const KEYS = Array.from({ length: 28 }, (_, i) => `k${i}`);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
-import { RepairingNode } from './repairing-node.js';
+import { RepairingNode } from '../../../support/repair/repairing-node.js';
 
 it('clears the dirty slots of dropped namespaces, and repairs the others', async () => {
   const node = await RepairingNode.open(2);

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/core/errors.js';
-import { formatScenario } from '../../../../src/sim/faults/format-scenario.js';
-import { parseScenario } from '../../../../src/sim/faults/scenario-file.js';
-import { SCENARIO_DEFAULTS } from '../../../../src/sim/faults/scenario.js';
+import { KvError } from '../../../src/core/errors.js';
+import { formatScenario } from '../../../src/sim/faults/format-scenario.js';
+import { SCENARIO_DEFAULTS } from '../../../src/sim/faults/scenario.js';
+import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
 import { scenarios } from './arbitrary-scenarios.js';
 
 function messageOf(text: string): string {

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { NO_RECORDS, xorOf } from '../../../../../src/core/hash-tree/leaf-hashes.js';
-import { differingRanges, type Span } from '../../../../../src/core/hash-tree/spans.js';
-import { DATA_KEYS } from '../../../../../src/core/version/data-key.js';
-import { decodeRecord } from '../../../../../src/core/version/record-codec.js';
-import { itemHash } from '../../../../../src/node/store/hash-tree/item-hash.js';
-import * as keys from '../../../../../src/node/store/hash-tree/tree-keys.js';
-import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
-import { assert } from '../../../../../src/stdx/assert.js';
-import { compareBytes } from '../../../../../src/stdx/bytes.js';
-import { Prng } from '../../../../../src/stdx/prng.js';
-import { dataKeyOf } from '../../../../support/store/store-harness.js';
-import { TreeUnderTest } from '../../../../support/store/tree-harness.js';
+import { NO_RECORDS, xorOf } from '../../../src/core/hash-tree/leaf-hashes.js';
+import { differingRanges, type Span } from '../../../src/core/hash-tree/spans.js';
+import { DATA_KEYS } from '../../../src/core/version/data-key.js';
+import { decodeRecord } from '../../../src/core/version/record-codec.js';
+import { itemHash } from '../../../src/node/store/hash-tree/item-hash.js';
+import * as keys from '../../../src/node/store/hash-tree/tree-keys.js';
+import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import { assert } from '../../../src/stdx/assert.js';
+import { compareBytes } from '../../../src/stdx/bytes.js';
+import { Prng } from '../../../src/stdx/prng.js';
+import { dataKeyOf } from '../../support/store/store-harness.js';
+import { TreeUnderTest } from '../../support/store/tree-harness.js';
 
 const LIMITS = { slotRecords: 32, spanRecords: 8 };
 const SLOT = keys.slotIdOfData(dataKeyOf('{t}'));

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/core/errors.js';
-import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
-import { pause } from '../../../../src/env/pause.js';
-import type { RangeRepairPlan } from '../../../../src/node/repair/range-repair.js';
-import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
-import { ThreeReplicas } from '../../../support/repair/three-replicas.js';
+import { KvError } from '../../../src/core/errors.js';
+import { SLOT_COUNT } from '../../../src/core/ring/token.js';
+import { pause } from '../../../src/env/pause.js';
+import type { RangeRepairPlan } from '../../../src/node/repair/range-repair.js';
+import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
+import { ThreeReplicas } from '../../support/repair/three-replicas.js';
 
 /** The third replica gains the ring from the first two. */
 const MOVE: Partial<RangeRepairPlan> = { isMoving: true, gainers: [2] };

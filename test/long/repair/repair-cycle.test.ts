@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/core/errors.js';
-import { CYCLE_MS, RepairingNode } from './repairing-node.js';
+import { KvError } from '../../../src/core/errors.js';
+import { CYCLE_MS, RepairingNode } from '../../support/repair/repairing-node.js';
 
 const DEFAULT = 1;
 const MINUTE_MS = 60_000;

@@ -1,33 +1,33 @@
-import { LEAF_COUNT } from '../../../../src/core/hash-tree/leaf.js';
+import { LEAF_COUNT } from '../../../src/core/hash-tree/leaf.js';
 import type {
   ClusterMetadata,
   MetadataChange,
   NodeId,
-} from '../../../../src/core/metadata/cluster-metadata.js';
-import type { RepairRequest } from '../../../../src/core/repair/repair-messages.js';
-import type { PeerLink } from '../../../../src/env/transport.js';
-import { DirtySlots } from '../../../../src/node/hints/dirty-slots.js';
-import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
-import { DirtySlotRepair } from '../../../../src/node/repair/dirty-slot-repair.js';
-import { GroupRepairs } from '../../../../src/node/repair/group-repair.js';
-import { purgeOf } from '../../../../src/node/repair/purge-run.js';
-import { Recovery } from '../../../../src/node/repair/recovery.js';
-import { RepairCycle } from '../../../../src/node/repair/repair-cycle.js';
-import { driverOf, repairGroups } from '../../../../src/node/repair/repair-groups.js';
-import { repairMetrics } from '../../../../src/node/repair/repair-metrics.js';
-import { RepairReplica } from '../../../../src/node/repair/repair-replica.js';
-import { RepairTimes } from '../../../../src/node/repair/repair-times.js';
+} from '../../../src/core/metadata/cluster-metadata.js';
+import type { RepairRequest } from '../../../src/core/repair/repair-messages.js';
+import type { PeerLink } from '../../../src/env/transport.js';
+import { DirtySlots } from '../../../src/node/hints/dirty-slots.js';
+import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
+import { DirtySlotRepair } from '../../../src/node/repair/dirty-slot-repair.js';
+import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
+import { purgeOf } from '../../../src/node/repair/purge-run.js';
+import { Recovery } from '../../../src/node/repair/recovery.js';
+import { RepairCycle } from '../../../src/node/repair/repair-cycle.js';
+import { driverOf, repairGroups } from '../../../src/node/repair/repair-groups.js';
+import { repairMetrics } from '../../../src/node/repair/repair-metrics.js';
+import { RepairReplica } from '../../../src/node/repair/repair-replica.js';
+import { RepairTimes } from '../../../src/node/repair/repair-times.js';
 import type {
   ClusterView,
   HlcService,
   LivenessService,
   MetadataService,
   PeerDirectory,
-} from '../../../../src/node/services.js';
-import { assert } from '../../../../src/stdx/assert.js';
-import { Prng } from '../../../../src/stdx/prng.js';
-import { after, clusterOfSize } from '../../../support/metadata/states.js';
-import { TreeUnderTest } from '../../../support/store/tree-harness.js';
+} from '../../../src/node/services.js';
+import { assert } from '../../../src/stdx/assert.js';
+import { Prng } from '../../../src/stdx/prng.js';
+import { after, clusterOfSize } from '../metadata/states.js';
+import { TreeUnderTest } from '../store/tree-harness.js';
 
 const DAY_MS = 24 * 3_600_000;
 

@@ -1,20 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import {
-  endOf,
-  hasDuration,
-  lastEndOf,
-  machinesOf,
-} from '../../../../src/sim/faults/fault-parts.js';
-import type { Fault, ScheduledFault } from '../../../../src/sim/faults/fault.js';
-import { formatScenario } from '../../../../src/sim/faults/format-scenario.js';
+import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { endOf, hasDuration, lastEndOf, machinesOf } from '../../../src/sim/faults/fault-parts.js';
+import { formatScenario } from '../../../src/sim/faults/format-scenario.js';
 import {
   faultsEndMs,
   type Intensity,
   randomSchedule,
-} from '../../../../src/sim/faults/random-schedule.js';
-import { parseScenario } from '../../../../src/sim/faults/scenario-file.js';
-import { SCENARIO_DEFAULTS } from '../../../../src/sim/faults/scenario.js';
-import { Prng } from '../../../../src/stdx/prng.js';
+} from '../../../src/sim/faults/random-schedule.js';
+import { SCENARIO_DEFAULTS } from '../../../src/sim/faults/scenario.js';
+import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
+import { Prng } from '../../../src/stdx/prng.js';
 
 const NODES = 5;
 const CLIENTS = 6;

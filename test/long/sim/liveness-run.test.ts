@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { eachTurn } from '../../../../src/host/turn.js';
+import { eachTurn } from '../../../src/host/turn.js';
 import {
   figuresBetween,
   type LivenessFigures,
   type LivenessRun,
   type LivenessScenario,
-} from '../../../../src/sim/gossip/liveness-run.js';
-import { ModelRun } from '../../../../src/sim/gossip/model/model-run.js';
-import { WholeRun } from '../../../../src/sim/gossip/whole/whole-run.js';
-import { Scheduler } from '../../../../src/sim/scheduler.js';
+} from '../../../src/sim/gossip/liveness-run.js';
+import { ModelRun } from '../../../src/sim/gossip/model/model-run.js';
+import { WholeRun } from '../../../src/sim/gossip/whole/whole-run.js';
+import { Scheduler } from '../../../src/sim/scheduler.js';
 
 const SETTLE_MS = 20_000;
 

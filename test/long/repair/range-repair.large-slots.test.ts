@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
-import { ThreeReplicas } from '../../../support/repair/three-replicas.js';
+import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
+import { ThreeReplicas } from '../../support/repair/three-replicas.js';
 
 const ALL = [0, 1, 2];
 const LIMITS = { slotRecords: 64, spanRecords: 16 };

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import type { RingLayout } from '../../../../src/sim/ring/ring-layout.js';
+import type { RingLayout } from '../../../src/sim/ring/ring-layout.js';
 import {
   medianMeasurement,
   measureRingGrowth,
   type RingMeasurement,
-} from '../../../../src/sim/ring/ring-measurement.js';
+} from '../../../src/sim/ring/ring-measurement.js';
 
 const LAYOUT: RingLayout = { vnodes: 16, replicationFactor: 3, racks: 1, tokens: 'allocated' };
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { GOSSIP_LIMITS } from '../../../../src/core/gossip-limits.js';
-import { FullExchange } from '../../../../src/sim/gossip/full-exchange.js';
-import { roundsToReachAll } from '../../../../src/sim/gossip/spread.js';
+import { GOSSIP_LIMITS } from '../../../src/core/gossip-limits.js';
+import { FullExchange } from '../../../src/sim/gossip/full-exchange.js';
+import { roundsToReachAll } from '../../../src/sim/gossip/spread.js';
 
 describe('an update', () => {
   it.each([

@@ -14,7 +14,7 @@ import { assert } from '../../../src/stdx/assert.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
 import { addNamespace, BackupDir, loggedCluster } from '../../support/restore/backup-dir.js';
-import { startRestore, type RestoreRequest } from './run-restore.js';
+import { startRestore, type RestoreRequest } from '../../support/restore/run-restore.js';
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`);
 const NODES = ['n1', 'n2', 'n3'];

@@ -3,7 +3,7 @@ import {
   type RestoreOptions,
   type RestoreReport,
 } from '../../../src/cli/restore/restore-run.js';
-import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import type { ChangingCluster } from '../cluster/changing-cluster.js';
 
 export type RestoreRequest = Pick<RestoreOptions, 'source'> & Partial<RestoreOptions>;
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
-import type { Fault, ScheduledFault } from '../../../../src/sim/faults/fault.js';
-import { namesOf } from '../../../../src/sim/faults/machine-list.js';
-import type { Scenario } from '../../../../src/sim/faults/scenario.js';
+import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { namesOf } from '../../../src/sim/faults/machine-list.js';
+import type { Scenario } from '../../../src/sim/faults/scenario.js';
 
 const durations = fc.nat({ max: 86_400_000 });
 const shares = fc.nat({ max: 1_000_000 }).map((millionths) => millionths / 1_000_000);

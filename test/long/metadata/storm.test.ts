@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { Prng } from '../../../src/stdx/prng.js';
-import { release } from './changes.js';
-import { LogCluster } from './log-cluster.js';
+import { release } from '../../support/metadata/changes.js';
+import { LogCluster } from '../../support/metadata/log-cluster.js';
 
 /**
  * Runs concurrent proposals with message loss, crashes and restarts, then lets the cluster settle.

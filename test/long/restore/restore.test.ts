@@ -16,7 +16,7 @@ import {
   nowOf,
   READ,
 } from '../../support/restore/backup-dir.js';
-import { restore, type RestoreRequest } from './run-restore.js';
+import { restore, type RestoreRequest } from '../../support/restore/run-restore.js';
 
 const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`);
 const APP = { namespace: 'app' };

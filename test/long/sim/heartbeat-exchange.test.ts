@@ -1,26 +1,26 @@
 import { describe, expect, it } from 'vitest';
-import type { EndpointState } from '../../../../../src/node/membership/endpoint-state.js';
-import { EndpointTable } from '../../../../../src/node/membership/endpoint-table.js';
-import { FACT } from '../../../../../src/node/membership/fact-names.js';
+import type { EndpointState } from '../../../src/node/membership/endpoint-state.js';
+import { EndpointTable } from '../../../src/node/membership/endpoint-table.js';
+import { FACT } from '../../../src/node/membership/fact-names.js';
 import {
   replyToDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
   type GossipTurn,
-} from '../../../../../src/node/membership/gossip.js';
-import { gossipBytes } from '../../../../../src/node/membership/gossip-size.js';
-import { helloOf, idOf } from '../../../../../src/sim/gossip/gossip-members.js';
+} from '../../../src/node/membership/gossip.js';
+import { gossipBytes } from '../../../src/node/membership/gossip-size.js';
+import { helloOf, idOf } from '../../../src/sim/gossip/gossip-members.js';
 import {
   listCapacity,
   messageBytes,
   putReply,
   putDigests,
   putWanted,
-} from '../../../../../src/sim/gossip/model/heartbeat-exchange.js';
-import { HeartbeatList } from '../../../../../src/sim/gossip/model/heartbeat-list.js';
-import { PairTable } from '../../../../../src/sim/gossip/model/pair-table.js';
-import { Prng } from '../../../../../src/stdx/prng.js';
+} from '../../../src/sim/gossip/model/heartbeat-exchange.js';
+import { HeartbeatList } from '../../../src/sim/gossip/model/heartbeat-list.js';
+import { PairTable } from '../../../src/sim/gossip/model/pair-table.js';
+import { Prng } from '../../../src/stdx/prng.js';
 
 /**
  * The heartbeat of a node that has run for a day. It is even, leaving room for a fact's version

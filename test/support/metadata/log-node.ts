@@ -25,7 +25,7 @@ import type { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { assert } from '../../../src/stdx/assert.js';
-import type { UnlikelyBranches } from '../../support/unlikely-branches.js';
+import type { UnlikelyBranches } from '../unlikely-branches.js';
 
 /** One run of a node without a data store. */
 export interface LogNode {

@@ -8,7 +8,10 @@ import {
 } from '../../../src/node/coordinator/read-quorum.js';
 import { compareDigests, sameDigest } from '../../../src/node/coordinator/record-digest.js';
 import type { Requirement } from '../../../src/node/coordinator/requirement.js';
-import { arbitraryDigest, arbitraryRequirement } from './arbitraries.js';
+import {
+  arbitraryDigest,
+  arbitraryRequirement,
+} from '../../support/coordinator/arbitrary-quorums.js';
 
 /**
  * A replica's behaviour on its first and later requests: which digest it returns, or whether it

@@ -5,7 +5,7 @@ import { SimNetwork } from '../../../src/sim/network.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { UnlikelyBranches } from '../../support/unlikely-branches.js';
+import { UnlikelyBranches } from '../unlikely-branches.js';
 import { startLogNode, type LogNode, type NodeOptions, type NodeStart } from './log-node.js';
 
 /** Nodes that run identity, membership and the metadata log over the simulated network, disks and a virtual clock. */

@@ -1,17 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { endOf, machinesOf } from '../../../../src/sim/faults/fault-parts.js';
-import type { Fault, ScheduledFault } from '../../../../src/sim/faults/fault.js';
-import { formatFault, formatScenario } from '../../../../src/sim/faults/format-scenario.js';
-import { randomSchedule } from '../../../../src/sim/faults/random-schedule.js';
-import { parseScenario } from '../../../../src/sim/faults/scenario-file.js';
-import {
-  durationOf,
-  SCENARIO_DEFAULTS,
-  type Scenario,
-} from '../../../../src/sim/faults/scenario.js';
-import { faultUnits, minimize } from '../../../../src/sim/faults/shrink-schedule.js';
-import { Prng } from '../../../../src/stdx/prng.js';
+import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { endOf, machinesOf } from '../../../src/sim/faults/fault-parts.js';
+import { formatFault, formatScenario } from '../../../src/sim/faults/format-scenario.js';
+import { randomSchedule } from '../../../src/sim/faults/random-schedule.js';
+import { durationOf, SCENARIO_DEFAULTS, type Scenario } from '../../../src/sim/faults/scenario.js';
+import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
+import { faultUnits, minimize } from '../../../src/sim/faults/shrink-schedule.js';
+import { Prng } from '../../../src/stdx/prng.js';
 
 const ENOUGH = 100_000;
 
