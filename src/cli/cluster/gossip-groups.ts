@@ -1,11 +1,11 @@
 import { observerGroups, silentObservers, type GossipView } from '../../core/views/gossip-views.js';
 import { livenessAt } from '../../core/views/packed-liveness.js';
+import { wrapText } from '../../host/text-width.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { document } from '../output/lines.js';
 import { noteLines } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
-import { wrapText } from '../output/text-width.js';
 
 const GROUPS_SHOWN = 8;
 const ALL_UP = new Uint8Array(0);

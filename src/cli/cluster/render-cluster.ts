@@ -1,9 +1,9 @@
 import type { StatusView } from '../../core/views/status-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { countStates } from '../node/render-node-state.js';
 import { adviceLines, document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
-import { wrapText } from '../output/text-width.js';
 import { planChangeCommands, planChangeLines } from '../rebalance/render-plan-change.js';
 
 const LABEL = 10;

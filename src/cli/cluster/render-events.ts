@@ -1,7 +1,7 @@
 import type { EventView } from '../../core/views/event-views.js';
+import { padText, textWidth, wrapText } from '../../host/text-width.js';
 import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
-import { padText, textWidth, wrapText } from '../output/text-width.js';
 
 const MARKS: Readonly<Record<EventView['severity'], string>> = { info: ' ', warn: '!', bad: 'x' };
 const KIND_WIDTH = 9;

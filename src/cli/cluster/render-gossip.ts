@@ -3,6 +3,7 @@ import {
   type GossipNodeView,
   type GossipView,
 } from '../../core/views/gossip-views.js';
+import { clipText, padText, textWidth } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatAge, formatLatency, UNKNOWN } from '../../stdx/figures.js';
 import { livenessMark, stateMark, stateRole, stateText } from '../node/render-node-state.js';
@@ -11,7 +12,6 @@ import { fewOf, isTooLong, renderLongTable } from '../output/many-rows.js';
 import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
-import { clipText, padText, textWidth } from '../output/text-width.js';
 import { renderGossipGroups } from './gossip-groups.js';
 
 const BAR = 8;

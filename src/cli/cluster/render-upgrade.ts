@@ -1,5 +1,6 @@
 import { migrationText } from '../../core/views/log-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
@@ -8,7 +9,6 @@ import { fewOf, renderLongTable } from '../output/many-rows.js';
 import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
-import { wrapText } from '../output/text-width.js';
 import {
   namesOf,
   type UpgradeFeature,

@@ -1,5 +1,5 @@
+import { textWidth } from '../../host/text-width.js';
 import { countOf } from '../../stdx/wording.js';
-import { textWidth } from '../output/text-width.js';
 
 const CLEAR_LINE = '\x1b[K';
 const HOME = '\x1b[H';

@@ -1,9 +1,9 @@
 import type { AlertCode, AlertRow } from '../../core/alert-codes.js';
 import type { ErrorCode, ErrorRow } from '../../core/errors.js';
+import { wrapText } from '../../host/text-width.js';
 import { adviceLines, document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { renderTable } from '../output/table.js';
-import { wrapText } from '../output/text-width.js';
 import { nextCommands } from './next-commands.js';
 
 const LABEL = 9;

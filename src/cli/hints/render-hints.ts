@@ -5,6 +5,7 @@ import {
   type TargetHints,
 } from '../../core/views/hint-backlog.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -13,7 +14,6 @@ import { adviceLines, document } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import type { Column } from '../output/table.js';
-import { wrapText } from '../output/text-width.js';
 
 /** Renders stored hints, one row per target node. */
 export function renderHints(view: StatusView, options: RenderOptions): string {

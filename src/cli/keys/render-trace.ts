@@ -1,10 +1,10 @@
 import { parseVersion } from '../../core/version/version.js';
 import type { TraceStep, TraceView } from '../../core/views/trace-views.js';
+import { clipText, padText, textWidth } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { document, flow } from '../output/lines.js';
 import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText, showKey } from '../output/show-key.js';
-import { clipText, padText, textWidth } from '../output/text-width.js';
 
 const BAR = 24;
 /** Leaves room for the notes on a narrow terminal. */

@@ -5,6 +5,7 @@ import type {
   OperationView,
 } from '../../core/views/node-views.js';
 import { pinnedTexts } from '../../core/views/pinned-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatAge, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -13,7 +14,6 @@ import { flow, document } from '../output/lines.js';
 import { isTooLong } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
-import { wrapText } from '../output/text-width.js';
 import { nodeRole, nodeStateText, stateRole } from './render-node-state.js';
 
 const LABEL = 10;

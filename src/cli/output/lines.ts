@@ -1,7 +1,7 @@
+import { textWidth } from '../../host/text-width.js';
 import { advised } from '../errors/advice.js';
 import type { RenderOptions } from './render-options.js';
 import { cleanText } from './show-key.js';
-import { textWidth } from './text-width.js';
 
 /** Wraps parts to the given width without splitting any part. */
 export function flow(parts: readonly string[], width: number, gap = '   '): readonly string[] {

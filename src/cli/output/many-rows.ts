@@ -1,7 +1,7 @@
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import { wrapText } from '../../host/text-width.js';
 import type { RenderOptions } from './render-options.js';
 import { renderTable, type Column } from './table.js';
-import { wrapText } from './text-width.js';
 
 /** The rows that a summary keeps. */
 export const SUMMARY_ROWS = 16;

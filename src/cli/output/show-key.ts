@@ -1,6 +1,6 @@
+import { clipText } from '../../host/text-width.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { shellQuote } from '../../stdx/shell-words.js';
-import { clipText } from './text-width.js';
 
 /** Maximum key width on a terminal. JSON output has the full key. */
 const KEY_CELLS = 60;

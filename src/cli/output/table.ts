@@ -1,7 +1,7 @@
+import { clipText, textWidth } from '../../host/text-width.js';
 import type { Role } from './colour.js';
 import { tableWidth, type RenderOptions } from './render-options.js';
 import { cleanText } from './show-key.js';
-import { clipText, textWidth } from './text-width.js';
 
 /** One column of a text table. */
 export interface Column<Row> {

@@ -1,4 +1,4 @@
-import { textWidth, wrapText } from './text-width.js';
+import { textWidth, wrapText } from '../../host/text-width.js';
 
 interface Screen {
   readonly isTTY?: boolean | undefined;

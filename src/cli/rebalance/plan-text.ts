@@ -1,9 +1,9 @@
 import * as words from '../../core/rebalance/plan-text.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { PlannedChangeView, PlanView } from '../../core/rebalance/topology-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { document } from '../output/lines.js';
 import { cleanText } from '../output/show-key.js';
-import { wrapText } from '../output/text-width.js';
 
 /** Formats changes as one line: `n4 joins, n2 leaves`. */
 export function changesText(changes: readonly PlannedChangeView[]): string {

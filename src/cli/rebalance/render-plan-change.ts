@@ -1,9 +1,9 @@
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { flow } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
-import { wrapText } from '../output/text-width.js';
 import { planParts, waitingText } from './plan-text.js';
 
 /** Returns the commands that show the details behind `planChangeLines`. */

@@ -1,12 +1,12 @@
 import { pausedText, percent, planWaits as waitsOf } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanNodeView, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
+import { clipText } from '../../host/text-width.js';
 import { formatSize } from '../../stdx/size.js';
 import { document } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
-import { clipText } from '../output/text-width.js';
 import { changesText } from './plan-text.js';
 import { nodeColumns, planHead, progressOf } from './render-plan.js';
 

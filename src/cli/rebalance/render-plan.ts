@@ -11,6 +11,7 @@ import type {
   TopologyView,
 } from '../../core/rebalance/topology-views.js';
 import { shownStateOf, type ShownState } from '../../core/views/node-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatKnownSize, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -21,7 +22,6 @@ import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { rightColumn, type Column } from '../output/table.js';
-import { wrapText } from '../output/text-width.js';
 
 /** Context for rendering a plan. */
 export interface PlanFrame {

@@ -2,6 +2,7 @@ import { changesText, planWaits } from '../../core/rebalance/plan-text.js';
 import type { PlanStream } from '../../core/rebalance/plan-views.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -11,7 +12,6 @@ import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
-import { wrapText } from '../output/text-width.js';
 
 /** A group of ranges that is streamed together. */
 export interface StreamRow extends PlanStream {

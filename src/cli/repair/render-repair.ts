@@ -6,6 +6,7 @@ import {
   repairStep,
 } from '../../core/repair/repair-text.js';
 import type { RepairJobView, RepairPlanView } from '../../core/repair/repair-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { compareNames } from '../../stdx/compare-names.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
@@ -17,7 +18,6 @@ import { isTooLong } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
-import { wrapText } from '../output/text-width.js';
 import { silentText, type KnownRepairs } from './known-repairs.js';
 
 /** A repair plan, plus the live owners that cannot take part and why. */

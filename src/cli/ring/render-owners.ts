@@ -1,5 +1,6 @@
 import { parseVersion } from '../../core/version/version.js';
 import { heldCopy, type OwnersView, type OwnerView } from '../../core/views/ring-views.js';
+import { clipText } from '../../host/text-width.js';
 import { hex32, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
@@ -11,7 +12,6 @@ import { adviceLines, document, flow } from '../output/lines.js';
 import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText, keyCommand, showKey } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
-import { clipText } from '../output/text-width.js';
 
 const RING_SIZE = 0x1_0000_0000;
 

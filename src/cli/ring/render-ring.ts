@@ -4,6 +4,7 @@ import type {
   RingNodeView,
   RingView,
 } from '../../core/views/ring-views.js';
+import { clipText, textWidth } from '../../host/text-width.js';
 import { formatShare } from '../../stdx/figures.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
 import { adviceLines, document, flow } from '../output/lines.js';
@@ -11,7 +12,6 @@ import { summarised } from '../output/many-rows.js';
 import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
-import { clipText, textWidth } from '../output/text-width.js';
 import type { RangeRow } from './ranges-view.js';
 import { pendingLines } from './render-ring-frame.js';
 import { boundColumns, NEXT_COLUMNS } from './render-ring-ranges.js';

@@ -8,6 +8,7 @@ import {
 import type { AnonymousClient, SecurityReport } from '../../core/security/security-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { countOf } from '../../stdx/wording.js';
@@ -17,7 +18,6 @@ import { fewOf, isTooLong, renderLongTable, SUMMARY_ROWS } from '../output/many-
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
-import { wrapText } from '../output/text-width.js';
 
 const MEANINGS: ReadonlyMap<string, string> = new Map([
   ['off', 'nodes talk in plain, and clients need no login'],

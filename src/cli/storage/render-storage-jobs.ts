@@ -1,4 +1,5 @@
 import type { StorageJobView } from '../../core/views/storage-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
@@ -8,7 +9,6 @@ import { fewOf, isTooLong, renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
-import { wrapText } from '../output/text-width.js';
 
 const BAR = 24;
 

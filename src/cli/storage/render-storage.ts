@@ -8,6 +8,7 @@ import {
 } from '../../core/views/log-views.js';
 import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import type { ScrubView, ShardView, StorageView } from '../../core/views/storage-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -16,7 +17,6 @@ import { fewOf, renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
-import { wrapText } from '../output/text-width.js';
 import { progressOf } from './render-storage-jobs.js';
 
 /** One of a node's stores. */

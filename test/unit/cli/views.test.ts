@@ -20,7 +20,6 @@ import { renderNodeDetail } from '../../../src/cli/node/render-node-detail.js';
 import { renderNodeList } from '../../../src/cli/node/render-node-list.js';
 import { colourPaint } from '../../../src/cli/output/colour.js';
 import { PLAIN_OPTIONS, type RenderOptions } from '../../../src/cli/output/render-options.js';
-import { textWidth } from '../../../src/cli/output/text-width.js';
 import { renderOwners } from '../../../src/cli/ring/render-owners.js';
 import { renderRing } from '../../../src/cli/ring/render-ring.js';
 import { renderStorage } from '../../../src/cli/storage/render-storage.js';
@@ -29,6 +28,7 @@ import { renderTombstones } from '../../../src/cli/storage/render-tombstones.js'
 import { ALERTS } from '../../../src/core/alert-codes.js';
 import { ERRORS } from '../../../src/core/errors.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
+import { textWidth } from '../../../src/host/text-width.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { NAMESPACE_CHANGED, NAMESPACES } from '../../support/views/example-namespaces.js';
 import {

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { renderTable, type Column } from '../../../../src/cli/output/table.js';
-import { textWidth } from '../../../../src/cli/output/text-width.js';
+import { textWidth } from '../../../../src/host/text-width.js';
 
 interface Row {
   readonly name: string;

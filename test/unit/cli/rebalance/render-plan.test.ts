@@ -4,7 +4,6 @@ import { describe, expect, it } from 'vitest';
 import { renderCluster } from '../../../../src/cli/cluster/render-cluster.js';
 import { colourPaint } from '../../../../src/cli/output/colour.js';
 import { PLAIN_OPTIONS, type RenderOptions } from '../../../../src/cli/output/render-options.js';
-import { textWidth } from '../../../../src/cli/output/text-width.js';
 import { discardedText, waitingText } from '../../../../src/cli/rebalance/plan-text.js';
 import { renderPlan } from '../../../../src/cli/rebalance/render-plan.js';
 import {
@@ -16,6 +15,7 @@ import { planFrame, planLine } from '../../../../src/cli/rebalance/render-plan-p
 import { stagedCommands } from '../../../../src/core/rebalance/plan-text.js';
 import type { PlanCheck } from '../../../../src/core/rebalance/topology-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
+import { textWidth } from '../../../../src/host/text-width.js';
 import {
   CHANGES,
   noPlan,

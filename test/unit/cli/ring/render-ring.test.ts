@@ -3,7 +3,6 @@ import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { colourPaint } from '../../../../src/cli/output/colour.js';
 import { PLAIN_OPTIONS, type RenderOptions } from '../../../../src/cli/output/render-options.js';
-import { textWidth } from '../../../../src/cli/output/text-width.js';
 import { balanceView } from '../../../../src/cli/ring/balance-view.js';
 import { diffView } from '../../../../src/cli/ring/diff-view.js';
 import { rangesView } from '../../../../src/cli/ring/ranges-view.js';
@@ -15,6 +14,7 @@ import { renderSimulation } from '../../../../src/cli/ring/render-ring-simulate.
 import { ringSnapshot, type RingResponses } from '../../../../src/cli/ring/ring-snapshot.js';
 import { plannedRing } from '../../../../src/cli/ring/show-view.js';
 import { simulateView, type Trial } from '../../../../src/cli/ring/simulate-view.js';
+import { textWidth } from '../../../../src/host/text-width.js';
 import {
   FEWER,
   JOIN,
