@@ -39,7 +39,7 @@ const allowed = {
   restoreIo: ['restore', 'io', 'procedures', 'host', 'env', 'core', 'stdx'],
   sim: ['procedures', 'client', 'env', 'core', 'stdx'],
   generated: [],
-  tui: ['client', 'clientGrpc', 'core', 'stdx'],
+  tui: ['client', 'clientGrpc', 'host', 'core', 'stdx'],
   cli: ['client', 'clientGrpc', 'tui', 'restoreIo', 'io', 'host', 'sim', 'env', 'core', 'stdx'],
   commands: [
     'cli',

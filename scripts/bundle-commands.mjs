@@ -25,6 +25,21 @@ export async function run(args, root) {
   await runAlone((await COMMANDS[args[0]]()).default, args, root);
 }`;
 
+/** Loads string-width on its first call. Text in ASCII never needs it, and it is slow to load. */
+const lazyStringWidth = {
+  name: 'lazy-string-width',
+  setup({ onLoad, onResolve }) {
+    // oclif imports an older release, which has no such cost.
+    onResolve({ filter: /^string-width$/ }, ({ path, importer }) =>
+      importer.endsWith('text-width.ts') ? { path, namespace: 'lazy' } : undefined,
+    );
+    onLoad({ filter: /.*/, namespace: 'lazy' }, () => ({
+      contents: "export default (text) => require('string-width').default(text);",
+      resolveDir: root,
+    }));
+  },
+};
+
 await build({
   absWorkingDir: root,
   stdin: { contents: entry, resolveDir: root },
@@ -40,7 +55,9 @@ await build({
   format: 'cjs',
   platform: 'node',
   target: 'node20.19',
-  supported: { 'import-meta': false, 'dynamic-import': false },
+  // V8 checks a regular expression literal while parsing, and the one for emoji is large.
+  supported: { 'import-meta': false, 'dynamic-import': false, 'regexp-set-notation': false },
+  plugins: [lazyStringWidth],
   logOverride: { 'empty-import-meta': 'error' },
   logLevel: 'warning',
 });

@@ -1,31 +1,30 @@
 import { stripVTControlCharacters } from 'node:util';
+import stringWidth from 'string-width';
 
-const PLAIN = /^[\x20-\x7e]*$/;
-// Combining marks and invisible characters have zero width.
-const NO_CELL = /^[\p{Mn}\p{Me}\p{Cf}\p{Cc}]$/u;
-const TWO_CELLS =
-  /^[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}\p{Emoji_Presentation}]$/u;
+/** Characters known to be one cell wide: Latin letters, and our own punctuation, arrows and boxes. */
+const NARROW = /^[\x20-\x7e·\u00c0-\u024f…←-↓─-▟▲▼]*$/;
+/** On Node.js 20, segmenting takes quadratic time, so long text is split in windows of this length. */
+const WINDOW_LENGTH = 256;
+const MAX_CACHED_WIDTHS = 4096;
+
+/** Created on first use, because it slows the start of a command. */
+let segmenter: Intl.Segmenter | undefined;
+/** The library takes microseconds for each character. */
+const cachedWidths = new Map<string, number>();
 
 /** Returns the width of text in terminal cells, ignoring colour codes. */
 export function textWidth(text: string): number {
   const shown = text.includes('\x1b') ? stripVTControlCharacters(text) : text;
-  if (PLAIN.test(shown)) return shown.length;
+  if (NARROW.test(shown)) return shown.length;
   let cells = 0;
-  for (const character of shown) cells += cellsOf(character);
+  for (const character of charactersOf(shown)) cells += cellsOf(character);
   return cells;
 }
 
-/** Truncates uncoloured text to `width` cells, ending with an ellipsis. */
-export function clipText(text: string, width: number): string {
-  if (textWidth(text) <= width) return text;
-  let kept = '';
-  let cells = 0;
-  for (const character of text) {
-    cells += cellsOf(character);
-    if (cells > width - 1) break;
-    kept += character;
-  }
-  return width > 0 ? `${kept}…` : '';
+/** Truncates uncoloured text to `width` cells, ending it with `cut` if it was too long. */
+export function clipText(text: string, width: number, cut = '…'): string {
+  if (fittingStart(text, width) === text) return text;
+  return fittingStart(text, width - textWidth(cut)) + fittingStart(cut, width);
 }
 
 /** Pads text with spaces to `width` cells. Longer text is unchanged. */
@@ -50,7 +49,41 @@ export function wrapText(text: string, width: number): readonly string[] {
   return [...lines, line];
 }
 
+/** Returns the longest start of the text that fits into `width` cells. */
+function fittingStart(text: string, width: number): string {
+  if (NARROW.test(text)) return text.slice(0, Math.max(0, width));
+  let length = 0;
+  let cells = 0;
+  for (const character of charactersOf(text)) {
+    cells += cellsOf(character);
+    if (cells > width) break;
+    length += character.length;
+  }
+  return text.slice(0, length);
+}
+
+/** Yields the characters that a reader sees. A flag, for example, is two code points. */
+function* charactersOf(text: string): Generator<string> {
+  segmenter ??= new Intl.Segmenter();
+  for (let at = 0; at < text.length;) {
+    const splitsPair = (text.codePointAt(at + WINDOW_LENGTH - 1) ?? 0) > 0xffff;
+    const end = at + WINDOW_LENGTH + (splitsPair ? 1 : 0);
+    const characters = Array.from(segmenter.segment(text.slice(at, end)), (one) => one.segment);
+    // The last one may continue in the next window.
+    if (end < text.length && characters.length > 1) characters.pop();
+    for (const character of characters) {
+      at += character.length;
+      yield character;
+    }
+  }
+}
+
 function cellsOf(character: string): number {
-  if (NO_CELL.test(character)) return 0;
-  return TWO_CELLS.test(character) ? 2 : 1;
+  let cells = cachedWidths.get(character);
+  if (cells === undefined) {
+    if (cachedWidths.size === MAX_CACHED_WIDTHS) cachedWidths.clear();
+    cells = stringWidth(character);
+    cachedWidths.set(character, cells);
+  }
+  return cells;
 }

@@ -1,17 +1,8 @@
+import { clipText, textWidth } from '../host/text-width.js';
 import { commandLine, consequence, type PendingAction } from './act.js';
 import type { Binding } from './binding.js';
 import { globalBindings } from './global-bindings.js';
-import {
-  clean,
-  clip,
-  clipText,
-  joinFitting,
-  lineWidth,
-  span,
-  justify,
-  textWidth,
-  type Line,
-} from './line.js';
+import { clean, clip, joinFitting, lineWidth, span, justify, type Line } from './line.js';
 import { completions } from './prompt.js';
 import type { Prompt, State } from './state.js';
 import type { Theme } from './theme.js';

@@ -1,4 +1,4 @@
-import { textWidth } from './line.js';
+import { textWidth } from '../host/text-width.js';
 
 const BEGIN = '\x1b[?2026h';
 const END = '\x1b[?2026l';

@@ -1,7 +1,8 @@
+import { clipText } from '../host/text-width.js';
 import { footLines } from './footer.js';
 import { headLines } from './header.js';
 import { bodyArea, MIN_SIZE, tooSmall } from './layout.js';
-import { clean, clip, clipText, pad, recolour, span, type Line } from './line.js';
+import { clean, clip, pad, recolour, span, type Line } from './line.js';
 import { isStale, shownFacts, type Size, type State } from './state.js';
 import type { Theme } from './theme.js';
 import { nodePane } from './views/node-pane.js';
@@ -54,6 +55,6 @@ function tooSmallLines({ columns, rows }: Size): readonly Line[] {
   const have = `have ${columns}x${rows}`;
   const long = `terminal too small: ${need}, ${have}`;
   const texts = long.length <= columns ? [long] : [need, have];
-  const shown = texts.slice(0, rows).map((text): Line => [span(clipText(text, columns))]);
+  const shown = texts.slice(0, rows).map((text): Line => [span(clipText(text, columns, ''))]);
   return [...shown, ...Array.from({ length: rows - shown.length }, (): Line => [])];
 }

@@ -2,20 +2,11 @@ import { planProgress } from '../core/rebalance/plan-progress.js';
 import { percent } from '../core/rebalance/plan-text.js';
 import { refusedWritesText } from '../core/views/refused-writes.js';
 import type { StatusView } from '../core/views/status-views.js';
+import { clipText } from '../host/text-width.js';
 import { formatAge, formatElapsed, formatLatency } from '../stdx/figures.js';
 import { formatClock, formatInterval, formatRate, formatStopwatch } from './format.js';
 import { MIN_WIDE_COLUMNS } from './layout.js';
-import {
-  clean,
-  clipText,
-  joinFitting,
-  lineWidth,
-  pad,
-  span,
-  justify,
-  type Line,
-  type Span,
-} from './line.js';
+import { clean, joinFitting, lineWidth, pad, span, justify, type Line, type Span } from './line.js';
 import { factsAgeMs, isStale, shownFacts, type State } from './state.js';
 import type { Theme } from './theme.js';
 import { healthSpan } from './views/node-state.js';

@@ -1,4 +1,4 @@
-import stringWidth from 'string-width';
+import { clipText, textWidth } from '../host/text-width.js';
 
 /** The semantic role of text, which the theme maps to a style. */
 export type Role =
@@ -23,9 +23,6 @@ export interface Span {
 /** One row of the screen, without a line break. */
 export type Line = readonly Span[];
 
-// Characters known to be one cell wide: printable ASCII, the dashboard's punctuation, arrows, boxes
-// and blocks.
-const NARROW = /^[\x20-\x7e·…←-↓─-▟▲▼]*$/;
 // Control characters, and invisible characters that reorder or hide text.
 const UNSAFE =
   /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g;
@@ -39,33 +36,10 @@ export function span(text: string, role?: Role): Span {
   return { text, role };
 }
 
-/** Returns the width of text in terminal cells. */
-export function textWidth(text: string): number {
-  return NARROW.test(text) ? text.length : stringWidth(text);
-}
-
 export function lineWidth(line: Line): number {
   let width = 0;
   for (const { text } of line) width += textWidth(text);
   return width;
-}
-
-/** Truncates text to `width` cells, ending it with `cut` if it was too long. */
-export function clipText(text: string, width: number, cut = ''): string {
-  if (textWidth(text) <= width) return text;
-  if (width <= 0) return '';
-  const room = width - textWidth(cut);
-  if (room < 0) return clipText(cut, width);
-  if (NARROW.test(text)) return text.slice(0, room) + cut;
-  let taken = '';
-  let used = 0;
-  for (const { segment } of new Intl.Segmenter().segment(text)) {
-    const cells = textWidth(segment);
-    if (used + cells > room) break;
-    taken += segment;
-    used += cells;
-  }
-  return taken + cut;
 }
 
 /** Truncates a line to `width` cells. */
@@ -75,10 +49,10 @@ export function clip(line: Line, width: number, cut = ''): Line {
   const room = Math.max(0, width - textWidth(cut));
   let used = 0;
   for (const { text, role } of line) {
-    const kept = clipText(text, room - used);
+    const kept = clipText(text, room - used, '');
     used += textWidth(kept);
     if (kept === text) spans.push(span(text, role));
-    else return [...spans, span(kept + clipText(cut, width - used), role)];
+    else return [...spans, span(kept + clipText(cut, width - used, ''), role)];
   }
   return spans;
 }
@@ -90,12 +64,6 @@ export function pad(line: Line, width: number, align: 'left' | 'right' = 'left')
   if (missing <= 0) return clipped;
   const blank = span(' '.repeat(missing));
   return align === 'left' ? [...clipped, blank] : [blank, ...clipped];
-}
-
-/** Pads text to at least `width` cells. */
-export function padText(text: string, width: number, align: 'left' | 'right' = 'left'): string {
-  const blank = ' '.repeat(Math.max(0, width - textWidth(text)));
-  return align === 'left' ? text + blank : blank + text;
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { EventView } from '../../core/views/event-views.js';
+import { padText } from '../../host/text-width.js';
 import { formatClock } from '../format.js';
-import { clean, padText, span, type Line } from '../line.js';
+import { clean, span, type Line } from '../line.js';
 import { severityMark } from './node-state.js';
 
 /** An event in one line, as the Overview lists it. */

@@ -1,8 +1,9 @@
 import type { EventView } from '../../core/views/event-views.js';
+import { clipText, textWidth } from '../../host/text-width.js';
 import { formatElapsed } from '../../stdx/figures.js';
 import { formatClock } from '../format.js';
 import { bodyArea } from '../layout.js';
-import { clean, clipText, span, textWidth, type Line } from '../line.js';
+import { clean, span, type Line } from '../line.js';
 import { eventId, eventRows, missedEvents } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
@@ -112,7 +113,7 @@ export function wrap(text: string, width: number): readonly string[] {
   const lines: string[] = [];
   let rest = text;
   while (rest !== '' && width > 0) {
-    const fitting = clipText(rest, width);
+    const fitting = clipText(rest, width, '');
     const blank = fitting.length < rest.length ? fitting.lastIndexOf(' ') : -1;
     const line = blank > width / 2 ? fitting.slice(0, blank) : fitting;
     if (line === '' || textWidth(line) === 0) break;

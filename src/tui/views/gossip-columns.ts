@@ -1,7 +1,8 @@
 import { scaledMs } from '../../core/gossip-limits.js';
 import type { GossipNodeView } from '../../core/views/gossip-views.js';
+import { padText } from '../../host/text-width.js';
 import { formatAge, formatLatency, UNKNOWN } from '../../stdx/figures.js';
-import { clean, padText, span, type Line, type Role } from '../line.js';
+import { clean, span, type Line, type Role } from '../line.js';
 import type { Glyphs } from '../theme.js';
 import { bar } from '../widgets/bar.js';
 import { widest, type Column } from '../widgets/table.js';

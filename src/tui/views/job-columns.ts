@@ -1,9 +1,10 @@
 import { percent } from '../../core/rebalance/plan-text.js';
+import { padText } from '../../host/text-width.js';
 import { formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import type { JobRow } from '../job-rows.js';
 import { MIN_WIDE_COLUMNS } from '../layout.js';
-import { clean, padText, span, type Line, type Role, type Span } from '../line.js';
+import { clean, span, type Line, type Role, type Span } from '../line.js';
 import type { Glyphs } from '../theme.js';
 import { bar } from '../widgets/bar.js';
 import { widest, type Column } from '../widgets/table.js';

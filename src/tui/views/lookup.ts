@@ -1,8 +1,9 @@
 import { heldCopy, type OwnersView, type OwnerView } from '../../core/views/ring-views.js';
+import { padText } from '../../host/text-width.js';
 import { formatSize } from '../../stdx/size.js';
 import { formatToken } from '../format.js';
 import type { Area } from '../layout.js';
-import { clean, padText, span, type Line } from '../line.js';
+import { clean, span, type Line } from '../line.js';
 import { shownFacts, type Lookup, type State } from '../state.js';
 import type { Theme } from '../theme.js';
 import { rule } from '../widgets/rule.js';

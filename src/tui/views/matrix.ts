@@ -1,6 +1,7 @@
 import type { ObserverView } from '../../core/views/gossip-views.js';
+import { clipText, padText } from '../../host/text-width.js';
 import { bodyArea } from '../layout.js';
-import { clean, clipText, padText, span, type Line } from '../line.js';
+import { clean, span, type Line } from '../line.js';
 import { nodeRows, observerRows } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';

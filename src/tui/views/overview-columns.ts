@@ -1,5 +1,6 @@
 import { sharesHosts } from '../../core/views/hosts.js';
 import type { NodeView } from '../../core/views/node-views.js';
+import { padText } from '../../host/text-width.js';
 import {
   formatCount,
   formatElapsed,
@@ -10,7 +11,7 @@ import {
 import { formatSize } from '../../stdx/size.js';
 import { formatRate } from '../format.js';
 import type { Trend } from '../history.js';
-import { clean, padText, span, type Line } from '../line.js';
+import { clean, span, type Line } from '../line.js';
 import { spark, type Sample } from '../widgets/spark.js';
 import { widest, type Column } from '../widgets/table.js';
 import { nodeStateSpan } from './node-state.js';

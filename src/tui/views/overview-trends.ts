@@ -1,6 +1,7 @@
+import { padText } from '../../host/text-width.js';
 import { formatLatency } from '../../stdx/figures.js';
 import { formatRate } from '../format.js';
-import { padText, span, type Line } from '../line.js';
+import { span, type Line } from '../line.js';
 import type { Facts } from '../state.js';
 import type { Theme } from '../theme.js';
 import { histogram } from '../widgets/histogram.js';

@@ -1,8 +1,9 @@
 import type { PlanNodeView } from '../../core/rebalance/topology-views.js';
 import type { RingNodeView } from '../../core/views/ring-views.js';
+import { padText } from '../../host/text-width.js';
 import { formatShare } from '../../stdx/figures.js';
 import { MIN_WIDE_COLUMNS } from '../layout.js';
-import { clean, padText, span, type Line, type Role } from '../line.js';
+import { clean, span, type Line, type Role } from '../line.js';
 import { largest, level } from '../widgets/spark.js';
 import { widest, type Column } from '../widgets/table.js';
 import { stateSpan } from './node-state.js';

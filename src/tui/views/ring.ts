@@ -1,6 +1,7 @@
 import type { RingNodeView, RingView } from '../../core/views/ring-views.js';
+import { padText } from '../../host/text-width.js';
 import { bodyArea, type Area } from '../layout.js';
-import { joinFitting, padText, recolour, span, type Line } from '../line.js';
+import { joinFitting, recolour, span, type Line } from '../line.js';
 import { isChanging, plannedNodes, planNodes } from '../planned.js';
 import { ringRows } from '../rows.js';
 import { shownFacts, type Lookup, type State } from '../state.js';

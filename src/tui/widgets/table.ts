@@ -1,4 +1,5 @@
-import { clip, lineWidth, pad, recolour, span, textWidth, type Line, type Span } from '../line.js';
+import { textWidth } from '../../host/text-width.js';
+import { clip, lineWidth, pad, recolour, span, type Line, type Span } from '../line.js';
 import type { Theme } from '../theme.js';
 import { fit, type ColumnSize } from './fit.js';
 import { scrollbar, type Window } from './scroll.js';

@@ -99,6 +99,20 @@ describe('a key command', () => {
     expect(get(folder, '-n', 'missing').stderr).toContain('KV_NAMESPACE_UNKNOWN');
   });
 
+  it('loads the Unicode tables only for text that needs them', () => {
+    const folder = bareCopy();
+    const withoutSegmenter = (...flags: readonly string[]) => {
+      const preload = ['--import', 'data:text/javascript,delete Intl.Segmenter'];
+      const args = [...preload, 'bin/run.js', ...flags, '-c', 'one', '-e', endpoint];
+      return spawnSync(process.execPath, args, { cwd: folder, env: cleanEnv(), encoding: 'utf8' });
+    };
+
+    expect(withoutSegmenter('put', 'shape', 'round').status).toBe(0);
+    expect(withoutSegmenter('get', 'shape').stdout).toBe('round');
+    expect(withoutSegmenter('get', 'shape', '-n', 'missing').stderr).toContain('KV_NAMESPACE');
+    expect(get(folder, '-n', '日本').stderr).toMatch(/KV_(NAMESPACE_UNKNOWN|USAGE)/);
+  });
+
   it('says that txn takes no arguments', async () => {
     const { stderr } = await runKv(['txn', 'put', 'a', '-e', endpoint]);
 
