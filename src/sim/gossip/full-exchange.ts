@@ -13,7 +13,7 @@ import { oneRoundLater, steadyEndpoint } from './steady-endpoint.js';
 /** Bytes of the three messages of an exchange. */
 interface ExchangeBytes {
   readonly digests: number;
-  readonly answer: number;
+  readonly response: number;
   readonly last: number;
 }
 
@@ -56,7 +56,7 @@ export class FullExchange {
     applyDeltas(b, last, this.#round);
     return {
       digests: gossipBytes(digests.digests, []),
-      answer: gossipBytes(reply.wanted, reply.deltas),
+      response: gossipBytes(reply.wanted, reply.deltas),
       last: gossipBytes([], last),
     };
   }

@@ -31,15 +31,15 @@ describe('an exchange between full tables', () => {
     const again = exchange.exchange(2);
     expect(first.last).toBeGreaterThan(1000);
     expect(again.digests).toBe(first.digests);
-    expect(again.answer).toBeLessThan(first.answer / 10);
+    expect(again.response).toBeLessThan(first.response / 10);
     exchange.pass();
-    expect(exchange.exchange(3).answer).toBeGreaterThan(first.answer / 2);
+    expect(exchange.exchange(3).response).toBeGreaterThan(first.response / 2);
   });
 
   it('has no message over 64 KiB at any cluster size', () => {
     const exchange = new FullExchange(5000);
     exchange.pass();
-    const { digests, answer, last } = exchange.exchange(1);
-    expect(Math.max(digests, answer, last)).toBeLessThanOrEqual(GOSSIP_LIMITS.messageBytes);
+    const { digests, response, last } = exchange.exchange(1);
+    expect(Math.max(digests, response, last)).toBeLessThanOrEqual(GOSSIP_LIMITS.messageBytes);
   });
 });

@@ -80,10 +80,10 @@ describe('a node that accepted data loss', () => {
   async function recovering(
     cluster: BootedCluster,
     viewer = 'n1',
-  ): Promise<{ readonly health: string; readonly told: readonly string[] }> {
+  ): Promise<{ readonly health: string; readonly messages: readonly string[] }> {
     const { health, alerts } = await cluster.run(cluster.at(viewer).node.admin.status());
     const reported = alerts.filter(({ code }) => code === 'KV_RECOVERING');
-    return { health, told: reported.map(({ node, message }) => `${node ?? ''} ${message}`) };
+    return { health, messages: reported.map(({ node, message }) => `${node ?? ''} ${message}`) };
   }
 
   it('is reported as recovering, across restarts, until every range is repaired with all owners', async () => {
@@ -95,7 +95,7 @@ describe('a node that accepted data loss', () => {
     await cluster.start('n2');
     expect(await recovering(cluster, 'n2')).toEqual({
       health: 'DEGRADED',
-      told: [
+      messages: [
         expect.stringMatching(/^n2 lost part of its store.* and has recovered 0 of \d+ ranges;/),
       ],
     });
@@ -105,7 +105,7 @@ describe('a node that accepted data loss', () => {
     cluster.kill('n2');
     await cluster.start('n2');
     await cluster.scheduler.advance(10_000);
-    const [part] = (await recovering(cluster)).told;
+    const [part] = (await recovering(cluster)).messages;
     const [, back = 0, ranges = 0] = (
       /has recovered (\d+) of (\d+) ranges/.exec(part ?? '') ?? []
     ).map(Number);
@@ -122,7 +122,7 @@ describe('a node that accepted data loss', () => {
     expect(all.alerts.map(({ code }) => code)).toEqual(['KV_RECOVERING']);
     expect(all.health).toBe('DEGRADED');
     await cluster.scheduler.advance(120_000);
-    expect(await recovering(cluster)).toEqual({ health: 'HEALTHY', told: [] });
+    expect(await recovering(cluster)).toEqual({ health: 'HEALTHY', messages: [] });
     expect(cluster.at('n2').metrics.value('kv_node_recovering_ranges')).toBe(0);
     const events = cluster.at('n2').node.events.after(0);
     expect(events.map(({ message }) => message)).toContain(
@@ -131,7 +131,7 @@ describe('a node that accepted data loss', () => {
     expect(cluster.machine('n2').disk.valueOf(SHARD_FOLDER, LOSS_KEY)).toBeUndefined();
     cluster.kill('n2');
     await cluster.start('n2');
-    expect((await recovering(cluster, 'n2')).told).toEqual([]);
+    expect((await recovering(cluster, 'n2')).messages).toEqual([]);
   });
 
   it('reports ranges with no other replica as unrecoverable', async () => {
@@ -187,7 +187,7 @@ describe('a node that accepted data loss', () => {
     cluster.startOptions = { acceptLoss: true };
     const { node } = await cluster.start('n1');
     await cluster.scheduler.advance(10_000);
-    expect((await recovering(cluster)).told).toEqual([]);
+    expect((await recovering(cluster)).messages).toEqual([]);
     expect(node.events.after(0).map(({ message }) => message)).toContain(
       'the data this node lost cannot be recovered: no other node has a replica; 16 ranges have no other owner (namespace default): data lost there cannot be recovered',
     );

@@ -79,7 +79,7 @@ describe('a key or a value', () => {
     expect(versionOf(nodes.requests[0]!.request)).toEqual(versionOf(nodes.requests[1]!.request));
   });
 
-  it.each<readonly [given: unknown, told: string]>([
+  it.each<readonly [given: unknown, message: string]>([
     [5, 'the number 5: use String(...)'],
     [undefined, 'undefined'],
     [null, 'null'],
@@ -121,7 +121,7 @@ describe('a key or a value', () => {
 });
 
 describe('an option', () => {
-  it.each<readonly [options: unknown, told: string]>([
+  it.each<readonly [options: unknown, message: string]>([
     [{ timeoutMs: '5s' }, 'timeoutMs must be a number of milliseconds, not the string "5s"'],
     [{ timeoutMs: NaN }, 'timeoutMs must be a number of milliseconds, not the number NaN'],
     [{ level: 5 }, 'level must be a string, not the number 5'],
@@ -158,7 +158,7 @@ describe('an option', () => {
     expect(await nodes.end(nodes.client.get('k', options))).toMatchObject({ found: true });
   });
 
-  it.each<readonly [options: object, told: string]>([
+  it.each<readonly [options: object, message: string]>([
     [
       { endpoints: ['127.0.0.1:7401'] },
       'endpoints[0] must be an object such as { host: "127.0.0.1", port: 7400 }, not the string "127.0.0.1:7401"',

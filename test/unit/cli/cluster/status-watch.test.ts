@@ -19,7 +19,7 @@ const foreign = new KvError('KV_NOT_A_KV_NODE', 'n1 does not speak gRPC');
 function watchOf(
   responses: readonly (Health | KvError)[],
   options: Partial<StatusWatch> = {},
-): { readonly watch: StatusWatch; readonly said: string[] } {
+): { readonly watch: StatusWatch; readonly notes: string[] } {
   const notes: string[] = [];
   let at = 0;
   const watch: StatusWatch = {
@@ -35,17 +35,17 @@ function watchOf(
     lost: async ({ code }) => void notes.push(code),
     ...options,
   };
-  return { watch, said: notes };
+  return { watch, notes };
 }
 
 const never = new AbortController().signal;
 
 describe('waiting for a healthy cluster', () => {
   it('returns when the cluster is healthy', async () => {
-    const { watch, said } = watchOf(['CRITICAL', 'DEGRADED', 'HEALTHY']);
+    const { watch, notes } = watchOf(['CRITICAL', 'DEGRADED', 'HEALTHY']);
 
     await expect(watchStatus(watch, never)).resolves.toMatchObject({ kind: 'reached' });
-    expect(said).toEqual(['CRITICAL', 'DEGRADED', 'HEALTHY']);
+    expect(notes).toEqual(['CRITICAL', 'DEGRADED', 'HEALTHY']);
   });
 
   it('waits for nodes that have not joined, are joining or are starting, and for the voters', async () => {
@@ -65,20 +65,20 @@ describe('waiting for a healthy cluster', () => {
       withThird([normal], 1),
       withThird([normal]),
     ];
-    const { watch, said } = watchOf([], {
+    const { watch, notes } = watchOf([], {
       nodes: 3,
       fetch: async () => views.shift() ?? exampleStatus,
     });
 
     await expect(watchStatus(watch, never)).resolves.toMatchObject({ kind: 'reached' });
-    expect(said).toHaveLength(5);
+    expect(notes).toHaveLength(5);
   });
 
   it('keeps polling while no node responds, even at the start', async () => {
-    const { watch, said } = watchOf([lost, 'DEGRADED', lost, 'HEALTHY']);
+    const { watch, notes } = watchOf([lost, 'DEGRADED', lost, 'HEALTHY']);
 
     await watchStatus(watch, never);
-    expect(said).toEqual(['KV_UNREACHABLE', 'DEGRADED', 'KV_UNREACHABLE', 'HEALTHY']);
+    expect(notes).toEqual(['KV_UNREACHABLE', 'DEGRADED', 'KV_UNREACHABLE', 'HEALTHY']);
   });
 
   it('returns the last status on timeout', async () => {
@@ -98,7 +98,7 @@ describe('waiting for a healthy cluster', () => {
     ['fails because the client has closed', lost],
     ['succeeds', 'DEGRADED'],
   ] as const)('reports nothing if a poll %s after the watch has stopped', async (_how, late) => {
-    const { watch, said } = watchOf([late]);
+    const { watch, notes } = watchOf([late]);
     const stop = new AbortController();
     const fetch = (): Promise<StatusView> => {
       stop.abort(new Error('the reader has gone'));
@@ -106,7 +106,7 @@ describe('waiting for a healthy cluster', () => {
     };
 
     await expect(watchStatus({ ...watch, fetch }, stop.signal)).rejects.toThrow();
-    expect(said).toEqual([]);
+    expect(notes).toEqual([]);
   });
 
   it('fails immediately on a permanent error', async () => {
@@ -123,10 +123,10 @@ describe('a continuous watch', () => {
 
   it('survives a later failure and stops on abort', async () => {
     const controller = new AbortController();
-    const { watch, said } = watchOf(['HEALTHY', lost, 'HEALTHY'], {
+    const { watch, notes } = watchOf(['HEALTHY', lost, 'HEALTHY'], {
       until: undefined,
       lost: async () => {
-        said.push('lost');
+        notes.push('lost');
         controller.abort();
       },
     });
@@ -134,7 +134,7 @@ describe('a continuous watch', () => {
     await expect(watchStatus(watch, controller.signal)).rejects.toMatchObject({
       name: 'AbortError',
     });
-    expect(said).toEqual(['HEALTHY', 'lost']);
+    expect(notes).toEqual(['HEALTHY', 'lost']);
   });
 });
 
