@@ -3,7 +3,7 @@ import { crashesOf } from '../../support/rebalance/crash-moments.js';
 import { crashed, DECOMMISSION, JOIN } from '../../support/rebalance/crashed-plans.js';
 import type { CrashedPlan } from '../../support/rebalance/planned-run.js';
 
-/** One crash in this many is tested. `crashed-plans.slow.test.ts` tests more, or all of them. */
+/** One crash in this many is tested. `test/slow/rebalance/` tests more, or all of them. */
 const EVERY = 101;
 
 async function some(plan: CrashedPlan, victim: string): Promise<void> {
