@@ -8,7 +8,7 @@ const MAX_TEXT = 1024;
 
 export type Read<T> = (reader: JsonReader) => T;
 
-interface Optional<T> {
+export interface Optional<T> {
   readonly ifPresent: Read<T>;
 }
 

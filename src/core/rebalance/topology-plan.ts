@@ -70,7 +70,7 @@ export interface TopologyPlan {
 }
 
 /** A plan that waits for an urgent one. It has no effect on routing. */
-export type InterruptedPlan = Pick<TopologyPlan, 'id' | 'changes' | 'paused'>;
+type InterruptedPlan = Pick<TopologyPlan, 'id' | 'changes' | 'paused'>;
 
 /** Whether a change removes or replaces a dead node, and may therefore interrupt a plan. */
 export function isUrgent(change: PlannedChange): boolean {

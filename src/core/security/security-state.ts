@@ -36,7 +36,7 @@ export interface User {
 type Holder = 'node' | 'user';
 
 /** Certificates issued for this name up to `certsSince`, in Unix ms, are refused. */
-export interface Revocation {
+interface Revocation {
   readonly name: string;
   readonly certsSince: number;
 }

@@ -8,7 +8,7 @@ export abstract class BackgroundLoop {
   readonly #warning: string;
   readonly #abort = new AbortController();
   #running: Promise<void> | undefined;
-  protected readonly stopping = this.#abort.signal;
+  protected readonly stopping: AbortSignal = this.#abort.signal;
 
   /** @param warning the log message for a failure */
   constructor(env: Pick<NodeEnv, 'clock' | 'log'>, warning: string) {
