@@ -3,7 +3,7 @@
 import { on } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { systemEnv } from '../../client/grpc/system-env.js';
-import { asKvError, KvError } from '../../core/errors.js';
+import { asKvError, type KvError } from '../../core/errors.js';
 import { withBackup, type BackupRequest } from '../../restore/io/open-backup.js';
 import { connect } from '../connect.js';
 import { RestoreWriter } from './restore-writer.js';

@@ -440,7 +440,7 @@ function bad(rest: Pick<AlertView, 'node' | 'message' | 'hints'>): AlertView {
  */
 function hostAlerts(
   nodes: readonly NodeView[],
-  hintText: (nodeIds: readonly string[]) => string,
+  advice: (nodeIds: readonly string[]) => string,
 ): readonly AlertView[] {
   return hostsOf(nodes).flatMap(({ host, nodes: all }): AlertView | [] => {
     if (all.length < 2 || all.some(({ liveness }) => liveness === 'up')) return [];
@@ -451,7 +451,7 @@ function hostAlerts(
     const isDown = down.length > 0;
     const forMs = Math.max(...(isDown ? down : silent).map((node) => node.forMs));
     if (names.length < 2) return [];
-    const kept = isDown ? hintText(silent.map(({ nodeId }) => nodeId)) : '';
+    const kept = isDown ? advice(silent.map(({ nodeId }) => nodeId)) : '';
     return {
       severity: isDown ? 'bad' : 'warn',
       code: isDown ? 'KV_NODE_DOWN' : 'KV_NODE_SUSPECT',

@@ -36,10 +36,18 @@ const underWay = (): Promise<boolean> =>
 /** Checks that every key holds the number of its last row. */
 async function expectLoaded(prefix: string): Promise<void> {
   const { stdout } = await kv(`export --prefix ${prefix}: --format csv --no-header`);
-  const exported = new Set(stdout.trimEnd().split('\n').map((line) => line.split(',', 2).join()));
+  const exported = new Set(
+    stdout
+      .trimEnd()
+      .split('\n')
+      .map((line) => line.split(',', 2).join()),
+  );
   const wanted = [...new Map(ROWS)].map(([key, value]) => `${prefix}:${key},${value}`);
   const missing = wanted.filter((row) => !exported.has(row));
-  expect({ keys: exported.size, missing: missing.slice(0, 5) }).toEqual({ keys: 5_000, missing: [] });
+  expect({ keys: exported.size, missing: missing.slice(0, 5) }).toEqual({
+    keys: 5_000,
+    missing: [],
+  });
 }
 
 beforeAll(async () => {

@@ -1,5 +1,5 @@
 import { Metadata, status as codes, type ServiceError } from '@grpc/grpc-js';
-import { KvError } from '../../../core/errors.js';
+import type { KvError } from '../../../core/errors.js';
 import { encodeError, ERROR_TRAILER } from '../../../rpc/wire/error-message.js';
 
 /**
