@@ -197,8 +197,10 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
 /** Parses the body of a RepairResponse. @throws BadFrame */
 export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
   switch (body?.$case) {
-    case 'begun':
-      return { kind: 'begun', ...body.value, watermarks: body.value.floors.map(watermarkOf) };
+    case 'begun': {
+      const { floors, ...rest } = body.value;
+      return { kind: 'begun', watermarks: floors.map(watermarkOf), ...rest };
+    }
     case 'settled':
       return { kind: 'settled', dropped: body.value.dropped, until: body.value.until };
     case 'hashed':

@@ -135,7 +135,7 @@ describe('an address where no node serves clients', () => {
 
   it('cannot be bound if it is in use', async () => {
     const port = await listen(createServer());
-    const facade = { execute: () => undefined } as never;
+    const facade = { execute: () => undefined, admin: {} } as never;
     const server = new GrpcClientServer({ ...realEnv(), facade });
     await expect(server.listen({ host: '127.0.0.1', port })).rejects.toMatchObject({
       code: 'KV_ADDRESS_IN_USE',
