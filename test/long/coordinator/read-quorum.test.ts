@@ -70,11 +70,9 @@ const scenes: fc.Arbitrary<Case> = fc.integer({ min: 1, max: 5 }).chain((replica
 interface Run {
   readonly end: ReadStep;
   readonly sent: readonly ReadToSend[];
-  /** The last reply of each replica. Omits replicas that failed or never replied. */
+  /** The last reply of each replica. Omits replicas that failed, never replied or were ignored. */
   readonly replies: ReadonlyMap<number, { digest: RecordDigest | undefined; full: boolean }>;
   readonly lost: ReadonlySet<number>;
-  /** Replicas that returned a digest and were then marked late on a follow-up request. */
-  readonly lateWithRecord: ReadonlySet<number>;
 }
 
 /** Runs a scene to completion and tracks the replies independently of the state machine. */
@@ -84,6 +82,8 @@ function play(scenario: Case): Run {
   const sent: ReadToSend[] = [];
   const replies = new Map<number, { digest: RecordDigest | undefined; full: boolean }>();
   const lost = new Set<number>();
+  const hasReplied = new Set<number>();
+  /** Replicas that returned a digest and were then marked late on a follow-up request. */
   const lateWithRecord = new Set<number>();
   for (let turn = 0; turn < 200; turn++) {
     const { pick, silence } = scenario.choices[turn] ?? { pick: 0, silence: false };
@@ -98,7 +98,12 @@ function play(scenario: Case): Run {
       sent.push(...step.toSend);
       continue;
     }
-    if (step.kind !== 'wait') return { end: step, sent, replies, lost, lateWithRecord };
+    // Once the others form a quorum, their digests stay ignored even if more replicas become late.
+    const isPrompt = (replica: number): boolean =>
+      replies.has(replica) && !lateWithRecord.has(replica);
+    if (isMet(scenario.requirement, isPrompt))
+      for (const late of lateWithRecord) replies.delete(late);
+    if (step.kind !== 'wait') return { end: step, sent, replies, lost };
     if (silence) {
       // Replicas become late together or one at a time.
       for (const { replica } of pick % 2 === 0 ? open : open.slice(0, 1)) {
@@ -114,7 +119,8 @@ function play(scenario: Case): Run {
 
   function deliver({ replica, mode }: ReadToSend): void {
     const { first, later, losesFirst, losesLater } = scenario.scripts[replica]!;
-    const again = replies.has(replica);
+    const again = hasReplied.has(replica);
+    hasReplied.add(replica);
     lateWithRecord.delete(replica);
     if (again ? losesLater : losesFirst) {
       machine.lose(replica);
@@ -133,12 +139,7 @@ function isMet({ groups }: Requirement, who: (replica: number) => boolean): bool
 }
 
 function check(scenario: Case, run: Run): void {
-  const { end, lost } = run;
-  // Replicas that are late with their record are ignored if the others form a quorum.
-  const prompt = new Map([...run.replies].filter(([replica]) => !run.lateWithRecord.has(replica)));
-  const replies = isMet(scenario.requirement, (replica) => prompt.has(replica))
-    ? prompt
-    : run.replies;
+  const { end, lost, replies } = run;
   const digests = [...replies.values()].map(({ digest }) => digest);
   const equal = digests.every((digest) => sameDigest(digest, digests[0]));
   switch (end.kind) {
@@ -181,7 +182,8 @@ describe('a read quorum', () => {
         ends.add(run.end.kind);
         check(scenario, run);
       }),
-      { numRuns: 5000 },
+      // With this seed, a second replica becomes late after the first was ignored.
+      { numRuns: 5000, seed: 288053899 },
     );
     // Check that the scenes covered every result.
     expect([...ends].sort()).toEqual(['agreed', 'differ', 'impossible']);
