@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# Installs what `npm run test:deploy` needs besides Node.js. Run it as root, on Debian or Ubuntu.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+missing=()
+for package in bubblewrap iproute2 prometheus python3-venv systemd util-linux; do
+  status=$(dpkg-query --show --showformat '${db:Status-Status}' "$package" 2>/dev/null || true)
+  [ "$status" = installed ] || missing+=("$package")
+done
+
+if [ ${#missing[@]} -gt 0 ]; then
+  # Debian starts a service when it installs it, unless it is masked. The tests run their own.
+  if [[ " ${missing[*]} " == *' prometheus '* ]]; then
+    mkdir -p /etc/systemd/system
+    ln -sf /dev/null /etc/systemd/system/prometheus.service
+  fi
+  apt-get update -qq
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
+fi
+
+[ -x .cache/venv/bin/pip ] || python3 -m venv .cache/venv
+.cache/venv/bin/pip install --quiet --only-binary :all: -r test/deploy/requirements.txt

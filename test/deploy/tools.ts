@@ -1,0 +1,36 @@
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { ROOT } from '../support/processes/staged-process.js';
+
+/** The programs of the virtual environment that `scripts/install-deploy-tools.sh` creates. */
+export const VENV_BIN = join(ROOT, '.cache/venv/bin');
+
+/** Programs from the system, with their Debian packages. */
+const SYSTEM_TOOLS: Readonly<Record<string, string>> = {
+  bwrap: 'bubblewrap',
+  ip: 'iproute2',
+  nsenter: 'util-linux',
+  prometheus: 'prometheus',
+  promtool: 'prometheus',
+  setpriv: 'util-linux',
+  'systemd-analyze': 'systemd',
+  unshare: 'util-linux',
+};
+
+/**
+ * Returns the path of a program from the system, or else from the virtual environment.
+ * @throws Error with one line that says what to install
+ */
+export function tool(name: string): string {
+  const debian = SYSTEM_TOOLS[name];
+  const system = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin'];
+  const found = (debian === undefined ? [VENV_BIN] : system)
+    .map((folder) => join(folder, name))
+    .find((path) => existsSync(path));
+  if (found !== undefined) return found;
+  const what =
+    debian === undefined
+      ? 'test/deploy/requirements.txt into .cache/venv'
+      : `the Debian package ${debian}`;
+  throw new Error(`${name} is missing: run scripts/install-deploy-tools.sh, or install ${what}`);
+}
