@@ -40,11 +40,11 @@ export interface ClusterObserver {
 export interface SimClientOptions extends Partial<
   Pick<
     ClientOptions,
-    'endpoints' | 'routing' | 'timeoutMs' | 'failFast' | 'clusterChoice' | 'onWarning'
+    'dc' | 'endpoints' | 'routing' | 'timeoutMs' | 'failFast' | 'clusterChoice' | 'onWarning'
   >
 > {
   /** Called before each request is sent. */
-  readonly onRequest?: ((request: ClientRequest) => void) | undefined;
+  readonly onRequest?: ((request: ClientRequest, host: string) => void) | undefined;
 }
 
 const START_MS = 60_000;

@@ -26,7 +26,7 @@ export interface SimConnectionParts {
   /** The node currently running at the endpoint. */
   readonly target: () => SimTarget | undefined;
   /** Called before each request is sent. */
-  readonly onRequest?: ((request: ClientRequest) => void) | undefined;
+  readonly onRequest?: ((request: ClientRequest, host: string) => void) | undefined;
 }
 
 type Done<T> = (result: T | KvError) => void;
@@ -98,7 +98,7 @@ class SimChannel implements Connection {
   }
 
   operate(request: ClientRequest, remainingMs: number, done: Done<ClientResult>): void {
-    this.#parts.onRequest?.(request);
+    this.#parts.onRequest?.(request, this.#parts.endpoint.host);
     const write = isWrite(request);
     const late = (why: string): KvError =>
       write

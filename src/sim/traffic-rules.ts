@@ -9,6 +9,8 @@ type Waiting = (() => void)[];
 
 /** Tracks the cuts, clogs, resets and bandwidth queues that drop or delay messages. */
 export class TrafficRules {
+  /** A machine's data centre, which a cut can name instead of the machine. */
+  dcOf: (machine: string) => string = () => 'dc1';
   readonly #cuts = new Map<string, number>();
   readonly #clogs = new Map<string, { depth: number; readonly waiting: Waiting }>();
   readonly #resets = new Map<string, number>();
@@ -28,7 +30,11 @@ export class TrafficRules {
   }
 
   isCut(from: string, to: string): boolean {
-    return this.#cuts.size > 0 && this.#cuts.has(linkKey(from, to));
+    if (this.#cuts.size === 0) return false;
+    const targets = [to, this.dcOf(to)];
+    return [from, this.dcOf(from)].some((source) =>
+      targets.some((target) => this.#cuts.has(linkKey(source, target))),
+    );
   }
 
   /** Ends all cuts and clogs. */

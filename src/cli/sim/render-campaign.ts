@@ -73,11 +73,15 @@ function renderPace({ totals, realMs }: Campaign): string {
 
 function countLines(campaign: Campaign, options: RenderOptions): readonly string[] {
   const { totals } = campaign;
-  const { operations, linearized, forgotten } = totals;
+  const { operations, linearized, forgotten, available } = totals;
   const faults = Object.entries(totals.faults).sort(([a], [b]) => (a < b ? -1 : 1));
   const changes = Object.entries(totals.ringChanges).map(([kind, count]) => `${kind} ${count}`);
   const { status, dashboard } = totals.viewBytes;
   const sizes = [`status ${formatSize(status)}`, `dashboard ${formatSize(dashboard)}`];
+  const availability = [
+    `had to succeed ${formatCount(available.operations)}`,
+    `of those during a cut between data centres ${formatCount(available.duringCuts)}`,
+  ];
   const branches = Object.values(totals.buggified).reduce((sum, count) => sum + count, 0);
   return [
     renderPace(campaign),
@@ -103,6 +107,7 @@ function countLines(campaign: Campaign, options: RenderOptions): readonly string
       ],
       options.width,
     ),
+    ...(available.operations === 0 ? [] : flow(availability, options.width)),
     ...(status === 0 ? [] : flow(sizes, options.width)),
     ...(changes.length === 0 ? [] : flow(['ring changes', ...changes], options.width)),
     ...flow(

@@ -1,3 +1,4 @@
+import { shapeOf } from '../../sim/data-centres/layout.js';
 import { formatScenario } from '../../sim/faults/format-scenario.js';
 import type { Scenario } from '../../sim/faults/scenario.js';
 import { minimize } from '../../sim/faults/shrink-schedule.js';
@@ -40,7 +41,14 @@ export const NO_CAMPAIGN: Campaign = { totals: NO_TOTALS, lines: [], found: [], 
 export interface CampaignPlan {
   readonly seeds: SeedRange;
   readonly options: Omit<SimOptions, 'seed'>;
+  /** Each seed chooses its own data centres and nodes. */
+  readonly hasRandomShape?: boolean | undefined;
   readonly minimize: boolean;
+}
+
+/** The options of one seed in a campaign. */
+export function optionsOf({ options, hasRandomShape }: CampaignPlan, seed: number): SimOptions {
+  return { ...options, ...(hasRandomShape === true ? shapeOf(seed) : {}), seed };
 }
 
 export interface CampaignWatch {
@@ -68,7 +76,7 @@ export async function runSeeds(
   const lines: SeedLine[] = [];
   const shares = new Map<number, number>();
   const start = (seed: number): Promise<SimReport> =>
-    runner.run({ ...plan.options, seed }, (passedMs, ofMs) => {
+    runner.run(optionsOf(plan, seed), (passedMs, ofMs) => {
       shares.set(seed, passedMs / ofMs);
       const more = [...shares.values()].reduce((sum, share) => sum + share, 0);
       return watch.working(campaign, more);
@@ -126,7 +134,7 @@ async function followUp(
   const [first] = violations;
   const key = first?.key;
   const followed =
-    key === undefined ? report : await tools.runner.run({ ...plan.options, seed, follow: key });
+    key === undefined ? report : await tools.runner.run({ ...optionsOf(plan, seed), follow: key });
   const timeline = first === undefined ? [] : violationTimeline(followed, first);
   const minimized = plan.minimize
     ? formatScenario(
@@ -149,7 +157,7 @@ interface FollowUp {
 }
 
 async function smallest(
-  { seed, nodes, racks, clients, minutes, graceMs, schedule, violations }: SimReport,
+  { seed, nodes, racks, dcs, clients, minutes, graceMs, schedule, violations }: SimReport,
   { watch, runner, ringChanges, mode }: FollowUp,
 ): Promise<Scenario> {
   // The timeline covers the first violation, so the smaller run must violate the same rule.
@@ -159,6 +167,7 @@ async function smallest(
     description: `Breaks ${broken} with seed ${seed}.`,
     nodes,
     racks,
+    dcs,
     clients,
     minutes,
     graceMs,

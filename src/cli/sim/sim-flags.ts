@@ -5,8 +5,10 @@ import { KvError } from '../../core/errors.js';
 import { parsePath } from '../../host/paths.js';
 import { endOf, machinesOf } from '../../sim/faults/fault-parts.js';
 import { formatFault } from '../../sim/faults/format-scenario.js';
+import { isDc } from '../../sim/faults/machine-list.js';
 import type { Intensity } from '../../sim/faults/random-schedule.js';
 import {
+  DC_NODES_MIN,
   durationOf,
   SCENARIO_DEFAULTS,
   SCENARIO_LIMITS,
@@ -104,6 +106,7 @@ function whyNot(word: string, cause: unknown): string {
 
 export interface SizeFlags {
   readonly nodes: string | undefined;
+  readonly dcs: string | undefined;
   readonly clients: string | undefined;
   readonly minutes: string | undefined;
 }
@@ -114,12 +117,22 @@ export interface ScenarioFile {
   readonly scenario: Scenario;
 }
 
-type Size = Pick<Scenario, 'nodes' | 'clients' | 'minutes'>;
+type Size = Pick<Scenario, 'nodes' | 'dcs' | 'clients' | 'minutes'>;
+
+/** The value of `--dcs` with which each seed chooses its data centres and nodes. */
+export const RANDOM_DCS = 'random';
+const DC_NODES_DEFAULT = 3;
 
 /** Returns the size of a run. Flags override the scenario. @throws KvError KV_USAGE */
 export function sizeOf(flags: SizeFlags, from: ScenarioFile | undefined): Size {
-  const scenario = from?.scenario ?? SCENARIO_DEFAULTS;
-  const value = (name: keyof Size, read: typeof within, bounds: readonly [number, number]) =>
+  const dcs = dcsOf(flags, from);
+  const nodes = dcs === undefined || dcs === 1 ? SCENARIO_DEFAULTS.nodes : DC_NODES_DEFAULT * dcs;
+  const scenario = from?.scenario ?? { ...SCENARIO_DEFAULTS, nodes };
+  const value = (
+    name: Exclude<keyof Size, 'dcs'>,
+    read: typeof within,
+    bounds: readonly [number, number],
+  ) =>
     flags[name] === undefined && from !== undefined
       ? read(`${from.file}: ${name}`, scenario[name], bounds)
       : read(`--${name}`, flags[name] ?? scenario[name], bounds);
@@ -127,16 +140,47 @@ export function sizeOf(flags: SizeFlags, from: ScenarioFile | undefined): Size {
     nodes: value('nodes', wholeWithin, [NODES_MIN, SCENARIO_LIMITS.nodes]),
     clients: value('clients', wholeWithin, [1, SCENARIO_LIMITS.clients]),
     minutes: value('minutes', within, [0.1, SCENARIO_LIMITS.minutes]),
+    dcs,
   };
+  if (dcs !== undefined && size.nodes < DC_NODES_MIN * dcs)
+    throw new KvError(
+      'KV_USAGE',
+      `${dcs} data centres need at least ${DC_NODES_MIN * dcs} nodes, not ${size.nodes}; raise --nodes`,
+    );
   if (from !== undefined) checkScenarioFits(from, size);
   return size;
+}
+
+/** Returns undefined if neither the flag nor the scenario gives a number. */
+function dcsOf({ dcs, nodes }: SizeFlags, from: ScenarioFile | undefined): number | undefined {
+  if (dcs === undefined) return from?.scenario.dcs;
+  if (dcs === RANDOM_DCS) {
+    if (nodes === undefined && from === undefined) return undefined;
+    const other = nodes === undefined ? 'a scenario file' : '--nodes';
+    throw new KvError(
+      'KV_USAGE',
+      `--dcs random chooses the nodes too, so it cannot be used with ${other}; give a number, such as --dcs 2`,
+    );
+  }
+  const count = Number(dcs);
+  if (!/^\d+$/.test(dcs) || count < 1 || count > SCENARIO_LIMITS.dcs)
+    throw new KvError(
+      'KV_USAGE',
+      `--dcs takes a whole number from 1 to ${SCENARIO_LIMITS.dcs}, or random, not ${JSON.stringify(dcs)}`,
+    );
+  // Another number would put the machines that the faults name into other data centres.
+  if (from?.scenario.dcs !== undefined && from.scenario.dcs !== count)
+    throw new KvError('KV_USAGE', `${from.file} sets dcs ${from.scenario.dcs}; remove --dcs`);
+  return count;
 }
 
 /** Rejects a run that is too small or too short for the scenario's faults. */
 function checkScenarioFits({ file, scenario }: ScenarioFile, size: Size): void {
   for (const scheduled of scenario.faults) {
     const line = formatFault(scheduled.fault);
-    const missing = machinesOf(scheduled.fault).find((name) => !machineExists(name, size));
+    const missing = machinesOf(scheduled.fault).find(
+      (name) => !isDc(name) && !machineExists(name, size),
+    );
     if (missing !== undefined)
       throw new KvError(
         'KV_USAGE',
@@ -171,7 +215,11 @@ export function jobsOf(jobs: string | undefined, { from, to }: SeedRange): numbe
 
 export const SIM_SIZE_FLAGS = {
   nodes: Flags.string({
-    summary: `number of nodes, ${NODES_MIN} to ${SCENARIO_LIMITS.nodes} [default: from the scenario, or 5]`,
+    summary: `number of nodes, ${NODES_MIN} to ${SCENARIO_LIMITS.nodes} [default: from the scenario, or 5, or 3 per data centre]`,
+  }),
+  dcs: Flags.string({
+    summary: `number of data centres, 1 to ${SCENARIO_LIMITS.dcs}, 40 ms apart; with random, each seed chooses 2 or 3 and the nodes [default: from the scenario, or 1]`,
+    helpValue: 'N|random',
   }),
   clients: Flags.string({
     summary: `number of clients, 1 to ${SCENARIO_LIMITS.clients} [default: from the scenario, or 6]`,

@@ -6,11 +6,19 @@ import { Progress } from '../../cli/sim/progress.js';
 import { renderCampaign, renderProgress } from '../../cli/sim/render-campaign.js';
 import {
   NO_CAMPAIGN,
+  optionsOf,
   runSeeds,
   type Campaign,
   type CampaignPlan,
 } from '../../cli/sim/run-seeds.js';
-import { faultsOf, jobsOf, seedRange, SIM_SIZE_FLAGS, sizeOf } from '../../cli/sim/sim-flags.js';
+import {
+  faultsOf,
+  jobsOf,
+  RANDOM_DCS,
+  seedRange,
+  SIM_SIZE_FLAGS,
+  sizeOf,
+} from '../../cli/sim/sim-flags.js';
 import { withSimHost } from '../../cli/sim/sim-host.js';
 import { inThisThread } from '../../cli/sim/sim-runner.js';
 import { withSimWorkers } from '../../cli/sim/sim-workers.js';
@@ -20,6 +28,7 @@ import {
   faultsEndMs,
   type Intensity,
 } from '../../sim/faults/random-schedule.js';
+import type { SimOptions } from '../../sim/run/sim-options.js';
 import type { Violation } from '../../sim/workload/history.js';
 
 const RANDOM_SEEDS = 1_000_000;
@@ -46,6 +55,7 @@ for the rules and the scenario file syntax.`);
     '<%= config.bin %> <%= command.id %> --seeds 1..100 --minutes 2',
     '<%= config.bin %> <%= command.id %> --faults test/scenarios/rolling-restart.txt',
     '<%= config.bin %> <%= command.id %> --seed 42 --ring-changes',
+    '<%= config.bin %> <%= command.id %> --seeds 1..20 --dcs random --mode siblings',
     '<%= config.bin %> <%= command.id %> --seed 42 --minimize --json',
   ];
 
@@ -100,21 +110,22 @@ for the rules and the scenario file syntax.`);
           ? `no faults will be injected: a run of ${size.minutes} minutes ends before they start`
           : `${file} has no faults to inject`,
       );
-    const plan = { seeds, options, minimize: flags.minimize, jobs };
+    const hasRandomShape = flags.dcs === RANDOM_DCS;
+    const plan = { seeds, options, hasRandomShape, minimize: flags.minimize, jobs };
     const campaign = await this.#runSeeds(plan, flags.quiet);
-    const sizes = `--nodes ${size.nodes} --clients ${size.clients} --minutes ${size.minutes}`;
+    const shape = shapeOfAll(plan);
     const changes = `${mode ? ` --mode ${mode}` : ''}${ringChanges ? ' --ring-changes' : ''}`;
     const replay = {
-      of: `${size.nodes} nodes  ${size.clients} clients  ${size.minutes} virtual minutes  faults ${file}${mode ? `  mode ${mode}` : ''}${ringChanges ? '  ring changes' : ''}${jobs > 1 ? `  ${jobs} parallel jobs` : ''}`,
+      of: `${describeShape(shape)}  ${size.clients} clients  ${size.minutes} virtual minutes  faults ${file}${mode ? `  mode ${mode}` : ''}${ringChanges ? '  ring changes' : ''}${jobs > 1 ? `  ${jobs} parallel jobs` : ''}`,
       about: scenario?.description ?? '',
       command: (seed: number): string =>
-        `kv sim run --seed ${seed} ${sizes} --faults ${shellWord(file)}${changes}`,
+        `kv sim run --seed ${seed} ${sizeFlagsOf(optionsOf(plan, seed))} --faults ${shellWord(file)}${changes}`,
       commandFor: (seed: number, scenarioFile: string): string =>
         `kv sim run --seed ${seed} --faults ${scenarioFile}${changes}`,
     };
     const { command } = replay;
     await this.print({
-      result: resultOf(campaign, { ...size, faults: file, jobs, command }),
+      result: resultOf(campaign, { ...size, ...shape, faults: file, jobs, command }),
       text: (renderOptions) => renderCampaign(campaign, replay, renderOptions),
       exit: campaign.totals.found > 0 ? EXIT.ruleBroken : undefined,
     });
@@ -180,13 +191,35 @@ function isFaultFree(faults: Intensity | readonly ScheduledFault[], minutes: num
   return faults !== 'none' && faultsEndMs(minutes * 60_000) <= FAULT_FREE_START_MS;
 }
 
+/** The nodes and data centres of a campaign. There is no number of nodes if the seeds differ. */
+interface CampaignShape {
+  readonly nodes: number | undefined;
+  readonly dcs: number | typeof RANDOM_DCS | undefined;
+}
+
+function shapeOfAll(plan: CampaignPlan): CampaignShape {
+  const { from, to } = plan.seeds;
+  if (plan.hasRandomShape === true && from < to) return { nodes: undefined, dcs: RANDOM_DCS };
+  const { nodes, dcs } = optionsOf(plan, from);
+  return { nodes, dcs };
+}
+
+function describeShape({ nodes, dcs = 1 }: CampaignShape): string {
+  if (nodes === undefined) return '2 or 3 data centres';
+  return dcs === 1 ? `${nodes} nodes` : `${nodes} nodes in ${dcs} data centres`;
+}
+
+function sizeFlagsOf({ nodes, dcs, clients, minutes }: SimOptions): string {
+  const inDcs = dcs === undefined ? '' : ` --dcs ${dcs}`;
+  return `--nodes ${nodes}${inDcs} --clients ${clients} --minutes ${minutes}`;
+}
+
 /** Quotes a word for the shell. */
 function shellWord(word: string): string {
   return /^[\w./:@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-interface Setting {
-  readonly nodes: number;
+interface Setting extends CampaignShape {
   readonly clients: number;
   readonly minutes: number;
   readonly faults: string;

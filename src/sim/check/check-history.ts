@@ -3,6 +3,7 @@ import { byKey, type KeyHistory } from './key-history.js';
 import { checkLinearizable } from './linearizability/linearizable.js';
 import { lostWrites } from './lost-writes.js';
 import { earlyExpiries, expiredValues, neverWritten } from './read-values.js';
+import { distinct, scopesOf } from './scopes.js';
 import { versionsBack } from './versions-back.js';
 
 /** Maximum violations reported per rule and key. The first few are enough to show the problem. */
@@ -32,10 +33,10 @@ const RULES: readonly ((key: KeyHistory) => Generator<Violation>)[] = [
 ];
 
 /** Checks a history against all read and write rules, in near-linear time. */
-export function checkHistory(history: readonly HistoryOperation[]): HistoryCheck {
+export function checkHistory(history: readonly HistoryOperation[], dcs = 1): HistoryCheck {
   const violations: Violation[] = [];
   const linearized = { keys: 0, operations: 0, undecided: 0 };
-  for (const key of byKey(history)) {
+  for (const key of scopesOf(dcs).flatMap((scope) => byKey(history, scope))) {
     for (const rule of RULES) violations.push(...first(MAX_REPORTED, rule(key)));
     const check = checkLinearizable(key);
     if (check.kind === 'not-eligible') continue;
@@ -44,7 +45,7 @@ export function checkHistory(history: readonly HistoryOperation[]): HistoryCheck
     if (!check.decided) linearized.undecided += 1;
     if (check.violation !== undefined) violations.push(check.violation);
   }
-  return { violations: violations.sort((a, b) => a.atMs - b.atMs), linearized };
+  return { violations: distinct(violations).sort((a, b) => a.atMs - b.atMs), linearized };
 }
 
 function first<T>(count: number, items: Generator<T>): readonly T[] {

@@ -5,6 +5,7 @@ import type {
   HistoryResult,
   HistoryVersion,
 } from '../workload/history.js';
+import { ONE_DC, type Scope } from './scopes.js';
 
 /** The reads and writes of one key, each in start order. */
 export interface KeyHistory {
@@ -50,15 +51,18 @@ export interface SettledWrite extends AttemptedWrite {
 }
 
 /** Splits a history by key, in order of first use. */
-export function byKey(history: readonly HistoryOperation[]): readonly KeyHistory[] {
+export function byKey(
+  history: readonly HistoryOperation[],
+  isStrong: Scope = ONE_DC,
+): readonly KeyHistory[] {
   const keys = new Map<string, { reads: CompletedRead[]; writes: AttemptedWrite[] }>();
   for (const operation of [...history].sort((a, b) => a.startAt - b.startAt)) {
     let entry = keys.get(operation.key);
     if (entry === undefined) keys.set(operation.key, (entry = { reads: [], writes: [] }));
     if (operation.kind === 'put' || operation.kind === 'delete')
-      entry.writes.push(attempted(operation));
+      entry.writes.push(attempted(operation, isStrong(operation)));
     else {
-      const read = completedRead(operation);
+      const read = completedRead(operation, isStrong(operation));
       if (read !== undefined) entry.reads.push(read);
     }
   }
@@ -75,15 +79,14 @@ export function settledWrites(key: KeyHistory): readonly SettledWrite[] {
   });
 }
 
-function completedRead(operation: HistoryOperation): CompletedRead | undefined {
+function completedRead(operation: HistoryOperation, strong: boolean): CompletedRead | undefined {
   const { end } = operation;
   if (end?.result.kind !== 'read') return undefined;
-  return { operation, strong: isStrong(operation.level), end, result: end.result };
+  return { operation, strong, end, result: end.result };
 }
 
-function attempted(operation: HistoryOperation): AttemptedWrite {
+function attempted(operation: HistoryOperation, strong: boolean): AttemptedWrite {
   const { end } = operation;
-  const strong = isStrong(operation.level);
   const result = end?.result;
   assert(result?.kind !== 'read', 'a write has no read result');
   const version = result?.kind === 'written' ? result.version : undefined;
@@ -113,15 +116,4 @@ function expiresFromMs(operation: HistoryOperation, version: HistoryVersion | un
   // The coordinator chose the timestamp and the client never learned it, so the write may expire at
   // any time.
   return stamp === undefined ? -Infinity : stamp.ms + operation.ttlMs;
-}
-
-const STRONG: ReadonlySet<string> = new Set(['quorum', 'all', 'local-quorum', 'each-quorum']);
-
-/**
- * True for levels that guarantee consistency when both the write and the read use one. Within one
- * data centre, any two of them share a replica. `two` of three replicas would qualify too, but not
- * while the cluster has fewer nodes.
- */
-function isStrong(level: string): boolean {
-  return STRONG.has(level);
 }

@@ -19,7 +19,7 @@ export type Fault =
   | { readonly kind: 'pause'; readonly machine: string; readonly forMs: number }
   /**
    * Drops all traffic between sides. `one-way` drops only traffic from the first side to the
-   * second.
+   * second. A data centre, such as `dc1`, stands for its clients and nodes, even those that join later.
    */
   | {
       readonly kind: 'partition';

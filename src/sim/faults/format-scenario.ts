@@ -19,6 +19,7 @@ export function formatScenario(scenario: Scenario): string {
   const { name, description, nodes, minutes, clients, graceMs, faults } = scenario;
   const settings = [`name ${name}`, `nodes ${nodes}`, `minutes ${minutes}`, `clients ${clients}`];
   if (scenario.racks !== undefined) settings.push(`racks ${scenario.racks}`);
+  if (scenario.dcs !== undefined) settings.push(`dcs ${scenario.dcs}`);
   if (graceMs !== undefined) settings.push(`grace ${exact(graceMs)}`);
   if (description !== '') settings.splice(1, 0, `about ${description}`);
   const lines = faults.map(({ atMs, fault }) => `at ${exact(atMs)} ${formatFault(fault)}`);

@@ -5,21 +5,33 @@ export interface MachineCounts {
   readonly nodes: number;
   readonly clients: number;
   readonly racks?: number | undefined;
+  readonly dcs?: number | undefined;
 }
 
-/** The machines that a fault can target. */
-export type MachineSort = 'node' | 'machine';
+/** The machines that a fault can target. A side of a partition can also name data centres. */
+export type MachineSort = 'node' | 'machine' | 'side';
 
 const NAME = /^([nc])([1-9]\d{0,5})$/;
 const RACK = /^r([1-9]\d{0,5})$/;
+const DC = /^dc([1-9]\d{0,5})$/;
 
 /** The number of a node's rack, from 1. A clone is in the rack of its original. */
 export function rackOf(node: string, racks = 1): number {
   return ((Number(/\d+/.exec(node)?.[0] ?? 1) - 1) % racks) + 1;
 }
 
-/** The names of all nodes (n1, ...) or all clients (c1, ...). */
-export function namesOf(letter: 'n' | 'c', count: number): readonly string[] {
+/** A machine's data centre. Nodes go to them in turn, and so do clients. */
+export function dcOf(machine: string, dcs = 1): string {
+  return `dc${rackOf(machine, dcs)}`;
+}
+
+/** Whether a side of a partition names a data centre here, rather than a machine. */
+export function isDc(name: string): boolean {
+  return DC.test(name);
+}
+
+/** The names of all nodes (n1, ...), clients (c1, ...) or data centres (dc1, ...). */
+export function namesOf(letter: 'n' | 'c' | 'dc', count: number): readonly string[] {
   return Array.from({ length: count }, (_, i) => `${letter}${i + 1}`);
 }
 
@@ -32,7 +44,9 @@ export function readMachines(
   const expected = sort === 'node' ? 'nodes such as n1 or n1,n2' : 'machines such as n1 or n1,c2';
   const names: string[] = [];
   for (const word of line.take(expected).split(',')) {
-    const expanded = expand(word, counts);
+    if (isDc(word) && !namesOf('dc', counts.dcs ?? 1).includes(word))
+      throw line.wrong(word, `a data centre up to dc${counts.dcs ?? 1}`);
+    const expanded = isDc(word) && sort === 'side' ? [word] : expand(word, counts);
     if (RACK.test(word) && expanded.length === 0)
       throw line.wrong(word, `a rack up to r${Math.min(counts.racks ?? 1, counts.nodes)}`);
     for (const name of expanded) {
@@ -65,7 +79,8 @@ export function readLinks(
   return links;
 }
 
-function expand(word: string, { nodes, clients, racks }: MachineCounts): readonly string[] {
+function expand(word: string, { nodes, clients, racks, dcs }: MachineCounts): readonly string[] {
+  if (isDc(word)) return namesOf('n', nodes).filter((name) => dcOf(name, dcs) === word);
   if (RACK.test(word))
     return namesOf('n', nodes).filter((name) => `r${rackOf(name, racks)}` === word);
   if (word === 'nodes') return namesOf('n', nodes);
@@ -82,6 +97,7 @@ function refuse(
   { nodes, clients }: MachineCounts,
   sort: MachineSort,
 ): string | undefined {
+  if (sort === 'side' && isDc(name)) return undefined;
   const [, letter, index = ''] = NAME.exec(name) ?? [];
   if (letter === undefined) return 'name';
   if (letter === 'c' && sort === 'node') return 'a node, not a client';

@@ -2,6 +2,7 @@ import type { Random } from '../../env/random.js';
 import { MIXES } from './fault-mixes.js';
 import type { ScheduledFault } from './fault.js';
 import { addForgettingFault } from './forgetting-mixes.js';
+import { addLinkFault } from './link-mixes.js';
 import { SchedulePlan } from './schedule-plan.js';
 
 /** The fault intensity of a random schedule. */
@@ -13,6 +14,7 @@ export interface RandomScheduleOptions {
   readonly intensity: Intensity;
   readonly nodes: number;
   readonly clients: number;
+  readonly dcs?: number | undefined;
   readonly durationMs: number;
   /** Tombstone grace period. If it is short, heavy schedules include outages that outlast it. */
   readonly graceMs?: number | undefined;
@@ -52,10 +54,11 @@ const TRIES = 8;
  * - If the grace period is a minute or less, an outage or a message delay sometimes outlasts it.
  * - At most one partition and one network degradation are active at a time. Each is varied enough,
  *   and ending one would end them all.
+ * - One cut between data centres can be active besides. Two in five have no other fault near them.
  * - A node that is down or starting is stopped again only by a mix that targets start-up.
  */
 export function randomSchedule(options: RandomScheduleOptions): readonly ScheduledFault[] {
-  const { random, intensity, nodes, clients, durationMs, graceMs } = options;
+  const { random, intensity, nodes, clients, dcs = 1, durationMs, graceMs } = options;
   const seed = random.nextU32();
   if (intensity === 'none' || nodes === 0) return [];
   const forgets = graceMs !== undefined && graceMs <= SHORT_GRACE_MS;
@@ -64,6 +67,7 @@ export function randomSchedule(options: RandomScheduleOptions): readonly Schedul
     seed,
     nodes,
     clients,
+    dcs,
     graceMs: forgets ? graceMs : Infinity,
     endMs,
   });
@@ -85,6 +89,7 @@ export function faultsEndMs(durationMs: number): number {
 
 /** Adds a random mix, drawing again if it is not allowed now. */
 function addMix(plan: SchedulePlan, intensity: 'light' | 'heavy', atMs: number): void {
+  if (addLinkFault(plan, atMs)) return;
   if (intensity === 'heavy' && addForgettingFault(plan, atMs)) return;
   const total = MIXES.reduce((sum, mix) => sum + mix[intensity], 0);
   for (let left = TRIES; left > 0; left--) {

@@ -1,5 +1,12 @@
 import type { Fault } from './fault.js';
-import { namesOf, readLinks, readMachines, type MachineCounts } from './machine-list.js';
+import {
+  dcOf,
+  isDc,
+  namesOf,
+  readLinks,
+  readMachines,
+  type MachineCounts,
+} from './machine-list.js';
 import { readNetwork } from './read-network.js';
 import type { ScenarioLine } from './scenario-line.js';
 
@@ -78,11 +85,15 @@ function readIsolate(line: ScenarioLine, counts: MachineCounts): readonly Fault[
 }
 
 function readPartition(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
-  const sides = [readMachines(line, counts, 'machine')];
+  const sides = [readMachines(line, counts, 'side')];
   if (line.peek() !== '|') throw line.wrongNext('| and the other side');
   while (line.accept('|')) {
-    const side = readMachines(line, counts, 'machine');
-    const twice = side.find((name) => sides.flat().includes(name));
+    const side = readMachines(line, counts, 'side');
+    const isIn = (name: string, other: string): boolean =>
+      name === other || (!isDc(name) && dcOf(name, counts.dcs) === other);
+    const twice = side.find((name) =>
+      sides.flat().some((other) => isIn(name, other) || isIn(other, name)),
+    );
     if (twice !== undefined) throw line.wrong(twice, 'each machine on one side only');
     sides.push(side);
   }

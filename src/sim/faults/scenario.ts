@@ -8,6 +8,8 @@ export interface Scenario {
   readonly nodes: number;
   /** Nodes go to the racks in turn. Undefined means one rack. */
   readonly racks?: number | undefined;
+  /** Nodes and clients go to the data centres in turn. */
+  readonly dcs?: number | undefined;
   /** Duration in virtual minutes, with up to two decimals. */
   readonly minutes: number;
   readonly clients: number;
@@ -31,10 +33,14 @@ export const SCENARIO_DEFAULTS: Scenario = {
 export const SCENARIO_LIMITS = {
   nodes: 500,
   racks: 100,
+  dcs: 5,
   clients: 100,
   minutes: 24 * 60,
   faults: 10_000,
 } as const;
+
+/** A data centre with one node would lose its local writes with one corrupt record. */
+export const DC_NODES_MIN = 2;
 
 const MINUTE_MS = 60_000;
 

@@ -8,6 +8,7 @@ export interface SchedulePlanOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly clients: number;
+  readonly dcs: number;
   /** All faults end by this time. */
   readonly endMs: number;
   /** Tombstone grace period, or Infinity if runs are too short to purge any. */
@@ -23,6 +24,8 @@ export type Hold =
   | `drift ${string}`
   | `slow ${string}`
   | 'partition'
+  /** A link between data centres is cut. */
+  | 'link'
   | 'network'
   /** A node has lost data or cannot serve it. */
   | 'damage'
@@ -34,6 +37,7 @@ export class SchedulePlan {
   readonly chance: Prng;
   readonly nodes: readonly string[];
   readonly clients: readonly string[];
+  readonly dcs: readonly string[];
   readonly endMs: number;
   /** Tombstone grace period, or Infinity if runs are too short to purge any. */
   readonly graceMs: number;
@@ -47,10 +51,11 @@ export class SchedulePlan {
   #disturbedUntilMs = 0;
   #quietUntilMs = 0;
 
-  constructor({ seed, nodes, clients, endMs, graceMs }: SchedulePlanOptions) {
+  constructor({ seed, nodes, clients, dcs, endMs, graceMs }: SchedulePlanOptions) {
     this.chance = new Prng(seed);
     this.nodes = namesOf('n', nodes);
     this.clients = namesOf('c', clients);
+    this.dcs = namesOf('dc', dcs);
     this.endMs = endMs;
     this.graceMs = graceMs;
     this.corruptedNode = this.pick(this.nodes);

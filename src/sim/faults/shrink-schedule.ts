@@ -1,7 +1,7 @@
 import { hasDuration, lastEndOf, machinesOf } from './fault-parts.js';
 import type { Fault, ScheduledFault } from './fault.js';
 import { formatScenario } from './format-scenario.js';
-import { durationOf, type Scenario } from './scenario.js';
+import { DC_NODES_MIN, durationOf, type Scenario } from './scenario.js';
 
 /** The result of minimising a failing scenario. */
 export interface Minimized {
@@ -156,7 +156,7 @@ class Shrinker {
   async #fewer(sort: 'nodes' | 'clients'): Promise<void> {
     const letter = sort === 'nodes' ? 'n' : 'c';
     const min = Math.max(
-      sort === 'nodes' ? MIN_NODES : 1,
+      sort === 'nodes' ? Math.max(MIN_NODES, DC_NODES_MIN * (this.#best.dcs ?? 1)) : 1,
       ...this.#best.faults.map(({ fault }) => highestOf(fault, letter)),
     );
     for (;;) {

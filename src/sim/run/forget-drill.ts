@@ -16,6 +16,8 @@ const MAX_MS = 20_000;
 const RESPONSE_MS = 3_000;
 /** The voters of a cluster of five or more. A majority of them survives the loss of two nodes. */
 const VOTERS = 5;
+/** Each data centre loses at most one node, and must keep two. */
+const DC_NODES = 3;
 const VOTERS_MS = 60_000;
 const EARLY_CANCEL_SHARE = 0.25;
 const THIRD_LOSS_SHARE = 0.5;
@@ -30,8 +32,8 @@ export interface DrillParts {
 }
 
 /** Whether a run begins with the drill: every fourth seed with ring changes and enough nodes. */
-export function hasForgetDrill({ ringChanges, seed, nodes }: SimOptions): boolean {
-  return ringChanges === true && seed % 4 === 0 && nodes >= VOTERS;
+export function hasForgetDrill({ ringChanges, seed, nodes, dcs = 1 }: SimOptions): boolean {
+  return ringChanges === true && seed % 4 === 0 && nodes >= Math.max(VOTERS, DC_NODES * dcs);
 }
 
 /**
@@ -71,7 +73,11 @@ export class ForgetDrill {
     await cluster.scheduler.until(hasVoters, VOTERS_MS);
     this.#losesThird = mayLoseThird && this.#parts.random.nextFloat() < THIRD_LOSS_SHARE;
     // The workloads create their namespace through n1.
-    this.#lost.push(this.#kill('n1'), this.#kill('n1'));
+    const first = this.#kill((name) => name !== 'n1');
+    const dcOf = (name: string): string => cluster.locationOf(name).dc;
+    const hasOneDc = cluster.machines().every(({ name }) => dcOf(name) === dcOf(first));
+    const second = this.#kill((name) => name !== 'n1' && (hasOneDc || dcOf(name) !== dcOf(first)));
+    this.#lost.push(first, second);
     this.#check();
   }
 
@@ -156,13 +162,10 @@ export class ForgetDrill {
     return this.#lost.includes(name);
   }
 
-  #kill(spared?: string): string {
+  #kill(mayDie: (name: string) => boolean = () => true): string {
     const { cluster, supervisor } = this.#parts.world;
     const names = cluster.running().map(({ machine }) => machine.name);
-    const name = pick(
-      names.filter((one) => one !== spared),
-      this.#parts.random,
-    );
+    const name = pick(names.filter(mayDie), this.#parts.random);
     supervisor.hold(name);
     cluster.kill(name);
     return name;

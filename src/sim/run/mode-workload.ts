@@ -1,4 +1,5 @@
 import type { KvClient } from '../../client/client.js';
+import type { LevelWatch } from '../data-centres/level-watch.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import type { SimProcess } from '../sim-process.js';
 import type { Findings } from './findings.js';
@@ -18,6 +19,8 @@ export interface ModeParts {
   readonly findings: Findings;
   readonly options: SimOptions;
   readonly schedule: readonly ScheduledFault[];
+  /** Undefined with one data centre. */
+  readonly levels: LevelWatch | undefined;
 }
 
 /** The workload and checks of a namespace mode. It runs instead of the `lww` workload. */

@@ -107,8 +107,12 @@ export class Monitor {
   }
 
   #checkLiveness(run: NodeRun, faultFree: ReadonlySet<string>): void {
+    const { locationOf } = this.#world.cluster;
     for (const other of run.node.admin.describe().nodes) {
       if (other.liveness !== 'down' || !faultFree.has(other.nodeId)) continue;
+      // A cut between data centres excuses no death within one.
+      const dcs = [run.machine.name, other.name].map((name) => locationOf(name).dc);
+      if (dcs[0] !== dcs[1] && !dcs.every((dc) => this.#isFaultFree(dc))) continue;
       const message = `${run.machine.name} considers ${other.name} down, but neither has had a fault for ${FAULT_FREE_MS} ms`;
       this.#findings.add('false-death', message);
     }

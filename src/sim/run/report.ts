@@ -1,3 +1,4 @@
+import type { Available } from '../data-centres/level-watch.js';
 import type { Fault, ScheduledFault } from '../faults/fault.js';
 import type { Traffic } from '../network.js';
 import type { HistoryOperation, Violation } from '../workload/history.js';
@@ -11,6 +12,7 @@ export interface SimReport {
   readonly seed: number;
   readonly nodes: number;
   readonly racks: number | undefined;
+  readonly dcs: number | undefined;
   readonly clients: number;
   /** Virtual time of the workload. */
   readonly minutes: number;
@@ -43,6 +45,8 @@ export interface SimReport {
     readonly operations: number;
     readonly undecided: number;
   };
+  /** Coverage of `level-unavailable`, which needs several data centres. */
+  readonly available: Available;
   /** Ring changes requested, by kind. */
   readonly ringChanges: RingChanges;
   /** Counts of data that nodes removed permanently. */

@@ -4,6 +4,7 @@ import { isUrgent, type PlannedChange } from '../../core/rebalance/topology-plan
 import type { TopologyChange, TopologyChangeRequest } from '../../core/rebalance/topology-views.js';
 import type { Random } from '../../env/random.js';
 import type { ClusterView } from '../../node/services.js';
+import { dcOf, namesOf } from '../faults/machine-list.js';
 import { newestViewOf } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';
 import { peerAddressOf } from '../sim-machine.js';
@@ -19,6 +20,8 @@ const COMMAND_MS = 5_000;
 /** The operator keeps the number of range owners within these bounds. */
 const MIN_OWNERS = 4;
 const MAX_OWNERS = 7;
+/** With several data centres, each grows to one more than this, and then shrinks to this. */
+const DC_OWNERS = 3;
 /** Maximum downtime when the operator kills a newly joined node. */
 const MAX_DOWNTIME_MS = 15_000;
 /** Time allowed for a plan to finish after the last fault. */
@@ -29,6 +32,14 @@ const START_MS = 30_000;
 
 /** Ring changes requested, by kind. */
 export type RingChanges = Readonly<Record<string, number>>;
+
+interface RingOperatorParts {
+  readonly findings: Findings;
+  /** True if this run corrupts records. */
+  readonly hasRot: boolean;
+  readonly nodes: number;
+  readonly dcs: number;
+}
 
 /**
  * Changes the ring during the workload and its faults. Each plan has one or more joins, departures
@@ -41,6 +52,7 @@ export class RingOperator {
   readonly #random: Random;
   readonly #findings: Findings;
   readonly #hasRot: boolean;
+  readonly #dcs: number;
   readonly #counts = new Map<string, number>();
   #nextNode: number;
   #namespace = '';
@@ -51,20 +63,12 @@ export class RingOperator {
   #stopped = false;
   #drill: ForgetDrill | undefined;
 
-  /** `hasRot` is true if this run corrupts records. */
-  constructor(
-    world: World,
-    random: Random,
-    {
-      findings,
-      hasRot,
-      nodes,
-    }: { readonly findings: Findings; readonly hasRot: boolean; readonly nodes: number },
-  ) {
+  constructor(world: World, random: Random, { findings, hasRot, nodes, dcs }: RingOperatorParts) {
     this.#world = world;
     this.#random = random;
     this.#findings = findings;
     this.#hasRot = hasRot;
+    this.#dcs = dcs;
     this.#nextNode = nodes + 1;
   }
 
@@ -72,7 +76,7 @@ export class RingOperator {
   async beginDrill(): Promise<void> {
     const change = this.#command.bind(this);
     this.#drill = new ForgetDrill({ world: this.#world, random: this.#random, change });
-    await this.#drill.start({ mayLoseThird: !this.#hasRot });
+    await this.#drill.start({ mayLoseThird: !this.#hasRot && this.#dcs === 1 });
   }
 
   /** Starts the operator. Replication changes apply to `namespace`. */
@@ -200,14 +204,14 @@ export class RingOperator {
   #interfere({ metadata: { plan, members } }: ClusterView): void {
     if (plan === undefined) return;
     const chance = this.#random.nextFloat();
-    const owners = members.filter(({ state }) => state === 'normal');
-    const mayKill = this.#dead === undefined && owners.length > MIN_OWNERS && !this.#hasRot;
+    const spare = this.#spareOf(members.filter(({ state }) => state === 'normal'));
+    const mayKill = this.#dead === undefined && spare.length > 0 && !this.#hasRot;
     if (this.#dead !== undefined && !plan.changes.some(isUrgent) && chance < 0.8)
       this.#command({ action: 'remove', node: this.#dead }, { commit: true });
     else if (mayKill && chance > 0.6) {
       // The pause keeps the plan running until the node is known to be down.
       this.#command({ action: 'pause', plan: plan.id });
-      this.#killPermanently(owners);
+      this.#killPermanently(spare);
     } else if (plan.paused) this.#command({ action: 'resume', plan: plan.id });
     else if (chance < 0.1) this.#command({ action: 'cancel', plan: plan.id });
     else if (chance < 0.2) this.#command({ action: 'pause', plan: plan.id });
@@ -219,25 +223,34 @@ export class RingOperator {
     const chance = this.#random.nextFloat();
     if (this.#dead !== undefined) {
       if (chance < 0.7) this.#command({ action: 'remove', node: this.#dead });
-      else this.#join();
+      else this.#join(dcOf(this.#dead, this.#dcs));
       return;
     }
+    const spare = this.#spareOf(owners);
     // A dead node plus a corrupt record could leave a key with too few replicas.
-    if (owners.length > MIN_OWNERS && chance > 0.9 && !this.#hasRot) {
-      this.#killPermanently(owners);
+    if (spare.length > 0 && chance > 0.9 && !this.#hasRot) {
+      this.#killPermanently(spare);
       return;
     }
-    if (owners.length <= MIN_OWNERS || (owners.length < MAX_OWNERS && chance < 0.45)) this.#join();
-    else if (chance < 0.85) this.#leave(owners);
-    else this.#replicate();
+    const max = this.#dcs === 1 ? MAX_OWNERS : DC_OWNERS * this.#dcs + 1;
+    if (spare.length === 0 || (owners.length < max && chance < 0.45)) this.#join();
+    else if (chance < 0.85) this.#leave(spare);
+    else this.#replicate(owners);
   }
 
-  /** Starts a new node and returns its name. */
-  #join(): string | undefined {
+  /** The owners of which one can go, because enough others remain. */
+  #spareOf(owners: readonly Member[]): readonly Member[] {
+    const min = this.#dcs === 1 ? MIN_OWNERS : DC_OWNERS;
+    return owners.filter(({ dc }) => countIn(dc, owners) > min);
+  }
+
+  /** Starts a new node, in a given data centre or the next in turn, and returns its name. */
+  #join(dc?: string): string | undefined {
     const { cluster, supervisor } = this.#world;
     const seeds = cluster.running().map(({ machine }) => peerAddressOf(machine.name));
     const [first] = cluster.running();
     if (first === undefined) return undefined;
+    while (dc !== undefined && dcOf(`n${this.#nextNode}`, this.#dcs) !== dc) this.#nextNode += 1;
     const name = `n${this.#nextNode}`;
     this.#nextNode += 1;
     this.#count('join');
@@ -251,14 +264,17 @@ export class RingOperator {
     this.#command({ action: 'leave', node: name });
   }
 
-  #replicate(): void {
+  #replicate(owners: readonly Member[]): void {
     // With two replicas, one corrupt record leaves no quorum to repair it from.
     const min = this.#hasRot ? 3 : 2;
-    const copies = min + Math.floor(this.#random.nextFloat() * 3);
+    const copiesIn = (dc: string): number =>
+      this.#dcs === 1
+        ? min + Math.floor(this.#random.nextFloat() * 3)
+        : Math.min(pick([2, DC_OWNERS], this.#random), countIn(dc, owners));
     this.#command({
       action: 'replicate',
       namespace: this.#namespace,
-      replication: { dc1: copies },
+      replication: Object.fromEntries(namesOf('dc', this.#dcs).map((dc) => [dc, copiesIn(dc)])),
     });
   }
 
@@ -335,6 +351,10 @@ export class RingOperator {
   #count(kind: string): void {
     this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1);
   }
+}
+
+function countIn(dc: string, owners: readonly Member[]): number {
+  return owners.filter((owner) => owner.dc === dc).length;
 }
 
 function needsNobody(change: PlannedChange): boolean {

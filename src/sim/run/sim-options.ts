@@ -12,6 +12,8 @@ export interface SimOptions {
   readonly nodes: number;
   /** Nodes go to the racks in turn. Undefined means one rack. */
   readonly racks?: number | undefined;
+  /** Nodes and clients go to the data centres in turn. Undefined means one, except in `serial` mode. */
+  readonly dcs?: number | undefined;
   readonly clients: number;
   /** Virtual minutes of workload. */
   readonly minutes: number;

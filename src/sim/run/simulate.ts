@@ -1,9 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import type { Random } from '../../env/random.js';
 import { checkHistory } from '../check/check-history.js';
+import { replicationOf, withLinks } from '../data-centres/layout.js';
+import { LevelWatch } from '../data-centres/level-watch.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import { FaultInjector } from '../faults/injector.js';
-import { rackOf } from '../faults/machine-list.js';
+import { dcOf, rackOf } from '../faults/machine-list.js';
 import { randomSchedule } from '../faults/random-schedule.js';
 import type { DiskStep } from '../memory-storage.js';
 import type { NetworkOptions } from '../network.js';
@@ -39,6 +41,7 @@ import { cacheBytesOf, settingsOf } from './settings-of.js';
 import type { SimHost, SimOptions } from './sim-options.js';
 import { Supervisor } from './supervisor.js';
 import { Timeline } from './timeline.js';
+import { NO_TOTALS } from './totals.js';
 import { TreeWatch } from './tree-watch.js';
 import { ViewReader } from './view-reader.js';
 import { WatermarkWatch } from './watermark-watch.js';
@@ -47,7 +50,7 @@ import { chanceOf, type World } from './world.js';
 const WORKLOADS = { serial: SerialWorkload, siblings: SiblingsWorkload };
 
 const MINUTE_MS = 60_000;
-/** Mean time between a client's operations. */
+/** Mean time between a client's operations, per data centre: each adds as much work again. */
 const THINK_MS = 500;
 /** Time allowed for pending operations to finish after the workload stops. */
 const LAST_RESPONSE_MS = 15_000;
@@ -89,6 +92,7 @@ class Simulation {
   readonly #views: ViewReader;
   readonly #schedule: readonly ScheduledFault[];
   readonly #keyWatch: KeyWatch | undefined;
+  readonly #levels: LevelWatch | undefined;
   readonly #modeClients: ModeClient[] = [];
   #mode: ModeWorkload | undefined;
 
@@ -145,8 +149,10 @@ class Simulation {
     this.#ring = new RingOperator(this.#world, chanceOf(seed, 'ring'), {
       findings: this.#findings,
       nodes: options.nodes,
+      dcs: options.dcs ?? 1,
       hasRot: this.#schedule.some(({ fault }) => fault.kind === 'rot'),
     });
+    this.#levels = this.#newLevelWatch();
     const { follow } = options;
     this.#keyWatch = follow === undefined ? undefined : new KeyWatch(follow, this.#timeline);
     this.#observe();
@@ -160,6 +166,7 @@ class Simulation {
         findings: this.#findings,
         options,
         schedule: this.#schedule,
+        levels: this.#levels,
       });
     try {
       await this.#play();
@@ -168,7 +175,7 @@ class Simulation {
       if (!(error instanceof EndedByGuard)) this.#findings.add('assertion', describeError(error));
     }
     this.#guard.noteDefects();
-    const checked = checkHistory(this.#recorder.operations());
+    const checked = checkHistory(this.#recorder.operations(), options.dcs);
     for (const violation of checked.violations) this.#findings.take(violation);
     const ofMode = this.#mode?.check();
     return { ...this.#report(checked.linearized), ...ofMode };
@@ -187,6 +194,7 @@ class Simulation {
     if (this.#mode !== undefined) await this.#mode.start([...this.#modeClients]);
     this.#injector.schedule(this.#schedule);
     this.#monitor.start(this.#schedule);
+    this.#levels?.start(this.#schedule);
     // The operator drops voters, and the drill leaves none to spare.
     if (!hasDrill) this.#operator.start();
     if (this.#options.ringChanges === true) this.#ring.start(this.#options.mode);
@@ -223,6 +231,17 @@ class Simulation {
     });
   }
 
+  #newLevelWatch(): LevelWatch | undefined {
+    const { dcs = 1 } = this.#options;
+    if (dcs === 1) return undefined;
+    return new LevelWatch({
+      cluster: this.#cluster,
+      findings: this.#findings,
+      dcs,
+      isWrongDisk: (disk) => this.#injector.isWrongDisk(disk),
+    });
+  }
+
   async #work(durationMs: number): Promise<void> {
     for (let passedMs = 0; passedMs < durationMs; passedMs += SLICE_MS) {
       await this.#scheduler.advance(Math.min(SLICE_MS, durationMs - passedMs));
@@ -242,8 +261,11 @@ class Simulation {
   }
 
   #addClient(name: string): SimClient {
+    const { dcs = 1 } = this.#options;
     const { client, process } = this.#cluster.client(name, {
-      onRequest: (request) => {
+      dc: dcs === 1 ? undefined : dcOf(name, dcs),
+      onRequest: (request, node) => {
+        this.#levels?.sent(name, request, node);
         simClient.onRequest(request);
       },
     });
@@ -254,7 +276,9 @@ class Simulation {
       keys: this.#keys,
       recorder: this.#recorder,
       random: chanceOf(this.#options.seed, `client ${name}`),
-      thinkMs: THINK_MS,
+      thinkMs: THINK_MS * dcs,
+      dcs,
+      onEnd: (operation) => this.#levels?.ended(operation),
     });
     this.#clients.push(simClient);
     this.#modeClients.push({ name, client, process });
@@ -297,12 +321,13 @@ class Simulation {
   }
 
   #report(linearized: SimReport['linearized']): SimReport {
-    const { seed, nodes, racks, clients, minutes } = this.#options;
+    const { seed, nodes, racks, dcs, clients, minutes } = this.#options;
     const history = this.#recorder.operations();
     return {
       seed,
       nodes,
       racks,
+      dcs,
       clients,
       minutes,
       graceMs: this.#cluster.settings.graceMs,
@@ -317,6 +342,7 @@ class Simulation {
       restarts: this.#world.supervisor.starts(),
       epochs: this.#metadata.epochs(),
       linearized,
+      available: this.#levels?.available() ?? NO_TOTALS.available,
       ringChanges: this.#ring.changes(),
       forgotten: this.#watermarks.forgotten(),
       viewBytes: this.#views.bytes(),
@@ -328,24 +354,33 @@ class Simulation {
 }
 
 function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster {
-  const { seed, graceMs, racks } = options;
+  const { seed, graceMs, racks, dcs = 1 } = options;
   const cluster = new SimCluster(scheduler, chanceOf(seed, 'cluster').nextU32());
   cluster.hasRecordLog = true;
   cluster.startOptions = { cacheBytes: options.cacheBytes ?? cacheBytesOf(seed) };
   cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
   cluster.network.options = networkOf(chanceOf(seed, 'network'));
-  cluster.locationOf = (name) => ({ host: name, rack: `rack${rackOf(name, racks)}`, dc: 'dc1' });
+  cluster.locationOf = (name) => ({
+    host: name,
+    rack: `rack${rackOf(name, racks)}`,
+    dc: dcOf(name, dcs),
+  });
+  if (dcs === 1) return cluster;
+  const defaultReplicationFactor = replicationOf(chanceOf(seed, 'replication'));
+  cluster.settings = { ...cluster.settings, defaultReplicationFactor };
+  cluster.network.options = withLinks(cluster.network.options, dcs);
+  cluster.network.rules.dcOf = (name) => dcOf(name, dcs);
   return cluster;
 }
 
 function scheduleOf(
-  { seed, nodes, clients, minutes, faults }: SimOptions,
+  { seed, nodes, dcs, clients, minutes, faults }: SimOptions,
   graceMs: number,
 ): readonly ScheduledFault[] {
   if (typeof faults !== 'string') return faults;
   const random = chanceOf(seed, 'schedule');
   const durationMs = minutes * MINUTE_MS;
-  return randomSchedule({ random, intensity: faults, nodes, clients, durationMs, graceMs });
+  return randomSchedule({ random, intensity: faults, nodes, dcs, clients, durationMs, graceMs });
 }
 
 /** Time allowed for all requests to finish and all queues to empty once the workload stops. */

@@ -1,3 +1,4 @@
+import type { Available } from '../data-centres/level-watch.js';
 import type { Fault } from '../faults/fault.js';
 import type { SimReport } from './report.js';
 import type { RingChanges } from './ring-operator.js';
@@ -26,6 +27,7 @@ export interface Totals {
     readonly operations: number;
     readonly undecided: number;
   };
+  readonly available: Available;
   readonly ringChanges: RingChanges;
   readonly forgotten: Forgotten;
   readonly viewBytes: ViewBytes;
@@ -42,6 +44,7 @@ export const NO_TOTALS: Totals = {
   restarts: 0,
   messages: 0,
   linearized: { keys: 0, operations: 0, undecided: 0 },
+  available: { operations: 0, duringCuts: 0 },
   ringChanges: {},
   forgotten: { rises: 0, purged: 0, dropped: 0, swept: 0, cleared: 0 },
   viewBytes: { status: 0, dashboard: 0 },
@@ -60,6 +63,7 @@ export function withRun(totals: Totals, report: SimReport): Totals {
     restarts: totals.restarts + report.restarts,
     messages: totals.messages + report.traffic.delivered,
     linearized: summed(totals.linearized, report.linearized),
+    available: summed({ ...totals.available }, { ...report.available }),
     ringChanges: summed(totals.ringChanges, report.ringChanges),
     forgotten: summed({ ...totals.forgotten }, { ...report.forgotten }),
     viewBytes: {

@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Random } from '../../env/random.js';
+import { dcOf } from '../faults/machine-list.js';
 import { awaitRepair } from '../run/convergence.js';
 import type { ModeClient, ModeParts, ModeWorkload } from '../run/mode-workload.js';
 import { chanceOf } from '../run/world.js';
@@ -26,7 +27,7 @@ const BEAT_MS = 500;
 const JITTER_MS = 10;
 /** Additional clients that each use one fixed node, and so compete with the first owner. */
 const COMPETING_CLIENTS = 2;
-/** From this size on, a cluster with a fixed ring has two data centres and a home. */
+/** From this size on, a cluster with a fixed ring and no `dcs` option has two data centres and a home. */
 const TWO_DC_NODES = 6;
 const TTL_MAX_MS = 5_000;
 const SETTLE_MS = 6 * LIMITS.clientTotalMs;
@@ -46,14 +47,14 @@ export class SerialWorkload implements ModeWorkload {
   #stopped = false;
 
   constructor(parts: ModeParts) {
-    const { nodes, ringChanges } = parts.options;
+    const { nodes, dcs, ringChanges } = parts.options;
     this.#parts = parts;
-    this.#hasHome = nodes >= TWO_DC_NODES && ringChanges !== true;
-    if (this.#hasHome)
+    this.#hasHome = (dcs === undefined ? nodes >= TWO_DC_NODES : dcs > 1) && ringChanges !== true;
+    if (this.#hasHome && dcs === undefined)
       parts.world.cluster.locationOf = (host) => ({
         host,
         rack: 'rack1',
-        dc: Number.parseInt(host.slice(1)) % 2 === 1 ? 'dc1' : 'dc2',
+        dc: dcOf(host, 2),
       });
   }
 

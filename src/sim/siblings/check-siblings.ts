@@ -1,4 +1,5 @@
 import { RECEIPTS_KEPT } from '../../core/siblings/sibling-set.js';
+import type { Scope } from '../check/scopes.js';
 import type { RuleName, Violation } from '../workload/history.js';
 
 /** A value as a client saw it. Each put writes a unique name. */
@@ -13,8 +14,7 @@ export interface SiblingOperation {
   readonly client: string;
   readonly kind: 'get' | 'put' | 'delete';
   readonly key: string;
-  /** The level is a quorum or higher. */
-  readonly isStrong: boolean;
+  readonly level: string;
   /** A read of all replicas of a healed cluster that lost no disk. It sees weak writes too. */
   readonly isFinal: boolean;
   /** A put's value. */
@@ -43,12 +43,16 @@ type Problem = readonly [rule: RuleName, read: SiblingOperation, text: string];
  * - A value that is gone stays gone.
  * - A read returns no value twice, none that has expired, and none that was refused.
  */
-export function checkSiblings(history: readonly SiblingOperation[], graceMs: number): Violation[] {
+export function checkSiblings(
+  history: readonly SiblingOperation[],
+  graceMs: number,
+  isStrong: Scope,
+): Violation[] {
   const reads = history.filter(({ kind, outcome }) => kind === 'get' && outcome === 'ok');
   const puts = history.filter(({ kind, outcome }) => kind === 'put' && outcome !== 'not_applied');
   const problems = [
     ...reads.flatMap((read) => wrongValues(read, puts)),
-    ...puts.flatMap((put) => checkValue(put, { history, reads, puts, graceMs })),
+    ...puts.flatMap((put) => checkValue(put, { history, reads, puts, graceMs, isStrong })),
   ];
   return problems.map(([rule, { client, key, endMs }, text]) => ({
     rule,
@@ -75,20 +79,20 @@ interface KeyHistory {
   readonly reads: readonly SiblingOperation[];
   readonly puts: readonly SiblingOperation[];
   readonly graceMs: number;
+  readonly isStrong: Scope;
 }
 
 /** Follows one value through the strong reads, and returns the first problem. */
 function checkValue(put: SiblingOperation, key: KeyHistory): Problem[] {
   const { name = '', ttlMs = Infinity } = put;
+  const { isStrong } = key;
   const replacers = key.history.filter(
     ({ basis, outcome }) => outcome !== 'not_applied' && seenIn(basis, name) !== undefined,
   );
   const witnesses = key.history.filter((one) => seenIn(one, name) !== undefined);
-  const storedMs = Math.min(
-    ...witnesses.filter(({ isStrong }) => isStrong).map(({ endMs }) => endMs),
-  );
-  const removals = replacers.filter(({ outcome, isStrong }) => outcome === 'ok' && isStrong);
-  for (const read of key.reads.filter(({ isStrong }) => isStrong)) {
+  const storedMs = Math.min(...witnesses.filter(isStrong).map(({ endMs }) => endMs));
+  const removals = replacers.filter((one) => one.outcome === 'ok' && isStrong(one));
+  for (const read of key.reads.filter(isStrong)) {
     const seen = seenIn(read, name);
     if (seen !== undefined) {
       const isRemembered = remembers(put, read, key);
@@ -96,7 +100,8 @@ function checkValue(put: SiblingOperation, key: KeyHistory): Problem[] {
       const removal = removals.find(
         ({ endMs, basis }) =>
           endMs < read.startMs &&
-          (seenIn(basis, name)?.dot === seen.dot || (isRemembered && basis?.isStrong !== false)),
+          (seenIn(basis, name)?.dot === seen.dot ||
+            (isRemembered && (basis === undefined || isStrong(basis)))),
       );
       if (removal === undefined) continue;
       const since = `the ${removal.kind} of ${removal.client} at ${Math.round(removal.endMs)} ms`;

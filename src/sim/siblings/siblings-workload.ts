@@ -1,8 +1,9 @@
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { formatVersion } from '../../core/version/version.js';
+import { formatVersion, type Version } from '../../core/version/version.js';
 import type { Random } from '../../env/random.js';
+import { distinct, scopesOf } from '../check/scopes.js';
 import { awaitRepair } from '../run/convergence.js';
 import type { ModeClient, ModeParts, ModeWorkload } from '../run/mode-workload.js';
 import { chanceOf } from '../run/world.js';
@@ -22,6 +23,12 @@ const KEYS = [...HOT, ...MIXED, ...COLD, UNMERGED_KEY];
 
 const STRONG = ['quorum', 'quorum', 'quorum', 'quorum', 'quorum', 'local-quorum', 'all'];
 const LEVELS = [...STRONG, 'one', 'one', 'one', 'local-one'];
+const DC_STRONG = [
+  ...['local-quorum', 'local-quorum', 'local-quorum', 'local-quorum', 'local-quorum'],
+  ...['local-quorum', 'each-quorum', 'each-quorum', 'quorum', 'quorum', 'all'],
+];
+const DC_LEVELS = [...DC_STRONG, 'local-one', 'local-one', 'local-one', 'one'];
+/** Mean time between a client's actions, per data centre: each adds as much work again. */
 const THINK_MS = 500;
 const TTL_MAX_MS = 30_000;
 /** Large enough that the store indexes only the head of the set. */
@@ -116,11 +123,14 @@ export class SiblingsWorkload implements ModeWorkload {
   }
 
   check(): ReturnType<ModeWorkload['check']> {
-    const { world, findings } = this.#parts;
+    const { world, findings, options } = this.#parts;
+    const { graceMs } = world.cluster.settings;
     for (const key of KEYS) {
       const history = this.#history.filter((operation) => operation.key === key);
-      for (const violation of checkSiblings(history, world.cluster.settings.graceMs))
-        findings.take(violation);
+      const found = scopesOf(options.dcs).flatMap((scope) =>
+        checkSiblings(history, graceMs, scope),
+      );
+      for (const violation of distinct(found)) findings.take(violation);
     }
     const count = (wanted: SiblingOperation['outcome']): number =>
       this.#history.filter(({ outcome }) => outcome === wanted).length;
@@ -141,7 +151,8 @@ export class SiblingsWorkload implements ModeWorkload {
   }
 
   #next(session: Session): void {
-    session.process.after(session.random.nextFloat() * 2 * THINK_MS, () => {
+    const thinkMs = THINK_MS * (this.#parts.options.dcs ?? 1);
+    session.process.after(session.random.nextFloat() * 2 * thinkMs, () => {
       if (this.#stopped) return;
       // `#run` handles KvError. Any other error is a bug and stops the simulation.
       void this.#act(session).then(() => {
@@ -155,7 +166,9 @@ export class SiblingsWorkload implements ModeWorkload {
     const chance = (share: number): boolean => random.nextFloat() < share;
     const keys = chance(0.08) ? COLD : pick([HOT, HOT, MIXED, MIXED, [UNMERGED_KEY]], random);
     const key = pick(keys, random);
-    const level = (): string => pick(keys === HOT ? STRONG : LEVELS, random);
+    const { dcs = 1 } = this.#parts.options;
+    const [strong, levels] = dcs === 1 ? [STRONG, LEVELS] : [DC_STRONG, DC_LEVELS];
+    const level = (): string => pick(keys === HOT ? strong : levels, random);
     if (key === UNMERGED_KEY) {
       await this.#run(session, { kind: chance(0.2) ? 'get' : 'put', key, level: level() });
       return;
@@ -179,7 +192,7 @@ export class SiblingsWorkload implements ModeWorkload {
       client: session.name,
       kind,
       key,
-      isStrong: STRONG.includes(level),
+      level,
       isFinal,
       name,
       ttlMs,
@@ -193,17 +206,22 @@ export class SiblingsWorkload implements ModeWorkload {
     };
     this.#history.push(operation);
     if (ttlMs !== undefined) clocks.follow(operation);
+    const about = { client: session.name, kind, namespace: NAMESPACE, key, level };
+    const ended = (how: readonly Version[] | KvError): void =>
+      this.#parts.levels?.ended({ startMs: operation.startMs, result: how, ...about });
     let result: string;
     try {
-      const { values, context } = await send(session.client, intent, name ?? '');
+      const { values, versions, context } = await send(session.client, intent, name ?? '');
       operation.outcome = 'ok';
       operation.values = values;
       if (context !== undefined) session.known.set(key, { context, from: operation });
       result = describeValues(values);
+      ended(versions);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       operation.outcome = error.outcome === 'unknown' ? 'unknown' : 'not_applied';
       result = `${error.code}, ${operation.outcome}`;
+      ended(error);
     }
     operation.endMs = cluster.scheduler.nowMs();
     operation.lowestWallMs = Math.min(operation.lowestWallMs, clocks.lowestMs());
@@ -215,11 +233,18 @@ export class SiblingsWorkload implements ModeWorkload {
   }
 }
 
+interface Sent {
+  readonly values: readonly SeenValue[];
+  /** The dots of the values. */
+  readonly versions: readonly Version[];
+  readonly context: Uint8Array | undefined;
+}
+
 async function send(
   client: KvClient,
   { kind, key, level, known, ttlMs, sizeBytes = 0 }: Intent,
   name: string,
-): Promise<{ readonly values: readonly SeenValue[]; readonly context: Uint8Array | undefined }> {
+): Promise<Sent> {
   const options = { namespace: NAMESPACE, level };
   if (kind === 'get') {
     const read = await client.get(key, options);
@@ -228,13 +253,16 @@ async function send(
       dot: one.version === undefined ? '' : formatVersion(one.version),
       expiresAtMs: one.expiresAtMs,
     }));
-    return { values, context: read.context };
+    const versions = read.values.flatMap(({ version }) => version ?? []);
+    return { values, versions, context: read.context };
   }
   const write = { context: known?.context, ...options };
-  if (kind === 'delete') return { values: [], context: (await client.delete(key, write)).context };
+  if (kind === 'delete')
+    return { values: [], versions: [], context: (await client.delete(key, write)).context };
   const value = `${name}|`.padEnd(sizeBytes, '.');
   const { version, context } = await client.put(key, value, { ttlMs, ...write });
-  return { values: [{ name, dot: formatVersion(version), expiresAtMs: undefined }], context };
+  const values = [{ name, dot: formatVersion(version), expiresAtMs: undefined }];
+  return { values, versions: [version], context };
 }
 
 function describeValues(values: readonly SeenValue[]): string {

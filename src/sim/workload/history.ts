@@ -94,6 +94,9 @@ export type RuleName =
   | 'expired-early'
   | 'not-linearizable'
   | 'wrong-repeat-mark'
+  | 'level-not-met'
+  | 'level-unavailable'
+  | 'left-data-centre'
   | 'not-converged'
   /** A node still holds unowned data long after a ring change. */
   | 'left-over'

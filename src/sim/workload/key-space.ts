@@ -11,6 +11,8 @@ type KeyClass = 'register' | 'hot' | 'mixed';
 export interface SimKey {
   readonly name: string;
   readonly class: KeyClass;
+  /** Position among the keys of its class and writer, from 0. */
+  readonly index: number;
   /** A register's only writer. */
   readonly writer: string | undefined;
 }
@@ -31,12 +33,23 @@ export class KeySpace {
 
   constructor({ clients, registersEach, hot, mixed }: KeySpaceOptions) {
     this.#registers = clients.flatMap((writer) =>
-      numbered(registersEach, (i) => ({ name: `${writer}-own-${i}`, class: 'register', writer })),
+      numbered(registersEach, (i) => ({
+        name: `${writer}-own-${i}`,
+        class: 'register',
+        index: i - 1,
+        writer,
+      })),
     );
-    this.#hot = numbered(hot, (i) => ({ name: `hot-${i}`, class: 'hot', writer: undefined }));
+    this.#hot = numbered(hot, (i) => ({
+      name: `hot-${i}`,
+      class: 'hot',
+      index: i - 1,
+      writer: undefined,
+    }));
     this.#mixed = numbered(mixed, (i) => ({
       name: `mixed-${i}`,
       class: 'mixed',
+      index: i - 1,
       writer: undefined,
     }));
     this.#mixedShares = zipfShares(mixed);

@@ -46,23 +46,80 @@ const ANY_LEVEL: Weighted<string> = [
   [4, 'local-quorum'],
 ];
 
+/**
+ * With several data centres, a client's registers take these levels in turn. The writes of each are
+ * strong in one scope, where the key must be linearizable.
+ */
+const DC_REGISTERS: readonly Readonly<Record<'write' | 'read', Weighted<string>>>[] = [
+  {
+    write: [
+      [85, 'quorum'],
+      [10, 'each-quorum'],
+      [5, 'all'],
+    ],
+    read: [
+      [75, 'quorum'],
+      [20, 'local-quorum'],
+      [5, 'each-quorum'],
+    ],
+  },
+  {
+    write: [
+      [95, 'local-quorum'],
+      [5, 'each-quorum'],
+    ],
+    read: [
+      [85, 'local-quorum'],
+      [10, 'quorum'],
+      [5, 'each-quorum'],
+    ],
+  },
+  {
+    write: [
+      [92, 'each-quorum'],
+      [8, 'all'],
+    ],
+    read: [
+      [70, 'local-quorum'],
+      [25, 'quorum'],
+      [5, 'each-quorum'],
+    ],
+  },
+];
+
+const DC_STRONG: Weighted<string> = [
+  [65, 'local-quorum'],
+  [18, 'quorum'],
+  [14, 'each-quorum'],
+  [3, 'all'],
+];
+
+const DC_ANY_LEVEL: Weighted<string> = [
+  ...DC_STRONG,
+  [30, 'local-one'],
+  [8, 'one'],
+  [4, 'two'],
+  [4, 'any'],
+];
+
+interface Chooser {
+  readonly keys: KeySpace;
+  readonly client: string;
+  /** Makes the value unique. */
+  readonly number: number;
+  readonly dcs: number;
+}
+
 /** Fraction of puts to mixed keys that have a TTL, and the TTL range. */
 const WITH_TTL = 0.3;
 const TTL_MIN_MS = 500;
 const TTL_MAX_MS = 60_000;
 
-/** Chooses a client's next operation. `number` makes the value unique. */
-export function chooseOperation(
-  {
-    keys,
-    client,
-    number,
-  }: { readonly keys: KeySpace; readonly client: string; readonly number: number },
-  random: Random,
-): Intent {
+/** Chooses a client's next operation. */
+export function chooseOperation({ keys, client, number, dcs }: Chooser, random: Random): Intent {
   const key = keys.choose(random);
   const kind = choose(KINDS[roleOf(key, client)], random);
-  const level = levelOf(key, kind, random);
+  const level = (dcs === 1 ? levelOf : dcLevelOf)(key, kind, random);
   const value = kind === 'put' ? `${client}.${number}` : undefined;
   const expires = kind === 'put' && key.class === 'mixed' && random.nextFloat() < WITH_TTL;
   const ttlMs = expires
@@ -80,9 +137,17 @@ function levelOf(key: SimKey, kind: Intent['kind'], random: Random): string {
   const level = choose(key.class === 'mixed' ? ANY_LEVEL : STRONG, random);
   const isRead = kind === 'get' || kind === 'exists';
   if (!isRead) return level;
-  // `any` and `each-quorum` apply only to writes.
+  // `any` applies only to writes, and `each-quorum` is a quorum here.
   if (level === 'any') return 'one';
   return level === 'each-quorum' ? 'quorum' : level;
+}
+
+function dcLevelOf(key: SimKey, kind: Intent['kind'], random: Random): string {
+  const use = kind === 'get' || kind === 'exists' ? 'read' : 'write';
+  if (key.class === 'register')
+    return choose(DC_REGISTERS[key.index % DC_REGISTERS.length]![use], random);
+  const level = choose(key.class === 'mixed' ? DC_ANY_LEVEL : DC_STRONG, random);
+  return use === 'read' && level === 'any' ? 'one' : level;
 }
 
 function choose<T>(weighted: Weighted<T>, random: Random): T {

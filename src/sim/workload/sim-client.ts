@@ -3,6 +3,7 @@ import { KvError } from '../../core/errors.js';
 import type { ClientRequest } from '../../core/operations.js';
 import type { Random } from '../../env/random.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import type { EndedOperation } from '../data-centres/ended-operation.js';
 import type { SimProcess } from '../sim-process.js';
 import type { HistoryResult } from './history.js';
 import type { KeySpace } from './key-space.js';
@@ -18,6 +19,8 @@ export interface SimClientParts {
   readonly random: Random;
   /** Mean time between the end of an operation and the next one, in ms. */
   readonly thinkMs: number;
+  readonly dcs: number;
+  readonly onEnd: (operation: EndedOperation) => void;
 }
 
 /** Some values are large enough to fill a whole message or batch. */
@@ -68,11 +71,17 @@ export class SimClient {
 
   /** Runs and records one operation. */
   async run(intent: Intent): Promise<HistoryResult> {
-    const { recorder } = this.#parts;
+    const { recorder, onEnd } = this.#parts;
     const open = recorder.begin(intent);
     this.#open = open;
-    const result = await this.#call(intent);
+    const ended = await this.#call(intent);
+    const result = ended instanceof KvError ? failureOf(ended) : ended;
     recorder.end(open, result);
+    const versions =
+      result.kind === 'failed' || result.version === undefined ? [] : [result.version];
+    const { client, kind, key, level, startMs, id } = open;
+    const about = { client, kind, namespace: 'default', key, level, startMs, id };
+    onEnd({ result: ended instanceof KvError ? ended : versions, ...about });
     this.#open = undefined;
     return result;
   }
@@ -82,9 +91,9 @@ export class SimClient {
     const burst = random.nextFloat() < BURST_SHARE;
     process.after(burst ? 0 : random.nextFloat() * 2 * thinkMs, () => {
       if (this.#stopped) return;
-      const { keys, name } = this.#parts;
+      const { keys, name, dcs } = this.#parts;
       this.#operations += 1;
-      const intent = chooseOperation({ keys, client: name, number: this.#operations }, random);
+      const intent = chooseOperation({ keys, client: name, number: this.#operations, dcs }, random);
       // `run` handles KvError. Any other error is a bug and stops the simulation.
       void this.run(intent).then(() => {
         this.#next();
@@ -92,13 +101,12 @@ export class SimClient {
     });
   }
 
-  async #call(intent: Intent): Promise<HistoryResult> {
+  async #call(intent: Intent): Promise<HistoryResult | KvError> {
     try {
       return await this.#send(intent);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      const outcome = error.outcome === 'unknown' ? 'unknown' : 'not_applied';
-      return { kind: 'failed', outcome, code: error.code };
+      return error;
     }
   }
 
@@ -139,6 +147,10 @@ export class SimClient {
     const length = Math.max(1, Math.floor(random.nextFloat() * (large ? LARGE_BYTES : 200)));
     return utf8Encode(`${value}|${paddingOf(length)}`);
   }
+}
+
+function failureOf({ outcome, code }: KvError): HistoryResult {
+  return { kind: 'failed', outcome: outcome === 'unknown' ? 'unknown' : 'not_applied', code };
 }
 
 function paddingOf(length: number): string {

@@ -68,6 +68,12 @@ describe('a scenario file', () => {
     ['nodes 5\nnodes 6', 'line 2: nodes is already set: remove one of the lines'],
     ['nodes five', 'line 1: "five" is not valid: expected a number from 1 to 500'],
     ['nodes 0', 'line 1: "0" is not valid: expected a number from 1 to 500'],
+    ['dcs 0', 'line 1: "0" is not valid: expected a number from 1 to 5'],
+    ['dcs 2\nat 1s rot dc3', 'line 2: "dc3" is not valid: expected a data centre up to dc2'],
+    [
+      'dcs 2\nat 1s partition dc1 | n3 for 1s',
+      'line 2: "n3" is not valid: expected each machine on one side only',
+    ],
     ['racks 0', 'line 1: "0" is not valid: expected a number from 1 to 100'],
     ['racks 2\nat 1s rot r3', 'line 2: "r3" is not valid: expected a rack up to r2'],
     ['at 1s join n6', 'line 1: "n6"'],

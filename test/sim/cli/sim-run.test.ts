@@ -85,6 +85,14 @@ describe('kv sim run', () => {
     ]);
   });
 
+  it('prints the shape that --dcs random chose, with which the seed runs the same', async () => {
+    const seed = ['sim', 'run', '--seed', '3', '--minutes', '0.1'];
+    const { stdout } = await runKv([...seed, '--dcs', 'random']);
+    const [, nodes = '', dcs = ''] = /(\d) nodes in ([23]) data centres/.exec(stdout) ?? [];
+    const again = await runKv([...seed, '--nodes', nodes, '--dcs', dcs]);
+    expect(again.stdout.split('\n').slice(0, 2)).toEqual(stdout.split('\n').slice(0, 2));
+  });
+
   it('runs a scenario file', async () => {
     const file = join(folder, 'one-crash.txt');
     await writeFile(file, 'nodes 3\nclients 2\nminutes 1\n\nat 12s crash n2 for 5s\n');
@@ -100,6 +108,10 @@ describe('kv sim run', () => {
     [['--seeds', '5'], /--seeds takes a range such as 1\.\.100, not "5"/],
     [['--seed', '1', '--seeds', '1..2'], /cannot be used together/],
     [['--nodes', '2'], /--nodes takes a number from 3 to 500, not "2"/],
+    [['--dcs', 'two'], /--dcs takes a whole number from 1 to 5, or random, not "two"/],
+    [['--dcs', '3', '--nodes', '5'], /3 data centres need at least 6 nodes, not 5/],
+    [['--dcs', 'random', '--nodes', '5'], /cannot be used with --nodes/],
+    [['--dcs', '3', '--faults', 'test/scenarios/cut-data-centres.txt'], /sets dcs 2; remove --dcs/],
     [['--clients', '0'], /--clients takes a number from 1 to 100, not "0"/],
     [['--jobs', '0'], /--jobs takes a number from 1 to 256, not "0"/],
     [['--minutes', 'long'], /--minutes takes a number/],

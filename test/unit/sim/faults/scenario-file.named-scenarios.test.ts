@@ -24,6 +24,7 @@ describe('the named scenarios', () => {
       'away-longer-than-grace',
       'client-clock-400ms-ahead',
       'cloned-node',
+      'cut-data-centres',
       'flapping-node',
       'full-disk',
       'isolated-coordinator',

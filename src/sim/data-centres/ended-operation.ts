@@ -1,0 +1,16 @@
+import type { KvError } from '../../core/errors.js';
+import type { Version } from '../../core/version/version.js';
+
+/** An operation in `lww` or `siblings` mode whose client has just got the result. */
+export interface EndedOperation {
+  readonly client: string;
+  readonly kind: string;
+  readonly namespace: string;
+  readonly key: string;
+  readonly level: string;
+  readonly startMs: number;
+  /** Its id in the `lww` history. */
+  readonly id?: number | undefined;
+  /** The versions that it wrote or read, or why it failed. */
+  readonly result: readonly Version[] | KvError;
+}
