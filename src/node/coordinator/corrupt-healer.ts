@@ -22,14 +22,15 @@ const DELAYED_HEAL_MS = 500;
  * the write. If the quorum has no record, the corrupt one is dropped: either the key was deleted
  * and its tombstone purged, or no quorum ever acknowledged the write.
  *
+ * With several data centres, the read also needs enough of the replica's intact neighbours to meet
+ * every local quorum, because a `local-quorum` write may not have crossed the link yet.
+ *
  * If the healing read finds another corrupt record, it leaves that record to the next client
  * operation. Otherwise two corrupt replicas out of three would trigger each other's healing
  * forever.
  */
 export class CorruptHealer {
   readonly #context: OperationContext;
-  /** Context for healing reads, which count corrupt records but do not heal them. */
-  readonly #healing: OperationContext;
   readonly #log: Logger;
   readonly #serial: (() => SerialCoordinator) | undefined;
   readonly #attempts = new HealAttempts();
@@ -37,12 +38,6 @@ export class CorruptHealer {
   constructor(context: OperationContext, log: Logger, serial?: () => SerialCoordinator) {
     this.#serial = serial;
     this.#context = context;
-    this.#healing = {
-      ...context,
-      reportCorrupt: () => {
-        context.metrics.corruptCopies.inc();
-      },
-    };
     this.#log = log;
   }
 
@@ -64,7 +59,6 @@ export class CorruptHealer {
 
   #heal(copy: CorruptCopy): void {
     const { namespace, key, nodeId } = copy;
-    const parameters = { namespace, key, level: 'quorum', wantsRecord: true, exclude: [nodeId] };
     const deadlineMs = this.#context.clock.monotonicMs() + LIMITS.requestMs;
     const found = this.#context.metadata
       .current()
@@ -75,14 +69,29 @@ export class CorruptHealer {
       });
       return;
     }
-    new ReadOperation(this.#healing, {
-      parameters,
-      deadlineMs,
-      trace: undefined,
-      done: (result) => {
-        this.#replace(copy, deadlineMs, result);
-      },
-    }).start();
+    this.#read(copy, deadlineMs, [nodeId]);
+  }
+
+  /** Reads from the replicas that are not in `exclude`. Counts corrupt records but does not heal them. */
+  #read(copy: CorruptCopy, deadlineMs: number, exclude: readonly string[]): void {
+    const { metrics, metadata } = this.#context;
+    const corrupt = [...exclude];
+    const reportCorrupt = ({ nodeId }: CorruptCopy): void => {
+      metrics.corruptCopies.inc();
+      corrupt.push(nodeId);
+    };
+    const { namespace, key } = copy;
+    const parameters = { namespace, key, level: 'quorum', wantsRecord: true, exclude };
+    const done = (result: ReadResult | KvError): void => {
+      const members = metadata.current()?.metadata.members ?? [];
+      const hasSeveralDcs = members.some(({ dc }) => dc !== members[0]?.dc);
+      // The read may have needed a neighbour that is corrupt too. Each retry excludes one more.
+      if (result instanceof KvError && hasSeveralDcs && new Set(corrupt).size > exclude.length)
+        this.#read(copy, deadlineMs, [...new Set(corrupt)]);
+      else this.#replace(copy, deadlineMs, result);
+    };
+    const context = { ...this.#context, reportCorrupt };
+    new ReadOperation(context, { parameters, deadlineMs, trace: undefined, done }).start();
   }
 
   #replace(

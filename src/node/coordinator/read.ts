@@ -36,6 +36,7 @@ import {
   repairWriteBack,
   type WriteBack,
 } from './read-repair.js';
+import { withNeighbours } from './requirement.js';
 import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
 
@@ -158,11 +159,12 @@ export class ReadOperation implements Timed, Waiter {
     const { parameters } = this.#task;
     const { namespace, level } = parameters;
     const query = { operation: 'read', namespace, token: this.#token, level } as const;
-    const route = findRoute(this.#context, query);
-    if (route instanceof KvError) {
-      this.#finish(route);
+    const found = findRoute(this.#context, query);
+    if (found instanceof KvError) {
+      this.#finish(found);
       return;
     }
+    const route = parameters.exclude.length === 0 ? found : healingRoute(found, parameters.exclude);
     const order = this.#orderOf(route);
     const attempt = beginReadAttempt(route, order, { parameters, token: this.#token });
     this.#attempt = attempt;
@@ -425,6 +427,10 @@ export class ReadOperation implements Timed, Waiter {
   #remainingMs(): number {
     return this.#task.deadlineMs - this.#context.clock.monotonicMs();
   }
+}
+
+function healingRoute(route: Route, corrupt: readonly string[]): Route {
+  return { ...route, requirement: withNeighbours(route.requirement, route.plan, corrupt) };
 }
 
 /** Records in the trace which replicas rank last. */

@@ -86,6 +86,33 @@ export function countingTwice(
   return move.old.filter((replica) => move.next.includes(replica));
 }
 
+/**
+ * Extends the quorum that heals corrupt records, so that it also meets every `local-quorum` write
+ * that they acknowledged. A majority of all replicas need not include any of their neighbours.
+ */
+export function withNeighbours(
+  { level, groups }: Requirement,
+  { replicas }: ReplicaPlan,
+  corrupt: readonly string[],
+): Requirement {
+  const dcs = new Set(
+    replicas.filter(({ nodeId }) => corrupt.includes(nodeId)).map(({ dc }) => dc),
+  );
+  const local = groups.flatMap((group) =>
+    [...dcs].flatMap((dc): readonly QuorumGroup[] => {
+      const there = group.members.filter((index) => replicas[index]!.dc === dc);
+      const members = there.filter(
+        (index) =>
+          !corrupt.includes(replicas[index]!.nodeId) && replicas[index]!.isForgotten !== true,
+      );
+      const needed = Math.min(there.length - majorityOf(there.length) + 1, members.length);
+      const isImplied = needed === 0 || there.length === group.members.length;
+      return isImplied ? [] : [{ dc, needed, members, of: group.of }];
+    }),
+  );
+  return { level, groups: [...local, ...groups] };
+}
+
 /** A set of replicas in which the level must be met. */
 type CountedSet = Pick<QuorumGroup, 'members' | 'of'>;
 

@@ -200,3 +200,39 @@ describe('a corrupt record that many operations find', () => {
     }
   });
 });
+
+describe('a corrupt record in one of two data centres', () => {
+  const older = { version: version(1_000), value: 'old' };
+  const newer = { version: version(2_000), value: 'new' };
+  const healed = (name: string): number =>
+    cluster.node(name).metrics.value('kv_corrupt_copies_healed_total');
+
+  /** A write at `local-quorum` has reached only n1 and n2. */
+  beforeEach(async () => {
+    const dcs = ['dc1', 'dc1', 'dc1', 'dc2', 'dc2', 'dc2'];
+    cluster = await TestCluster.start({ nodes: 6, dcs });
+    for (const name of ['n1', 'n2']) await cluster.plant(name, 'k', newer);
+    for (const name of ['n3', 'n4', 'n5', 'n6']) await cluster.plant(name, 'k', older);
+    cluster.damage('n1', 'k');
+  });
+
+  it('waits for the neighbour that has the write, although the others form a quorum', async () => {
+    n1 = cluster.node('n1');
+    n1.believes.set(cluster.node('n2').id, 'down');
+    await cluster.run('n1', get('k', 'local-one'));
+    await cluster.scheduler.advance(10_000);
+    expect(healed('n1')).toBe(0);
+    n1.believes.set(cluster.node('n2').id, 'up');
+    await cluster.run('n1', get('k', 'local-one'));
+    await cluster.scheduler.until(() => healed('n1') === 1, 1000);
+    expect(await cluster.copyOn('n1', 'k')).toMatchObject({ version: newer.version });
+  });
+
+  it('is replaced from the intact replicas if a neighbour is corrupt too', async () => {
+    cluster.damage('n3', 'k');
+    await cluster.run('n1', get('k', 'local-one'));
+    await cluster.scheduler.until(() => healed('n1') >= 1, 1000);
+    await cluster.scheduler.advance(1000);
+    expect(await cluster.copyOn('n1', 'k')).toMatchObject({ version: newer.version });
+  });
+});
