@@ -169,6 +169,10 @@ export const ALERTS = {
     means: 'Some nodes have not confirmed a metadata change yet.',
     next: 'Bring back any nodes that are down; they catch up automatically.',
   },
+  KV_NEEDS_LINK: {
+    means: "A namespace's default level counts replicas in several data centres.",
+    next: 'To keep working in a partition, use local-quorum, or give a serial namespace a home.',
+  },
   KV_OPEN_ACCESS: {
     means: 'A node listens on the network, and the cluster does not require TLS and a login.',
     next: 'Install certificates and change the security stage to required, or keep the nodes behind a firewall.',

@@ -2010,10 +2010,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"preview","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanPreview","oneofIndex":1,"jsonName":"preview","proto3Optional":true},
             {"name":"ended","number":7,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.EndedPlan","jsonName":"ended"},
             {"name":"stream_bytes_per_second","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"streamBytesPerSecond"},
+            {"name":"repeats","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":2,"jsonName":"repeats","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_plan"},
             {"name":"_preview"},
+            {"name":"_repeats"},
           ],
         },
         {
@@ -2086,9 +2088,48 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"nodes","number":5,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanNode","jsonName":"nodes"},
             {"name":"checks","number":6,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanCheck","jsonName":"checks"},
             {"name":"copied_ranges","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":0,"jsonName":"copiedRanges","proto3Optional":true},
+            {"name":"namespaces","number":8,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanNamespace","jsonName":"namespaces"},
           ],
           oneofDecl: [
             {"name":"_copied_ranges"},
+          ],
+        },
+        {
+          name: "PlanNamespace",
+          field: [
+            {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
+            {"name":"replicas","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanNamespace.ReplicasEntry","jsonName":"replicas"},
+            {"name":"replicas_after","number":3,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanNamespace.ReplicasAfterEntry","jsonName":"replicasAfter"},
+            {"name":"level","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"level"},
+            {"name":"level_after","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"levelAfter"},
+            {"name":"home","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"home","proto3Optional":true},
+            {"name":"home_after","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"homeAfter","proto3Optional":true},
+            {"name":"new_dcs","number":8,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"newDcs"},
+            {"name":"needs_link_in","number":9,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"needsLinkIn"},
+            {"name":"may_lose","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":2,"jsonName":"mayLose","proto3Optional":true},
+          ],
+          nestedType: [
+            {
+              name: "ReplicasEntry",
+              field: [
+                {"name":"key","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"key"},
+                {"name":"value","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"value"},
+              ],
+              options: {"mapEntry":true},
+            },
+            {
+              name: "ReplicasAfterEntry",
+              field: [
+                {"name":"key","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"key"},
+                {"name":"value","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"value"},
+              ],
+              options: {"mapEntry":true},
+            },
+          ],
+          oneofDecl: [
+            {"name":"_home"},
+            {"name":"_home_after"},
+            {"name":"_may_lose"},
           ],
         },
         {
@@ -2117,6 +2158,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
             {"name":"passed","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"passed"},
             {"name":"message","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"message"},
+            {"name":"needs_decision","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"needsDecision","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_needs_decision"},
           ],
         },
         {
@@ -2151,6 +2196,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"is_minority_meant","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"isMinorityMeant"},
             {"name":"home","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"home","proto3Optional":true},
             {"name":"host","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":2,"jsonName":"host","proto3Optional":true},
+            {"name":"dc","number":16,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":3,"jsonName":"dc","proto3Optional":true},
+            {"name":"to","number":17,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":4,"jsonName":"to","proto3Optional":true},
+            {"name":"lose","number":18,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"lose"},
+            {"name":"decisions","number":19,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.DcDecisions","oneofIndex":5,"jsonName":"decisions","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -2166,6 +2215,24 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_bytes_per_second"},
             {"name":"_home"},
             {"name":"_host"},
+            {"name":"_dc"},
+            {"name":"_to"},
+            {"name":"_decisions"},
+          ],
+        },
+        {
+          name: "DcDecisions",
+          field: [
+            {"name":"keep","number":1,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"keep"},
+            {"name":"copy","number":2,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"copy"},
+            {"name":"copy_local","number":3,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"copyLocal"},
+            {"name":"others","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"others","proto3Optional":true},
+            {"name":"replicas","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":1,"jsonName":"replicas","proto3Optional":true},
+            {"name":"accepts_link","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"acceptsLink"},
+          ],
+          oneofDecl: [
+            {"name":"_others"},
+            {"name":"_replicas"},
           ],
         },
         {

@@ -90,6 +90,8 @@ export class Dispatch implements PeerHandler {
 
   refused(address: PeerAddress, error: KvError, by?: Hello): void {
     const { others, departure, events, onRefused } = this.#parts;
+    // An abandoned data centre may have removed this node from its own copy of the metadata.
+    if (by !== undefined && this.#parts.admission.isForgotten(by)) return;
     const where = formatAddress(address);
     const isOfOther = by !== undefined && this.#isOfOther(by);
     // A link to a node of another cluster redials every second, so emit only one event.

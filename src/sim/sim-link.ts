@@ -220,7 +220,8 @@ export class SimLink implements PeerLink, Connection {
               // like a reply.
               if (!(error instanceof KvError)) throw error;
               back(() => {
-                if (refusesIdentity(error.code)) this.#own.handler.refused(this.address, error);
+                if (refusesIdentity(error.code))
+                  this.#own.handler.refused(this.address, error, server.hello());
                 pending.fail(error);
               });
             },

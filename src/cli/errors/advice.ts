@@ -22,6 +22,8 @@ const HARMFUL: ReadonlySet<string> = new Set([
   'cluster recover',
   'compact stop',
   'context remove',
+  'dc abandon',
+  'dc retire',
   'delete',
   'dev down',
   'dev kill',

@@ -1,6 +1,7 @@
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
+import { linkWarning } from '../../core/rebalance/link-need.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../core/views/namespace-views.js';
 import { namesText } from '../../stdx/wording.js';
@@ -35,7 +36,7 @@ export abstract class NamespaceCommand extends TopologyCommand {
     }
   }
 
-  /** Prints the result, with a warning about nodes that have not confirmed the change. */
+  /** Prints the result, with warnings about the link and nodes that have not confirmed the change. */
   protected async printChanged(
     changed: NamespaceChanged,
     done: keyof typeof UNTIL_THEN,
@@ -45,7 +46,7 @@ export abstract class NamespaceCommand extends TopologyCommand {
       cluster,
       viewedFrom: node,
       result: { done, epoch, namespace, behind },
-      warnings: warningsOf(behind, done),
+      warnings: [...warningsOf(behind, done), ...(done === 'dropped' ? [] : linkWarnings(changed))],
       text: (options) => (this.quiet ? '' : renderNamespaceChanged(changed, done, options)),
     });
   }
@@ -57,6 +58,11 @@ const UNTIL_THEN = {
   altered: 'may use the old defaults until then',
   dropped: 'may serve the namespace until then',
 } as const;
+
+function linkWarnings({ namespace }: NamespaceChanged): readonly Warning[] {
+  const message = linkWarning(namespace);
+  return message === undefined ? [] : [{ code: 'KV_NEEDS_LINK', message }];
+}
 
 function warningsOf(behind: readonly string[], done: keyof typeof UNTIL_THEN): readonly Warning[] {
   if (behind.length === 0) return [];

@@ -51,13 +51,16 @@ export const replicationFlag = Flags.custom<ReplicationChoice>({
   parse: async (text) => parseReplication(text),
 });
 
-/** Returns replica counts per data centre. A single number applies to every data centre. */
+/**
+ * Returns replica counts per data centre. A single number applies to every data centre in which a
+ * node owns ranges and stays.
+ */
 export function replicationIn(
   choice: ReplicationChoice,
   { nodes }: DescribeView,
 ): Readonly<Record<string, number>> {
   if (typeof choice !== 'number') return choice;
-  const dcs = nodes.filter(({ membership }) => membership !== 'removed').map(({ dc }) => dc);
+  const dcs = nodes.filter(({ membership }) => membership === 'normal').map(({ dc }) => dc);
   return Object.fromEntries([...new Set(dcs)].sort().map((dc) => [dc, choice]));
 }
 

@@ -2,6 +2,7 @@ import type { Interfaces } from '@oclif/core';
 import type { TopologyChange } from '../../core/rebalance/topology-views.js';
 import type { ConnectionFlags } from '../client-command.js';
 import { confirmByName } from '../confirm.js';
+import { DECISION_HINTS, decisionsIn } from '../dc/decision-flags.js';
 import { hostText, namesOnHost, type NodeTarget } from '../node/node-target.js';
 import { TopologyCommand } from './topology-command.js';
 import type { NODE_CHANGE_FLAGS } from './topology-flags.js';
@@ -29,6 +30,8 @@ export abstract class NodeChangeCommand extends TopologyCommand {
         stage: flags.stage,
         dryRun: flags['dry-run'],
         detach: flags.detach,
+        decisions: decisionsIn(flags),
+        decisionHints: change.action === 'replace' ? DECISION_HINTS : undefined,
         confirm: () =>
           confirmByName({
             name: change.action === 'forget' ? described.described.cluster : name,

@@ -18,10 +18,11 @@ import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { stateMark, stateRole } from '../node/render-node-state.js';
 import { adviceLines, document, flow } from '../output/lines.js';
-import { renderLongTable } from '../output/many-rows.js';
+import { fewOf, renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { rightColumn, type Column } from '../output/table.js';
+import { planNamespaceLines } from './render-plan-namespaces.js';
 
 /** Context for rendering a plan. */
 export interface PlanFrame {
@@ -34,7 +35,8 @@ export interface PlanFrame {
 }
 
 /**
- * Renders a staged or running plan: changes, data movement, a row per node, checks and next steps.
+ * Renders a staged or running plan: changes, data movement, a row per node and namespace, checks
+ * and next steps.
  */
 export function renderPlan(view: TopologyView, frame: PlanFrame, options: RenderOptions): string {
   const { plan, staged, preview } = view;
@@ -44,7 +46,7 @@ export function renderPlan(view: TopologyView, frame: PlanFrame, options: Render
   const isStaged = plan === undefined && frame.isTried !== true;
   return document([
     ...(plan === undefined ? [] : planLines(plan, preview, options)),
-    ...labelled(isStaged ? 'staged' : 'changes', changes.map(textOf), options),
+    ...labelled(isStaged ? 'staged' : 'changes', listed(changes, options), options),
     ...(plan === undefined ? [] : laterLines(plan, staged, options)),
     ...(preview === undefined
       ? []
@@ -67,8 +69,16 @@ function laterLines(
         ];
   return [
     ...labelled('then', resumes, options),
-    ...labelled('staged', staged.map(textOf), options),
+    ...labelled('staged', listed(staged, options), options),
   ];
+}
+
+/** A plan for a data centre has a change for each of its nodes. */
+function listed(changes: TopologyView['staged'], options: RenderOptions): readonly string[] {
+  return fewOf(
+    changes.map((change) => [textOf(change)]),
+    { ...options, paint: (_, text) => text },
+  );
 }
 
 function textOf({ text }: { readonly text: string }): string {
@@ -122,7 +132,7 @@ function previewLines(
   preview: PlanPreview,
   { frame, renderOptions }: { readonly frame: PlanFrame; readonly renderOptions: RenderOptions },
 ): readonly string[] {
-  const { nodes, checks } = preview;
+  const { nodes, namespaces, checks } = preview;
   return [
     ...labelled('moves', [movesText(preview, streamBytesPerSecond)], renderOptions),
     '',
@@ -135,6 +145,7 @@ function previewLines(
       nodes,
       renderOptions,
     ),
+    ...(namespaces === undefined ? [] : ['', ...planNamespaceLines(namespaces, renderOptions)]),
     ...(checks.length === 0 ? [] : ['', ...checkLines(checks, frame.checks, renderOptions)]),
   ];
 }

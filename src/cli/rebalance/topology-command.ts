@@ -2,9 +2,15 @@ import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
-import { commitCommand, strictestPassingChecks } from '../../core/rebalance/plan-text.js';
+import {
+  commitCommand,
+  needsDecision,
+  strictestPassingChecks,
+} from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
+  DcChange,
+  DcDecisions,
   PlanSummary,
   PlanCheck,
   PlanChecks,
@@ -18,6 +24,7 @@ import { hasUser } from '../confirm.js';
 import { EXIT, Interrupted } from '../errors/exit-codes.js';
 import { describedEndpoint, MemberCaller } from '../member-caller.js';
 import { adviceLines, document } from '../output/lines.js';
+import { cleanText } from '../output/show-key.js';
 import { followPlan, type EndedPlan } from './plan-follower.js';
 import { PlanProgressPrinter } from './plan-progress-printer.js';
 import { changesText, waitingText } from './plan-text.js';
@@ -37,6 +44,9 @@ export interface PlanRequest {
   readonly stage: boolean;
   readonly dryRun: boolean;
   readonly detach: boolean;
+  readonly decisions?: DcDecisions | undefined;
+  /** The flags to suggest if a decision is missing. The default is `--accept-link`. */
+  readonly decisionHints?: readonly string[] | undefined;
   /** Asks the user to confirm the previewed plan. @throws KvError KV_NOT_CONFIRMED */
   readonly confirm: () => Promise<void>;
 }
@@ -90,6 +100,7 @@ export abstract class TopologyCommand extends ClientCommand {
       readonly commit?: boolean;
       readonly dryRun?: boolean;
       readonly expected?: readonly string[] | undefined;
+      readonly decisions?: DcDecisions | undefined;
     } = {},
   ): Promise<TopologyView> {
     const request = { change, checks: 'strict', commit: false, dryRun: false, ...how } as const;
@@ -98,10 +109,12 @@ export abstract class TopologyCommand extends ClientCommand {
         node.changeTopology(request, ms),
       );
     } catch (error) {
+      const message = error instanceof KvError ? error.message : '';
       // An older node ignores the host, and looks for a node without a name.
-      const isOlder = error instanceof KvError && /has no node named\s*$/.test(error.message);
-      const cluster = described.nodes.filter(({ nodeId }) => nodeId === described.nodeId);
-      throw 'host' in change && isOlder ? waitsForUpgrade(cluster.map(({ name }) => name)) : error;
+      const isOlder =
+        ('host' in change && /has no node named\s*$/.test(message)) ||
+        ('dc' in change && message.startsWith('unknown topology action'));
+      throw isOlder ? waitsForUpgrade([described.name]) : error;
     }
   }
 
@@ -113,25 +126,33 @@ export abstract class TopologyCommand extends ClientCommand {
     request: PlanRequest,
     signal: AbortSignal,
   ): Promise<void> {
-    const { change, checks, stage, dryRun } = request;
-    const how = { checks, commit: !stage };
+    const { change, checks, stage, dryRun, decisions } = request;
+    const how = { checks, commit: !stage, decisions };
     const shown = await this.change(described, change, { ...how, dryRun: true });
+    if (shown.repeats !== undefined) {
+      await this.#repeat(described, { view: shown, request }, signal);
+      return;
+    }
+    // An older node would ignore the decisions, and copy a namespace that is to be kept.
+    if (decisions !== undefined && shown.preview?.namespaces === undefined)
+      throw waitsForUpgrade([described.described.name]);
     const found = shown.preview?.checks ?? [];
     const blockers = blockersOf(found, checks);
-    const passingChecks = strictestPassingChecks(found);
+    const hints = blockers.length === 0 ? [] : workarounds(found, request);
     if (dryRun) {
-      await this.#printDryRun(shown, { checks, isBlocked: blockers.length > 0, passingChecks });
+      await this.#printDryRun(shown, { checks, isBlocked: blockers.length > 0, next: hints });
       return;
     }
     if (!this.wantsJson)
       await this.note(
         renderPlan(shown, { checks, next: [], isTried: true }, this.noteOptions).trimEnd(),
       );
-    if (blockers.length > 0 && !stage) throw refusal(blockers, passingChecks);
+    if (blockers.length > 0 && !stage) throw refusal(blockers, hints);
     await request.confirm();
     const expected = stage ? undefined : shown.plan?.changes.map(({ text }) => text);
     const view = await this.change(described, change, { ...how, expected });
-    if (stage) await this.#printStaged(view, checks);
+    if (view.repeats !== undefined) await this.#repeat(described, { view, request }, signal);
+    else if (stage) await this.#printStaged(view, checks);
     else if (request.detach) await this.#printDetached(view);
     else await this.#attach(described, view, signal);
   }
@@ -199,19 +220,45 @@ export abstract class TopologyCommand extends ClientCommand {
     });
   }
 
+  /** Continues a command for a data centre that an earlier one has started or finished. */
+  async #repeat(
+    described: Described,
+    { view, request }: { readonly view: TopologyView; readonly request: PlanRequest },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { change, checks, dryRun, detach } = request;
+    const plan = view.repeats === 'running' ? view.plan : undefined;
+    if (plan !== undefined && !dryRun && !detach) {
+      await this.note(
+        `Plan ${jobOf(plan)} is already running. Ctrl-C detaches; the plan continues.`,
+      );
+      await this.follow(described, plan, signal);
+      return;
+    }
+    const done = 'dc' in change ? cleanText(`${change.dc} ${ALREADY[change.action]}`) : 'done';
+    await this.print({
+      cluster: view.cluster,
+      viewedFrom: view.viewedFrom,
+      result: { dryRun, ...(dryRun && { ready: true }), changed: false, ...topologyResult(view) },
+      text: (options) =>
+        plan === undefined
+          ? `${done}: nothing was changed\n`
+          : renderPlan(view, { checks, next: [`kv job watch ${jobOf(plan)}`] }, options),
+    });
+  }
+
   async #printDryRun(
     view: TopologyView,
     {
       checks,
       isBlocked,
-      passingChecks,
+      next,
     }: {
       readonly checks: PlanChecks;
       readonly isBlocked: boolean;
-      readonly passingChecks: PlanChecks | undefined;
+      readonly next: readonly string[];
     },
   ): Promise<void> {
-    const next = isBlocked ? workarounds(passingChecks) : [];
     const verdict = isBlocked
       ? 'Not ready: the plan would be refused (exit 6).'
       : 'Ready: nothing was changed.';
@@ -270,6 +317,12 @@ function startedText({ isFinal }: PlanView): string {
   return isFinal === true ? 'proceeds without the forgotten nodes' : 'started';
 }
 
+const ALREADY: Readonly<Record<DcChange['action'], string>> = {
+  'add-dc': 'is already in the cluster, and none of its nodes is waiting to join',
+  'retire-dc': 'has already left the cluster',
+  'abandon-dc': 'has already left the cluster',
+};
+
 /** Same as KV_PLAN_REFUSED. */
 const REFUSED_EXIT = 6;
 
@@ -284,14 +337,17 @@ function triedResult(view: TopologyView): object {
   return { epoch, staged: plan?.changes ?? staged, plan: undefined, preview, ended };
 }
 
-/** Builds the error for a refused plan. `passingChecks` is a strictness that would allow it, if any. */
-function refusal(blockers: readonly PlanCheck[], passingChecks: PlanChecks | undefined): KvError {
+function refusal(blockers: readonly PlanCheck[], hints: readonly string[]): KvError {
   const reasons = blockers.map(({ message }) => message).join('; ');
-  return new KvError('KV_PLAN_REFUSED', `the plan was not started: ${reasons}`, {
-    hints: workarounds(passingChecks),
-  });
+  return new KvError('KV_PLAN_REFUSED', `the plan was not started: ${reasons}`, { hints });
 }
 
-function workarounds(passingChecks: PlanChecks | undefined): readonly string[] {
+/** Suggests the missing decision, or else a strictness that would allow the plan. */
+function workarounds(
+  found: readonly PlanCheck[],
+  { decisionHints = ['--accept-link'] }: PlanRequest,
+): readonly string[] {
+  if (needsDecision(found)) return decisionHints;
+  const passingChecks = strictestPassingChecks(found);
   return ['kv status', ...(passingChecks === undefined ? [] : [`--checks ${passingChecks}`])];
 }

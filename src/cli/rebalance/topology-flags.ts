@@ -1,10 +1,11 @@
 import { Flags } from '@oclif/core';
 import type { PlanChecks } from '../../core/rebalance/topology-views.js';
+import { ACCEPT_LINK_FLAG } from '../dc/decision-flags.js';
 
 const STRICTNESS = ['strict', 'enabled', 'skip'] as const satisfies readonly PlanChecks[];
 
 const CHECKS_SUMMARY =
-  'safety checks to enforce; strict: all; enabled: those that protect data (quorums, disk space); skip: only that no other plan is in the way and that dead nodes are down';
+  'safety checks to enforce; strict: all; enabled: those that protect data (quorums, disk space, decisions on data centres); skip: only that no other plan is in the way and that dead nodes are down';
 
 /** Strictness of the safety checks before a plan starts. */
 export const CHECKS_FLAG = {
@@ -49,6 +50,7 @@ export const stageFlag = () => ({
 export const NODE_CHANGE_FLAGS = {
   ...planFlags(),
   ...stageFlag(),
+  ...ACCEPT_LINK_FLAG,
   confirm: Flags.string({
     helpGroup: 'SAFETY',
     helpValue: 'NAME',

@@ -1,6 +1,7 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import type { ConnectionFlags } from '../../cli/client-command.js';
 import { confirmYes } from '../../cli/confirm.js';
+import { ACCEPT_LINK_FLAG, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { describedEndpoint } from '../../cli/member-caller.js';
 import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
 import {
@@ -16,6 +17,9 @@ import type { Described } from '../../cli/rebalance/topology-command.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { countIn, dcsIn } from '../../core/rebalance/link-need.js';
+import type { DescribeView } from '../../core/views/describe-views.js';
+import type { NamespaceView } from '../../core/views/namespace-views.js';
 
 /** Flags for the plan that a replication change requires. */
 const REPLICATION_FLAGS = {
@@ -28,6 +32,12 @@ const REPLICATION_FLAGS = {
     summary: 'serial mode: the data centre whose majority decides; starts a plan',
     exclusive: ['default-ttl', 'no-default-ttl', 'default-consistency'],
   }),
+  'local-level': Flags.boolean({
+    helpGroup: 'DATA CENTRE',
+    summary: 'with --replication: make the default level local, or give a serial namespace a home',
+    exclusive: ['stage'],
+  }),
+  ...ACCEPT_LINK_FLAG,
   ...planFlags(),
   ...stageFlag(),
   ...YES_FLAG,
@@ -41,13 +51,16 @@ export default class NamespaceAlter extends NamespaceCommand {
 
   static override readonly description = `Existing values keep the TTL they were written with.
 
-Changing replication or the home moves data. Like \`kv cluster commit\`, the command shows the plan, asks for confirmation, then starts and watches it. Ctrl-C detaches.`;
+Changing replication or the home moves data. Like \`kv cluster commit\`, the command shows the plan, asks for confirmation, then starts and watches it. Ctrl-C detaches.
+
+If the default level would begin to need the link between data centres, add --local-level or --accept-link.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> sessions --default-ttl 30m',
     '<%= config.bin %> <%= command.id %> sessions --no-default-ttl --default-consistency one',
     '<%= config.bin %> <%= command.id %> orders --replication dc1=3 --dry-run',
     '<%= config.bin %> <%= command.id %> accounts --home dc2',
+    '<%= config.bin %> <%= command.id %> carts --replication dc1=3,dc2=3 --local-level',
   ];
 
   static override readonly args = {
@@ -70,7 +83,9 @@ Changing replication or the home moves data. Like \`kv cluster commit\`, the com
       await this.#replicate(args.name, flags);
       return;
     }
-    const planFlag = (['dry-run', 'detach', 'stage'] as const).find((name) => flags[name]);
+    const planFlag = (['dry-run', 'detach', 'stage', 'local-level', 'accept-link'] as const).find(
+      (name) => flags[name],
+    );
     if (planFlag !== undefined)
       throw new KvError('KV_USAGE', `--${planFlag} needs --replication or --home`);
     const defaultTtlMs = flags['no-default-ttl'] ? 'none' : flags['default-ttl'];
@@ -95,7 +110,8 @@ Changing replication or the home moves data. Like \`kv cluster commit\`, the com
       const described = await this.describe(client);
       const { home } = flags;
       const { replication, isUnchanged } = await this.#target(described, namespace, flags);
-      if (isUnchanged) {
+      const copyLocal = flags['local-level'] ? [namespace] : undefined;
+      if (isUnchanged && copyLocal === undefined) {
         const andHome = home === undefined ? '' : ` and home ${home}`;
         await this.print({
           cluster: described.described.cluster,
@@ -112,6 +128,8 @@ Changing replication or the home moves data. Like \`kv cluster commit\`, the com
         stage: flags.stage,
         dryRun: flags['dry-run'],
         detach: flags.detach,
+        decisions: decisionsIn({ 'accept-link': flags['accept-link'], 'copy-local': copyLocal }),
+        decisionHints: ['--local-level', '--accept-link'],
         confirm: () =>
           confirmYes({
             what: flags.stage ? 'Stage this change' : 'Start this plan',
@@ -125,7 +143,7 @@ Changing replication or the home moves data. Like \`kv cluster commit\`, the com
 
   /**
    * Returns the wanted replication, and whether it is already in effect with no change pending.
-   * @throws KvError KV_NAMESPACE_UNKNOWN, KV_WRONG_MODE
+   * @throws KvError KV_NAMESPACE_UNKNOWN, KV_WRONG_MODE, KV_PLAN_REFUSED
    */
   async #target(
     { client, described }: Described,
@@ -148,10 +166,29 @@ Changing replication or the home moves data. Like \`kv cluster commit\`, the com
         'KV_WRONG_MODE',
         `--home needs serial mode, but ${name} is in ${found.mode} mode`,
       );
+    if (typeof choice === 'number') refuseUnnamedDc(found, choice, described);
     const now = replicationNow(found, described);
     const replication = choice === undefined ? now : replicationIn(choice, described);
     const isPending = changes.some(({ namespace }) => namespace === name);
     const isSame = sameCopies(now, replication) && (home ?? found.home) === found.home;
     return { replication, isUnchanged: isSame && !isPending };
   }
+}
+
+/** Refuses a single count that would send stored data to a data centre that nobody has named. */
+function refuseUnnamedDc(
+  { name, copies }: NamespaceView,
+  count: number,
+  { opened, nodes }: DescribeView,
+): void {
+  const dcs = new Set(nodes.filter((node) => node.membership !== 'removed').map(({ dc }) => dc));
+  const added = [...dcs].filter((dc) => countIn(copies, dc) === 0);
+  if (!opened || added.length === 0) return;
+  const hintOf = (names: readonly string[]): string =>
+    `--replication ${names.map((dc) => `${dc}=${count}`).join()}`;
+  throw new KvError(
+    'KV_PLAN_REFUSED',
+    `${name} has no replicas in ${added.join(' or ')}, and one count applies to every data centre: name the ones that you mean`,
+    { hints: [hintOf(dcsIn(copies)), hintOf([...dcsIn(copies), ...added])] },
+  );
 }

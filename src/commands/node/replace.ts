@@ -1,4 +1,5 @@
 import { Args, Flags } from '@oclif/core';
+import { DECISION_FLAGS } from '../../cli/dc/decision-flags.js';
 import { NodeChangeCommand } from '../../cli/rebalance/node-change-command.js';
 import { NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
@@ -32,6 +33,7 @@ The dead node can never rejoin: its peers reject it.`;
       required: true,
     }),
     ...NODE_CHANGE_FLAGS,
+    ...DECISION_FLAGS,
   };
 
   async run(): Promise<void> {

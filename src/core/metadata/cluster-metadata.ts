@@ -15,7 +15,7 @@ export type NodeId = string;
  * The newest supported metadata format. Format 2 adds namespace changes, 3 adds plans, 4 adds
  * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, 6 adds
  * security, scheduled backups, and the author and time of each entry, and 7 adds final plans,
- * interrupted plans and the wait for initial nodes.
+ * interrupted plans, plans for data centres and the wait for initial nodes.
  */
 export const METADATA_FORMAT = 7;
 
@@ -209,6 +209,15 @@ export type MetadataChange =
   /** Discards the staged changes of one node, or all of them. */
   | { readonly kind: 'discard'; readonly nodeId: NodeId | undefined }
   | { readonly kind: 'begin-plan' }
+  /** Like `begin-plan`, with the operator's decisions for namespaces. Nothing needs to be staged. */
+  | { readonly kind: 'alter-and-begin'; readonly namespaces: readonly NamespaceEdit[] }
+  /** Starts a plan in which all nodes of a data centre leave, or are forgotten. */
+  | {
+      readonly kind: 'remove-dc';
+      readonly dc: string;
+      readonly isForgotten: boolean;
+      readonly namespaces: readonly NamespaceEdit[];
+    }
   /** Starts the staged removals and replacements of dead nodes ahead of the running plan. */
   | { readonly kind: 'interrupt-plan'; readonly plan: number }
   /**
@@ -232,6 +241,14 @@ export type MetadataChange =
       /** The node that the plan is waiting for; absent if an operator paused it. */
       readonly pausedFor?: NodeId | undefined;
     };
+
+/** What a plan changes in a namespace. Absent fields stay, and `home` needs `replication`. */
+export interface NamespaceEdit {
+  readonly id: number;
+  readonly replication?: Readonly<Record<string, number>> | undefined;
+  readonly home?: string | undefined;
+  readonly defaultLevel?: string | undefined;
+}
 
 /** The changes of one kind. */
 export type ChangeOf<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>;

@@ -35,6 +35,8 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   forget: 7,
   'revise-plan': 7,
   'interrupt-plan': 7,
+  'alter-and-begin': 7,
+  'remove-dc': 7,
 };
 
 /**

@@ -115,7 +115,8 @@ export function setRestore(
   return { ...state, namespaces };
 }
 
-function namespaceWithId({ namespaces }: ClusterMetadata, id: number): Namespace {
+/** @throws KvError KV_NAMESPACE_UNKNOWN */
+export function namespaceWithId({ namespaces }: ClusterMetadata, id: number): Namespace {
   const found = namespaces.find((one) => one.id === id);
   if (found !== undefined) return found;
   throw new KvError('KV_NAMESPACE_UNKNOWN', `the namespace with id ${id} was dropped`);

@@ -13,8 +13,8 @@ export type PeerRequestKind = 'data' | 'control' | 'repair' | MetaRequest['kind'
  * - A node without a cluster may only join and pull.
  * - An unknown node with this cluster's id is allowed: it joined in an epoch that this node has not
  *   applied.
- * - A removed or forgotten node may keep gossiping over existing connections, so that it learns
- *   of its removal.
+ * - A removed node may keep gossiping over existing connections, so that it learns of its removal.
+ *   A forgotten one may not, because it may have continued with a log of its own.
  */
 export function refuseRequest(
   from: Hello,
@@ -26,7 +26,8 @@ export function refuseRequest(
     return new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
   const member = memberOf(metadata, from.nodeId);
   const retired = refuseRetired(metadata, member);
-  if (retired !== undefined) return requestKind === 'control' ? undefined : retired;
+  if (retired !== undefined)
+    return requestKind === 'control' && member?.isForgotten !== true ? undefined : retired;
   if (member !== undefined || from.clusterId === metadata.clusterId) return undefined;
   return new KvError(
     'KV_CLUSTER_MISMATCH',

@@ -31,6 +31,15 @@ export function effectiveReplication(
   return Object.fromEntries([...nodes].map(([dc, count]) => [dc, Math.min(wanted(dc), count)]));
 }
 
+/** Returns a namespace's replication, with the cluster default spelled out for each data centre. */
+export function wantedReplication(
+  state: ReplicatedState,
+  { replication }: Pick<Namespace, 'replication'>,
+): Readonly<Record<string, number>> {
+  const { defaultReplicationFactor: factor } = state.settings;
+  return replication ?? Object.fromEntries(ringMembers(state).map(({ dc }) => [dc, factor]));
+}
+
 /**
  * The configured and actual replica counts in a data centre. They differ when it has too few nodes.
  */

@@ -2,6 +2,7 @@ import { unreachable } from '../../stdx/unreachable.js';
 import { changeSchedule } from '../backup/schedule.js';
 import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
+import { alterAndBegin, removeDc } from '../rebalance/dc-entries.js';
 import { forgetMembers, revisePlan } from '../rebalance/forget-entries.js';
 import { interruptPlan } from '../rebalance/interrupt-plan.js';
 import {
@@ -64,6 +65,8 @@ const KINDS: ReadonlySet<string> = new Set([
   'stage-rebalance',
   'discard',
   'begin-plan',
+  'alter-and-begin',
+  'remove-dc',
   'interrupt-plan',
   'step-plan',
   'pause-plan',
@@ -142,6 +145,10 @@ function applyChange(
       return discardStaged(state, change.nodeId);
     case 'begin-plan':
       return beginPlan(state);
+    case 'alter-and-begin':
+      return alterAndBegin(state, change);
+    case 'remove-dc':
+      return removeDc(state, change);
     case 'interrupt-plan':
       return interruptPlan(state, change);
     case 'step-plan':

@@ -1,10 +1,16 @@
 import { unreachable } from '../../stdx/unreachable.js';
+import { namesText } from '../../stdx/wording.js';
 import type { ClusterMetadata, PlanEnd } from '../metadata/cluster-metadata.js';
 import type { PlannedChange, PlanStep } from './topology-plan.js';
 
 /** Summarises the running plan in one line: `n4 joins, n2 leaves`. */
 export function describePlan(state: ClusterMetadata): string {
-  return (state.plan?.changes ?? []).map((change) => describePlanned(state, change)).join(', ');
+  return summaryOf((state.plan?.changes ?? []).map((change) => describePlanned(state, change)));
+}
+
+/** Joins the summaries of a plan's changes, of which there may be one for each of many nodes. */
+export function summaryOf(texts: readonly string[]): string {
+  return texts.length === 0 ? 'no range moves' : namesText(texts, { separator: ', ' });
 }
 
 /**

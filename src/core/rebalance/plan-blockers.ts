@@ -10,5 +10,7 @@ export function blockersOf(
     enabled: ['running', 'dead', 'quorum', 'disk'],
     skip: ['running', 'dead'],
   };
-  return checks.filter(({ name, passed }) => !passed && required[strictness].includes(name));
+  return checks.filter(({ name, passed, needsDecision }) =>
+    needsDecision === true ? strictness !== 'skip' : !passed && required[strictness].includes(name),
+  );
 }

@@ -18,6 +18,14 @@ import type { PlannedChange, TopologyPlan } from './topology-plan.js';
 const LEAVE = { nodeId: text, isDead: flag, isForgotten: optional(flag) };
 const REPLICATION = { namespace: count, replication: mapOf(count), home: optional(text) };
 const REBALANCE = { moves: listOf(objectOf({ token: count, to: text })) };
+const EDITS = listOf(
+  objectOf({
+    id: count,
+    replication: optional(mapOf(count)),
+    home: optional(text),
+    defaultLevel: optional(text),
+  }),
+);
 
 /** The fields of each entry kind for plans, maintenance and recovery. */
 export const PLAN_CHANGES = {
@@ -32,6 +40,8 @@ export const PLAN_CHANGES = {
   'stage-rebalance': REBALANCE,
   discard: { nodeId: orUndefined(text) },
   'begin-plan': {},
+  'alter-and-begin': { namespaces: EDITS },
+  'remove-dc': { dc: text, isForgotten: flag, namespaces: EDITS },
   'interrupt-plan': { plan: count },
   'step-plan': {
     plan: count,
@@ -63,6 +73,7 @@ export const readPlan: Read<TopologyPlan> = objectOf({
   paused: flag,
   pausedFor: optional(text),
   isFinal: optional(flag),
+  isShared: optional(flag),
   origin: optional(count),
   interrupted: optional(objectOf({ id: count, changes: listOf(readPlannedChange), paused: flag })),
 });

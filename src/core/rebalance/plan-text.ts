@@ -1,5 +1,7 @@
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
+import { namesText } from '../../stdx/wording.js';
+import { summaryOf } from './describe-plan.js';
 import { blockersOf } from './plan-blockers.js';
 import { planProgress } from './plan-progress.js';
 import type { PlanReport } from './plan-views.js';
@@ -19,12 +21,12 @@ import type {
 
 /** Summarises the changes in one line: `n4 joins, n2 leaves`. */
 export function changesText(changes: readonly PlannedChangeView[]): string {
-  return changes.map(({ text }) => text).join(', ');
+  return summaryOf(changes.map(({ text }) => text));
 }
 
 /** Summarises the staged changes: `n4 is staged to join`. */
 export function waitingText(changes: readonly PlannedChangeView[]): string {
-  return changes.map(waiting).join(', ');
+  return namesText(changes.map(waiting), { separator: ', ' });
 }
 
 function waiting({
@@ -102,11 +104,18 @@ export function planCommands(plan: PlanView): readonly string[] {
 
 /**
  * Returns the strictest check level below `strict` that lets the plan start. Returns undefined if
- * there is none, or if a quorum of owners is missing, because the plan would only stall.
+ * there is none, if a quorum of owners is missing, because the plan would only stall, or if the
+ * operator has a decision to make.
  */
 export function strictestPassingChecks(found: readonly PlanCheck[]): PlanChecks | undefined {
   if (found.some(({ name, passed }) => name === 'quorum' && !passed)) return undefined;
+  if (needsDecision(found)) return undefined;
   return (['enabled', 'skip'] as const).find((checks) => blockersOf(found, checks).length === 0);
+}
+
+/** Whether a plan waits for a decision on a new data centre or on the link. */
+export function needsDecision(found: readonly PlanCheck[]): boolean {
+  return found.some((check) => check.needsDecision === true);
 }
 
 /** Returns the commit command for the chosen check level, or undefined if it would be refused. */
@@ -117,7 +126,8 @@ export function commitCommand(found: readonly PlanCheck[], checks: PlanChecks): 
 
 /** Suggests commands for the staged changes. None of them discards anything. */
 export function stagedCommands(found: readonly PlanCheck[], checks: PlanChecks): readonly string[] {
-  return [commitCommand(found, checks) ?? 'kv status'];
+  const help = needsDecision(found) ? 'kv help cluster commit' : 'kv status';
+  return [commitCommand(found, checks) ?? help];
 }
 
 /** A plan report with its node's name. */

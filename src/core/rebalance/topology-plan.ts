@@ -60,6 +60,8 @@ export interface TopologyPlan {
   readonly pausedFor?: string | undefined;
   /** The plan has forgotten nodes, and can only finish. */
   readonly isFinal?: boolean | undefined;
+  /** The next owners, instead of the driver alone, repair the ranges that no node gains. */
+  readonly isShared?: boolean | undefined;
   /**
    * The id of the first plan in a series of interruptions; absent if there was none. Nodes keep
    * the data that they received since that plan began, so no purge watermark may rise.

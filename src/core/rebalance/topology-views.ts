@@ -41,12 +41,34 @@ export interface PlanNodeView {
   readonly report?: PlanReport | undefined;
 }
 
+/** How a plan affects one namespace. */
+export interface PlanNamespaceView {
+  readonly name: string;
+  /** Replicas in each data centre that has any, now and after the plan. */
+  readonly replicas: Readonly<Record<string, number>>;
+  readonly replicasAfter: Readonly<Record<string, number>>;
+  /** The default level, now and once the plan has started. */
+  readonly level: string;
+  readonly levelAfter: string;
+  /** The home of a serial namespace, now and after the plan. */
+  readonly home?: string | undefined;
+  readonly homeAfter?: string | undefined;
+  /** The data centres that receive its data for the first time. */
+  readonly newDcs: readonly string[];
+  /** The data centres whose replicas will depend on other data centres for the default level. */
+  readonly needsLinkIn: readonly string[];
+  /** Present if the plan forgets a whole data centre that may hold the only copy of a write. */
+  readonly mayLose?: 'recent-writes' | 'everything' | undefined;
+}
+
 /** A precondition for starting a plan. `maintenance` and `nodes` only warn. */
 export interface PlanCheck {
   readonly name:
     'running' | 'dead' | 'maintenance' | 'quorum' | 'up' | 'copies' | 'nodes' | 'disk' | 'release';
   readonly passed: boolean;
   readonly message: string;
+  /** Present if the check failed for lack of `DcDecisions`. It blocks unless checks are skipped. */
+  readonly needsDecision?: boolean | undefined;
 }
 
 /** The data movement of a staged or running plan. */
@@ -63,6 +85,8 @@ export interface PlanPreview {
   readonly movedBytes: number;
   readonly movedMs: number;
   readonly nodes: readonly PlanNodeView[];
+  /** Older nodes omit it. */
+  readonly namespaces?: readonly PlanNamespaceView[] | undefined;
   readonly checks: readonly PlanCheck[];
 }
 
@@ -108,6 +132,8 @@ export interface TopologyView {
   readonly ended: readonly EndedPlan[];
   /** Rate limit for streaming to a node that gains ranges. */
   readonly streamBytesPerSecond: number;
+  /** Present if a `DcChange` changed nothing, because its plan is already running or done. */
+  readonly repeats?: 'running' | 'done' | undefined;
 }
 
 /**
@@ -122,9 +148,44 @@ export interface HostChange {
   readonly host: string;
 }
 
+/** A change for a whole data centre. It always starts at once, and is safe to repeat. */
+export type DcChange =
+  | { readonly action: 'add-dc'; readonly dc: string }
+  | {
+      readonly action: 'retire-dc' | 'abandon-dc';
+      readonly dc: string;
+      /** Receives the serial homes, and the namespaces that have no replicas elsewhere. */
+      readonly to?: string | undefined;
+      /** The namespaces that may lose all their keys with an abandoned data centre. */
+      readonly lose?: readonly string[] | undefined;
+    };
+
+/**
+ * What can happen to a namespace when a plan would copy it to a new data centre. `copy` accepts that
+ * its default level may need the link. `copy-local` makes that level local, or gives a serial
+ * namespace a home.
+ */
+export const DC_CHOICES = ['keep', 'copy', 'copy-local'] as const;
+export type DcChoice = (typeof DC_CHOICES)[number];
+
+/** An operator's decisions on where namespaces go, and on default levels that need the link. */
+export interface DcDecisions {
+  /** The names of the namespaces for each choice. */
+  readonly keep?: readonly string[] | undefined;
+  readonly copy?: readonly string[] | undefined;
+  readonly copyLocal?: readonly string[] | undefined;
+  /** The choice for the other namespaces that need one. */
+  readonly others?: DcChoice | undefined;
+  /** The replicas that a copied namespace gets in a new data centre. */
+  readonly replicas?: number | undefined;
+  /** Any default level may begin to need the link. */
+  readonly acceptsLink?: boolean | undefined;
+}
+
 /** A requested topology change. Nodes and namespaces are identified by name. */
 export type TopologyChange =
   | HostChange
+  | DcChange
   | { readonly action: HostChange['action']; readonly node: string }
   | { readonly action: 'replace'; readonly node: string; readonly by: string }
   | {
@@ -162,4 +223,6 @@ export interface TopologyChangeRequest {
    * Defaults to the changes that were checked.
    */
   readonly expected?: readonly string[] | undefined;
+  /** Applies to a request that starts a plan. */
+  readonly decisions?: DcDecisions | undefined;
 }

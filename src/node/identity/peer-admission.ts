@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Hello } from '../../core/messages.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import { type PeerRequestKind, refuseRequest } from '../../core/metadata/peer-rights.js';
 import type { LogHistory } from '../../core/metadata/recoveries.js';
 import type { EventView } from '../../core/views/event-views.js';
@@ -94,6 +95,12 @@ export class PeerAdmission {
     const refusal = this.#evaluate(from, requestKind, metadata);
     this.#dataVerdicts.set(from, { metadata, clones, refusal });
     return refusal;
+  }
+
+  /** Whether the cluster has continued without this peer, whose opinion therefore does not count. */
+  isForgotten({ nodeId }: Hello): boolean {
+    const metadata = this.#options.metadata();
+    return metadata !== undefined && memberOf(metadata, nodeId)?.isForgotten === true;
   }
 
   /** Processes a gossiped boot claim about a peer or about this node. */

@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { linkWarning } from '../../core/rebalance/link-need.js';
+import { needsDecision } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
 import type { KvNode } from '../node.js';
@@ -21,7 +23,10 @@ type WaitingNode = Pick<KvNode, 'name' | 'admin' | 'readiness'>;
 const TRIES = 10;
 const RETRY_MS = 1_000;
 
-/** If the node is waiting for a join plan, reports that and prints the commands to run next. */
+/**
+ * If the node is waiting for a join plan, reports that and prints the commands to run next. In a
+ * cluster without data, which it joins at once, it warns if a default level needs the link.
+ */
 export async function reportWaiting(
   node: WaitingNode,
   listen: string,
@@ -30,15 +35,28 @@ export async function reportWaiting(
   // A node bound to all interfaces is reachable on loopback.
   const at = `-e ${listen.replace(/^(?:0\.0\.0\.0|\[::\]):/, '127.0.0.1:')}`;
   const view = await node.admin.topology.view();
-  if (!view.staged.some((change) => isJoinOf(change, node.name))) return;
+  const { opened, nodes } = node.admin.describe();
+  const dc = nodes.findLast(({ name }) => name === node.name)?.dc ?? '';
+  if (!view.staged.some((change) => isJoinOf(change, node.name))) {
+    const [warning] = node.admin.namespaces
+      .view()
+      .namespaces.flatMap((one) => linkWarning(one) ?? []);
+    if (!opened && warning !== undefined)
+      print(
+        `${warning}\ntry: kv dc list ${at}\n     kv dc add ${dc} --decide copy-local --dry-run ${at}`,
+      );
+    return;
+  }
   const begun = (job: string): void => {
     print(`the plan to add ${node.name} has started\ntry: kv job watch ${job} ${at}`);
   };
   const refusal = commit ? await begin(node, begun) : '';
   if (refusal === undefined) return;
   const why = refusal === '' ? '' : `; no plan was started: ${refusal}`;
+  const isNewDc = nodes.every((one) => one.dc !== dc || one.tokens.length === 0);
+  const start = isNewDc ? `kv dc add ${dc} --dry-run` : 'kv cluster commit';
   print(
-    `${node.name} is waiting to join ${view.cluster}: it owns no data until a plan adds it${why}\ntry: kv cluster plan ${at}\n     kv cluster commit ${at}`,
+    `${node.name} is waiting to join ${view.cluster}: it owns no data until a plan adds it${why}\ntry: kv cluster plan ${at}\n     ${start} ${at}`,
   );
 }
 
@@ -49,7 +67,7 @@ export async function reportWaiting(
 async function begin(node: WaitingNode, begun: (job: string) => void): Promise<string | undefined> {
   const { name, admin, readiness } = node;
   for (let tries = 1; ; tries++) {
-    const { plan, staged } = await admin.topology.view();
+    const { plan, staged, preview } = await admin.topology.view();
     // Another joining node may have started a plan that covers both.
     if (plan?.changes.some((change) => isJoinOf(change, name)) === true) {
       begun(jobOf(plan));
@@ -58,6 +76,8 @@ async function begin(node: WaitingNode, begun: (job: string) => void): Promise<s
     // The plan has already finished.
     if (!staged.some((change) => isJoinOf(change, name))) return undefined;
     if (staged.some(({ kind }) => kind !== 'join')) return 'other changes are also staged';
+    if (plan === undefined && needsDecision(preview?.checks ?? []))
+      return 'an operator must decide which namespaces are copied, and whether they may need the link';
     const request = { change: { action: 'commit' }, checks: 'strict', commit: true } as const;
     try {
       await admin.topology.change({ ...request, dryRun: false }, LIMITS.clientTotalMs);

@@ -62,7 +62,10 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
       return `${change.moves.length} vnodes are staged to move`;
     case 'discard':
       return 'the staged changes are discarded';
+    case 'remove-dc':
+      return `data centre ${change.dc} is being ${change.isForgotten ? 'abandoned' : 'retired'}`;
     case 'begin-plan':
+    case 'alter-and-begin':
       return `plan ${epoch} starts: ${describePlan(state)}`;
     case 'interrupt-plan':
       return `plan ${change.plan} is interrupted for: ${describePlan(state)}`;

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
+import { ringMembers } from '../../core/metadata/replication.js';
 import { lackOfReplicas } from '../../core/rebalance/later-changes.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
 
@@ -26,7 +27,8 @@ export function keepsReplicas(state: ClusterMetadata): boolean {
 }
 
 /**
- * Rejects a new namespace if all nodes that could store it are about to leave.
+ * Rejects a new namespace if all nodes that could store it are about to leave, or if it names a
+ * data centre that the running plan empties.
  * @throws KvError KV_PLAN_REFUSED
  */
 export function checkReplicasExist(
@@ -34,6 +36,16 @@ export function checkReplicasExist(
   namespace: Pick<Namespace, 'name' | 'replication' | 'home'>,
 ): void {
   refuseWithoutCopies(afterAll(state), namespace, ['kv cluster plan']);
+  const left = ringMembers(stateAfter(state, state.plan?.changes ?? []));
+  const gone = Object.keys(namespace.replication ?? {}).find((dc) =>
+    left.every((one) => one.dc !== dc),
+  );
+  if (gone !== undefined)
+    throw new KvError(
+      'KV_PLAN_REFUSED',
+      `data centre ${gone} is leaving the cluster: leave it out of the replication of ${namespace.name}`,
+      { hints: ['kv cluster plan'] },
+    );
 }
 
 function afterAll(state: ClusterMetadata): ClusterMetadata {

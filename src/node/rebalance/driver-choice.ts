@@ -4,6 +4,13 @@ import type { LivenessService } from '../services.js';
 /** The liveness information used to choose the plan driver. */
 export type DriverLiveness = Pick<LivenessService, 'stateOf' | 'hasFailed'>;
 
+/** Returns the nodes that share the repair of the ranges that no node gains, in the current step. */
+export function sharersOf({ plan, members }: ClusterMetadata): readonly NodeId[] {
+  if (plan?.isShared !== true || plan.step !== 'write-both') return [];
+  const staying = members.filter((one) => one.state === 'normal' && one.isForgotten !== true);
+  return staying.map(({ nodeId }) => nodeId);
+}
+
 /**
  * Returns the plan driver as seen by this node: the first voter that is up and has a working disk.
  * Two nodes with different views may both drive. That is safe, because each step is one log entry

@@ -21,6 +21,8 @@ export interface CheckedPlan {
   readonly changes: readonly PlannedChange[];
   /** The id of the plan that is already running. */
   readonly running: number | undefined;
+  /** The data centre that the operator asked to retire or abandon. */
+  readonly removedDc?: string | undefined;
 }
 
 /**
@@ -45,8 +47,15 @@ export function checksOf(plan: CheckedPlan, inputs: PlanInputs): readonly PlanCh
   ];
 }
 
-function runningCheck({ running, view, changes }: CheckedPlan): PlanCheck {
+function runningCheck({ running, view, changes, removedDc }: CheckedPlan): PlanCheck {
   const { plan } = view.metadata;
+  if (running !== undefined && removedDc !== undefined) {
+    const message =
+      plan?.id === running
+        ? `plan p-${running} continues without ${removedDc}, and cannot be cancelled once data moves`
+        : `cancels plan p-${running}, which adds nodes to ${removedDc}`;
+    return { name: 'running', passed: true, message };
+  }
   if (running !== undefined && plan?.origin !== undefined) {
     const message =
       plan.interrupted?.id === running
@@ -67,8 +76,14 @@ function runningCheck({ running, view, changes }: CheckedPlan): PlanCheck {
  * Checks that nodes declared dead are down. A live one would keep serving ranges that it no longer
  * owns.
  */
-function deadChecks({ view, changes }: CheckedPlan, inputs: PlanInputs): readonly PlanCheck[] {
+function deadChecks(
+  { view, changes, removedDc }: CheckedPlan,
+  inputs: PlanInputs,
+): readonly PlanCheck[] {
+  const isIn = (nodeId: NodeId): boolean => memberOf(view.metadata, nodeId)?.dc === removedDc;
   const dead = changes.flatMap((change) => {
+    // An abandoned data centre has one check for all its nodes.
+    if (change.kind === 'leave' && change.isForgotten === true && isIn(change.nodeId)) return [];
     if (change.kind === 'leave' && change.isDead) return [change.nodeId];
     return change.kind === 'join' && change.replaces !== undefined ? [change.replaces] : [];
   });
@@ -95,15 +110,23 @@ export function deadCheck(
  * instead, which verifies that it is dead.
  */
 function leaverChecks(
-  { view, changes }: CheckedPlan,
+  { view, changes, removedDc }: CheckedPlan,
   { stateOf }: PlanInputs,
 ): readonly PlanCheck[] {
-  return changes.flatMap((change): PlanCheck[] => {
-    if (change.kind !== 'leave' || change.isDead || stateOf(change.nodeId) !== 'down') return [];
-    const name = nameIn(view, change.nodeId);
-    const message = `${name} is down and cannot hand over data: remove it, or start it first`;
-    return [{ name: 'dead', passed: false, message }];
-  });
+  const down = changes.flatMap((change) =>
+    change.kind === 'leave' && !change.isDead && stateOf(change.nodeId) === 'down'
+      ? [nameIn(view, change.nodeId)]
+      : [],
+  );
+  const messages =
+    removedDc === undefined || down.length === 0
+      ? down.map(
+          (name) => `${name} is down and cannot hand over data: remove it, or start it first`,
+        )
+      : [
+          `${removedDc} cannot hand over its data without ${namesText(down)}: start each node or stage its removal, or abandon ${removedDc} if it is lost`,
+        ];
+  return messages.map((message) => ({ name: 'dead', passed: false, message }));
 }
 
 /**
@@ -213,9 +236,14 @@ function upCheck({ view, changes }: CheckedPlan, { stateOf, reports }: PlanInput
   return { name: 'up', passed, message: passed ? all : reasons.join('; ') };
 }
 
+const NO_LOSS = 'no namespace loses a replica';
+
 /** Checks that no namespace loses replicas in any data centre because too few nodes remain. */
-function copiesCheck({ view, changes }: CheckedPlan): PlanCheck {
-  return copiesAfter(view.metadata, changes);
+function copiesCheck({ view: { metadata }, changes, removedDc }: CheckedPlan): PlanCheck {
+  const members = metadata.members.filter(({ dc }) => dc !== removedDc);
+  const check = copiesAfter({ ...metadata, members }, changes);
+  if (removedDc === undefined || check.message !== NO_LOSS) return check;
+  return { ...check, message: `${NO_LOSS} outside ${removedDc}` };
 }
 
 /** Warns if the interrupted plan will lose replicas once the dead nodes are gone. */
@@ -255,7 +283,7 @@ function copiesAfter(state: ClusterMetadata, changes: readonly PlannedChange[]):
   return {
     name: 'copies',
     passed,
-    message: texts === '' ? 'no namespace loses a replica' : `${texts}, as requested`,
+    message: texts === '' ? NO_LOSS : `${texts}, as requested`,
   };
 }
 

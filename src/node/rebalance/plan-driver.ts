@@ -16,7 +16,7 @@ import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { namesText } from '../../stdx/wording.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
-import { driverOf, type DriverLiveness } from './driver-choice.js';
+import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns } from './gained-runs.js';
 import { revisedRuns, revisionOf } from './plan-revision.js';
 import { ProgressPoll } from './progress-poll.js';
@@ -45,8 +45,8 @@ export interface PlanDriverParts {
   /** The newest epoch that a node is known to have applied. */
   readonly epochOf: (nodeId: NodeId) => number;
   readonly fetch: FetchReports;
-  /** Whether this node has finished the driver's share of the current step. */
-  readonly hasDriven: (plan: TopologyPlan) => boolean;
+  /** Whether this node has finished the driver's share of the current step, and that of `absent`. */
+  readonly hasDriven: (plan: TopologyPlan, absent?: NodeId) => boolean;
   readonly stopping: AbortSignal;
 }
 
@@ -249,10 +249,11 @@ export class PlanDriver {
     return undefined;
   }
 
-  /** Lists the unfinished work of this node and of the nodes that gain ranges. */
+  /** Lists the unfinished work of this node and of the nodes that gain or share ranges. */
   async #unfinishedWork(view: ClusterView, plan: TopologyPlan): Promise<readonly string[]> {
     const { ownId, fetch, peers } = this.#parts;
-    const queried = [...new Set([ownId, ...this.#gainersOf(view)])];
+    const sharers = sharersOf(view.metadata).filter((id) => !this.#parts.hasDriven(plan, id));
+    const queried = [...new Set([ownId, ...this.#gainersOf(view), ...sharers])];
     const reports = await this.#poll.reports(plan, queried, fetch);
     this.#recordProgress(`${plan.id} ${plan.stepEpoch}`, reports);
     /** Node names grouped by wait reason, because most nodes wait for the same peer. */

@@ -19,7 +19,7 @@ import type { GroupRepairs } from '../repair/group-repair.js';
 import { slownessOf } from '../repair/repair-pace.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import type { GainedSlots } from './cleared-slots.js';
-import { driverOf, type DriverLiveness } from './driver-choice.js';
+import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns } from './gained-runs.js';
 import { revisedRuns } from './plan-revision.js';
 import { PlanState } from './plan-state.js';
@@ -85,10 +85,11 @@ export class PlanFollower {
     return this.#state?.plan === plan?.id ? this.#state?.report(nowMs, this.#slowest()) : undefined;
   }
 
-  /** Whether this node has finished the driver's share of the current step. */
-  hasDriven({ id, stepEpoch, step }: TopologyPlan): boolean {
+  /** Whether this node has finished the driver's share of the current step, and that of `absent`. */
+  hasDriven({ id, stepEpoch, step }: TopologyPlan, absent?: NodeId): boolean {
     const state = this.#state;
     if (state?.plan !== id || state.stepEpoch !== stepEpoch || !state.isDone) return false;
+    if (absent !== undefined) return state.standsInFor.has(absent);
     return state.isDriven || step !== 'write-both';
   }
 
@@ -104,7 +105,9 @@ export class PlanFollower {
     const state = this.#stateOf(plan);
     // A new driver redoes the ranges that no node gains, because the previous driver may not have
     // finished them.
-    if (state.isDone && (this.hasDriven(plan) || !this.#isDriver(view))) return;
+    const hasDriven = (): boolean =>
+      this.hasDriven(plan) && this.#absent(view).every((nodeId) => this.hasDriven(plan, nodeId));
+    if (state.isDone && (!this.#isDriver(view) || hasDriven())) return;
     try {
       if (plan.step !== 'read-new') await this.#makeRoom(view, state);
       if (state.signal.aborted) return;
@@ -150,13 +153,15 @@ export class PlanFollower {
 
   async #move(view: ClusterView, state: PlanState): Promise<void> {
     const isDriver = this.#isDriver(view);
-    const groups = this.#ownGroups(view, isDriver);
+    const absent = new Set(isDriver ? this.#absent(view) : []);
+    const groups = this.#ownGroups(view, isDriver, absent);
     state.ranges = sumOf(groups);
     state.rangesDone = sumOf(groups.filter((group) => state.has(keyOf(group))));
     const left = groups.filter((group) => !state.has(keyOf(group)));
     await this.#moveAll(view, left, state);
     state.isDone = groups.every((group) => state.has(keyOf(group))) && !state.signal.aborted;
     state.isDriven = state.isDone && isDriver;
+    if (state.isDriven) state.standsInFor = absent;
   }
 
   /**
@@ -210,18 +215,39 @@ export class PlanFollower {
     return driverOf(metadata, this.#parts.liveness) === this.#parts.ownId;
   }
 
+  /** Returns the nodes that cannot do their part of a shared plan. */
+  #absent({ metadata }: ClusterView): readonly NodeId[] {
+    const { liveness } = this.#parts;
+    return sharersOf(metadata).filter(
+      (id) => liveness.stateOf(id) === 'down' || liveness.hasFailed(id),
+    );
+  }
+
   /**
-   * Returns the groups that this node moves: its share of those it gains and, if it is the driver,
-   * those that no node gains.
+   * Returns the groups that this node moves: its share of those it gains, and of those that no node
+   * gains. The driver takes the latter unless the plan shares them with a node that is present.
    */
-  #ownGroups(view: ClusterView, isDriver: boolean): readonly MovingGroup[] {
+  #ownGroups(
+    view: ClusterView,
+    isDriver: boolean,
+    absent: ReadonlySet<NodeId>,
+  ): readonly MovingGroup[] {
     const { ownId } = this.#parts;
     const forgotten = forgottenMembers(view.metadata);
+    const sharers = new Set(sharersOf(view.metadata));
     return view.metadata.namespaces
       .flatMap((namespace) => movingGroups(namespace.id, movingRanges(view, namespace)))
       .filter((group) => {
-        const mover = moverOf(group, forgotten);
-        return mover === undefined ? isDriver : mover === ownId;
+        const gainer = moverOf(
+          group,
+          gainersOf(group.owners).filter((id) => !forgotten.has(id)),
+        );
+        if (gainer !== undefined) return gainer === ownId;
+        const sharer = moverOf(
+          group,
+          group.owners.next.filter((id) => sharers.has(id)),
+        );
+        return sharer === ownId || (isDriver && (sharer === undefined || absent.has(sharer)));
       });
   }
 
@@ -351,18 +377,12 @@ function gainersOf({ old, next }: Owners): readonly NodeId[] {
 }
 
 /**
- * Picks a gaining node to move a group, so that most data crosses the network only once. Returns
- * undefined if no node gains the group, for example when the replication factor drops. The plan
- * driver then repairs it.
+ * Picks the same one of the candidates on every node. A gaining node moves a group if there is one,
+ * so that most data crosses the network only once.
  */
-function moverOf(
-  { owners, runs }: MovingGroup,
-  forgotten: ReadonlySet<NodeId>,
-): NodeId | undefined {
-  const gainers = gainersOf(owners)
-    .filter((nodeId) => !forgotten.has(nodeId))
-    .sort();
-  if (gainers.length === 0) return undefined;
-  const hash = murmur3_x86_32(utf8Encode(`${gainers.join()} ${runs[0]?.from ?? 0}`), 0);
-  return gainers[hash % gainers.length];
+function moverOf({ runs }: MovingGroup, candidates: readonly NodeId[]): NodeId | undefined {
+  if (candidates.length === 0) return undefined;
+  const sorted = candidates.toSorted();
+  const hash = murmur3_x86_32(utf8Encode(`${sorted.join()} ${runs[0]?.from ?? 0}`), 0);
+  return sorted[hash % sorted.length];
 }

@@ -1,4 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { PlanReport, PlanStream } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 
@@ -14,6 +15,8 @@ export class PlanState {
   hasRoom = false;
   /** Whether this node finished the step as the driver, including the ranges that no node gains. */
   isDriven = false;
+  /** The absent nodes whose share of those ranges it has repaired too. */
+  standsInFor: ReadonlySet<NodeId> = new Set();
   ranges: number;
   rangesDone: number;
   movedBytes: number;

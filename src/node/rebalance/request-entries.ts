@@ -8,10 +8,10 @@ import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { duringPlanOf, departingIn } from '../../core/rebalance/plan-entries.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
-import type { HostChange, TopologyChange } from '../../core/rebalance/topology-views.js';
+import type { DcChange, HostChange, TopologyChange } from '../../core/rebalance/topology-views.js';
 
 /** A topology change that is made through ordinary log entries. */
-export type LoggedChange = Exclude<TopologyChange, { action: 'recover' }>;
+export type LoggedChange = Exclude<TopologyChange, { action: 'recover' } | DcChange>;
 
 /**
  * Returns the log entries that implement a change.

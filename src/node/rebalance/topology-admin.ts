@@ -13,6 +13,9 @@ import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { beginPlan } from '../../core/rebalance/plan-entries.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type {
+  DcChange,
+  DcDecisions,
+  PlanCheck,
   PlanPreview,
   TopologyChange,
   TopologyChangeRequest,
@@ -28,7 +31,10 @@ import type { RecoveryRequest } from '../metadata/log-recovery.js';
 import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
+import { editsFor } from './dc-decisions.js';
+import { abandonChecks, dcEntryOf, handOverCheck, needsNewVoters } from './dc-requests.js';
 import { forgetDuringPlan, isForgotten, refuseLossyCancel } from './forget-requests.js';
+import { decisionChecks, effectsOf, effectView, levelChecks } from './namespace-effects.js';
 import { checksOf, nodesThatSee } from './plan-checks.js';
 import { previewOf, type PlanInputs } from './plan-preview.js';
 import { plannedViews } from './planned-views.js';
@@ -61,8 +67,16 @@ interface LoggedRequest extends Pick<TopologyChangeRequest, 'commit'> {
   readonly change: LoggedChange;
 }
 
-interface ForgetOptions extends Pick<TopologyChangeRequest, 'dryRun'> {
-  readonly inputs: PlanInputs;
+/** What the checks of a plan need to know beyond the metadata. */
+interface CheckInputs extends PlanInputs {
+  readonly decisions?: DcDecisions | undefined;
+  /** The data centre that the request retires or abandons, and the checks for that. */
+  readonly removal?: { readonly dc: string; readonly checks: readonly PlanCheck[] } | undefined;
+}
+
+interface RequestContext {
+  readonly request: TopologyChangeRequest;
+  readonly inputs: CheckInputs;
   readonly leftMs: () => number;
   readonly by: Requester | undefined;
 }
@@ -103,13 +117,13 @@ export class TopologyAdmin {
     // Collecting reports uses part of the timeout. Track the remainder so that the caller gets a
     // result before its deadline.
     const leftMs = (): number => Math.max(1, endMs - clock.monotonicMs());
-    const inputs = await this.#inputs();
+    const { change: wanted, commit, decisions } = request;
+    const inputs = { ...(await this.#inputs()), decisions };
+    const context = { request, inputs, leftMs, by };
     const before = this.#current().metadata;
-    const { change: wanted, commit } = request;
+    if ('dc' in wanted) return await this.#changeDc(wanted, context);
     if (wanted.action === 'recover') {
-      const after = afterLostVoters(this.#current(), inputs, wanted.isMinorityMeant);
-      await refuseOlder(this.#parts, after.participants, ({ wireMax }) => wireMax >= 2);
-      if (!request.dryRun) await this.#parts.recover({ by, ...after }, leftMs());
+      await this.#recover(wanted.isMinorityMeant, context);
       return this.#viewOf(this.#current().metadata, inputs);
     }
     if (wanted.action === 'forget' && before.plan !== undefined) {
@@ -118,7 +132,7 @@ export class TopologyAdmin {
         { plan: before.plan, nodes: namesIn(before, wanted), commit },
         inputs,
       );
-      return await this.#forget(entry, { dryRun: request.dryRun, inputs, leftMs, by });
+      return await this.#forget(entry, context);
     }
     const logged: LoggedRequest = { change: wanted, commit };
     if (request.commit) refuseBesides(before, request.change);
@@ -129,19 +143,23 @@ export class TopologyAdmin {
     const begins = request.commit || request.change.action === 'commit';
     const tried = this.#entriesOf(before, logged)
       .filter((change) => !isDone(before, change))
-      .reduce(tryOut, before);
+      .reduce((state, change) => tryOut(state, withDecisions(state, change, decisions)), before);
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
     // Check this here too, or a dry run would pass for a change that is later refused.
     await refuseUnreadable(this.#parts, before, formatNeeded(tried, wanted));
-    if (begins) this.#check(tried, request, inputs);
+    if (begins) refuseBlocked(this.#previewOf(tried, inputs), request);
     if (request.dryRun) return this.#viewOf(tried, inputs);
     const { metadata } = this.#parts;
     const { expected = textsOf(tried, tried.plan?.changes) } = request;
     const decide = (state: ClusterMetadata, change: MetadataChange): MetadataChange | undefined => {
-      if (change.kind === 'begin-plan') return checkedStart(state, change, expected);
-      // The plan that was to be interrupted may have ended since the trial.
-      if (change.kind === 'interrupt-plan')
-        return checkedStart(state, startEntryOf(state), expected);
+      if (isStart(change)) {
+        // The plan that was to be interrupted may have ended since the trial.
+        const start = change.kind === 'begin-plan' ? change : startEntryOf(state);
+        return checkedStart(state, withDecisions(state, start, decisions), {
+          ...request,
+          expected,
+        });
+      }
       if (wanted.action === 'cancel') refuseLossyCancel(state);
       if (wanted.action === 'discard') refuseUnseenDiscard(state, change, request.expected);
       return isDone(state, change) ? undefined : change;
@@ -157,9 +175,50 @@ export class TopologyAdmin {
     return this.#viewOf(this.#current().metadata, inputs);
   }
 
+  async #recover(isMinorityMeant: boolean, context: RequestContext): Promise<void> {
+    const { request, inputs, leftMs, by } = context;
+    const after = afterLostVoters(this.#current(), inputs, isMinorityMeant);
+    await refuseOlder(this.#parts, after.participants, ({ wireMax }) => wireMax >= 2);
+    if (!request.dryRun) await this.#parts.recover({ by, ...after }, leftMs());
+  }
+
+  /**
+   * Adds, retires or abandons a data centre with one entry, after a recovery if the voters are lost
+   * with it. A request that fails in between can be repeated.
+   */
+  async #changeDc(change: DcChange, context: RequestContext): Promise<TopologyView> {
+    const { request, leftMs, by } = context;
+    const { action, dc } = change;
+    const before = this.#current().metadata;
+    const entry = dcEntryOf(before, change, request.decisions);
+    if (typeof entry === 'string')
+      return { ...this.#viewOf(before, context.inputs), repeats: entry };
+    const isLost = action === 'abandon-dc';
+    const own = isLost ? abandonChecks(before, dc, context.inputs) : [handOverCheck(dc)];
+    const removal = action === 'add-dc' ? undefined : { dc, checks: own };
+    const inputs = { ...context.inputs, removal };
+    const tried = tryOut(before, entry);
+    refuseDeadEnd(tried);
+    await refuseUnreadable(this.#parts, before, tried.minFormat);
+    const shown = this.#viewOf(tried, inputs);
+    refuseBlocked(shown.preview, request);
+    if (isLost && needsNewVoters(before, dc) && blockersOf(own, 'skip').length === 0)
+      await this.#recover(true, context);
+    if (request.dryRun) return shown;
+    const { expected = textsOf(tried, tried.plan?.changes) } = request;
+    const decide = ({ metadata }: ClusterView): MetadataChange | undefined => {
+      const now = dcEntryOf(metadata, change, request.decisions);
+      return typeof now === 'string'
+        ? undefined
+        : checkedStart(metadata, now, { ...request, expected });
+    };
+    const { metadata } = await this.#parts.metadata.change(decide, leftMs(), by);
+    return this.#viewOf(metadata, context.inputs);
+  }
+
   async #forget(
     entry: ChangeOf<'forget'>,
-    { dryRun, inputs, leftMs, by }: ForgetOptions,
+    { request: { dryRun }, inputs, leftMs, by }: RequestContext,
   ): Promise<TopologyView> {
     const before = this.#current().metadata;
     await refuseUnreadable(this.#parts, before, formatOf(entry));
@@ -168,17 +227,6 @@ export class TopologyAdmin {
       isForgotten(metadata, entry) ? undefined : entry;
     const { metadata } = await this.#parts.metadata.change(decide, leftMs(), by);
     return this.#viewOf(metadata, inputs);
-  }
-
-  #check(after: ClusterMetadata, request: TopologyChangeRequest, inputs: PlanInputs): void {
-    const { checks } = this.#previewOf(after, inputs) ?? { checks: [] };
-    const blockers = blockersOf(checks, request.checks);
-    if (blockers.length === 0 || request.dryRun) return;
-    throw new KvError(
-      'KV_PLAN_REFUSED',
-      `the plan was not started: ${blockers.map(({ message }) => message).join('; ')}`,
-      { hints: ['kv cluster plan', 'kv status'] },
-    );
   }
 
   #entriesOf(state: ClusterMetadata, { change, commit }: LoggedRequest): readonly MetadataChange[] {
@@ -191,7 +239,7 @@ export class TopologyAdmin {
     return { reports: await fetch(), stateOf: (nodeId) => liveness.stateOf(nodeId) };
   }
 
-  #viewOf(state: ClusterMetadata, inputs: PlanInputs): TopologyView {
+  #viewOf(state: ClusterMetadata, inputs: CheckInputs): TopologyView {
     const { reports, stateOf } = inputs;
     return {
       viewedFrom: this.#parts.name(),
@@ -204,16 +252,24 @@ export class TopologyAdmin {
   }
 
   /** Previews the running plan, or the staged changes as if they started now. */
-  #previewOf(state: ClusterMetadata, inputs: PlanInputs): PlanPreview | undefined {
+  #previewOf(state: ClusterMetadata, inputs: CheckInputs): PlanPreview | undefined {
     const { plan, staged } = state;
     const changes = plan?.changes ?? staged;
     if (changes === undefined) return undefined;
     const view = this.#viewWith(state, changes);
-    const figures = previewOf(view, inputs);
-    const { epoch, plan: running } = this.#current().metadata;
+    const before = this.#current().metadata;
+    const { epoch, plan: running } = before;
+    const effects = effectsOf({ before, begun: state, changes });
+    const figures = { ...previewOf(view, inputs), namespaces: effects.map(effectView) };
+    const { removal, decisions } = inputs;
     // A running plan was already checked when it started.
     const isNew = plan === undefined || (plan.step === 'prepare' && plan.stepEpoch > epoch);
-    const checks = isNew ? checksOf({ view, changes, running: running?.id }, inputs) : [];
+    if (!isNew && removal === undefined) return { ...figures, checks: [] };
+    const checks = [
+      ...checksOf({ view, changes, running: running?.id, removedDc: removal?.dc }, inputs),
+      ...(removal?.checks ?? decisionChecks(effects, state, decisions)),
+      ...levelChecks(effects),
+    ];
     return { ...figures, checks };
   }
 
@@ -237,16 +293,48 @@ function tryOut(state: ClusterMetadata, change: MetadataChange): ClusterMetadata
   return applyEntry(state, { epoch: state.epoch + 1, id: TRIED, change });
 }
 
+/** @throws KvError KV_PLAN_REFUSED if a check blocks a request that is not a dry run */
+function refuseBlocked(
+  preview: Pick<PlanPreview, 'checks'> | undefined,
+  { checks, dryRun }: TopologyChangeRequest,
+): void {
+  const blockers = blockersOf(preview?.checks ?? [], checks);
+  if (blockers.length === 0 || dryRun) return;
+  throw new KvError(
+    'KV_PLAN_REFUSED',
+    `the plan was not started: ${blockers.map(({ message }) => message).join('; ')}`,
+    { hints: ['kv cluster plan', 'kv status'] },
+  );
+}
+
+function isStart({ kind }: MetadataChange): boolean {
+  return kind === 'begin-plan' || kind === 'interrupt-plan';
+}
+
+/** Adds the edits that the decisions need to an entry that starts a plan. */
+function withDecisions(
+  state: ClusterMetadata,
+  entry: MetadataChange,
+  decisions: DcDecisions | undefined,
+): MetadataChange {
+  const namespaces = isStart(entry) && state.staged !== undefined ? editsFor(state, decisions) : [];
+  return namespaces.length === 0 ? entry : { kind: 'alter-and-begin', namespaces };
+}
+
 /** Returns the entry that starts a plan, unless the plan differs from the one that was checked. */
 function checkedStart(
   state: ClusterMetadata,
   entry: MetadataChange,
-  expected: readonly string[],
+  request: TopologyChangeRequest & { readonly expected: readonly string[] },
 ): MetadataChange {
   const after = tryOut(state, entry);
-  refuseUnseen(state, expected, after.plan?.changes);
+  const changes = after.plan?.changes ?? [];
+  refuseUnseen(state, request.expected, changes);
   // A namespace may have been created or a node staged since the trial.
   refuseDeadEnd(after);
+  if (entry.kind === 'remove-dc') return entry;
+  const effects = effectsOf({ before: state, begun: after, changes });
+  refuseBlocked({ checks: decisionChecks(effects, state, request.decisions) }, request);
   return entry;
 }
 

@@ -1,14 +1,17 @@
 import { KvError } from '../../core/errors.js';
-import type {
-  PlannedChangeView,
-  PlanPreview,
-  PlanView,
-  TopologyChange,
-  TopologyChangeRequest,
-  TopologyView,
+import {
+  DC_CHOICES,
+  type DcDecisions,
+  type PlannedChangeView,
+  type PlanPreview,
+  type PlanView,
+  type TopologyChange,
+  type TopologyChangeRequest,
+  type TopologyView,
 } from '../../core/rebalance/topology-views.js';
 import type {
   ChangeTopologyRequest,
+  DcDecisions as DcDecisionsMessage,
   TopologyPlan,
   TopologyResponse,
   PlannedChange,
@@ -20,6 +23,8 @@ import { wordOf } from './words.js';
 const kindOf = wordOf('join', 'replace', 'leave', 'remove', 'replication', 'rebalance');
 const stepOf = wordOf('prepare', 'write-both', 'read-new');
 const endOf = wordOf('done', 'cancelled');
+const repeatsOf = wordOf('running', 'done');
+const lossOf = wordOf('recent-writes', 'everything');
 const checkOf = wordOf(
   ...(['running', 'dead', 'maintenance', 'quorum', 'up'] as const),
   ...(['copies', 'nodes', 'disk', 'release'] as const),
@@ -33,7 +38,25 @@ export function topologyToMessage(view: TopologyView): TopologyResponse {
     staged: [...view.staged],
     ended: view.ended.map((one) => ({ ...one, changes: [...one.changes] })),
     plan: plan && planToMessage(plan),
-    preview: preview && { ...preview, nodes: [...preview.nodes], checks: [...preview.checks] },
+    preview: preview && previewToMessage(preview),
+  };
+}
+
+function previewToMessage({
+  nodes,
+  checks,
+  namespaces = [],
+  ...rest
+}: PlanPreview): PlanPreviewMessage {
+  return {
+    ...rest,
+    nodes: [...nodes],
+    checks: [...checks],
+    namespaces: namespaces.map((one) => ({
+      ...one,
+      newDcs: [...one.newDcs],
+      needsLinkIn: [...one.needsLinkIn],
+    })),
   };
 }
 
@@ -47,12 +70,13 @@ function planToMessage({ interrupted, ...plan }: PlanView): TopologyPlan {
 
 /** Parses a `Topology` or `ChangeTopology` response. @throws BadFrame if it is invalid */
 export function topologyFromMessage(message: TopologyResponse): TopologyView {
-  const { preview } = message;
+  const { preview, repeats } = message;
   return {
     ...message,
     ...plannedFromMessage(message),
     preview: preview && previewFromMessage(preview),
     ended: message.ended.map((one) => ({ ...one, end: endOf(one.end) })),
+    repeats: repeats === undefined ? undefined : repeatsOf(repeats),
   };
 }
 
@@ -83,8 +107,13 @@ function changeFromMessage(message: PlannedChange): PlannedChangeView {
 }
 
 function previewFromMessage(message: PlanPreviewMessage): PlanPreview {
+  const namespaces = message.namespaces.map(({ mayLose, ...one }) => ({
+    ...one,
+    mayLose: mayLose === undefined ? undefined : lossOf(mayLose),
+  }));
   return {
     ...message,
+    namespaces: namespaces.length === 0 ? undefined : namespaces,
     nodes: message.nodes.map((node) => ({
       ...node,
       membership: membershipOf(node.membership),
@@ -102,16 +131,35 @@ const NOTHING: Omit<ChangeTopologyRequest, 'action' | 'checks' | 'commit' | 'dry
   plan: 0,
   expected: [],
   moves: [],
+  lose: [],
   isMinorityMeant: false,
 };
 
 /** Builds a `ChangeTopology` request. */
 export function changeRequestToMessage({
   change,
+  decisions,
   ...how
 }: TopologyChangeRequest): ChangeTopologyRequest {
   const { node = '', ...rest } = { node: '', ...change };
-  return { ...NOTHING, ...rest, node, ...how, expected: [...(how.expected ?? [])] };
+  return {
+    ...{ ...NOTHING, ...rest, node, ...how },
+    expected: [...(how.expected ?? [])],
+    lose: 'lose' in change ? [...(change.lose ?? [])] : [],
+    decisions: decisions && decisionsToMessage(decisions),
+  };
+}
+
+function decisionsToMessage(decisions: DcDecisions): DcDecisionsMessage {
+  const { keep = [], copy = [], copyLocal = [], acceptsLink = false } = decisions;
+  return { ...decisions, keep: [...keep], copy: [...copy], copyLocal: [...copyLocal], acceptsLink };
+}
+
+function decisionsFromMessage(message: DcDecisionsMessage): DcDecisions {
+  const others = DC_CHOICES.find((one) => one === message.others);
+  if (others !== message.others)
+    throw new KvError('KV_USAGE', `others must be one of ${DC_CHOICES.join(', ')}`);
+  return { ...message, others };
 }
 
 const CHECKS = ['strict', 'enabled', 'skip'] as const;
@@ -125,7 +173,8 @@ export function changeRequestFromMessage(message: ChangeTopologyRequest): Topolo
   const checks = CHECKS.find((one) => one === (message.checks === '' ? 'strict' : message.checks));
   if (checks === undefined)
     throw new KvError('KV_USAGE', `checks must be strict, enabled or skip, not ${message.checks}`);
-  const request = { change: changeOf(message), checks, commit, dryRun };
+  const decided = message.decisions && { decisions: decisionsFromMessage(message.decisions) };
+  const request = { change: changeOf(message), checks, commit, dryRun, ...decided };
   return expected.length === 0 ? request : { ...request, expected };
 }
 
@@ -145,6 +194,11 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
       return { action, node, by };
     case 'replicate':
       return { action, namespace, replication, home: message.home };
+    case 'add-dc':
+      return { action, dc: message.dc ?? '' };
+    case 'retire-dc':
+    case 'abandon-dc':
+      return { action, dc: message.dc ?? '', to: message.to, lose: message.lose };
     case 'recover':
       return { action, isMinorityMeant };
     case 'rebalance':
@@ -162,7 +216,7 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
     default:
       throw new KvError(
         'KV_USAGE',
-        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume, cancel, limit, maintain, serve, recover`,
+        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume, cancel, limit, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
       );
   }
 }

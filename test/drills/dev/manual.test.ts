@@ -56,9 +56,12 @@ const REPLACEMENTS: readonly (readonly [RegExp, string])[] = [
   [/^kv user create app /, '$&--no-password '],
 ];
 
-/** A restore needs empty namespaces, so its page comes first. `cli.md` has no sequence to follow. */
+/**
+ * A restore needs empty namespaces, so its page comes first. `cli.md` has no sequence to follow, and
+ * `data-centres.test.ts` runs its own page.
+ */
 const PAGES = [...new Set(['docs/backup.md', ...USER_PAGES])].filter(
-  (one) => one !== 'docs/cli.md',
+  (one) => one !== 'docs/cli.md' && one !== 'docs/data-centres.md',
 );
 const scripts = PAGES.flatMap(shellBlocksOf).filter(({ isScript }) => isScript);
 const blocks = scripts.filter(({ section }) => !(section in SECTIONS_NOT_RUN));

@@ -1198,6 +1198,8 @@ export interface TopologyResponse {
   readonly ended: readonly EndedPlan[];
   /** Streaming rate limit for each node that gains ranges. */
   readonly streamBytesPerSecond: number;
+  /** Present if a request for a data centre changed nothing, because its plan is: running, done. */
+  readonly repeats?: string | undefined;
 }
 
 export interface EndedPlan {
@@ -1269,7 +1271,41 @@ export interface PlanPreview {
   readonly nodes: readonly PlanNode[];
   readonly checks: readonly PlanCheck[];
   /** Ranges whose records are copied to another node. Absent from older nodes. */
-  readonly copiedRanges?: number | undefined;
+  readonly copiedRanges?:
+    | number
+    | undefined;
+  /** Empty from older nodes. */
+  readonly namespaces: readonly PlanNamespace[];
+}
+
+export interface PlanNamespace {
+  readonly name: string;
+  /** Replicas in each data centre that has any. */
+  readonly replicas: { [key: string]: number };
+  readonly replicasAfter: { [key: string]: number };
+  /** The default level. */
+  readonly level: string;
+  readonly levelAfter: string;
+  readonly home?: string | undefined;
+  readonly homeAfter?:
+    | string
+    | undefined;
+  /** The data centres that receive its data for the first time. */
+  readonly newDcs: readonly string[];
+  /** The data centres whose replicas will depend on other data centres for the default level. */
+  readonly needsLinkIn: readonly string[];
+  /** What a forgotten data centre may take with it. One of: recent-writes, everything. */
+  readonly mayLose?: string | undefined;
+}
+
+export interface PlanNamespace_ReplicasEntry {
+  readonly key: string;
+  readonly value: number;
+}
+
+export interface PlanNamespace_ReplicasAfterEntry {
+  readonly key: string;
+  readonly value: number;
 }
 
 export interface PlanNode {
@@ -1292,6 +1328,8 @@ export interface PlanCheck {
   readonly name: string;
   readonly passed: boolean;
   readonly message: string;
+  /** Present if the check failed for lack of decisions. It blocks unless checks are skipped. */
+  readonly needsDecision?: boolean | undefined;
 }
 
 export interface DrainRequest {
@@ -1309,7 +1347,7 @@ export interface DrainResponse {
 export interface ChangeTopologyRequest {
   /**
    * One of: leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume,
-   * cancel, limit, maintain, serve, recover.
+   * cancel, limit, maintain, serve, recover, add-dc, retire-dc, abandon-dc.
    */
   readonly action: string;
   /** Node name. For discard, empty means all staged changes. */
@@ -1344,12 +1382,46 @@ export interface ChangeTopologyRequest {
     | string
     | undefined;
   /** For leave, remove, forget, maintain and serve: all nodes of this machine, in place of `node`. */
-  readonly host?: string | undefined;
+  readonly host?:
+    | string
+    | undefined;
+  /** For add-dc, retire-dc and abandon-dc: the data centre. */
+  readonly dc?:
+    | string
+    | undefined;
+  /** For retire-dc and abandon-dc: receives the serial homes, and namespaces with no other replicas. */
+  readonly to?:
+    | string
+    | undefined;
+  /** For abandon-dc: the namespaces that may lose all their keys. */
+  readonly lose: readonly string[];
+  /** For a request that starts a plan. */
+  readonly decisions?: DcDecisions | undefined;
 }
 
 export interface ChangeTopologyRequest_ReplicationEntry {
   readonly key: string;
   readonly value: number;
+}
+
+/** Decides where a plan copies namespaces, and whether default levels may need another data centre. */
+export interface DcDecisions {
+  /** Namespaces that stay where they are. */
+  readonly keep: readonly string[];
+  /** Namespaces that are copied, and keep their default level. */
+  readonly copy: readonly string[];
+  /** Namespaces that are copied, and get a local default level or a serial home. */
+  readonly copyLocal: readonly string[];
+  /** For the other namespaces that need a decision. One of: keep, copy, copy-local. */
+  readonly others?:
+    | string
+    | undefined;
+  /** The replicas that a copied namespace gets in a new data centre. */
+  readonly replicas?:
+    | number
+    | undefined;
+  /** Any default level may begin to need the link. */
+  readonly acceptsLink: boolean;
 }
 
 export interface TokenMove {
@@ -10820,6 +10892,7 @@ function createBaseTopologyResponse(): TopologyResponse {
     preview: undefined,
     ended: [],
     streamBytesPerSecond: 0,
+    repeats: undefined,
   };
 }
 
@@ -10848,6 +10921,9 @@ export const TopologyResponse: MessageFns<TopologyResponse> = {
     }
     if (message.streamBytesPerSecond !== 0) {
       writer.uint32(64).uint64(message.streamBytesPerSecond);
+    }
+    if (message.repeats !== undefined) {
+      writer.uint32(74).string(message.repeats);
     }
     return writer;
   },
@@ -10927,6 +11003,14 @@ export const TopologyResponse: MessageFns<TopologyResponse> = {
             }
 
             message.streamBytesPerSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.repeats = reader.string();
             continue;
           }
         }
@@ -11407,7 +11491,16 @@ export const InterruptedPlan: MessageFns<InterruptedPlan> = {
 };
 
 function createBasePlanPreview(): PlanPreview {
-  return { ranges: 0, movingRanges: 0, movedBytes: 0, movedMs: 0, nodes: [], checks: [], copiedRanges: undefined };
+  return {
+    ranges: 0,
+    movingRanges: 0,
+    movedBytes: 0,
+    movedMs: 0,
+    nodes: [],
+    checks: [],
+    copiedRanges: undefined,
+    namespaces: [],
+  };
 }
 
 export const PlanPreview: MessageFns<PlanPreview> = {
@@ -11432,6 +11525,9 @@ export const PlanPreview: MessageFns<PlanPreview> = {
     }
     if (message.copiedRanges !== undefined) {
       writer.uint32(56).uint32(message.copiedRanges);
+    }
+    for (const v of message.namespaces) {
+      PlanNamespace.encode(v!, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -11503,6 +11599,290 @@ export const PlanPreview: MessageFns<PlanPreview> = {
             }
 
             message.copiedRanges = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.namespaces.push(PlanNamespace.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePlanNamespace(): PlanNamespace {
+  return {
+    name: "",
+    replicas: {},
+    replicasAfter: {},
+    level: "",
+    levelAfter: "",
+    home: undefined,
+    homeAfter: undefined,
+    newDcs: [],
+    needsLinkIn: [],
+    mayLose: undefined,
+  };
+}
+
+export const PlanNamespace: MessageFns<PlanNamespace> = {
+  encode(message: PlanNamespace, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    globalThis.Object.entries(message.replicas).forEach(([key, value]: [string, number]) => {
+      PlanNamespace_ReplicasEntry.encode({ key: key as any, value }, writer.uint32(18).fork()).join();
+    });
+    globalThis.Object.entries(message.replicasAfter).forEach(([key, value]: [string, number]) => {
+      PlanNamespace_ReplicasAfterEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).join();
+    });
+    if (message.level !== "") {
+      writer.uint32(34).string(message.level);
+    }
+    if (message.levelAfter !== "") {
+      writer.uint32(42).string(message.levelAfter);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(50).string(message.home);
+    }
+    if (message.homeAfter !== undefined) {
+      writer.uint32(58).string(message.homeAfter);
+    }
+    for (const v of message.newDcs) {
+      writer.uint32(66).string(v!);
+    }
+    for (const v of message.needsLinkIn) {
+      writer.uint32(74).string(v!);
+    }
+    if (message.mayLose !== undefined) {
+      writer.uint32(82).string(message.mayLose);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlanNamespace {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlanNamespace() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            const entry2 = PlanNamespace_ReplicasEntry.decode(reader, reader.uint32());
+            if (entry2.value !== undefined) {
+              message.replicas[entry2.key] = entry2.value;
+            }
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            const entry3 = PlanNamespace_ReplicasAfterEntry.decode(reader, reader.uint32());
+            if (entry3.value !== undefined) {
+              message.replicasAfter[entry3.key] = entry3.value;
+            }
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.level = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.levelAfter = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.home = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.homeAfter = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.newDcs.push(reader.string());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.needsLinkIn.push(reader.string());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.mayLose = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePlanNamespace_ReplicasEntry(): PlanNamespace_ReplicasEntry {
+  return { key: "", value: 0 };
+}
+
+export const PlanNamespace_ReplicasEntry: MessageFns<PlanNamespace_ReplicasEntry> = {
+  encode(message: PlanNamespace_ReplicasEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== 0) {
+      writer.uint32(16).uint32(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlanNamespace_ReplicasEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlanNamespace_ReplicasEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePlanNamespace_ReplicasAfterEntry(): PlanNamespace_ReplicasAfterEntry {
+  return { key: "", value: 0 };
+}
+
+export const PlanNamespace_ReplicasAfterEntry: MessageFns<PlanNamespace_ReplicasAfterEntry> = {
+  encode(message: PlanNamespace_ReplicasAfterEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== 0) {
+      writer.uint32(16).uint32(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlanNamespace_ReplicasAfterEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlanNamespace_ReplicasAfterEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = reader.uint32();
             continue;
           }
         }
@@ -11675,7 +12055,7 @@ export const PlanNode: MessageFns<PlanNode> = {
 };
 
 function createBasePlanCheck(): PlanCheck {
-  return { name: "", passed: false, message: "" };
+  return { name: "", passed: false, message: "", needsDecision: undefined };
 }
 
 export const PlanCheck: MessageFns<PlanCheck> = {
@@ -11688,6 +12068,9 @@ export const PlanCheck: MessageFns<PlanCheck> = {
     }
     if (message.message !== "") {
       writer.uint32(26).string(message.message);
+    }
+    if (message.needsDecision !== undefined) {
+      writer.uint32(32).bool(message.needsDecision);
     }
     return writer;
   },
@@ -11727,6 +12110,14 @@ export const PlanCheck: MessageFns<PlanCheck> = {
             }
 
             message.message = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.needsDecision = reader.bool();
             continue;
           }
         }
@@ -11873,6 +12264,10 @@ function createBaseChangeTopologyRequest(): ChangeTopologyRequest {
     isMinorityMeant: false,
     home: undefined,
     host: undefined,
+    dc: undefined,
+    to: undefined,
+    lose: [],
+    decisions: undefined,
   };
 }
 
@@ -11922,6 +12317,18 @@ export const ChangeTopologyRequest: MessageFns<ChangeTopologyRequest> = {
     }
     if (message.host !== undefined) {
       writer.uint32(122).string(message.host);
+    }
+    if (message.dc !== undefined) {
+      writer.uint32(130).string(message.dc);
+    }
+    if (message.to !== undefined) {
+      writer.uint32(138).string(message.to);
+    }
+    for (const v of message.lose) {
+      writer.uint32(146).string(v!);
+    }
+    if (message.decisions !== undefined) {
+      DcDecisions.encode(message.decisions, writer.uint32(154).fork()).join();
     }
     return writer;
   },
@@ -12062,6 +12469,38 @@ export const ChangeTopologyRequest: MessageFns<ChangeTopologyRequest> = {
             message.host = reader.string();
             continue;
           }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.dc = reader.string();
+            continue;
+          }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.to = reader.string();
+            continue;
+          }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.lose.push(reader.string());
+            continue;
+          }
+          case 19: {
+            if (tag !== 154) {
+              break;
+            }
+
+            message.decisions = DcDecisions.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -12117,6 +12556,107 @@ export const ChangeTopologyRequest_ReplicationEntry: MessageFns<ChangeTopologyRe
             }
 
             message.value = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDcDecisions(): DcDecisions {
+  return { keep: [], copy: [], copyLocal: [], others: undefined, replicas: undefined, acceptsLink: false };
+}
+
+export const DcDecisions: MessageFns<DcDecisions> = {
+  encode(message: DcDecisions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.keep) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.copy) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.copyLocal) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.others !== undefined) {
+      writer.uint32(34).string(message.others);
+    }
+    if (message.replicas !== undefined) {
+      writer.uint32(40).uint32(message.replicas);
+    }
+    if (message.acceptsLink !== false) {
+      writer.uint32(48).bool(message.acceptsLink);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DcDecisions {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDcDecisions() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.keep.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.copy.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.copyLocal.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.others = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.replicas = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.acceptsLink = reader.bool();
             continue;
           }
         }

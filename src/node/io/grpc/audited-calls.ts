@@ -45,10 +45,21 @@ function replicas(replication: Readonly<Record<string, number>>): string | undef
 
 function topologyAction(request: ChangeTopologyRequest): AuditedAction | undefined {
   if (request.dryRun) return undefined;
+  const { decisions } = request;
+  const listed = (name: string, names: readonly string[] = []): string | undefined =>
+    option(name, names.length === 0 ? undefined : names.join());
   return auditedAction(
     request.action,
     request.node,
+    request.dc,
     option('host', request.host),
+    option('to', request.to),
+    listed('lose', request.lose),
+    listed('keep', decisions?.keep),
+    listed('copy', decisions?.copy),
+    listed('copy-local', decisions?.copyLocal),
+    option('decide', decisions?.others),
+    decisions?.acceptsLink === true ? 'accept-link' : undefined,
     request.namespace,
     option('with', request.by),
     replicas(request.replication),

@@ -141,7 +141,7 @@ export class GrpcPeerLink implements ReplaceableLink {
         }
         // The peer accepted this node's hello but has since rejected its identity. The connection
         // stays open, so only this reply reveals it.
-        if (refusesIdentity(reply.code)) this.#env.refused(reply);
+        if (refusesIdentity(reply.code)) this.#env.refused(reply, this.remote());
         reject(reply);
       });
     });

@@ -1,0 +1,48 @@
+import { confirmYes } from '../../cli/confirm.js';
+import { DC_ARG } from '../../cli/dc/dc-removal-command.js';
+import { DECISION_FLAGS, DECISION_HINTS, decisionsIn } from '../../cli/dc/decision-flags.js';
+import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { planFlags, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
+
+/** Adds the waiting nodes of a data centre, and decides which namespaces it stores. */
+export default class DcAdd extends TopologyCommand {
+  static override readonly summary = 'add a data centre, and choose the namespaces that it stores';
+
+  static override readonly description = `First start all its nodes with --dc and --join, so that they are waiting to join. They join in one plan.
+
+Every namespace without explicit replication needs a decision, \`default\` included. The others stay where they are unless you name them. A copied namespace whose default level is \`quorum\` counts the replicas of both data centres, and so depends on the link. --copy-local avoids that with \`local-quorum\`, at which one data centre may read older values than the other has written.
+
+The command is safe to repeat: it watches its plan if that is still running. Run it later to copy more namespaces. Ctrl-C detaches.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> dc2 --dry-run',
+    '<%= config.bin %> <%= command.id %> dc2 --decide copy-local --keep audit',
+    '<%= config.bin %> <%= command.id %> dc2 --decide keep --copy orders --replicas 2 --yes',
+  ];
+
+  static override readonly args = DC_ARG;
+
+  static override readonly flags = { ...DECISION_FLAGS, ...planFlags(), ...YES_FLAG };
+
+  async run(): Promise<void> {
+    const { flags, args } = await this.parse(DcAdd);
+    await this.withClient(flags, async (client, signal) => {
+      const request = {
+        change: { action: 'add-dc', dc: args.dc },
+        checks: flags.checks,
+        stage: false,
+        dryRun: flags['dry-run'],
+        detach: flags.detach,
+        decisions: decisionsIn(flags),
+        decisionHints: DECISION_HINTS,
+        confirm: () =>
+          confirmYes({
+            what: 'Start this plan',
+            given: flags.yes,
+            interactive: this.interactive(flags),
+          }),
+      } as const;
+      await this.carryOut(await this.describe(client), request, signal);
+    });
+  }
+}

@@ -1,0 +1,87 @@
+import { compareNames } from '../../stdx/compare-names.js';
+import type { Namespace } from '../metadata/cluster-metadata.js';
+import { majority } from '../metadata/voters.js';
+
+/** Replicas per data centre. */
+export type ReplicaCounts = Readonly<Record<string, number>>;
+
+/** A namespace's default level and the replicas that it counts. */
+export interface PlacedLevel extends Pick<Namespace, 'defaultLevel' | 'home'> {
+  readonly copies: ReplicaCounts;
+}
+
+/**
+ * When a level needs replicas in another data centre, in ascending order. `after-failure` is a
+ * quorum that the local replicas can form, but that takes more than their own majority.
+ */
+const LINK_NEEDS = ['never', 'after-failure', 'always'] as const;
+type LinkNeed = (typeof LINK_NEEDS)[number];
+
+/** Returns the data centres that have replicas, sorted. */
+export function dcsIn(copies: ReplicaCounts): readonly string[] {
+  return Object.keys(copies)
+    .filter((dc) => countIn(copies, dc) > 0)
+    .sort(compareNames);
+}
+
+/** Returns the replicas in one data centre, whose name may also be that of an object's method. */
+export function countIn(copies: ReplicaCounts, dc: string): number {
+  return Object.hasOwn(copies, dc) ? (copies[dc] ?? 0) : 0;
+}
+
+/** Returns the replicas in all data centres. */
+export function totalOf(copies: ReplicaCounts): number {
+  return Object.values(copies).reduce((sum, count) => sum + count, 0);
+}
+
+/** Returns the data centres that have replicas, but depend on others for the default level. */
+export function dcsNeedingLink(placed: PlacedLevel): readonly string[] {
+  return dcsIn(placed.copies).filter((dc) => linkNeedOf(placed, dc) !== 'never');
+}
+
+/**
+ * Returns the data centres that keep replicas and depend more on the link than before. Moving a
+ * serial home does not count, because choosing who needs the link is its purpose.
+ */
+export function dcsBeginningToNeedLink(before: PlacedLevel, after: PlacedLevel): readonly string[] {
+  if (before.home !== after.home) return [];
+  const rankOf = (placed: PlacedLevel, dc: string): number =>
+    LINK_NEEDS.indexOf(linkNeedOf(placed, dc));
+  return dcsNeedingLink(after).filter(
+    (dc) => countIn(before.copies, dc) > 0 && rankOf(after, dc) > rankOf(before, dc),
+  );
+}
+
+/** Explains why a data centre needs the link: `quorum needs 4 of 6 replicas, and dc1 has 3`. */
+export function linkReason({ defaultLevel, home, copies }: PlacedLevel, dc: string): string {
+  if (home !== undefined) return `${dc} forwards to the home, ${home}`;
+  if (defaultLevel === 'each-quorum') return 'each-quorum needs every data centre';
+  const total = totalOf(copies);
+  return `${defaultLevel} needs ${replicasNeeded(defaultLevel, total)} of ${total} replicas, and ${dc} has ${countIn(copies, dc)}`;
+}
+
+/** Warns of a default level that counts replicas across the link. A serial home is a choice. */
+export function linkWarning(placed: PlacedLevel & Pick<Namespace, 'name'>): string | undefined {
+  const [dc] = dcsNeedingLink(placed);
+  if (dc === undefined || placed.home !== undefined) return undefined;
+  return `${placed.name} depends on the link between data centres: ${linkReason(placed, dc)}`;
+}
+
+/** Returns how many of `total` replicas a level needs, if it counts them across data centres. */
+export function replicasNeeded(level: string, total: number): number {
+  if (level === 'quorum' || level === 'serial') return majority(total);
+  if (level === 'all') return total;
+  return level === 'three' ? 3 : level === 'two' ? 2 : 1;
+}
+
+function linkNeedOf({ defaultLevel, home, copies }: PlacedLevel, dc: string): LinkNeed {
+  const local = countIn(copies, dc);
+  const total = totalOf(copies);
+  if (home !== undefined) return home === dc ? 'never' : 'always';
+  if (local === total) return 'never';
+  if (defaultLevel === 'each-quorum') return 'always';
+  const needed = replicasNeeded(defaultLevel, total);
+  if (needed > local) return 'always';
+  const isQuorum = defaultLevel === 'quorum' || defaultLevel === 'serial';
+  return isQuorum && needed > majority(local) ? 'after-failure' : 'never';
+}

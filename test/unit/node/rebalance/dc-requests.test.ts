@@ -1,0 +1,385 @@
+import { describe, expect, it } from 'vitest';
+import { KvError } from '../../../../src/core/errors.js';
+import type {
+  ClusterMetadata,
+  MetadataChange,
+  NamespaceSpec,
+} from '../../../../src/core/metadata/cluster-metadata.js';
+import { decodeEntry, encodeEntry } from '../../../../src/core/metadata/metadata-codec.js';
+import { DEFAULT_NAMESPACE, namespaceNamed } from '../../../../src/core/metadata/namespaces.js';
+import { targetVoters } from '../../../../src/core/metadata/voters.js';
+import { afterStaged } from '../../../../src/core/rebalance/later-changes.js';
+import { blockersOf } from '../../../../src/core/rebalance/plan-blockers.js';
+import type {
+  TopologyChange,
+  TopologyChangeRequest,
+  TopologyView,
+} from '../../../../src/core/rebalance/topology-views.js';
+import type { NodeReport } from '../../../../src/core/views/node-views.js';
+import { checkReplicasExist } from '../../../../src/node/rebalance/check-replicas-remain.js';
+import { TopologyAdmin } from '../../../../src/node/rebalance/topology-admin.js';
+import {
+  changeRequestFromMessage,
+  changeRequestToMessage,
+  topologyFromMessage,
+  topologyToMessage,
+} from '../../../../src/rpc/wire/topology-message.js';
+import { after, clusterOf, idOf, nextEntry, nodeOf } from '../../../support/metadata/states.js';
+import { ViewsUnderTest } from '../store/clear/views-under-test.js';
+
+type How = Partial<Omit<TopologyChangeRequest, 'change'>>;
+
+/** The admin service of n1. Requests, responses and entries pass through their codecs. */
+class Cluster extends ViewsUnderTest {
+  readonly down = new Set<string>();
+  readonly entries: string[] = [];
+  /** Changes that commit just before the request's next entry. */
+  readonly meanwhile: MetadataChange[] = [];
+
+  /** @param sizes the nodes in dc1, dc2 and so on, numbered in that order */
+  static of(sizes: readonly number[], opened = true): Cluster {
+    const dcs = sizes.flatMap((size, at) => Array<string>(size).fill(`dc${at + 1}`));
+    const joined = clusterOf(dcs.map((dc, at) => nodeOf(at + 1, { dc })));
+    const state = { ...joined, voters: targetVoters(joined.members) };
+    return new Cluster(opened ? after(state, { kind: 'open' }) : state);
+  }
+
+  get state(): ClusterMetadata {
+    return this.now.metadata;
+  }
+
+  create(name: string, spec: Partial<NamespaceSpec> = {}): this {
+    this.change(creation(name, spec));
+    return this;
+  }
+
+  stage(dc: string, ...nodes: readonly number[]): this {
+    for (const n of nodes) {
+      const join = { member: nodeOf(n, { dc }), tokens: [4096 * (n + 1)], replaces: undefined };
+      this.change({ kind: 'stage-join', ...join });
+    }
+    return this;
+  }
+
+  lose(dc: string): this {
+    for (const one of this.state.members) if (one.dc === dc) this.down.add(one.nodeId);
+    return this;
+  }
+
+  /** The settings of a namespace once everything planned is done. */
+  planned(name: string): Pick<NamespaceSpec, 'replication' | 'home' | 'defaultLevel'> {
+    const { replication, home, defaultLevel } = namespaceNamed(
+      afterStaged(this.state).namespaces,
+      name,
+    );
+    return { replication, home, defaultLevel };
+  }
+
+  async request(change: TopologyChange, how: How = {}): Promise<TopologyView> {
+    const sent = { change, checks: 'enabled', commit: true, dryRun: false, ...how } as const;
+    const request = changeRequestFromMessage(changeRequestToMessage(sent));
+    return topologyFromMessage(topologyToMessage(await this.#admin().change(request, 1_000)));
+  }
+
+  async refusal(change: TopologyChange, how: How = {}): Promise<string> {
+    const end: unknown = await this.request(change, how).catch((error: unknown) => error);
+    if (end instanceof KvError) return [end.message, ...end.hints].join(' | ');
+    throw new Error('the request was not refused', { cause: end });
+  }
+
+  #commit(change: MetadataChange): void {
+    this.entries.push(change.kind);
+    this.change(decodeEntry(encodeEntry(nextEntry(this.state, change))).change);
+  }
+
+  #admin(): TopologyAdmin {
+    const live = this.state.members.filter(({ nodeId }) => !this.down.has(nodeId));
+    // The checks read only these fields of a node that has just started.
+    const reports = live.map(
+      ({ nodeId, name }) => ({ nodeId, name, uptimeMs: 0, loadBytes: 0 }) as NodeReport,
+    );
+    return new TopologyAdmin({
+      ...{ ownId: idOf(1), clock: { monotonicMs: () => 0 }, name: () => 'n1' },
+      metadata: {
+        current: () => this.current(),
+        subscribe: (listener) => this.subscribe(listener),
+        catchUp: async () => this.now,
+        open: async () => this.now,
+        change: async (decide) => {
+          this.change(...this.meanwhile.splice(0));
+          const change = decide(this.now);
+          if (change !== undefined) this.#commit(change);
+          return this.now;
+        },
+      },
+      liveness: { stateOf: (nodeId) => (this.down.has(nodeId) ? 'down' : 'up') },
+      peers: { linkTo: () => undefined, nameOf: (nodeId) => nodeId },
+      fetch: async () => new Map(reports.map((report) => [report.nodeId, report])),
+      recover: async ({ voters }) => this.#commit({ kind: 'recover', voters }),
+    });
+  }
+}
+
+function creation(name: string, spec: Partial<NamespaceSpec> = {}): MetadataChange {
+  const { id: _, ...defaults } = DEFAULT_NAMESPACE;
+  return { kind: 'create-namespace', namespace: { ...defaults, name, ...spec } };
+}
+
+const failed = ({ preview }: TopologyView): readonly string[] =>
+  (preview?.checks ?? [])
+    .filter(({ passed, message }) => !passed && !message.includes('disk'))
+    .map(({ message }) => message);
+
+const SERIAL = { mode: 'serial', defaultLevel: 'serial' } as const;
+const COMMIT = { action: 'commit' } as const;
+const ADD = { action: 'add-dc', dc: 'dc2' } as const;
+const RETIRE = { action: 'retire-dc', dc: 'dc2' } as const;
+const ABANDON = { action: 'abandon-dc', dc: 'dc2' } as const;
+
+describe('a plan that reaches a new data centre', () => {
+  const waiting = (): Cluster => Cluster.of([3]).stage('dc2', 4, 5);
+
+  it('lists the replicas of each namespace, and what needs a decision', async () => {
+    const view = await waiting()
+      .create('audit', { replication: { dc1: 2 } })
+      .request(COMMIT, { dryRun: true });
+    expect(view.preview?.namespaces).toMatchObject([
+      {
+        replicas: { dc1: 3 },
+        replicasAfter: { dc1: 3, dc2: 2 },
+        newDcs: ['dc2'],
+        needsLinkIn: ['dc1', 'dc2'],
+      },
+      { name: 'audit', replicasAfter: { dc1: 2 }, newDcs: [], needsLinkIn: [] },
+    ]);
+    expect(failed(view)).toEqual([
+      'default would be copied to dc2: decide with --keep, --copy or --copy-local',
+      'default would begin to need the link: quorum needs 3 of 5 replicas, and dc1 has 3',
+    ]);
+  });
+
+  it.each([COMMIT, ADD])('is refused without one: $action', async (change) => {
+    for (const decisions of [undefined, { acceptsLink: true }])
+      expect(await waiting().refusal(change, { decisions })).toContain('would be copied to dc2');
+  });
+
+  it('is refused when a replacement is in another data centre', async () => {
+    const cluster = Cluster.of([4]).stage('dc2', 5);
+    cluster.down.add(idOf(4));
+    const replace = { action: 'replace', node: 'n4', by: 'n5' } as const;
+    expect(await cluster.refusal(replace)).toContain('would be copied to dc2');
+    await cluster.request(replace, { decisions: { others: 'keep' } });
+    expect(cluster.planned('default').replication).toEqual({ dc1: 3 });
+  });
+
+  it('is refused if a namespace without a decision appears at the last moment', async () => {
+    const cluster = waiting();
+    cluster.meanwhile.push(creation('late'));
+    expect(await cluster.refusal(ADD, { decisions: { copy: ['default'] } })).toContain(
+      'late would be copied',
+    );
+  });
+
+  it('starts with skipped checks, and accepts staged replication as the decision', async () => {
+    expect((await waiting().request(COMMIT, { checks: 'skip' })).plan).toBeDefined();
+    const cluster = waiting();
+    const pin = { action: 'replicate', namespace: 'default', replication: { dc1: 3 } } as const;
+    await cluster.request(pin, { commit: false });
+    expect((await cluster.request(COMMIT)).plan).toBeDefined();
+  });
+
+  it('applies each decision with one entry, and recognises a repeat', async () => {
+    const cluster = waiting().create('kept').create('global').create('money', SERIAL);
+    cluster
+      .create('pinned', { replication: { dc1: 2 } })
+      .create('named', { replication: { dc1: 2 } });
+    const decisions = { keep: ['kept'], copy: ['global', 'named'], others: 'copy-local' } as const;
+    await cluster.request(ADD, { decisions });
+    expect(
+      ['default', 'kept', 'global', 'money', 'pinned', 'named'].map((name) =>
+        cluster.planned(name),
+      ),
+    ).toEqual([
+      { defaultLevel: 'local-quorum' },
+      { defaultLevel: 'quorum', replication: { dc1: 3 } },
+      { defaultLevel: 'quorum' },
+      { defaultLevel: 'serial', replication: { dc1: 3, dc2: 3 }, home: 'dc1' },
+      { defaultLevel: 'quorum', replication: { dc1: 2 } },
+      { defaultLevel: 'quorum', replication: { dc1: 2, dc2: 2 } },
+    ]);
+    expect((await cluster.request(ADD, { decisions })).repeats).toBe('running');
+    expect(await cluster.refusal(ADD, { decisions: { keep: ['global'] } })).toContain('is running');
+    cluster.step('write-both', 'read-new', 'done');
+    expect((await cluster.request(ADD, { decisions })).repeats).toBe('done');
+    expect(await cluster.refusal(ADD, { decisions: { keep: ['global'] } })).toContain(
+      'already has replicas',
+    );
+    expect(cluster.entries).toEqual(['alter-and-begin']);
+    await cluster.request(ADD, { decisions: { copy: ['kept'], replicas: 1 } });
+    expect(cluster.planned('kept').replication).toEqual({ dc1: 3, dc2: 1 });
+  });
+
+  it.each([
+    [{ keep: ['default'], copy: ['default'] }, 'has two decisions'],
+    [{ keep: ['defualt'] }, 'did you mean default?'],
+    [{ others: 'copy', replicas: 0 }, 'asks for 0 replicas'],
+  ] as const)('refuses the decisions %j', async (decisions, message) => {
+    expect(await waiting().refusal(ADD, { decisions })).toContain(message);
+  });
+
+  it('can take a namespace back before the first write', async () => {
+    const cluster = Cluster.of([3, 2], false).create('both');
+    await cluster.request(ADD, { decisions: { others: 'keep', copyLocal: ['both'] } });
+    expect(cluster.planned('default').replication).toEqual({ dc1: 3 });
+    expect(cluster.planned('both')).toEqual({ defaultLevel: 'local-quorum' });
+  });
+});
+
+describe('a default level that begins to need the link', () => {
+  const spread = {
+    action: 'replicate',
+    namespace: 'one',
+    replication: { dc1: 3, dc2: 3 },
+  } as const;
+  const home = (spec: Partial<NamespaceSpec>, opened = true): Cluster =>
+    Cluster.of([3, 3], opened).create('one', { replication: { dc1: 3 }, ...spec });
+
+  it.each(['quorum', 'all', 'each-quorum', 'serial'])(
+    'needs a decision: %s',
+    async (defaultLevel) => {
+      const cluster = home(defaultLevel === 'serial' ? SERIAL : { defaultLevel });
+      expect(await cluster.refusal(spread)).toContain('one would begin to need the link');
+      expect(
+        (await cluster.request(spread, { decisions: { acceptsLink: true } })).plan,
+      ).toBeDefined();
+    },
+  );
+
+  it.each([
+    { defaultLevel: 'one' },
+    { defaultLevel: 'three' },
+    { defaultLevel: 'local-quorum' },
+    { ...SERIAL, home: 'dc1' },
+  ])('does not apply to %j', async (spec) => {
+    expect(failed(await home(spec).request(spread, { dryRun: true }))).toEqual([]);
+  });
+
+  it('is only a warning in a cluster without data', async () => {
+    const { preview } = await home({}, false).request(spread, { dryRun: true });
+    expect(blockersOf(preview?.checks ?? [], 'strict')).toEqual([]);
+  });
+
+  it('needs a decision when a remote data centre grows, or the local one shrinks', async () => {
+    const grown = Cluster.of([3, 2]).stage('dc2', 6);
+    expect(await grown.refusal(COMMIT)).toContain('quorum needs 4 of 6 replicas, and dc1 has 3');
+    await grown.request(COMMIT, { decisions: { others: 'keep' } });
+    expect(grown.planned('default').replication).toEqual({ dc1: 3, dc2: 2 });
+    expect(await Cluster.of([3, 2]).refusal({ action: 'leave', node: 'n3' })).toContain(
+      '--accept-link',
+    );
+  });
+
+  it('does not hold up the removal of a dead node, or the move of a home', async () => {
+    const cluster = Cluster.of([3, 2]);
+    cluster.down.add(idOf(3));
+    expect((await cluster.request({ action: 'remove', node: 'n3' })).plan).toBeDefined();
+    const homed = home({ ...SERIAL, home: 'dc1' });
+    expect((await homed.request({ ...spread, home: 'dc2' })).plan).toBeDefined();
+  });
+});
+
+describe('a data centre that is retired or abandoned', () => {
+  const two = (): Cluster =>
+    Cluster.of([3, 2])
+      .create('both', { replication: { dc1: 2, dc2: 2 } })
+      .create('homed', { ...SERIAL, home: 'dc2' })
+      .create('voted', SERIAL);
+  const mentions = (cluster: Cluster): boolean =>
+    JSON.stringify(afterStaged(cluster.state).namespaces).includes('dc2');
+
+  it.each([RETIRE, ABANDON])('leaves no namespace naming it: $action', async (change) => {
+    const cluster = change === ABANDON ? two().lose('dc2') : two();
+    const { preview } = await cluster.request(change, { dryRun: true });
+    expect(blockersOf(preview?.checks ?? [], 'strict')).toEqual([]);
+    const lost = change === ABANDON ? 'recent-writes' : undefined;
+    expect(preview?.namespaces?.map(({ mayLose }) => mayLose)).toEqual([
+      lost,
+      lost,
+      lost,
+      undefined,
+    ]);
+    expect(preview?.namespaces?.[2]).toMatchObject({ home: 'dc2', homeAfter: 'dc1' });
+    await cluster.request(change);
+    expect(mentions(cluster)).toBe(false);
+    expect((await cluster.request(change)).repeats).toBe('running');
+    expect(cluster.entries).toEqual(['remove-dc']);
+    const late = { name: 'late', replication: { dc1: 1, dc2: 1 } };
+    expect(() => checkReplicasExist(cluster.state, late)).toThrow('dc2 is leaving');
+  });
+
+  it('never moves or empties a namespace that is only there without being asked', async () => {
+    const cluster = two().create('only', { replication: { dc2: 2 } });
+    expect(await cluster.refusal(RETIRE)).toMatch(/only is stored only in dc2.*--to dc1/);
+    const moved = await cluster.request({ ...RETIRE, to: 'dc1' }, { dryRun: true });
+    expect(moved.preview?.namespaces?.at(-1)?.replicasAfter).toEqual({ dc1: 2 });
+    cluster.lose('dc2');
+    expect(await cluster.refusal({ ...ABANDON, to: 'dc1' })).toContain('--lose only');
+    expect(await cluster.refusal({ ...ABANDON, lose: ['only', 'both'] })).toContain(
+      'both has replicas outside',
+    );
+    const { preview } = await cluster.request({ ...ABANDON, lose: ['only'] });
+    expect(preview?.namespaces?.at(-1)).toMatchObject({ mayLose: 'everything', newDcs: ['dc1'] });
+  });
+
+  it('refuses the wrong command for its state, at any strictness', async () => {
+    const cluster = two();
+    cluster.down.add(idOf(4));
+    expect(await cluster.refusal(ABANDON, { checks: 'skip' })).toContain('n5 is alive');
+    expect(await cluster.refusal(RETIRE, { checks: 'skip' })).toContain('without n4');
+    expect(await cluster.refusal({ ...RETIRE, dc: 'dc9' })).toContain('no data centre named dc9');
+    expect(await cluster.refusal({ ...RETIRE, to: 'dc2' })).toContain('--to must name');
+    expect(await Cluster.of([3]).refusal({ ...RETIRE, dc: 'dc1' })).toContain(
+      'no data centre would remain',
+    );
+    expect(cluster.entries).toEqual([]);
+  });
+
+  it('recovers the voters only with most of the other nodes', async () => {
+    const cluster = Cluster.of([1, 1, 2]);
+    cluster.change({ kind: 'recover', voters: [idOf(2)] });
+    cluster.lose('dc2').lose('dc3');
+    expect(await cluster.refusal(ABANDON, { checks: 'skip' })).toContain('start n3 n4');
+  });
+
+  it('is cleared from a replication that outlived its nodes', async () => {
+    const cluster = Cluster.of([5, 1]).create('both', { replication: { dc1: 2, dc2: 1 } });
+    cluster.change({ kind: 'remove', nodeId: idOf(6) }, { kind: 'recover', voters: [idOf(1)] });
+    await cluster.request(RETIRE);
+    cluster.step('write-both', 'read-new', 'done');
+    expect(mentions(cluster)).toBe(false);
+    expect((await cluster.request(RETIRE)).repeats).toBe('done');
+  });
+
+  it('takes its waiting nodes and staged replication with it, and leaves the rest staged', async () => {
+    const cluster = two().stage('dc1', 6).stage('dc2', 7);
+    const change = {
+      action: 'replicate',
+      namespace: 'both',
+      replication: { dc1: 3, dc2: 1 },
+    } as const;
+    await cluster.request(change, { commit: false });
+    const { staged } = await cluster.lose('dc2').request(ABANDON);
+    expect(staged.map(({ text }) => text)).toEqual(['n6 joins', 'namespace both has dc1=3 copies']);
+  });
+
+  it('takes one entry and a few checks at 150 + 150 nodes', async () => {
+    const cluster = Cluster.of([150, 150]).lose('dc1');
+    const change = { ...ABANDON, dc: 'dc1' };
+    const view = await cluster.request(change, { dryRun: true });
+    expect(view.preview?.checks.length).toBeLessThan(12);
+    expect(failed(view).join()).toMatch(/partition looks the same.*held 3 of 5 voters/);
+    expect(cluster.entries).toEqual([]);
+    expect((await cluster.request(change)).plan?.changes).toHaveLength(150);
+    expect(cluster.entries).toEqual(['recover', 'remove-dc']);
+  });
+});
