@@ -133,6 +133,17 @@ export const LIMITS = {
    * Also the wait for a replica before replies are measured.
    */
   silentReplicaMs: 50,
+  /**
+   * The least silence after which a write is sent again without its forwarder. It grows by the time
+   * that the write takes at `forwarderBytesPerMs`.
+   */
+  forwarderSilentMs: 100,
+  forwarderBytesPerMs: 4 * 1024,
+  /** How long a coordinator prefers other forwarders to one that was slow or failed. */
+  forwarderMemoryMs: 10_000,
+  /** Bytes of unanswered writes that a node forwards: in all, and to one replica. */
+  forwardQueueBytes: 48 * 1024 * 1024,
+  forwardReplicaBytes: 16 * 1024 * 1024,
   /** The time between the trial reads of a late replica. It doubles with each. */
   trialMinMs: 20,
   trialMaxMs: 1_000,
@@ -193,6 +204,8 @@ export const LIMITS = {
    */
   hintTickMs: 1_000,
   hintAgainMs: 2_000,
+  /** How long hints wait for the other targets in their data centre, to cross the link together. */
+  hintGatherMs: 5_000,
   /** Consecutive failed batches after which a replay stops, to be retried later. */
   hintRefusals: 3,
   /** Interval between events that report stored hints. */

@@ -11,7 +11,7 @@ import type { Ballot } from './paxos/ballot.js';
 import type { VerifiedLogin } from './security/rights.js';
 import type { Author } from './security/security-state.js';
 import type { TlsCheck } from './security/security-views.js';
-import type { SerialReply, SerialRequest } from './serial/serial-messages.js';
+import { proposalBytes, type SerialReply, type SerialRequest } from './serial/serial-messages.js';
 import type { Stamp, Version } from './version/version.js';
 import type { NodeReport } from './views/node-views.js';
 
@@ -21,11 +21,12 @@ import type { NodeReport } from './views/node-views.js';
  * - 2 adds metadata log recovery and reports the log's history.
  * - 3 adds range scans.
  * - 4 adds forwarded admin calls.
+ * - 5 adds writes that a replica forwards within its data centre.
  *
  * A node only receives requests that its versions support. Fields that older nodes ignore are sent
  * to all.
  */
-export const WIRE_VERSION = { min: 1, max: 4 } as const;
+export const WIRE_VERSION = { min: 1, max: 5 } as const;
 
 /** The handshake that both peers send on every connection. */
 export interface Hello {
@@ -111,6 +112,25 @@ export interface AssignRequest {
 
 export type DataRequest =
   WriteRequest | ReadRequest | DiscardRequest | AssignRequest | SerialRequest;
+
+/** The first wire version that forwards writes. */
+export const FORWARDING_SINCE = 5;
+
+/** A replica that gets a write through a forwarder in its data centre. */
+export interface ForwardTarget {
+  readonly nodeId: NodeId;
+  /** The boot that the coordinator is connected to. The reply of another does not count. */
+  readonly boot: number;
+}
+
+/** Returns the payload size of a request that may be forwarded, or undefined for any other. */
+export function forwardedBytes(request: DataRequest): number | undefined {
+  if (request.kind === 'write') return request.key.length + request.record.length;
+  if (request.kind !== 'serial') return undefined;
+  const { key, body } = request;
+  const isWrite = body.kind === 'accept' || body.kind === 'commit';
+  return isWrite ? key.length + proposalBytes(body.proposal) : undefined;
+}
 
 /** Identifies a record without its bytes. Equal digests mean equal records. */
 export interface RecordDigest {

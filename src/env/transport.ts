@@ -4,6 +4,7 @@ import type {
   ControlRequest,
   DataReply,
   DataRequest,
+  ForwardTarget,
   Hello,
   MetaReply,
   MetaRequest,
@@ -65,6 +66,11 @@ export interface PeerLink {
    * 'timeout' at the deadline.
    */
   data(request: DataRequest, remainingMs: number, done: (reply: DataReply) => void): void;
+  /**
+   * Like `data`, and the peer also forwards the request to the targets. It is sent once, and each
+   * target gets its own reply or failure. Requires wire version `FORWARDING_SINCE`.
+   */
+  forward(call: ForwardCall, done: (reply: DataReply) => void): void;
   /** @throws KvError KV_UNREACHABLE, KV_OVERLOADED, or the code with which the peer refused. */
   control(request: ControlRequest, remainingMs: number): Promise<ControlReply>;
   /**
@@ -81,6 +87,15 @@ export interface PeerLink {
 export interface DataCall {
   readonly request: DataRequest;
   readonly remainingMs: number;
+  /** Set if the request is for this replica, instead of the receiver. */
+  readonly forwardTo?: ForwardTarget | undefined;
+}
+
+/** An outgoing data request for a peer, and for other replicas in its data centre. */
+export interface ForwardCall {
+  readonly request: DataRequest;
+  readonly remainingMs: number;
+  readonly targets: readonly (ForwardTarget & { readonly done: (reply: DataReply) => void })[];
 }
 
 /** Handles requests from peers. A rejected hello closes the connection. */

@@ -101,14 +101,12 @@ function isLeaving({ metadata, ownId }: Pick<DataParts, 'metadata' | 'ownId'>): 
 function hintPartsOf(
   { env, directory, disk }: NodeResources,
   coordinator: () => Coordinator,
-): Pick<HintServiceParts, 'log' | 'boot' | 'isDiskFull' | 'send' | 'reportCorrupt'> {
+): Pick<HintServiceParts, 'log' | 'boot' | 'isDiskFull' | 'fanouts' | 'reportCorrupt'> {
   return {
     isDiskFull: (use, bytes) => disk.refuse(use, bytes) !== undefined,
     log: env.log.child('hints'),
     boot: directory.boot.boot,
-    send: (to, envelope, done) => {
-      coordinator().send(to, envelope, done);
-    },
+    fanouts: () => coordinator().context.fanouts,
     reportCorrupt: (copy) => {
       coordinator().reportCorrupt(copy);
     },

@@ -17,6 +17,7 @@ import type { PeerAdmission } from './identity/peer-admission.js';
 import type { Membership } from './membership/membership.js';
 import type { LogService } from './metadata/metadata-service.js';
 import type { RepairReplica } from './repair/repair-replica.js';
+import type { WriteForwarder } from './replica/write-forwarder.js';
 import type { SecurityAdmin } from './security/security-admin.js';
 import type { HandleAdminCall, EventSink, Readiness, ReplicaService } from './services.js';
 
@@ -24,6 +25,7 @@ export interface DispatchParts {
   readonly membership: Membership;
   readonly metadata: LogService;
   readonly replica: ReplicaService;
+  readonly writeForwarder: WriteForwarder;
   readonly repair: RepairReplica;
   readonly readiness: Readiness;
   readonly events: EventSink;
@@ -53,11 +55,13 @@ export class Dispatch implements PeerHandler {
     return this.#parts.admission.admit(remote);
   }
 
-  data(from: Hello, { request, remainingMs }: DataCall, done: (reply: DataReply) => void): void {
-    const { admission, readiness } = this.#parts;
+  data(from: Hello, call: DataCall, done: (reply: DataReply) => void): void {
+    const { admission, readiness, replica, writeForwarder } = this.#parts;
     const refusal = readiness.notReady() ?? admission.admitRequest(from, 'data');
-    if (refusal === undefined) this.#parts.replica.handle(request, remainingMs, done);
-    else done({ kind: 'failed', code: refusal.code, message: refusal.message });
+    if (refusal !== undefined)
+      done({ kind: 'failed', code: refusal.code, message: refusal.message });
+    else if (call.forwardTo === undefined) replica.handle(call.request, call.remainingMs, done);
+    else writeForwarder.forward(call.forwardTo, call, done);
   }
 
   async control(from: Hello, request: ControlRequest, remainingMs: number): Promise<ControlReply> {
@@ -82,10 +86,17 @@ export class Dispatch implements PeerHandler {
   }
 
   async repair(from: Hello, request: RepairRequest, remainingMs: number): Promise<RepairReply> {
-    const { admission, readiness, repair } = this.#parts;
+    const { admission, readiness, repair, writeForwarder } = this.#parts;
     const refusal = readiness.notReady() ?? admission.admitRequest(from, 'repair');
     if (refusal !== undefined) throw refusal;
-    return await repair.handle(request, remainingMs);
+    const { body } = request;
+    if (body.kind !== 'apply' || body.forwardTo === undefined)
+      return await repair.handle(request, remainingMs);
+    const [forwarded, reply] = await Promise.all([
+      writeForwarder.forwardCopies({ ...request, body }, remainingMs),
+      repair.handle(request, remainingMs),
+    ]);
+    return reply.kind === 'applied' ? { ...reply, forwarded } : reply;
   }
 
   refused(address: PeerAddress, error: KvError, by?: Hello): void {

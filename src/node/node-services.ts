@@ -15,6 +15,7 @@ import { Dispatch } from './dispatch.js';
 import type { NodeResources } from './node-resources.js';
 import { wireTopology, type TopologyServices } from './rebalance/wire-topology.js';
 import { wireRepair, type RepairResources, type RepairServices } from './repair/wire-repair.js';
+import { WriteForwarder } from './replica/write-forwarder.js';
 import { ScanCoordinator } from './scan/scan-coordinator.js';
 import { ScanReplica } from './scan/scan-replica.js';
 import { wireStorage, type StorageServices } from './storage-services.js';
@@ -112,6 +113,7 @@ export function wireServices(resources: NodeResources): NodeServices {
     ...cluster,
     report: (brief) => reportReply({ ...parts, report }, brief),
     replica: new AdmittedReplica(replica, budget),
+    writeForwarder: new WriteForwarder(parts),
     repair: repair.replica,
     onRefused: end,
   });

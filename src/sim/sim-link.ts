@@ -13,6 +13,8 @@ import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.
 import type { Timer } from '../env/clock.js';
 import {
   refuseOtherNode,
+  type DataCall,
+  type ForwardCall,
   type LinkState,
   type PeerAddress,
   type PeerLink,
@@ -30,6 +32,21 @@ import { requestBodyBytes } from '../core/serial/serial-messages.js';
 interface CallWeight<Reply> {
   readonly sent: number;
   readonly received: (reply: Reply) => number;
+}
+
+/** Turns the failure of a data request into a reply. */
+function settlingData(done: (reply: DataReply) => void, onEnd: () => void): Pending<DataReply> {
+  return {
+    respond: (reply) => {
+      onEnd();
+      done(reply);
+    },
+    fail: (error) => {
+      onEnd();
+      const code = error.code === 'KV_READ_TIMEOUT' ? 'timeout' : error.code;
+      done({ kind: 'failed', code, message: error.message });
+    },
+  };
 }
 
 /**
@@ -84,46 +101,48 @@ export class SimLink implements PeerLink, Connection {
   }
 
   data(request: DataRequest, remainingMs: number, done: (reply: DataReply) => void): void {
+    this.forward({ request, remainingMs, targets: [] }, done);
+  }
+
+  forward({ request, remainingMs, targets }: ForwardCall, done: (reply: DataReply) => void): void {
     const bytes =
       request.key.length +
       (request.kind === 'write' ? request.record.length : 0) +
       (request.kind === 'serial' ? requestBodyBytes(request.body) : 0);
     // An empty queue accepts even a request that exceeds the bound.
     if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > LIMITS.peerQueueBytes) {
-      done({ kind: 'failed', code: 'KV_OVERLOADED', message: 'the queue to the peer is full' });
+      for (const one of [...targets, { done }])
+        one.done({
+          kind: 'failed',
+          code: 'KV_OVERLOADED',
+          message: 'the queue to the peer is full',
+        });
       return;
     }
     this.#queuedBytes += bytes;
     const leaveQueue = once(() => {
       this.#queuedBytes -= bytes;
     });
-    const settle: Pending<DataReply> = {
-      respond: (reply) => {
-        leaveQueue();
-        done(reply);
-      },
-      fail: (error) => {
-        leaveQueue();
-        const code = error.code === 'KV_READ_TIMEOUT' ? 'timeout' : error.code;
-        done({ kind: 'failed', code, message: error.message });
-      },
-    };
-    this.#exchange<DataReply>(remainingMs, settle, (server, pending) => {
-      const refusal = refuseOtherNode(this.address, this.#remote);
-      if (refusal !== undefined) {
-        pending.fail(refusal);
-        return;
-      }
-      this.#send(server, SMALL_BYTES + bytes, () => {
-        leaveQueue();
-        server.handler.data(this.#hello(), { request, remainingMs }, (reply) => {
-          const value = reply.kind === 'value' ? reply.record : undefined;
-          this.#receive(server, SMALL_BYTES + (value?.length ?? 0), () => {
-            pending.respond(reply);
-          });
+    // The targets' requests start first, and travel in the message of the peer's own.
+    const carried: (() => void)[] = [];
+    for (const forwardTo of [...targets, undefined]) {
+      const settle = settlingData(forwardTo?.done ?? done, leaveQueue);
+      this.#exchange<DataReply>(remainingMs, settle, (server, pending) => {
+        const refusal = refuseOtherNode(this.address, this.#remote);
+        if (refusal !== undefined) {
+          pending.fail(refusal);
+          return;
+        }
+        carried.push(() => {
+          this.#serveData(server, { request, remainingMs, forwardTo }, pending);
+        });
+        if (forwardTo !== undefined) return;
+        this.#send(server, SMALL_BYTES + bytes, () => {
+          leaveQueue();
+          for (const serve of carried) serve();
         });
       });
-    });
+    }
   }
 
   control(request: ControlRequest, remainingMs: number): Promise<ControlReply> {
@@ -180,6 +199,15 @@ export class SimLink implements PeerLink, Connection {
   broken(why: string): void {
     this.#own.process.run(() => {
       this.#break(this.#unreachable(why));
+    });
+  }
+
+  #serveData(server: Listener, call: DataCall, pending: Pending<DataReply>): void {
+    server.handler.data(this.#hello(), call, (reply) => {
+      const value = reply.kind === 'value' ? reply.record : undefined;
+      this.#receive(server, SMALL_BYTES + (value?.length ?? 0), () => {
+        pending.respond(reply);
+      });
     });
   }
 

@@ -87,6 +87,8 @@ export type RepairRequestBody =
       readonly kind: 'apply';
       readonly copies: readonly SentCopy[];
       readonly drops: readonly DroppedCopy[];
+      /** The ids of the nodes in its data centre that the receiver forwards the copies to. */
+      readonly forwardTo?: readonly string[] | undefined;
     }
   /**
    * Reports that all owners were in sync `agoMs` ago and are complete up to `watermarkMs`. The replica
@@ -202,6 +204,8 @@ export type RepairReply =
       readonly kind: 'applied';
       /** Bytes in the store's queue after the request. */
       readonly queuedBytes: number;
+      /** The nodes of `forwardTo` that have applied the copies. */
+      readonly forwarded?: readonly string[] | undefined;
       readonly clients: ClientLoad;
     }
   | { readonly kind: 'completed' }

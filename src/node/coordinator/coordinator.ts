@@ -1,6 +1,5 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
@@ -39,6 +38,7 @@ import { ReplicaRouter } from './replica-router.js';
 import { RequestValidator, sizeOfRequest } from './request-validation.js';
 import { neededIn } from './requirement.js';
 import { TraceRecorder } from './trace-recorder.js';
+import { WriteFanouts } from './write-fanout.js';
 import {
   WriteOperation,
   type WriteClientRequest,
@@ -118,6 +118,7 @@ export class Coordinator {
       expiry,
       metadata,
       router,
+      fanouts: new WriteFanouts({ ...parts, router, timers }),
       hedging: new Hedging(clock, router, parts.metrics),
       timers,
       metrics: this.#metrics,
@@ -224,18 +225,6 @@ export class Coordinator {
     if (namespace instanceof KvError) throw namespace;
     const plan = plans.planFor(namespace, tokenOf(key));
     return await inspectCopies(this.#context, { plan, key, remainingMs: options.remainingMs });
-  }
-
-  /**
-   * Sends a request to a local or remote replica for another node service. Calls `done` exactly
-   * once, by the deadline.
-   */
-  send(
-    nodeId: NodeId,
-    envelope: { readonly request: DataRequest; readonly remainingMs: number },
-    done: (reply: DataReply) => void,
-  ): void {
-    this.#context.router.send(nodeId, envelope, done);
   }
 
   /** Starts healing a corrupt record that another node service found. */

@@ -5,6 +5,7 @@ import type { Clock } from '../../env/clock.js';
 import type { HlcService, MetadataService } from '../services.js';
 import type { ExpiryClock } from '../store/expiry-clock.js';
 import type { CoordinatorMetrics } from './coordinator-metrics.js';
+import type { WritePath } from './forwarded-write.js';
 import type { Hedging } from './hedging.js';
 import type { OperationTimers } from './operation-timers.js';
 import type { ReplicaOutcome } from './replica-outcome.js';
@@ -12,6 +13,7 @@ import type { ReplicaPlanCache } from './replica-plan-cache.js';
 import type { ReplicaPlan } from './replica-plan.js';
 import type { ReplicaRouter } from './replica-router.js';
 import type { TraceRecorder } from './trace-recorder.js';
+import type { WriteFanouts } from './write-fanout.js';
 
 /** A record that failed its checksum during an operation. */
 export interface CorruptCopy {
@@ -28,6 +30,7 @@ export interface OperationContext {
   readonly expiry: ExpiryClock;
   readonly metadata: MetadataService;
   readonly router: ReplicaRouter;
+  readonly fanouts: WriteFanouts;
   readonly hedging: Hedging;
   readonly timers: OperationTimers;
   readonly metrics: CoordinatorMetrics;
@@ -41,6 +44,8 @@ export interface OperationContext {
 export interface Replied {
   readonly reply: DataReply;
   readonly atMs: number;
+  /** The write was sent twice, and the copy without a reply may have applied. */
+  readonly mayHaveApplied?: boolean | undefined;
 }
 
 /** The progress of one attempt, indexed by plan position. */
@@ -65,13 +70,23 @@ export function outcomesOf(
       return { kind: 'skipped', liveness: context.router.livenessOf(nodeId) };
     if (sentMs === undefined) return { kind: 'unsent', name };
     if (replied === undefined) return { kind: 'pending', name, waitedMs: nowMs - sentMs };
-    return { kind: 'replied', name, reply: replied.reply, tookMs: replied.atMs - sentMs };
+    const { reply, atMs, mayHaveApplied } = replied;
+    return { kind: 'replied', name, reply, tookMs: atMs - sentMs, mayHaveApplied };
   });
 }
 
 /** Merges the reply's timestamp into the coordinator's clock. */
 export function observeReply({ hlc }: OperationContext, reply: DataReply): void {
   if ('stamp' in reply) hlc.observe(reply.stamp);
+}
+
+/** Adds the forwarder, if there was one, to a reply's note in a trace. */
+export function noteWithPath(
+  { router }: OperationContext,
+  note: string,
+  path: WritePath | undefined,
+): string {
+  return path?.via === undefined ? note : `${note} via ${router.nameOf(path.via)}`;
 }
 
 /** Records in the trace which replicas were skipped, and why. */

@@ -4,6 +4,7 @@ import type { StoredRecord } from '../../core/version/record.js';
 import type { Stamp } from '../../core/version/version.js';
 import type { Waiter } from './hedging.js';
 import {
+  noteWithPath,
   observeReply,
   outcomesOf,
   type AttemptProgress,
@@ -16,6 +17,7 @@ import type { ReplicaOutcome } from './replica-outcome.js';
 import type { Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
 import { planReadRepair, planWriteBack, type WriteBackPlan } from './write-back-plan.js';
+import type { WriteFanout } from './write-fanout.js';
 
 /**
  * An update that a read sends to replicas before it responds: the winning record, or an expiry
@@ -96,7 +98,7 @@ export class ReadRepair implements Timed, Waiter {
   }
 
   #begin(): void {
-    for (const replica of this.#task.writeBack.targets) this.#send(replica);
+    this.#sendAll(this.#task.writeBack.targets);
     this.#evaluate();
     const sendTimes = { plan: this.#task.attempt.plan, sentAtMs: this.#sentAtMs };
     this.#wakeAt(this.#context.hedging.lateAtMs(sendTimes, this));
@@ -151,7 +153,13 @@ export class ReadRepair implements Timed, Waiter {
       this.#context.timers.set(this.#timer, atMs);
   }
 
-  #send(replica: number): void {
+  #sendAll(replicas: readonly number[]): void {
+    const fanout = this.#context.fanouts.begin(this.#task.trace);
+    for (const replica of replicas) this.#send(replica, fanout);
+    fanout.flush();
+  }
+
+  #send(replica: number, fanout: WriteFanout): void {
     if (this.#ended) return;
     const { router, clock } = this.#context;
     const { trace, deadlineMs, attempt, writeBack } = this.#task;
@@ -160,9 +168,10 @@ export class ReadRepair implements Timed, Waiter {
     this.#sentAtMs[replica] = nowMs;
     const step = trace?.begin(router.nameOf(nodeId), writeBack.what);
     const envelope = { request: writeBack.request, remainingMs: deadlineMs - nowMs };
-    router.send(nodeId, envelope, (reply) => {
+    fanout.send(nodeId, envelope, (reply, path) => {
       observeReply(this.#context, reply);
-      if (step !== undefined) trace?.end(step, writeBack.confirms(reply) ? 'ok' : reply.kind);
+      const note = writeBack.confirms(reply) ? 'ok' : reply.kind;
+      if (step !== undefined) trace?.end(step, noteWithPath(this.#context, note, path));
       this.#onReply(replica, reply);
     });
   }
@@ -191,7 +200,7 @@ export class ReadRepair implements Timed, Waiter {
   #recruit(): void {
     const spares = this.#spares();
     for (const replica of spares) this.#task.writeBack.quorum.begin(replica, 'pending');
-    for (const replica of spares) this.#send(replica);
+    this.#sendAll(spares);
   }
 
   #spares(): readonly number[] {

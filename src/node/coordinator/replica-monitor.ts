@@ -23,6 +23,8 @@ interface Observed extends Readonly<Record<RequestKind, ReplyTimes>> {
   readonly dc: string;
   /** Since when it has been silent with requests pending, in monotonic time, or Infinity. */
   silentSinceMs: number;
+  /** Writes that went to it through a forwarder and have no reply. */
+  forwarded: number;
 }
 
 const KINDS: readonly RequestKind[] = ['read', 'write', 'page'];
@@ -93,13 +95,27 @@ export class ReplicaMonitor {
     };
   }
 
+  /** Like `timed`, for a write through a forwarder. Its time says nothing about the replica. */
+  forwarded(nodeId: NodeId, done: Done): Done {
+    const observed = this.#of(nodeId);
+    if (observed === undefined) return done;
+    observed.forwarded += 1;
+    return (reply) => {
+      observed.forwarded -= 1;
+      done(reply);
+    };
+  }
+
   /** Records the time of a page, which does not travel on the data stream. */
   recordPage(nodeId: NodeId, tookMs: number): void {
     this.#of(nodeId)?.page.record(tookMs, this.#clock.monotonicMs(), 0);
   }
 
   markLate(nodeId: NodeId, kind: RequestKind): void {
-    this.#of(nodeId)?.[kind].markLate(this.#clock.monotonicMs());
+    const observed = this.#of(nodeId);
+    // The forwarder may be the late one.
+    if (kind === 'write' && observed?.write.pending === 0 && observed.forwarded > 0) return;
+    observed?.[kind].markLate(this.#clock.monotonicMs());
   }
 
   /** Returns whether a late replica is due for a trial read, which the caller must then send. */
@@ -200,6 +216,7 @@ function newObserved(dc: string, { read, write, page }: Delays): Observed {
   return {
     dc,
     silentSinceMs: Infinity,
+    forwarded: 0,
     read: new ReplyTimes(read),
     write: new ReplyTimes(write),
     page: new ReplyTimes(page),

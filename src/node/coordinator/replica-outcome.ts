@@ -23,6 +23,8 @@ export type ReplicaOutcome =
       readonly name: string;
       readonly reply: DataReply;
       readonly tookMs: number;
+      /** The write was sent twice, and the copy without a reply may have applied. */
+      readonly mayHaveApplied?: boolean | undefined;
     };
 
 /** Whether a replica counts as alive. Down and unreachable replicas are sent no requests. */
@@ -110,8 +112,11 @@ function reportFailure(
  */
 export function provesNotApplied(outcome: ReplicaOutcome): boolean {
   if (outcome.kind === 'skipped' || outcome.kind === 'unsent') return true;
-  if (outcome.kind === 'pending') return false;
-  const { reply } = outcome;
+  return outcome.kind === 'replied' && outcome.mayHaveApplied !== true && isRefusal(outcome.reply);
+}
+
+/** Whether the reply proves that its request had no effect. */
+export function isRefusal(reply: DataReply): boolean {
   if (reply.kind === 'failed') return REFUSALS.has(reply.code);
   // `fenced` is not proof: the replica may have written the record just before the placement
   // changed.

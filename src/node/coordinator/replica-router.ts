@@ -33,12 +33,14 @@ interface Candidates {
   readonly preferred: readonly number[] | undefined;
 }
 
-interface Envelope {
+export interface Envelope {
   readonly request: DataRequest;
   readonly remainingMs: number;
   /** The monotonic time, if the caller has just read it. */
   readonly nowMs?: number;
 }
+
+type Done = (reply: DataReply) => void;
 
 /** Ranking penalties, in milliseconds added to a replica's round-trip time. They are cumulative. */
 const PENALTY_MS = {
@@ -130,11 +132,9 @@ export class ReplicaRouter {
   }
 
   /** Sends a request to a replica, and times it. Calls `done` exactly once, possibly synchronously. */
-  send(nodeId: NodeId, envelope: Envelope, done: (reply: DataReply) => void): void {
+  send(nodeId: NodeId, envelope: Envelope, done: Done): void {
     const { request, remainingMs } = envelope;
-    const kind = kindOf(request);
-    const sentMs = envelope.nowMs ?? this.#parts.clock.monotonicMs();
-    const timed = kind === undefined ? done : this.monitor.timed({ nodeId, kind, sentMs }, done);
+    const timed = this.timed(nodeId, envelope, done);
     if (nodeId === this.ownId) {
       this.#parts.replica.handle(request, remainingMs, timed);
       return;
@@ -145,6 +145,13 @@ export class ReplicaRouter {
     else if (link === undefined)
       timed({ kind: 'failed', code: 'KV_UNREACHABLE', message: 'no address is known' });
     else link.data(request, remainingMs, timed);
+  }
+
+  /** Starts timing a request that a client waits for. Returns the callback to use in place of `done`. */
+  timed(nodeId: NodeId, { request, nowMs }: Envelope, done: Done): Done {
+    const kind = kindOf(request);
+    const sentMs = nowMs ?? this.#parts.clock.monotonicMs();
+    return kind === undefined ? done : this.monitor.timed({ nodeId, kind, sentMs }, done);
   }
 
   /**

@@ -12,9 +12,11 @@ import { compareVersions, formatVersion, type Version } from '../../core/version
 import { filled } from '../../stdx/filled.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
 import type { HlcService } from '../services.js';
+import type { WritePath } from './forwarded-write.js';
 import type { Waiter } from './hedging.js';
 import type { HintedHandoff, SentWrite } from './hinted-handoff.js';
 import {
+  noteWithPath,
   observeReply,
   outcomesOf,
   traceSkipped,
@@ -28,6 +30,7 @@ import type { OwnerSet } from './replica-plan.js';
 import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
 import { explainFailedWrite, type FailedWrite } from './write-failure.js';
+import type { WriteFanout } from './write-fanout.js';
 import { settlementOf, WriteQuorum } from './write-quorum.js';
 
 /** An acknowledged write. */
@@ -415,17 +418,23 @@ function sendWrite(owner: AttemptOwner, attempt: WriteAttempt): void {
   const { context, trace } = owner;
   const { plan, alive } = attempt;
   traceSkipped(context, trace, { plan, alive, what: 'write' });
+  const fanout = context.fanouts.begin(trace);
   let own: number | undefined;
   for (let replica = 0; replica < alive.length; replica++) {
     if (alive[replica] !== true) continue;
     if (plan.replicas[replica]!.nodeId === context.router.ownId) own = replica;
-    else sendTo(owner, attempt, replica);
+    else sendTo(owner, attempt, { replica, fanout });
   }
+  fanout.flush();
   // Call the local replica last, so that its work does not delay the network sends.
-  if (own !== undefined) sendTo(owner, attempt, own);
+  if (own !== undefined) sendTo(owner, attempt, { replica: own, fanout });
 }
 
-function sendTo(owner: AttemptOwner, attempt: WriteAttempt, replica: number): void {
+function sendTo(
+  owner: AttemptOwner,
+  attempt: WriteAttempt,
+  { replica, fanout }: { readonly replica: number; readonly fanout: WriteFanout },
+): void {
   // A synchronous reply may already have finished the attempt.
   if (!owner.isCurrent(attempt)) return;
   const { router, clock } = owner.context;
@@ -434,15 +443,21 @@ function sendTo(owner: AttemptOwner, attempt: WriteAttempt, replica: number): vo
   const { trace } = owner;
   if (trace !== undefined) attempt.steps[replica] = trace.begin(router.nameOf(nodeId), 'write');
   const envelope = { request: attempt.request, remainingMs: owner.remainingMs() };
-  router.send(nodeId, envelope, (reply) => {
-    record(owner, attempt, { replica, reply });
+  fanout.send(nodeId, envelope, (reply, path) => {
+    record(owner, attempt, { replica, reply, path });
   });
+}
+
+interface WriteReply {
+  readonly replica: number;
+  readonly reply: DataReply;
+  readonly path: WritePath | undefined;
 }
 
 function record(
   owner: AttemptOwner,
   attempt: WriteAttempt,
-  { replica, reply }: { readonly replica: number; readonly reply: DataReply },
+  { replica, reply, path }: WriteReply,
 ): void {
   const { context, trace } = owner;
   const { nodeId } = attempt.plan.replicas[replica]!;
@@ -455,8 +470,9 @@ function record(
     owner.onLateReply(attempt, replica, reply);
     return;
   }
-  attempt.replies[replica] = { reply, atMs: context.clock.monotonicMs() };
-  trace?.end(attempt.steps[replica]!, noteOfWrite(reply));
+  const atMs = context.clock.monotonicMs();
+  attempt.replies[replica] = { reply, atMs, mayHaveApplied: path?.mayHaveApplied };
+  trace?.end(attempt.steps[replica]!, noteWithPath(context, noteOfWrite(reply), path));
   owner.onReply(attempt, replica, reply);
 }
 

@@ -3,15 +3,9 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest, WriteRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Owners } from '../../core/rebalance/owners.js';
+import type { WriteFanout, WriteFanouts } from '../coordinator/write-fanout.js';
 import type { ClusterView, LivenessService, MetadataService } from '../services.js';
 import type { StoredHint } from './hint-store.js';
-
-/** Sends a request to a local or remote replica. Calls `done` exactly once, by the deadline. */
-export type SendToReplica = (
-  nodeId: NodeId,
-  envelope: { readonly request: DataRequest; readonly remainingMs: number },
-  done: (reply: DataReply) => void,
-) => void;
 
 /** A corrupt record that prevented a replica from applying a hint. */
 export interface CorruptTarget {
@@ -22,7 +16,7 @@ export interface CorruptTarget {
 
 export interface DeliveryParts {
   readonly metadata: MetadataService;
-  readonly send: SendToReplica;
+  readonly fanouts: () => WriteFanouts;
   readonly reportCorrupt: (copy: CorruptTarget) => void;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   readonly isLeaving?: (() => boolean) | undefined;
@@ -55,7 +49,10 @@ export class HintDelivery {
   }
 
   /** Sends one hint, unless it is corrupt. Resolves within one request timeout. */
-  async deliver({ id, hint }: StoredHint): Promise<Delivery> {
+  async deliver(
+    { id, hint }: StoredHint,
+    fanout: WriteFanout = this.#parts.fanouts().direct,
+  ): Promise<Delivery> {
     const view = this.#parts.metadata.current();
     if (view === undefined || hint === undefined) return 'later';
     const namespace = view.metadata.namespaces.find((one) => one.id === id.namespace);
@@ -73,7 +70,7 @@ export class HintDelivery {
     };
     const ends = await Promise.all(
       concerned.map(async (nodeId) => {
-        const reply = await this.#send(nodeId, request);
+        const reply = await send(fanout, nodeId, request);
         if (reply.kind === 'corrupt')
           this.#parts.reportCorrupt({ namespace: namespace.name, key: hint.key, nodeId });
         if (reply.kind === 'fenced') this.#catchUp(reply.epoch);
@@ -84,6 +81,22 @@ export class HintDelivery {
       }),
     );
     return worstOf(ends);
+  }
+
+  /** Sends hints like `deliver`. Those that share a record cross to a data centre once. */
+  deliverAll(hints: readonly StoredHint[]): Promise<readonly Delivery[]> {
+    const fanout = this.#parts.fanouts().begin();
+    const ends = hints.map((one) => this.deliver(one, fanout));
+    fanout.flush();
+    return Promise.all(ends);
+  }
+
+  /** Returns the owners whose hints for the same write go to themselves, if this hint does. */
+  peersOf({ id }: StoredHint): readonly NodeId[] {
+    const view = this.#parts.metadata.current();
+    const namespace = view?.metadata.namespaces.find((one) => one.id === id.namespace);
+    const next = namespace === undefined ? undefined : view?.ownersOf(namespace, id.token).next;
+    return next?.includes(id.target) === true ? next.filter((one) => one !== id.target) : [];
   }
 
   /**
@@ -117,12 +130,6 @@ export class HintDelivery {
     return members.some(({ nodeId, state }) => nodeId === target && state !== 'removed');
   }
 
-  #send(nodeId: NodeId, request: DataRequest): Promise<DataReply> {
-    return new Promise((resolve) => {
-      this.#parts.send(nodeId, { request, remainingMs: LIMITS.requestMs }, resolve);
-    });
-  }
-
   #catchUp(epoch: number): void {
     const caught: Promise<ClusterView> = this.#parts.metadata.catchUp(epoch, LIMITS.requestMs);
     // Failure is harmless: the hint is retried later, which requests the epoch again if needed.
@@ -130,6 +137,12 @@ export class HintDelivery {
       if (!(error instanceof KvError)) throw error;
     });
   }
+}
+
+function send(fanout: WriteFanout, nodeId: NodeId, request: DataRequest): Promise<DataReply> {
+  return new Promise((resolve) => {
+    fanout.send(nodeId, { request, remainingMs: LIMITS.requestMs }, resolve);
+  });
 }
 
 function endOf(reply: DataReply): Delivery {

@@ -19,14 +19,16 @@ import type {
 } from '../services.js';
 import { DirtySlots } from './dirty-slots.js';
 import { windowLeftMs } from './hint-bounds.js';
-import { HintDelivery, type CorruptTarget, type SendToReplica } from './hint-delivery.js';
+import { HintDelivery, type CorruptTarget, type DeliveryParts } from './hint-delivery.js';
 import { HintEvents } from './hint-events.js';
 import { hintMetrics, type HintMetrics } from './hint-metrics.js';
 import { HintStore, type HintStoreParts } from './hint-store.js';
+import { RemoteHints } from './remote-hints.js';
 import type { SystemStore } from './system-store.js';
 import { TargetReplay } from './target-replay.js';
 
 export interface HintServiceParts {
+  readonly ownId: NodeId;
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly log: Logger;
@@ -44,7 +46,7 @@ export interface HintServiceParts {
   readonly isLeaving?: (() => boolean) | undefined;
   /** Supplies hint timestamps, and reports whether the clock has been compared with a peer's. */
   readonly hlc: Pick<HlcService, 'ownMs' | 'isCompared'>;
-  readonly send: SendToReplica;
+  readonly fanouts: DeliveryParts['fanouts'];
   readonly reportCorrupt: (copy: CorruptTarget) => void;
   readonly isDiskFull?: HintStoreParts['isDiskFull'];
 }
@@ -60,6 +62,7 @@ export class HintService implements HintSink {
   readonly #parts: HintServiceParts;
   readonly #hints: HintStore;
   readonly #delivery: HintDelivery;
+  readonly #remote: RemoteHints;
   readonly #metrics: HintMetrics;
   readonly #events: HintEvents;
   readonly #replays = new Map<NodeId, TargetReplay>();
@@ -78,6 +81,13 @@ export class HintService implements HintSink {
     const bounds = (): ClusterSettings => this.#settings();
     this.#hints = new HintStore({ store, marks: this.marks, nowMs, boot, bounds, isDiskFull });
     this.#delivery = new HintDelivery(parts);
+    this.#remote = new RemoteHints({
+      ...parts,
+      hints: this.#hints,
+      delivery: this.#delivery,
+      isHeld: (target) => this.#paused.has(target) || this.#replayOf(target).isDiscarding,
+      onDelivered: (target, delivered) => this.#replayOf(target).remove(delivered),
+    });
     this.#events = new HintEvents({ clock, events, nameOf: (target) => peers.nameOf(target) });
     this.#metrics = hintMetrics(parts.metrics, {
       count: () => this.#hints.tallies.count,
@@ -125,15 +135,14 @@ export class HintService implements HintSink {
     assert(targets.length > 0, 'a missed write has a target');
     let left = targets.length;
     let kept = true;
-    for (const target of targets)
-      this.#hints.keep(target, missed, (outcome) => {
-        if (outcome === 'kept') this.#metrics.kept.inc();
-        else if (outcome !== 'failed') this.#metrics.refused.inc();
-        this.#events.kept(target, outcome);
-        kept &&= outcome === 'kept';
-        left -= 1;
-        if (left === 0) done?.(kept);
-      });
+    this.#hints.keep(targets, missed, (outcome, target) => {
+      if (outcome === 'kept') this.#metrics.kept.inc();
+      else if (outcome !== 'failed') this.#metrics.refused.inc();
+      this.#events.kept(target, outcome);
+      kept &&= outcome === 'kept';
+      left -= 1;
+      if (left === 0) done?.(kept);
+    });
     this.#schedule();
   }
 
@@ -150,7 +159,10 @@ export class HintService implements HintSink {
 
   /** Attempts a replay now instead of waiting for the next tick. */
   replay(target: NodeId | undefined): void {
-    for (const one of this.#named(target)) this.#replays.get(one)?.clearDelay();
+    for (const one of this.#named(target)) {
+      this.#replays.get(one)?.clearDelay();
+      this.#remote.stopGathering(one);
+    }
     this.#tick();
   }
 
@@ -166,7 +178,7 @@ export class HintService implements HintSink {
         'this node is still loading its hints after startup; retry in a moment',
       );
     const replay = this.#replayOf(target);
-    if (replay.busy)
+    if (replay.busy || this.#remote.hasClaims(target))
       throw new KvError(
         'KV_OVERLOADED',
         'the hints are being replayed; pause them first, or retry',
@@ -227,11 +239,12 @@ export class HintService implements HintSink {
   #check(target: NodeId, oldestMs: number): void {
     const replay = this.#replayOf(target);
     if (!this.#mayReplay(target)) replay.forgetFailures();
-    if (!replay.isDue()) return;
+    if (this.#remote.isGathering(target) || !replay.isDue()) return;
     const busy = [...this.#replays.values()].filter((one) => one.busy).length;
     if (busy >= LIMITS.hintReplays) return;
     if (this.#mayReplay(target)) this.#work(() => replay.replay());
-    else if (this.#leftMs(oldestMs) === 0) this.#work(() => replay.expire());
+    else if (this.#leftMs(oldestMs) === 0 && !this.#remote.hasClaims(target))
+      this.#work(() => replay.expire());
   }
 
   /**
@@ -278,6 +291,7 @@ export class HintService implements HintSink {
       buggify,
       hints: this.#hints,
       delivery: this.#delivery,
+      remote: this.#remote,
       metrics: this.#metrics,
       leftMs: (storedMs) => this.#leftMs(storedMs),
       mayReplay: () => this.#mayReplay(target),

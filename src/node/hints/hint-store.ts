@@ -96,12 +96,25 @@ export class HintStore {
   }
 
   /**
-   * Stores a hint for one target. Calls `done` once, when the hint is durable or has been rejected.
+   * Stores a hint for each target. Their ids differ only in the target, so that each leads to the
+   * others. Calls `done` once per target, when its hint is durable or has been rejected.
    */
-  keep(target: NodeId, missed: MissedRecord, done: (outcome: KeepOutcome) => void): void {
+  keep(
+    targets: readonly NodeId[],
+    missed: MissedRecord,
+    done: (outcome: KeepOutcome, target: NodeId) => void,
+  ): void {
     const { namespace, token } = missed;
     const storedMs = Math.max(0, this.#parts.nowMs());
-    const id = { target, storedMs, sequence: this.#nextSequence(), namespace, token };
+    const sequence = this.#nextSequence();
+    for (const target of targets)
+      this.#keepOne({ target, storedMs, sequence, namespace, token }, missed, (outcome) => {
+        done(outcome, target);
+      });
+  }
+
+  #keepOne(id: HintId, missed: MissedRecord, done: (outcome: KeepOutcome) => void): void {
+    const { target, storedMs } = id;
     const key = encodeHintKey(id);
     const value = encodeHint(key, missed);
     const sizeBytes = sizeOf(key, value);
@@ -138,17 +151,21 @@ export class HintStore {
       const size = sizeOf(key, value);
       if (page.length > 0 && size > left) break;
       left -= size;
-      page.push({
-        id: decodeHintKey(key),
-        hint: decodeHint(key, value),
-        hintKey: key,
-        sizeBytes: size,
-      });
+      page.push(storedHintOf(key, value));
     }
     const [oldest] = page;
     if (after === undefined && oldest !== undefined)
       this.#tallies.setOldest(target, oldest.id.storedMs);
     return page;
+  }
+
+  /** Reads hints by id. The result is undefined for one that does not exist or is unreadable. */
+  async read(ids: readonly HintId[]): Promise<readonly (StoredHint | undefined)[]> {
+    const keys = ids.map(encodeHintKey);
+    const values = await this.#parts.store.readSystem(keys);
+    return values.map((value, i) =>
+      value instanceof Uint8Array ? storedHintOf(keys[i]!, value) : undefined,
+    );
   }
 
   /**
@@ -191,6 +208,11 @@ export class HintStore {
     this.#counter = (this.#counter + 1) % COUNTERS;
     return (this.#parts.boot % COUNTERS) * COUNTERS + this.#counter;
   }
+}
+
+function storedHintOf(hintKey: Uint8Array, value: Uint8Array): StoredHint {
+  const sizeBytes = sizeOf(hintKey, value);
+  return { id: decodeHintKey(hintKey), hint: decodeHint(hintKey, value), hintKey, sizeBytes };
 }
 
 function bootOf(sequence: number): number {

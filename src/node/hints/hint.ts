@@ -40,7 +40,7 @@ export interface Hint {
 export interface HintId {
   readonly target: NodeId;
   readonly storedMs: number;
-  /** Distinguishes hints stored in the same millisecond, even across boots. Less than 2^48. */
+  /** Distinguishes writes stored in the same millisecond, even across boots. Less than 2^48. */
   readonly sequence: number;
   /**
    * The namespace and token are part of the key, so they are known even if the value is corrupt.

@@ -8,11 +8,13 @@ import { Rate } from '../../stdx/rate.js';
 import type { HintDelivery } from './hint-delivery.js';
 import type { HintMetrics } from './hint-metrics.js';
 import type { HintStore, StoredHint } from './hint-store.js';
+import type { DeliverHints, RemoteHints } from './remote-hints.js';
 
 export interface TargetReplayParts {
   readonly target: NodeId;
   readonly hints: HintStore;
   readonly delivery: HintDelivery;
+  readonly remote: RemoteHints;
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly metrics: HintMetrics;
@@ -30,6 +32,12 @@ export interface TargetReplayParts {
 
 /** The outcome of one batch. `later` means that some hints remain for the next replay. */
 type BatchEnd = 'taken' | 'later' | 'refused' | 'gone' | 'full';
+
+interface SentBatch {
+  readonly end: BatchEnd;
+  /** Excludes the hints that another target's replay has taken along. */
+  readonly sizeBytes: number;
+}
 
 /** How each batch outcome adjusts the rate limit. */
 const NEXT_PACE = { taken: faster, later: noFasterThanFirst, refused: slower };
@@ -50,6 +58,8 @@ export class TargetReplay {
   #notBeforeMs = 0;
   /** Consecutive replays that delivered nothing. */
   #failures = 0;
+  /** Hints delivered since `onBegun`. */
+  #delivered = 0;
   /** While the target's disk is full, no delete up to this hint is waiting. */
   #scannedUpTo: StoredHint | undefined;
   #pausing: { readonly timer: Timer; readonly end: () => void } | undefined;
@@ -65,6 +75,11 @@ export class TargetReplay {
 
   get replaying(): boolean {
     return this.#replaying;
+  }
+
+  /** Whether hints are being expired or purged. */
+  get isDiscarding(): boolean {
+    return this.#busy && !this.#replaying;
   }
 
   /** Whether the target accepts none of the remaining hints. */
@@ -103,17 +118,30 @@ export class TargetReplay {
   async replay(): Promise<void> {
     await this.#runExclusively(async () => {
       this.#replaying = true;
-      let delivered = 0;
       try {
-        delivered = await this.#pass();
+        await this.#pass();
       } finally {
         this.#replaying = false;
-        if (delivered === 0) this.#failures += 1;
-        const left = this.#parts.hints.tallies.of(this.#parts.target)?.count ?? 0;
-        if (left > 0) this.#notBeforeMs = this.#parts.clock.monotonicMs() + LIMITS.hintAgainMs;
-        if (delivered > 0) this.#parts.onEnded(delivered, left);
+        if (this.#delivered === 0) this.#failures += 1;
+        if (this.#left() > 0)
+          this.#notBeforeMs = this.#parts.clock.monotonicMs() + LIMITS.hintAgainMs;
+        this.#reportEnd();
       }
     });
+  }
+
+  /** Deletes hints that this replay, or that of another target, has delivered. */
+  async remove(delivered: readonly StoredHint[]): Promise<void> {
+    const { hints, metrics, clock, buggify } = this.#parts;
+    // Buggify simulates a crash between delivery and deletion, so the hints are delivered twice.
+    if (buggify('hints.late-forget') || !(await hints.remove(delivered, false))) return;
+    metrics.delivered.inc(delivered.length);
+    this.#rate.add(clock.monotonicMs(), bytesOf(delivered));
+    if (delivered.length === 0) return;
+    this.#failures = 0;
+    if (this.#delivered === 0) this.#parts.onBegun(delivered.length);
+    this.#delivered += delivered.length;
+    if (!this.#replaying && this.#left() === 0) this.#reportEnd();
   }
 
   /** Drops expired hints and marks their slots dirty. */
@@ -161,9 +189,8 @@ export class TargetReplay {
     }
   }
 
-  async #pass(): Promise<number> {
+  async #pass(): Promise<void> {
     const { clock } = this.#parts;
-    let delivered = 0;
     let refusals = 0;
     let last: StoredHint | undefined;
     while (this.#mayContinue() && refusals < LIMITS.hintRefusals) {
@@ -172,39 +199,35 @@ export class TargetReplay {
       if (last === undefined) break;
       const beganMs = clock.monotonicMs();
       const sent = await this.#send(page);
-      if (delivered === 0 && sent.delivered > 0) this.#parts.onBegun(sent.delivered);
-      delivered += sent.delivered;
+      if (sent.sizeBytes === 0) continue;
       if (sent.end === 'gone') break;
-      if (sent.end === 'full') return await this.#sendDeletes(delivered);
+      if (sent.end === 'full') {
+        await this.#sendDeletes();
+        return;
+      }
       this.#scannedUpTo = undefined;
       refusals = sent.end === 'refused' ? refusals + 1 : 0;
       this.#pace = NEXT_PACE[sent.end](this.#pace);
-      const sizeBytes = bytesOf(page);
       const tookMs = clock.monotonicMs() - beganMs;
-      await this.#pause(pauseMs(this.#pace, { sizeBytes, tookMs }));
+      await this.#pause(pauseMs(this.#pace, { sizeBytes: sent.sizeBytes, tookMs }));
     }
-    return delivered;
   }
 
   /**
    * Sends only the deletes, which a full target needs most. Later passes continue where this one
-   * ended, so the other hints are read once. Returns the new total of delivered hints.
+   * ended, so the other hints are read once.
    */
-  async #sendDeletes(deliveredBefore: number): Promise<number> {
-    let delivered = deliveredBefore;
+  async #sendDeletes(): Promise<void> {
     while (this.#mayContinue()) {
       const page = await this.#page(this.#scannedUpTo, PACE.maxBatch);
       if (page.length === 0) break;
       const deletes = page.filter(({ hint }) => hint && isTombstoneRecord(hint.record));
       const sent = await this.#send(deletes);
-      if (delivered === 0 && sent.delivered > 0) this.#parts.onBegun(sent.delivered);
-      delivered += sent.delivered;
       if (sent.end !== 'taken' && sent.end !== 'later') break;
       this.#scannedUpTo = page.at(-1);
       const readMs = (1000 * bytesOf(page)) / PACE.max;
       await this.#pause(readMs + pauseMs(this.#pace, { sizeBytes: bytesOf(deletes), tookMs: 0 }));
     }
-    return delivered;
   }
 
   async #page(after: StoredHint | undefined, sizeBytes: number): Promise<readonly StoredHint[]> {
@@ -213,27 +236,32 @@ export class TargetReplay {
     return await hints.page(target, { after, sizeBytes: max });
   }
 
-  async #send(
-    page: readonly StoredHint[],
-  ): Promise<{ readonly delivered: number; readonly end: BatchEnd }> {
-    const { hints, delivery, metrics, clock, buggify } = this.#parts;
+  async #send(page: readonly StoredHint[]): Promise<SentBatch> {
+    const { remote, target, delivery } = this.#parts;
+    if (!remote.isRemote(target))
+      return await this.#sendWith(page, (hints) => delivery.deliverAll(hints));
+    return await remote.withClaim(page, (claimed, deliver) => this.#sendWith(claimed, deliver));
+  }
+
+  async #sendWith(page: readonly StoredHint[], deliver: DeliverHints): Promise<SentBatch> {
     // Corrupt and expired hints are left to repair.
     const lost = page.filter((one) => one.hint === undefined || this.#isExpired(one));
-    if (lost.length > 0 && (await this.#giveUp(lost))) metrics.expired.inc(lost.length);
+    if (lost.length > 0 && (await this.#giveUp(lost))) this.#parts.metrics.expired.inc(lost.length);
     const sent = page.filter((one) => !lost.includes(one));
-    const ends = await Promise.all(sent.map((one) => delivery.deliver(one)));
-    const done = sent.filter((_, i) => ends[i] === 'delivered' || ends[i] === 'moot');
-    // Buggify simulates a crash between delivery and deletion, so the hints are delivered twice.
-    const forgets = !buggify('hints.late-forget') && (await hints.remove(done, false));
-    if (forgets) {
-      metrics.delivered.inc(done.length);
-      this.#rate.add(clock.monotonicMs(), bytesOf(done));
-    }
-    const delivered = forgets ? done.length : 0;
-    if (delivered > 0) this.#failures = 0;
+    const ends = await deliver(sent);
+    await this.remove(sent.filter((_, i) => ends[i] === 'delivered' || ends[i] === 'moot'));
     // Skip a hint that an owner cannot accept now, because later hints may succeed.
     const end = (['gone', 'full', 'refused', 'later'] as const).find((one) => ends.includes(one));
-    return { delivered, end: end ?? 'taken' };
+    return { sizeBytes: bytesOf(page), end: end ?? 'taken' };
+  }
+
+  #reportEnd(): void {
+    if (this.#delivered > 0) this.#parts.onEnded(this.#delivered, this.#left());
+    this.#delivered = 0;
+  }
+
+  #left(): number {
+    return this.#parts.hints.tallies.of(this.#parts.target)?.count ?? 0;
   }
 
   #isExpired({ id }: StoredHint): boolean {

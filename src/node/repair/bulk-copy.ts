@@ -3,6 +3,7 @@ import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { slotOf } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
+import { forwardCopies } from './forward-copies.js';
 import type { RangeRepairResult } from './range-result.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 import type { SourcePace } from './stream-pace.js';
@@ -175,8 +176,13 @@ export class BulkCopy {
     const { partners, add } = this.#parts;
     const sentBytes = bytesOf({ copies });
     const slots = new Set(copies.map(({ dataKey }) => slotOf(tokenOfData(dataKey))));
+    const forwarded = forwardCopies(
+      partners,
+      partners.map((_, place) => (at.includes(place) ? copies : [])),
+    );
     const write = async (place: number): Promise<void> => {
-      await callPartner(partners[place]!, { kind: 'apply', copies, drops: [] }, 'applied');
+      if (!forwarded.has(place) || (await forwarded.get(place)) !== true)
+        await callPartner(partners[place]!, { kind: 'apply', copies, drops: [] }, 'applied');
       add({ sent: copies.length, sentBytes });
     };
     await Promise.all(at.map(write));

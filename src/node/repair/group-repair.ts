@@ -1,6 +1,7 @@
 import { watermarkLimitMs } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { FORWARDING_SINCE } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
@@ -319,14 +320,17 @@ export class GroupRepairs {
         throw new KvError(error.code, `${name} is unreachable`, { cause: error });
       }
     };
-    const knowsScans = (link.remote()?.wireMax ?? 0) >= 3;
-    return { name, scans: knowsScans ? this.#distanceTo(nodeId) : undefined, call };
+    const wireMax = link.remote()?.wireMax ?? 0;
+    const dc = this.#dcOf(nodeId);
+    const distance = dc === this.#dcOf(ownId) ? 'near' : 'far';
+    const forwards = distance === 'far' && dc !== undefined && wireMax >= FORWARDING_SINCE;
+    const remote = forwards ? { nodeId, dc } : undefined;
+    return { name, scans: wireMax >= 3 ? distance : undefined, remote, call };
   }
 
-  #distanceTo(nodeId: NodeId): 'near' | 'far' {
-    const members = this.#parts.metadata.current()?.metadata.members ?? [];
-    const dcOf = (id: NodeId): string | undefined => members.find((one) => one.nodeId === id)?.dc;
-    return dcOf(nodeId) === dcOf(this.#parts.ownId) ? 'near' : 'far';
+  #dcOf(nodeId: NodeId): string | undefined {
+    const state = this.#parts.metadata.current()?.metadata;
+    return state && memberOf(state, nodeId)?.dc;
   }
 }
 

@@ -20,6 +20,7 @@ import { isTombstoneRecord, RECORD_OVERHEAD } from '../../core/version/record-co
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes, equalBytes, toHex } from '../../stdx/bytes.js';
+import { forwardCopies } from './forward-copies.js';
 import { RangeDiff } from './range-diff.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { RecordFetch } from './record-fetch.js';
@@ -369,15 +370,21 @@ export class RangeRepair {
     const some = firstBatchOf(tasks);
     const dataKeys = some.map(({ dataKey }) => dataKey);
     const records = await this.#records.next(holder, dataKeys);
-    await this.#each(async (partner, replica) => {
-      const copies = records.flatMap((record, i): SentCopy[] =>
+    const { partners } = this.#plan;
+    const copiesAt = partners.map((_, replica) =>
+      records.flatMap((record, i): SentCopy[] =>
         record !== undefined && some[i]!.to.includes(replica) && this.#takes(replica, some[i]!)
           ? [{ dataKey: dataKeys[i]!, record }]
           : [],
-      );
+      ),
+    );
+    const forwarded = forwardCopies(partners, copiesAt);
+    await this.#each(async (partner, replica) => {
+      const copies = copiesAt[replica]!;
       if (copies.length === 0) return;
       try {
-        await callPartner(partner, { kind: 'apply', copies, drops: [] }, 'applied');
+        if (!forwarded.has(replica) || (await forwarded.get(replica)) !== true)
+          await callPartner(partner, { kind: 'apply', copies, drops: [] }, 'applied');
       } catch (error) {
         const isFull = error instanceof KvError && error.code === 'KV_DISK_FULL';
         const hasValues = copies.some(({ record }) => !isTombstoneRecord(record));

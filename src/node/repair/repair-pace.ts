@@ -130,7 +130,7 @@ export class RepairPace {
         }
       }
     };
-    return { name: partner.name, scans: partner.scans, call };
+    return { ...partner, call };
   }
 
   #recordReply(nodeId: NodeId, reply: MovedReply, tookMs: number): void {

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 
 /** A local or remote replica that takes part in a repair. */
@@ -9,6 +10,8 @@ export interface RepairPartner {
    * centre.
    */
   readonly scans?: 'here' | 'near' | 'far' | undefined;
+  /** Set if the partner is in another data centre than the driver, and can forward records. */
+  readonly remote?: { readonly nodeId: NodeId; readonly dc: string } | undefined;
   /** @throws KvError */
   call(request: RepairRequestBody): Promise<RepairReply>;
 }
@@ -48,7 +51,7 @@ export function notingRefusals(
       throw error;
     }
   };
-  return { name: partner.name, scans: partner.scans, call };
+  return { ...partner, call };
 }
 
 function isRefusal({ code }: KvError, { kind }: RepairRequestBody): boolean {

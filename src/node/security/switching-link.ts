@@ -11,7 +11,7 @@ import type { RepairReply, RepairRequest } from '../../core/repair/repair-messag
 import type { SecurityStage } from '../../core/security/security-state.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { NodeTls, ReplaceableLink } from '../../env/tls.js';
-import type { LinkState, PeerAddress, PeerLink } from '../../env/transport.js';
+import type { ForwardCall, LinkState, PeerAddress, PeerLink } from '../../env/transport.js';
 
 export interface SwitchingParts {
   readonly clock: Clock;
@@ -70,6 +70,10 @@ export class SwitchingLink implements PeerLink {
 
   data(request: DataRequest, remainingMs: number, done: (reply: DataReply) => void): void {
     this.#current.link.data(request, remainingMs, done);
+  }
+
+  forward(call: ForwardCall, done: (reply: DataReply) => void): void {
+    this.#current.link.forward(call, done);
   }
 
   control(request: ControlRequest, remainingMs: number): Promise<ControlReply> {

@@ -1,5 +1,5 @@
-import type { DataReply } from '../../core/messages.js';
 import type { SerialReplyBody } from '../../core/serial/serial-messages.js';
+import type { OnWriteReply } from '../coordinator/forwarded-write.js';
 import type { Waiter } from '../coordinator/hedging.js';
 import type {
   AttemptProgress,
@@ -27,7 +27,7 @@ export interface BallotVoters {
 export interface PollTask {
   /** The reply that counts as a vote. `accepted` is asked of all voters, `state` of a quorum. */
   readonly wanted: 'state' | 'accepted';
-  readonly send: (replica: number, done: (reply: DataReply) => void) => void;
+  readonly send: (replica: number, done: OnWriteReply) => void;
   /** Whether a quorum's votes are conclusive. If not, the other voters are asked too. */
   readonly isEnough?: ((poll: Poll) => boolean) | undefined;
 }
@@ -126,8 +126,9 @@ export class Poll implements Timed, AttemptProgress, Waiter {
     } = this.#ballotVoters;
     const replica = order[this.#sent++]!;
     this.sentAtMs[replica] = clock.monotonicMs();
-    this.#task.send(replica, (reply) => {
-      this.replies[replica] = { reply, atMs: clock.monotonicMs() };
+    this.#task.send(replica, (reply, path) => {
+      const atMs = clock.monotonicMs();
+      this.replies[replica] = { reply, atMs, mayHaveApplied: path?.mayHaveApplied };
       this.#replied += 1;
       const isRejection = this.replyOf(replica)?.kind === 'rejected';
       this.#isRejected ||= isRejection;

@@ -17,6 +17,7 @@ export function isRefusedByAll({ sentAtMs, replies }: Poll): boolean {
   return replies.every((replied, replica) => {
     const reply = replied?.reply;
     if (sentAtMs[replica] === undefined) return true;
+    if (replied?.mayHaveApplied === true) return false;
     return (
       reply?.kind === 'failed' && (reply.code === 'KV_DISK_FULL' || reply.code === 'KV_OVERLOADED')
     );

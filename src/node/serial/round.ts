@@ -18,8 +18,14 @@ import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 
 import { findUnavailable, unavailable, type OperationKind } from '../coordinator/explain.js';
-import { observeReply, type OperationContext } from '../coordinator/operation-context.js';
+import type { OnWriteReply } from '../coordinator/forwarded-write.js';
+import {
+  noteWithPath,
+  observeReply,
+  type OperationContext,
+} from '../coordinator/operation-context.js';
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
+import type { WriteFanout } from '../coordinator/write-fanout.js';
 import type { HintSink } from '../services.js';
 import type { ContendedPartitions } from './contended-partitions.js';
 import type { Draft, DraftBasis, Fallback } from './draft.js';
@@ -59,8 +65,6 @@ export interface RoundTask {
   readonly traces: readonly TraceRecorder[];
 }
 
-type Done = (reply: DataReply) => void;
-
 /** The messages of one ballot. All use one replica plan, so a ballot lives in one placement epoch. */
 export class Round implements BallotVoters {
   readonly context: OperationContext;
@@ -70,6 +74,7 @@ export class Round implements BallotVoters {
   readonly deadlineMs: number;
   readonly #parts: ProposerParts;
   readonly #task: RoundTask;
+  #fanout: WriteFanout;
   #poll: Poll | undefined;
   #states: DraftBasis['states'] = [];
   #predecessor: Promise<Proposal | undefined> | undefined;
@@ -80,6 +85,7 @@ export class Round implements BallotVoters {
     this.#parts = parts;
     this.#task = task;
     this.context = parts.context;
+    this.#fanout = parts.context.fanouts.direct;
     this.deadlineMs = task.deadlineMs;
     const voters = votersOf(plans(), task.address);
     this.alive = router.aliveOf(voters.plan);
@@ -147,22 +153,24 @@ export class Round implements BallotVoters {
   /** Proposes to all voters and returns whether a quorum accepted. Commits follow in the background. */
   async decide(ballot: Version, proposal: Proposal): Promise<boolean> {
     const accept = { kind: 'accept', ballot, proposal } as const;
-    const deciding = this.#run({
+    const task: PollTask = {
       wanted: 'accepted',
       send: (replica, done) => {
-        this.#send(replica, accept, (reply) => {
-          if (kindOf(reply) !== 'lacks' || proposal.after === undefined) done(reply);
+        this.#send(replica, accept, (reply, path) => {
+          if (kindOf(reply) !== 'lacks' || proposal.after === undefined) done(reply, path);
           else
             void this.#catchUp(replica, proposal.after).then(() => {
-              this.#send(replica, accept, done);
+              this.#send(replica, accept, (again) => {
+                done(again, path);
+              });
             });
         });
       },
-    });
+    };
+    const deciding = this.#together(() => this.#run(task));
     this.#parts.commits.flush();
     const isAccepted = await deciding;
-    if (isAccepted && this.#task.fallback !== 'carry')
-      for (const replica of this.alive.keys()) this.#commit(replica, accept);
+    if (isAccepted && this.#task.fallback !== 'carry') this.#commit(accept);
     return isAccepted;
   }
 
@@ -188,24 +196,25 @@ export class Round implements BallotVoters {
     const { epoch, namespace, replicas } = this.voters.plan;
     // The commit of an open proposal is on its way, and probably explains the difference.
     if (quorumState.proposal !== undefined) return;
+    const fanout = this.context.fanouts.begin();
     for (const [at, key] of keys.entries()) {
       const record = draft.recordOf(key);
+      if (record === undefined) continue;
+      const request = {
+        kind: 'write',
+        epoch,
+        namespace,
+        key,
+        record: record.encoded,
+        repair: false,
+        background: true,
+      } as const;
       for (const [replica, state] of states.entries()) {
         const copy = state?.copies[at];
         const version = copy instanceof Uint8Array ? versionOfRecord(copy) : copy;
-        if (state === undefined || record === undefined || !isAbove(record.version, version))
-          continue;
+        if (state === undefined || !isAbove(record.version, version)) continue;
         this.context.metrics.readRepairs.inc();
-        const request = {
-          kind: 'write',
-          epoch,
-          namespace,
-          key,
-          record: record.encoded,
-          repair: false,
-          background: true,
-        } as const;
-        this.context.router.send(
+        fanout.send(
           replicas[replica]!.nodeId,
           { request, remainingMs: LIMITS.requestMs },
           (reply) => {
@@ -214,6 +223,7 @@ export class Round implements BallotVoters {
         );
       }
     }
+    fanout.flush();
   }
 
   #read(keys: readonly Uint8Array[], task: Omit<PollTask, 'wanted'>): Promise<boolean> {
@@ -270,38 +280,75 @@ export class Round implements BallotVoters {
     return undefined;
   }
 
-  #commit(replica: number, { ballot, proposal }: OpenProposal): void {
+  /** Queues the commits. A replica that misses its commit gets hints. */
+  #commit({ ballot, proposal }: OpenProposal): void {
     const { commits } = this.#parts;
     const bytes = proposalBytes(proposal);
-    if (this.alive[replica] !== true || !commits.budget.admit(bytes)) {
-      this.#hint(replica, proposal);
-      return;
-    }
-    const send = (content: Proposal | undefined): void => {
-      this.#send(
-        replica,
-        { kind: 'commit', ballot, version: proposal.version, proposal: content, isNeeded: false },
-        (reply) => {
-          const kind = kindOf(reply);
-          if (kind === 'lacks' && content === undefined) {
-            send(proposal);
-            return;
-          }
-          commits.budget.release(bytes);
-          if (kind !== 'done') this.#hint(replica, proposal);
-        },
-      );
+    const onEnd = this.#hinting(proposal);
+    const { version } = proposal;
+    const whole = { kind: 'commit', ballot, version, proposal, isNeeded: false } as const;
+    const bare = { kind: 'commit', ballot, version, proposal: undefined, isNeeded: false } as const;
+    const send = (replica: number, commit: PartitionRequest): void => {
+      this.#send(replica, commit, (reply) => {
+        const kind = kindOf(reply);
+        if (kind === 'lacks' && commit === bare) {
+          send(replica, whole);
+          return;
+        }
+        commits.budget.release(bytes);
+        onEnd(replica, kind === 'done');
+      });
     };
+    const admitted: number[] = [];
+    for (const replica of this.alive.keys())
+      if (this.alive[replica] === true && commits.budget.admit(bytes)) admitted.push(replica);
+      else onEnd(replica, false);
+    if (admitted.length === 0) return;
     commits.add(() => {
-      send(this.poll.hasVoted(replica) || this.poll.isPending(replica) ? undefined : proposal);
+      this.#together(() => {
+        for (const replica of admitted)
+          send(replica, this.poll.hasVoted(replica) || this.poll.isPending(replica) ? bare : whole);
+      });
     });
   }
 
-  #hint(replica: number, { records }: Proposal): void {
+  /**
+   * Returns the callback for the end of each replica's commit. The hints for other data centres are
+   * stored together, so that they cross the link together.
+   */
+  #hinting({ records }: Proposal): (replica: number, isCommitted: boolean) => void {
     const { namespace, token } = this.#task.address;
-    const targets = [this.voters.plan.replicas[replica]!.nodeId];
-    for (const { key, value: record } of records)
-      this.#parts.hints.keep({ targets, namespace, token, key, record });
+    const { replicas } = this.voters.plan;
+    const { monitor, ownId } = this.context.router;
+    const ownDc = monitor.dcOf(ownId);
+    const keep = (targets: readonly NodeId[]): void => {
+      for (const { key, value: record } of records)
+        this.#parts.hints.keep({ targets, namespace, token, key, record });
+    };
+    const missed: NodeId[] = [];
+    let remote = 0;
+    for (const { dc } of replicas) if (dc !== ownDc) remote += 1;
+    return (replica, isCommitted) => {
+      const { nodeId, dc } = replicas[replica]!;
+      if (dc === ownDc) {
+        if (!isCommitted) keep([nodeId]);
+        return;
+      }
+      if (!isCommitted) missed.push(nodeId);
+      remote -= 1;
+      if (remote === 0 && missed.length > 0) keep(missed);
+    };
+  }
+
+  /** Runs `send`, whose accepts and commits cross the link to each other data centre once. */
+  #together<T>(send: () => T): T {
+    const outer = this.#fanout;
+    const fanout = this.context.fanouts.begin(this.traces);
+    this.#fanout = fanout;
+    const result = send();
+    this.#fanout = outer;
+    fanout.flush();
+    return result;
   }
 
   #call(replica: number, request: PartitionRequest): Promise<DataReply> {
@@ -310,9 +357,9 @@ export class Round implements BallotVoters {
     });
   }
 
-  #send(replica: number, step: PartitionRequest, then: Done): void {
+  #send(replica: number, step: PartitionRequest, then: OnWriteReply): void {
     const body = this.#task.fallback === 'unanimous' ? { ...step, isUnanimous: true } : step;
-    const { router, clock, hlc } = this.context;
+    const { clock, hlc } = this.context;
     const { epoch, namespace, replicas } = this.voters.plan;
     const { address, traces } = this.#task;
     const { nodeId } = replicas[replica]!;
@@ -320,22 +367,23 @@ export class Round implements BallotVoters {
     const remainingMs = Math.max(leftMs, body.kind === 'commit' ? LIMITS.requestMs : 1);
     const done = traces.length === 0 ? then : this.#traced(nodeId, body, then);
     const request = { kind: 'serial', epoch, namespace, key: address.partition, body } as const;
-    router.send(nodeId, { request, remainingMs }, (reply) => {
+    this.#fanout.send(nodeId, { request, remainingMs }, (reply, path) => {
       if (reply.kind === 'serial') {
         hlc.observe(reply.stamp);
         if (reply.body.kind === 'accepted') this.#parts.noteSequence(nodeId, reply.body.sequence);
       }
-      done(reply);
+      done(reply, path);
     });
   }
 
   /** Begins a step in each trace, and returns a callback that ends them. */
-  #traced(nodeId: NodeId, { kind }: PartitionRequest, done: Done): Done {
+  #traced(nodeId: NodeId, { kind }: PartitionRequest, done: OnWriteReply): OnWriteReply {
     const { traces } = this.#task;
     const steps = traces.map((trace) => trace.begin(this.context.router.nameOf(nodeId), kind));
-    return (reply) => {
-      for (const [at, trace] of traces.entries()) trace.end(steps[at]!, noteOf(reply));
-      done(reply);
+    return (reply, path) => {
+      const note = noteWithPath(this.context, noteOf(reply), path);
+      for (const [at, trace] of traces.entries()) trace.end(steps[at]!, note);
+      done(reply, path);
     };
   }
 }

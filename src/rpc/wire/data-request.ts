@@ -1,8 +1,9 @@
+import { LIMITS } from '../../core/limits.js';
 import type { DataRequest } from '../../core/messages.js';
 import { RECORD_OVERHEAD } from '../../core/version/record-codec.js';
 import type { Stamp } from '../../core/version/version.js';
 import { BadFrame } from './bad-frame.js';
-import type { NumberedRequest } from './peer-frame.js';
+import type { NumberedRequest, NumberedTarget } from './peer-frame.js';
 import type { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 import { decodeRequestBody, encodeRequestBody, maxRequestBodyBytes } from './serial-message.js';
@@ -18,6 +19,8 @@ const SERIAL = 7;
 const EMPTY = new Uint8Array(0);
 /** Maximum size of a DataOp's fixed fields. */
 const FIXED_BYTES = 96;
+/** While a range moves, a data centre has its old and its new owners. */
+const MAX_TARGETS = 2 * LIMITS.replicationMax;
 
 /** Returns an upper bound on the bytes that `writeDataRequest` appends. */
 export function dataRequestBytes(request: DataRequest): number {
@@ -31,7 +34,7 @@ export function dataRequestBytes(request: DataRequest): number {
 /** Appends the request to a DataFrame. */
 export function writeDataRequest(
   writer: ProtoWriter,
-  { id, remainingMs, request }: NumberedRequest<DataRequest>,
+  { id, remainingMs, request, targets }: NumberedRequest<DataRequest>,
 ): void {
   const start = writer.begin(3);
   writer.uint(1, id);
@@ -48,7 +51,29 @@ export function writeDataRequest(
     writer.bool(9, request.skipsCache === true);
     if (request.expiredMs !== undefined) writer.uintAlways(10, request.expiredMs);
   }
+  if (targets !== undefined) for (const target of targets) writeTarget(writer, target);
   writer.end(start);
+}
+
+function writeTarget(writer: ProtoWriter, { id, nodeId, boot }: NumberedTarget): void {
+  const start = writer.begin(11);
+  writer.uint(1, id);
+  writer.string(2, nodeId);
+  writer.uint(3, boot);
+  writer.end(start);
+}
+
+function readTarget(reader: ProtoReader): NumberedTarget {
+  const outer = reader.enter();
+  const target = { id: 0, nodeId: '', boot: 0 };
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 8) target.id = reader.uint();
+    else if (tag === 18) target.nodeId = reader.string();
+    else if (tag === 24) target.boot = reader.uint();
+    else reader.skip(tag);
+  }
+  reader.leave(outer);
+  return target;
 }
 
 /** Reads the DataOp that the reader has entered. @throws BadFrame if it is malformed */
@@ -64,9 +89,14 @@ export function readDataRequest(reader: ProtoReader): NumberedRequest<DataReques
     stamp: undefined,
     skipsCache: undefined,
     expiredMs: undefined,
+    targets: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
-  return { id: fields.id, remainingMs: fields.remainingMs, request: requestOf(fields) };
+  const { id, remainingMs, targets } = fields;
+  const request = requestOf(fields);
+  return targets === undefined
+    ? { id, remainingMs, request }
+    : { id, remainingMs, request, targets };
 }
 
 function kindOf(request: DataRequest): number {
@@ -93,6 +123,7 @@ interface OpFields {
   stamp: Stamp | undefined;
   skipsCache: true | undefined;
   expiredMs: number | undefined;
+  targets: NumberedTarget[] | undefined;
 }
 
 function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
@@ -126,6 +157,10 @@ function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
       return;
     case 80:
       fields.expiredMs = reader.uint();
+      return;
+    case 90:
+      if ((fields.targets ??= []).push(readTarget(reader)) > MAX_TARGETS)
+        throw new BadFrame(`a request to forward to more than ${MAX_TARGETS} replicas`);
       return;
     default:
       reader.skip(tag);

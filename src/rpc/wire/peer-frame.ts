@@ -1,5 +1,5 @@
 import type { KvError } from '../../core/errors.js';
-import type { Hello } from '../../core/messages.js';
+import type { ForwardTarget, Hello } from '../../core/messages.js';
 import { Hello as HelloMessage } from '../../generated/kv/peer/v1/peer.js';
 import { generated } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
@@ -12,6 +12,15 @@ export interface NumberedRequest<Q> {
   readonly id: number;
   readonly remainingMs: number;
   readonly request: Q;
+  /** The replicas that the receiver forwards it to. Decoding a frame makes each a request. */
+  readonly targets?: readonly NumberedTarget[] | undefined;
+  /** Set in such a request. */
+  readonly forwardTo?: ForwardTarget | undefined;
+}
+
+/** A replica behind a forwarder, and the id of its reply. */
+export interface NumberedTarget extends ForwardTarget {
+  readonly id: number;
 }
 
 /** The reply to the request with the same id. */
@@ -73,7 +82,7 @@ export function decodePeerFrame<Q, R>(bytes: Uint8Array, codec: PeerCodec<Q, R>)
   for (let tag = reader.frameTag(); tag !== 0; tag = reader.frameTag()) {
     if (tag === 26 || tag === 34 || tag === 42) {
       const outer = reader.enter();
-      if (tag === 26) requests.push(codec.readRequest(reader));
+      if (tag === 26) addRequest(requests, codec.readRequest(reader));
       else if (tag === 34) replies.push(codec.readReply(reader));
       else chunk = readChunk(reader);
       reader.leave(outer);
@@ -86,4 +95,13 @@ export function decodePeerFrame<Q, R>(bytes: Uint8Array, codec: PeerCodec<Q, R>)
     }
   }
   return { hello, refused, requests, replies, chunk };
+}
+
+/** Puts the targets first, so that the receiver's own work does not delay them. */
+function addRequest<Q>(requests: NumberedRequest<Q>[], numbered: NumberedRequest<Q>): void {
+  const { remainingMs, request, targets } = numbered;
+  if (targets !== undefined)
+    for (const forwardTo of targets)
+      requests.push({ id: forwardTo.id, remainingMs, request, forwardTo });
+  requests.push(numbered);
 }

@@ -73,7 +73,10 @@ export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestM
         version: versionToBytes(version),
         checksum,
       }));
-      return { $case: 'apply', value: { copies: body.copies, drops } };
+      return {
+        $case: 'apply',
+        value: { copies: body.copies, drops, forwardTo: body.forwardTo ?? [] },
+      };
     }
     case 'complete': {
       const { runs, watermarkMs, boot, agoMs } = body;
@@ -131,7 +134,13 @@ export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
         dataKey: dataKeyOf(dataKey),
         digest: { version: required(versionFromBytes(version)), checksum },
       }));
-      return { kind: 'apply', copies, drops };
+      const { forwardTo } = body.value;
+      return {
+        kind: 'apply',
+        copies,
+        drops,
+        forwardTo: forwardTo.length > 0 ? forwardTo : undefined,
+      };
     }
     case 'complete': {
       const { runs, floorMs, boot, agoMs } = body.value;
@@ -182,7 +191,10 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
     case 'scanned':
       return { $case: 'scanned', value: { ...reply, ...loadMessage(reply.clients) } };
     case 'applied':
-      return { $case: 'applied', value: { ...reply, ...loadMessage(reply.clients) } };
+      return {
+        $case: 'applied',
+        value: { ...reply, forwarded: reply.forwarded ?? [], ...loadMessage(reply.clients) },
+      };
     case 'completed':
       return { $case: 'completed', value: {} };
     case 'paged':
@@ -231,6 +243,7 @@ export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
       return {
         kind: 'applied',
         queuedBytes: body.value.queuedBytes,
+        forwarded: body.value.forwarded.length > 0 ? body.value.forwarded : undefined,
         clients: loadOf(body.value),
       };
     case 'completed':

@@ -33,7 +33,7 @@ export class KeyWatch {
     const transport = withHandler(env.transport, (handler) => ({
       ...delegating(handler),
       data: (from, call, done) => {
-        if (!equalBytes(call.request.key, this.#key)) {
+        if (call.forwardTo !== undefined || !equalBytes(call.request.key, this.#key)) {
           handler.data(from, call, done);
           return;
         }

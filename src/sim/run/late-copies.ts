@@ -42,7 +42,8 @@ export class LateCopies {
         ...delegating(handler),
         data: (from, call, done) => {
           handler.data(from, call, (reply) => {
-            if (reply.kind === 'written') this.#remember(name, { from, call });
+            if (reply.kind === 'written' && call.forwardTo === undefined)
+              this.#remember(name, { from, call });
             done(reply);
           });
         },

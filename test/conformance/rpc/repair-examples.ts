@@ -120,6 +120,10 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply
     { kind: 'applied', queuedBytes: 2 ** 40, clients: { state: 'late', pressure: 1 } },
   ],
   [
+    { kind: 'apply', copies: [{ dataKey, record }], drops: [], forwardTo: ['a', 'b'] },
+    { kind: 'applied', queuedBytes: 0, clients: { state: 'late', pressure: 1 }, forwarded: ['b'] },
+  ],
+  [
     { kind: 'complete', runs, watermarkMs: version.ms, boot: 9, agoMs: 1234 },
     { kind: 'completed' },
   ],

@@ -8,7 +8,7 @@ import type {
 } from '../../../src/core/messages.js';
 import type { RepairReply, RepairRequest } from '../../../src/core/repair/repair-messages.js';
 import { RECORD_OVERHEAD } from '../../../src/core/version/record-codec.js';
-import type { PeerAddress, PeerHandler } from '../../../src/env/transport.js';
+import type { DataCall, PeerAddress, PeerHandler } from '../../../src/env/transport.js';
 
 /** The timestamp of every reply. */
 export const STAMP = { ms: 1_767_225_600_123, logical: 7 };
@@ -17,11 +17,11 @@ const KEY = Uint8Array.of(1, 2, 3);
 /** A node that records the requests it receives. */
 export class ScriptedPeer implements PeerHandler {
   readonly name: string;
-  readonly seen: { from: Hello; request: DataRequest; remainingMs: number }[] = [];
+  readonly seen: ({ from: Hello } & DataCall)[] = [];
   readonly refusals: { address: PeerAddress; error: KvError }[] = [];
   refuse: KvError | undefined;
   /** If undefined, the node never replies. */
-  reply: ((request: DataRequest) => DataReply) | undefined = () => ({
+  reply: ((request: DataRequest, call: DataCall) => DataReply | undefined) | undefined = () => ({
     kind: 'written',
     stamp: STAMP,
   });
@@ -55,7 +55,8 @@ export class ScriptedPeer implements PeerHandler {
 
   data(...[from, call, done]: Parameters<PeerHandler['data']>): void {
     this.seen.push({ from, ...call });
-    if (this.reply !== undefined) done(this.reply(call.request));
+    const reply = this.reply?.(call.request, call);
+    if (reply !== undefined) done(reply);
   }
 
   async control(): ReturnType<PeerHandler['control']> {

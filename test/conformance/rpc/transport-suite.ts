@@ -84,6 +84,49 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(answerer.seen[0]!.remainingMs).toBeLessThanOrEqual(2_000);
     });
 
+    it('returns a reply for each target of a forwarded request, without waiting for the others', async () => {
+      const replies = new Map<string, DataReply>();
+      const noting = (who: string) => (reply: DataReply) => void replies.set(who, reply);
+      const targets = ['silent', 'fenced'].map((nodeId) => ({
+        nodeId,
+        boot: 7,
+        done: noting(nodeId),
+      }));
+      answerer.reply = (_, { forwardTo }) => {
+        if (forwardTo === undefined) return { kind: 'written', stamp: STAMP };
+        return forwardTo.nodeId === 'fenced' ? { kind: 'fenced', epoch: 9 } : undefined;
+      };
+      link.forward({ request: write(), remainingMs: 60_000, targets }, noting('own'));
+      await world.until(() => replies.size === 2);
+      expect(answerer.seen).toMatchObject([
+        { request: write(), forwardTo: { nodeId: 'silent', boot: 7 } },
+        { request: write(), forwardTo: { nodeId: 'fenced', boot: 7 } },
+        { request: write(), forwardTo: undefined },
+      ]);
+      await responding.close();
+      await world.until(() => replies.size === 3);
+      expect(Object.fromEntries(replies)).toMatchObject({
+        own: { kind: 'written' },
+        fenced: { kind: 'fenced', epoch: 9 },
+        silent: { kind: 'failed', code: 'KV_UNREACHABLE' },
+      });
+    });
+
+    it('keeps serving while more than its limit of forwarded requests have no reply', async () => {
+      answerer.reply = (_, { forwardTo }) =>
+        forwardTo === undefined ? { kind: 'written', stamp: STAMP } : undefined;
+      const request = { ...write(), record: new Uint8Array(LIMITS.peerQueueBytes / 4) };
+      const targets = ['c', 'd', 'e', 'f'].map((nodeId) => ({
+        nodeId,
+        boot: 1,
+        done: () => undefined,
+      }));
+      const replies: DataReply[] = [];
+      link.forward({ request, remainingMs: 60_000, targets }, (reply) => replies.push(reply));
+      await world.until(() => replies.length > 0);
+      expect(replies).toMatchObject([{ kind: 'written' }]);
+    });
+
     it('carries only control requests to another node than the expected one', async () => {
       const other = calling.link({ ...link.address, nodeId: 'f'.repeat(16) });
       const unreachable = { code: 'KV_UNREACHABLE' };

@@ -188,6 +188,9 @@ class SimTls implements NodeTls {
           done(reply);
         });
       },
+      forward: (call, done) => {
+        link.forward(call, done);
+      },
       control: (request, ms) => counted(link.control(request, ms)),
       meta: (request, ms) => counted(link.meta(request, ms)),
       repair: (request, ms) => counted(link.repair(request, ms)),

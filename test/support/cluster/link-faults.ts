@@ -44,6 +44,9 @@ export function delegatingLink(link: PeerLink): PeerLink {
     data: (request, remainingMs, done) => {
       link.data(request, remainingMs, done);
     },
+    forward: (call, done) => {
+      link.forward(call, done);
+    },
     control: (request, remainingMs) => link.control(request, remainingMs),
     meta: (request, remainingMs) => link.meta(request, remainingMs),
     repair: (request, remainingMs) => link.repair(request, remainingMs),

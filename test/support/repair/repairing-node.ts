@@ -184,6 +184,7 @@ export class RepairingNode {
       roundTripMs: () => undefined,
       queuedBytes: () => 0,
       data: nothing,
+      forward: nothing,
       control: nothing,
       meta: nothing,
       repair: async (request, remainingMs) => {

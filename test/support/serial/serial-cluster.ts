@@ -1,5 +1,5 @@
 import { KvError } from '../../../src/core/errors.js';
-import type { DataReply, DataRequest } from '../../../src/core/messages.js';
+import { FORWARDING_SINCE, type DataReply, type DataRequest } from '../../../src/core/messages.js';
 import type { MetadataChange, NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
@@ -214,6 +214,12 @@ export class SerialCluster extends BootedCluster {
       from === D && link.address.host === this.absent
         ? Promise.reject(new KvError('KV_NOT_READY', 'absent'))
         : repair(request, remainingMs);
+    // A scenario chooses the replicas that each message reaches, so none goes through a forwarder.
+    const remote = link.remote.bind(link);
+    link.remote = () => {
+      const hello = remote();
+      return hello && { ...hello, wireMax: FORWARDING_SINCE - 1 };
+    };
     const data = link.data.bind(link);
     link.data = (request, remainingMs, done) => {
       const reach = this.#reach.get(from);

@@ -5,6 +5,7 @@ import type {
   ControlRequest,
   DataReply,
   DataRequest,
+  ForwardTarget,
   Hello,
   MetaReply,
   MetaRequest,
@@ -15,7 +16,12 @@ import type { Counter } from '../../../env/metrics.js';
 import type { Random } from '../../../env/random.js';
 import type { RedialPacer } from '../../../env/redial-pacer.js';
 import type { ReplaceableLink } from '../../../env/tls.js';
-import { refuseOtherNode, type LinkState, type PeerAddress } from '../../../env/transport.js';
+import {
+  refuseOtherNode,
+  type ForwardCall,
+  type LinkState,
+  type PeerAddress,
+} from '../../../env/transport.js';
 import { PeerService, type MetaResponse } from '../../../generated/kv/peer/v1/peer.js';
 import { Connection, type FrameCall } from '../../../rpc/connection.js';
 import { FrameSender } from '../../../rpc/frame-sender.js';
@@ -32,6 +38,7 @@ import {
   encodeHello,
   PEER_CHUNK_FIELD,
   type NumberedReply,
+  type NumberedTarget,
   type PeerCodec,
 } from '../../../rpc/wire/peer-frame.js';
 import type { ProtoWriter } from '../../../rpc/wire/proto-writer.js';
@@ -49,6 +56,9 @@ export interface PeerLinkEnv extends PeerStreamEnv {
 interface LocalFailure {
   readonly localError: KvError;
 }
+
+/** An upper bound on the encoded size of a replica that a request is forwarded to. */
+const TARGET_BYTES = 48;
 
 const DATA: PeerStreamKind<DataRequest, DataReply, DataReply> = {
   path: PeerService.data.path,
@@ -124,6 +134,10 @@ export class GrpcPeerLink implements ReplaceableLink {
 
   data(request: DataRequest, remainingMs: number, done: (reply: DataReply) => void): void {
     this.#data.send(request, remainingMs, done);
+  }
+
+  forward(call: ForwardCall, done: (reply: DataReply) => void): void {
+    this.#data.forward(call, done);
   }
 
   control(request: ControlRequest, remainingMs: number): Promise<ControlReply> {
@@ -291,6 +305,8 @@ class PendingRequest<Q, R, F> implements Awaited {
   id = 0;
   /** Cleared on timeout, so that an expired request is not sent. */
   request: Q | undefined;
+  /** Each has its own entry in the pending table. */
+  targets: NumberedTarget[] | undefined;
   readonly done: (reply: R | F) => void;
   readonly #kind: PeerStreamKind<Q, R, F>;
   readonly bytes: number;
@@ -312,6 +328,13 @@ class PendingRequest<Q, R, F> implements Awaited {
     this.request = undefined;
     this.done(this.#kind.failed('timeout', 'timed out waiting for a response'));
   }
+}
+
+/** A request for the peer, and for the replicas that it forwards to. */
+interface Forwarded<Q, Reply> {
+  readonly request: Q;
+  readonly remainingMs: number;
+  readonly targets: readonly (ForwardTarget & { readonly done: (reply: Reply) => void })[];
 }
 
 /**
@@ -365,38 +388,66 @@ class PeerStream<Q, R, F> {
   /** Sends a request, dialling if necessary. `done` is called once, possibly before this returns. */
   send(request: Q, remainingMs: number, done: (reply: R | F) => void): void {
     const kind = this.#kind;
-    if (this.#link.state() === 'broken') {
-      const { code, message } = this.#link.lastError();
-      done(kind.failed(code, message));
-      return;
-    }
     const bytes = kind.codec.requestBytes(request);
-    const queued = this.#sender.queuedBytes();
-    // A single request may exceed the limit if the queue is otherwise empty.
-    if (queued > 0 && queued + bytes > LIMITS.peerQueueBytes) {
-      done(kind.failed('KV_OVERLOADED', 'the queue to the peer is full'));
-      return;
-    }
     const deadlineMs = this.#env.clock.monotonicMs() + remainingMs;
     const pending = new PendingRequest(request, done, { kind, bytes, deadlineMs });
-    const id = this.#pending.add(pending);
-    if (id === undefined) {
-      done(kind.failed('KV_OVERLOADED', 'too many pending requests to the peer'));
-      return;
+    if (this.#register(pending)) this.#queue(pending);
+  }
+
+  /** Like `send`, with a further reply for each target. */
+  forward(
+    { request, remainingMs, targets }: Forwarded<Q, R | F>,
+    done: (reply: R | F) => void,
+  ): void {
+    const kind = this.#kind;
+    const bytes = kind.codec.requestBytes(request) + TARGET_BYTES * targets.length;
+    const about = { kind, bytes, deadlineMs: this.#env.clock.monotonicMs() + remainingMs };
+    const pending = new PendingRequest(request, done, about);
+    const isRegistered = this.#register(pending);
+    pending.targets = [];
+    for (const { nodeId, boot, done: onReply } of targets) {
+      const target = new PendingRequest(request, onReply, about);
+      if (this.#register(target)) pending.targets.push({ id: target.id, nodeId, boot });
     }
-    pending.id = id;
-    this.#sender.push(pending);
-    this.#link.connect();
+    if (isRegistered) this.#queue(pending);
   }
 
   close(): void {
     this.#link.close();
   }
 
-  #write(writer: ProtoWriter, { id, request, deadlineMs }: PendingRequest<Q, R, F>): void {
+  /** Gives a request its id, or fails it and returns false. */
+  #register(pending: PendingRequest<Q, R, F>): boolean {
+    const kind = this.#kind;
+    if (this.#link.state() === 'broken') {
+      const { code, message } = this.#link.lastError();
+      pending.done(kind.failed(code, message));
+      return false;
+    }
+    const queued = this.#sender.queuedBytes();
+    // A single request may exceed the limit if the queue is otherwise empty.
+    if (queued > 0 && queued + pending.bytes > LIMITS.peerQueueBytes) {
+      pending.done(kind.failed('KV_OVERLOADED', 'the queue to the peer is full'));
+      return false;
+    }
+    const id = this.#pending.add(pending);
+    if (id === undefined) {
+      pending.done(kind.failed('KV_OVERLOADED', 'too many pending requests to the peer'));
+      return false;
+    }
+    pending.id = id;
+    return true;
+  }
+
+  #queue(pending: PendingRequest<Q, R, F>): void {
+    this.#sender.push(pending);
+    this.#link.connect();
+  }
+
+  #write(writer: ProtoWriter, { id, request, deadlineMs, targets }: PendingRequest<Q, R, F>): void {
     if (request === undefined) return;
     const remainingMs = Math.max(1, Math.floor(deadlineMs - this.#env.clock.monotonicMs()));
-    this.#kind.codec.writeRequest(writer, { id, remainingMs, request });
+    this.#kind.codec.writeRequest(writer, { id, remainingMs, request, targets });
   }
 
   #owner(): ConstructorParameters<typeof StreamLink>[1] {

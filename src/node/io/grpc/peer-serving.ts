@@ -241,13 +241,18 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
     return this.#protocol.codec.requestBytes(request);
   }
 
+  /** A replica that is slow behind this node must not stop the stream for the others. */
+  hasOwnLimit({ forwardTo }: NumberedRequest<Q>): boolean {
+    return forwardTo !== undefined;
+  }
+
   serve(
-    { id, request }: NumberedRequest<Q>,
+    { id, request, forwardTo }: NumberedRequest<Q>,
     remainingMs: number,
     done: (respond: NumberedReply<R>) => void,
   ): void {
     assert(this.#from !== undefined, 'a request follows a hello');
-    this.#protocol.serve(this.#from, { id, request, remainingMs }, (reply) => {
+    this.#protocol.serve(this.#from, { id, request, remainingMs, forwardTo }, (reply) => {
       done({ id, reply });
     });
   }

@@ -23,6 +23,8 @@ export interface StreamService<Request extends Served, Reply> {
   /** Decodes the requests in a message. @throws BadFrame to close the connection */
   requestsIn(bytes: Buffer): readonly Request[];
   requestBytes(request: Request): number;
+  /** Whether the handler bounds such requests, so that they do not count towards `limitBytes`. */
+  hasOwnLimit?(request: Request): boolean;
   /** `done` is called exactly once, possibly before this returns. */
   serve(request: Request, remainingMs: number, done: (reply: Reply) => void): void;
   /**
@@ -61,6 +63,8 @@ export class ServingStream<Request extends Served, Reply> {
   readonly #waiting = new FifoQueue<{ readonly request: Request; readonly sinceMs: number }>();
   #workingBytes = 0;
   #working = 0;
+  /** The requests in progress that count towards the limit. */
+  #limited = 0;
   #replyBytesEstimate = 0;
   #isStartingQueued = false;
   #halfClosed = false;
@@ -146,16 +150,19 @@ export class ServingStream<Request extends Served, Reply> {
   }
 
   #hasRoom(): boolean {
-    const replyBytes = this.#working * this.#replyBytesEstimate + this.#sender.queuedBytes();
+    const replyBytes = this.#limited * this.#replyBytesEstimate + this.#sender.queuedBytes();
     return this.#workingBytes + replyBytes < this.#service.limitBytes;
   }
 
   #serve(request: Request, remainingMs: number): void {
-    const bytes = this.#service.requestBytes(request);
+    const limited = this.#service.hasOwnLimit?.(request) === true ? 0 : 1;
+    const bytes = limited * this.#service.requestBytes(request);
     this.#working += 1;
+    this.#limited += limited;
     this.#workingBytes += bytes;
     this.#service.serve(request, remainingMs, (reply) => {
       this.#working -= 1;
+      this.#limited -= limited;
       this.#workingBytes -= bytes;
       if (!this.#ended && !this.#ending) this.#respond(reply);
     });

@@ -124,6 +124,10 @@ class WholeLink implements PeerLink {
     assert(false, 'this link carries only control requests');
   }
 
+  forward(): void {
+    this.data();
+  }
+
   meta(): Promise<never> {
     return Promise.reject(new KvError('KV_NOT_READY', 'this link carries only control requests'));
   }

@@ -37,9 +37,7 @@ async function deliver(
   const { metadata, coordinator } = holder;
   const delivery = new HintDelivery({
     metadata,
-    send: (to, envelope, done) => {
-      coordinator.send(to, envelope, done);
-    },
+    fanouts: () => coordinator.context.fanouts,
     reportCorrupt: () => undefined,
     liveness: {
       stateOf: (id) => (how.down?.some((node) => node.id === id) === true ? 'down' : 'up'),

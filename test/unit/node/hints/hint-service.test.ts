@@ -46,9 +46,8 @@ function begin(options: Partial<HintServiceParts> = {}): HintService {
     },
     events: { emit: ({ message }) => void messages.push(message) },
     hlc: n1.hlc,
-    send: (to, envelope, done) => {
-      n1.coordinator.send(to, envelope, done);
-    },
+    ownId: n1.id,
+    fanouts: () => n1.coordinator.context.fanouts,
     reportCorrupt: (copy) => void corrupt.push(copy),
     ...options,
   });

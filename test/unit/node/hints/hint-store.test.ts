@@ -48,7 +48,7 @@ function keep(target: string, key: string, token = 0): Promise<KeepOutcome> {
     record: utf8Encode(`record of ${key}`),
   };
   return new Promise((resolve) => {
-    hints.keep(target, missed, resolve);
+    hints.keep([target], missed, resolve);
   });
 }
 

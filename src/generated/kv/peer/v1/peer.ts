@@ -180,7 +180,22 @@ export interface DataOp {
     | boolean
     | undefined;
   /** For a read: raise the expiry watermark to this Unix time in milliseconds, then reply. */
-  readonly expiredMs?: number | undefined;
+  readonly expiredMs?:
+    | number
+    | undefined;
+  /**
+   * For a write, hint, repair, or Paxos accept or commit: the receiver also forwards it to these
+   * replicas in its data centre. At most 18. Requires wire version 5.
+   */
+  readonly targets: readonly ForwardTarget[];
+}
+
+export interface ForwardTarget {
+  /** The id under which the receiver returns this replica's reply. */
+  readonly id: number;
+  readonly nodeId: string;
+  /** The boot that the sender is connected to. The reply of another boot becomes a failure. */
+  readonly boot: number;
 }
 
 export interface DataReply {
@@ -684,6 +699,11 @@ export interface DroppedCopy {
 export interface RepairApply {
   readonly copies: readonly SentCopy[];
   readonly drops: readonly DroppedCopy[];
+  /**
+   * The ids of the nodes in its data centre that the receiver forwards the copies to. Requires wire
+   * version 5.
+   */
+  readonly forwardTo: readonly string[];
 }
 
 /** Announces that all owners match and have all writes up to the watermark. */
@@ -780,7 +800,11 @@ export interface RepairApplied {
   readonly queuedBytes: number;
   readonly clients: ClientLoad;
   /** How busy the node is with clients, from 0 to 1. If absent, any client counts as 1. */
-  readonly pressure?: number | undefined;
+  readonly pressure?:
+    | number
+    | undefined;
+  /** The nodes of `forward_to` that have applied the copies. */
+  readonly forwarded: readonly string[];
 }
 
 function createBaseHello(): Hello {
@@ -1155,6 +1179,7 @@ function createBaseDataOp(): DataOp {
     stamp: new Uint8Array(0),
     skipsCache: undefined,
     expiredMs: undefined,
+    targets: [],
   };
 }
 
@@ -1189,6 +1214,9 @@ export const DataOp: MessageFns<DataOp> = {
     }
     if (message.expiredMs !== undefined) {
       writer.uint32(80).uint64(message.expiredMs);
+    }
+    for (const v of message.targets) {
+      ForwardTarget.encode(v!, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -1284,6 +1312,82 @@ export const DataOp: MessageFns<DataOp> = {
             }
 
             message.expiredMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.targets.push(ForwardTarget.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseForwardTarget(): ForwardTarget {
+  return { id: 0, nodeId: "", boot: 0 };
+}
+
+export const ForwardTarget: MessageFns<ForwardTarget> = {
+  encode(message: ForwardTarget, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(18).string(message.nodeId);
+    }
+    if (message.boot !== 0) {
+      writer.uint32(24).uint64(message.boot);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ForwardTarget {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseForwardTarget() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.boot = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -5785,7 +5889,7 @@ export const DroppedCopy: MessageFns<DroppedCopy> = {
 };
 
 function createBaseRepairApply(): RepairApply {
-  return { copies: [], drops: [] };
+  return { copies: [], drops: [], forwardTo: [] };
 }
 
 export const RepairApply: MessageFns<RepairApply> = {
@@ -5795,6 +5899,9 @@ export const RepairApply: MessageFns<RepairApply> = {
     }
     for (const v of message.drops) {
       DroppedCopy.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.forwardTo) {
+      writer.uint32(26).string(v!);
     }
     return writer;
   },
@@ -5826,6 +5933,14 @@ export const RepairApply: MessageFns<RepairApply> = {
             }
 
             message.drops.push(DroppedCopy.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.forwardTo.push(reader.string());
             continue;
           }
         }
@@ -6520,7 +6635,7 @@ export const RepairCompleted: MessageFns<RepairCompleted> = {
 };
 
 function createBaseRepairApplied(): RepairApplied {
-  return { queuedBytes: 0, clients: 0, pressure: undefined };
+  return { queuedBytes: 0, clients: 0, pressure: undefined, forwarded: [] };
 }
 
 export const RepairApplied: MessageFns<RepairApplied> = {
@@ -6533,6 +6648,9 @@ export const RepairApplied: MessageFns<RepairApplied> = {
     }
     if (message.pressure !== undefined) {
       writer.uint32(25).double(message.pressure);
+    }
+    for (const v of message.forwarded) {
+      writer.uint32(34).string(v!);
     }
     return writer;
   },
@@ -6572,6 +6690,14 @@ export const RepairApplied: MessageFns<RepairApplied> = {
             }
 
             message.pressure = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.forwarded.push(reader.string());
             continue;
           }
         }
