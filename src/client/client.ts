@@ -1,7 +1,7 @@
 // Lets programs with an older `lib` setting compile `Symbol.asyncDispose` below.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AdminCalls } from '../core/admin-calls.js';
-import { expected, KvError } from '../core/errors.js';
+import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { errorForCaller, type ClientRequest, type ClientResult } from '../core/operations.js';
 import type { RepairResult } from '../core/repair/repair-views.js';
@@ -17,7 +17,7 @@ import type { NodeDetailView } from '../core/views/node-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import { formatAddress } from '../stdx/address.js';
-import { readU32be } from '../stdx/bytes.js';
+import { readU32be, toHex } from '../stdx/bytes.js';
 import {
   bytesOf,
   checkOptions,
@@ -30,6 +30,7 @@ import {
   type OptionChecks,
 } from './arguments.js';
 import { ClusterPin } from './cluster-pin.js';
+import { ConflictQueues } from './conflict-queues.js';
 import { Connections } from './connections.js';
 import { getResult, type GetResult } from './get-result.js';
 import { entriesOf, keysOf, runMany, type GivenKey } from './many-keys.js';
@@ -90,6 +91,7 @@ export class KvClient {
   readonly #writerLo: number;
   readonly #ring: RingCopy;
   readonly #calls: OpenCalls;
+  readonly #conflicts: ConflictQueues;
   readonly #timeoutMs: number;
   #operations = 0;
 
@@ -108,6 +110,7 @@ export class KvClient {
       this.#connections.close();
     };
     this.#calls = new OpenCalls({ clock: options.clock, timeoutMs: this.#timeoutMs, shut });
+    this.#conflicts = new ConflictQueues(options.clock);
     this.#pin = new ClusterPin({
       options,
       connect: (endpoint) => this.#connections.to(endpoint),
@@ -233,21 +236,18 @@ export class KvClient {
     FUNCTION('body', body);
     // Always strict: an `id` cannot cover attempts with different content, and must not be ignored.
     checkOptions<WriteOptions>(options, OPERATION_OPTIONS);
-    const { clock, random } = this.#options;
+    const { clock, random, namespace = 'default' } = this.#options;
     // With an explicit level, even the reads fail in a namespace of another mode.
     const serial = { ...options, level: options.level ?? 'serial' };
-    const explained = (error: unknown): never => {
-      const isMode = options.level === undefined && expected(error).code === 'KV_LEVEL_NOT_HERE';
-      if (!isMode) throw error;
-      const message = 'transaction() needs a namespace in serial mode';
-      throw new KvError('KV_LEVEL_NOT_HERE', message, { cause: error });
-    };
+    const bytes = bytesOf('tag', tag);
     const parts: TransactionParts = {
-      tag: bytesOf('tag', tag),
+      tag: bytes,
+      ticket: this.#conflicts.ticket(`${options.namespace ?? namespace} ${toHex(bytes)}`),
       clock,
       random,
       timeoutMs: options.timeoutMs ?? this.#timeoutMs,
-      get: (key) => this.#calls.step(() => this.get(key, serial)).catch(explained),
+      isLevelGiven: options.level !== undefined,
+      get: (key) => this.#calls.step(() => this.get(key, serial)),
       commit: (input) => this.#calls.step(() => this.transact(input, serial)),
     };
     return await this.#calls.run(() => runTransaction(parts, body));

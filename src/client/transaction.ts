@@ -10,6 +10,7 @@ import type { Clock } from '../env/clock.js';
 import type { Random } from '../env/random.js';
 import { toHex, utf8Encode } from '../stdx/bytes.js';
 import { bytesOf, checkOptions, NUMBER, type BytesLike } from './arguments.js';
+import type { QueueTicket } from './conflict-queues.js';
 import { getResult, type GetResult } from './get-result.js';
 import { writeOf } from './transaction-input.js';
 
@@ -18,8 +19,11 @@ export interface TransactionParts {
   readonly tag: Uint8Array;
   readonly clock: Clock;
   readonly random: Random;
+  readonly ticket: QueueTicket;
   /** No new attempt starts after this time. */
   readonly timeoutMs: number;
+  /** Whether the caller chose the level, so that an error may refer to it. */
+  readonly isLevelGiven: boolean;
   readonly get: (key: Uint8Array) => Promise<GetResult>;
   readonly commit: (transaction: Transaction) => Promise<unknown>;
 }
@@ -54,30 +58,43 @@ export async function runTransaction<T>(
   parts: TransactionParts,
   body: (scope: TransactionScope) => T | Promise<T>,
 ): Promise<T> {
-  const { clock, random } = parts;
+  const { clock, random, ticket } = parts;
   const deadlineMs = clock.monotonicMs() + parts.timeoutMs;
-  for (let attempts = 1; ; attempts++) {
-    const beganMs = clock.monotonicMs();
-    const end = await new Attempt(parts).run(body);
-    if (!(end instanceof KvError)) return end.result;
-    // The delay shrinks with each conflict. A growing one would let the last winner, which does not
-    // wait at all, starve the others.
-    const boundMs = Math.min(DELAY_MAX_MS, DELAY_ATTEMPTS * (clock.monotonicMs() - beganMs));
-    const delayMs = 1 + (boundMs / attempts) * random.nextFloat();
-    if (clock.monotonicMs() + delayMs >= deadlineMs)
-      throw new KvError(
-        end.code,
-        `the transaction conflicted with other writes until it timed out; in attempt ${attempts}, ${end.message}`,
-        { condition: end.condition, cause: end },
-      );
-    await new Promise<void>((resolve) => {
-      clock.after(delayMs, resolve);
-    });
+  try {
+    for (let attempts = 1; ; attempts++) {
+      const beganMs = clock.monotonicMs();
+      const attempt = new Attempt(parts, deadlineMs);
+      const end = await attempt.run(body);
+      if (!(end instanceof KvError)) return end.result;
+      // The delay shrinks with each conflict. A growing one would let the last winner, which does
+      // not wait at all, starve the other clients.
+      const failedMs = clock.monotonicMs();
+      const boundMs = Math.min(DELAY_MAX_MS, DELAY_ATTEMPTS * (failedMs - beganMs));
+      const retryMs = failedMs + 1 + (boundMs / attempts) * random.nextFloat();
+      if (retryMs >= deadlineMs || !(await ticket.wait(attempt.keysRead(), deadlineMs)))
+        throw timedOut(end, attempts);
+      const delayMs = retryMs - clock.monotonicMs();
+      if (delayMs > 0)
+        await new Promise<void>((resolve) => {
+          clock.after(delayMs, resolve);
+        });
+    }
+  } finally {
+    ticket.leave();
   }
+}
+
+function timedOut(conflict: KvError, attempts: number): KvError {
+  return new KvError(
+    conflict.code,
+    `the transaction conflicted with other writes until it timed out; in attempt ${attempts}, ${conflict.message}`,
+    { condition: conflict.condition, cause: conflict },
+  );
 }
 
 class Attempt implements TransactionScope {
   readonly #parts: TransactionParts;
+  readonly #deadlineMs: number;
   /** Keyed by the hex of the key. */
   readonly #reads = new Map<string, Promise<GetResult>>();
   readonly #writes = new Map<string, TransactionWrite>();
@@ -85,8 +102,13 @@ class Attempt implements TransactionScope {
   readonly #conditions: Condition[] = [];
   #isOver = false;
 
-  constructor(parts: TransactionParts) {
+  constructor(parts: TransactionParts, deadlineMs: number) {
     this.#parts = parts;
+    this.#deadlineMs = deadlineMs;
+  }
+
+  keysRead(): Iterable<string> {
+    return this.#reads.keys();
   }
 
   /** Returns the result of `body`, or the conflict that calls for another attempt. */
@@ -111,7 +133,7 @@ class Attempt implements TransactionScope {
     const name = this.#admit(key);
     const write = this.#writes.get(name);
     if (write !== undefined && write.kind !== 'add') return buffered(key, valueAfter(write));
-    const read = this.#reads.get(name) ?? this.#read(key);
+    const read = this.#reads.get(name) ?? this.#read(key, name);
     this.#reads.set(name, read);
     const stored = await read;
     return write === undefined ? stored : buffered(key, valueAfter(write, stored.value));
@@ -136,8 +158,16 @@ class Attempt implements TransactionScope {
     this.#writes.set(name, combined(this.#writes.get(name), write));
   }
 
-  async #read(key: Uint8Array): Promise<GetResult> {
-    const result = await this.#parts.get(key);
+  async #read(key: Uint8Array, name: string): Promise<GetResult> {
+    const { ticket } = this.#parts;
+    // New transactions must not overtake the queue, or it would never drain.
+    if (ticket.isContended(name)) await ticket.wait([name], this.#deadlineMs);
+    const result = await this.#parts.get(key).catch((error: unknown) => {
+      const isRefused = error instanceof KvError && error.code === 'KV_LEVEL_NOT_HERE';
+      if (!isRefused || this.#parts.isLevelGiven) throw error;
+      const message = 'transaction() needs a namespace in serial mode';
+      throw new KvError('KV_LEVEL_NOT_HERE', message, { cause: error });
+    });
     const version = result.found ? result.version : undefined;
     this.#conditions.push(
       version === undefined ? { kind: 'absent', key } : { kind: 'version', key, version },
