@@ -46,6 +46,10 @@ export interface ClusterShape {
   readonly vnodes?: number;
   /** How an observer sees a member. By default all are up. Observer 0 is the answering node. */
   readonly sees?: (observer: number, member: number) => LivenessState;
+  /** Whether a firewall keeps an observer from dialling a member that is up. */
+  readonly isBlocked?: (observer: number, member: number) => boolean;
+  /** A member's data centre. By default all are in dc1. */
+  readonly dcOf?: (member: number) => string;
   /** Whether a member runs release 0.2.0, which always sends a complete report. */
   readonly isOld?: (member: number) => boolean;
 }
@@ -62,6 +66,12 @@ const SECURITY: NodeReport['security'] = {
   ...{ clientConnections: 40, anonymousConnections: 0, anonymousClients: [] },
   certificate: { authority: AUTHORITY.fingerprint, expiresAtMs: 4e12 },
   authorities: [AUTHORITY],
+};
+const BLOCKED = {
+  cause: 'no-response',
+  detail: '127.0.0.1:7401: no response',
+  forMs: 90_000.5,
+  isLasting: true,
 };
 const NO_REPORT = reportFromMessage(ReportMessage.decode(new Uint8Array(0)));
 
@@ -158,6 +168,8 @@ export class StatusCluster {
       liveness: {
         stateOf,
         livenessOf,
+        linkFailure: (id: string) =>
+          this.#shape.isBlocked?.(at, this.#positionOf(id)) === true ? BLOCKED : undefined,
         addressesOf: () => undefined,
         clockOffsetMs: () => 0,
         round: () => 86_400,
@@ -227,6 +239,7 @@ function metadataOf({
   members: count,
   nodesPerHost = 1,
   vnodes = 128,
+  dcOf = () => 'dc1',
 }: ClusterShape): ClusterMetadata {
   const slots = shuffledSlots(count * vnodes);
   const members = Array.from({ length: count }, (_, at): Member => {
@@ -236,7 +249,7 @@ function metadataOf({
       name: `n${at + 1}`,
       host: `db${host + 1}`,
       rack: `r${(host % RACKS) + 1}`,
-      dc: 'dc1',
+      dc: dcOf(at),
       // Nothing dials these addresses: a server calls `advertise` first.
       addresses: {
         host: '127.0.0.1',

@@ -44,9 +44,9 @@ interface ShowOptions {
 export default class Status extends ClientCommand {
   static override readonly summary = 'show cluster health, nodes and next steps';
 
-  static override readonly description = `Node markers: * queried node, x down, ? suspect, + joining, - leaving, ~ in maintenance, ! up but not serving.
+  static override readonly description = `Node markers: * queried node, x down, ? suspect, + joining, - leaving, ~ in maintenance, ! not serving, or its link fails.
 
-A large cluster is summarised by rack, with the nodes that need attention. --host and --rack select the nodes and alerts to list; health is always that of the whole cluster.
+A large cluster is summarised by rack, with the nodes that need attention. --host, --rack and --dc select the nodes and alerts to list; health is always that of the whole cluster.
 
 Exit code 0 means that the status was retrieved, not that the cluster is healthy. Use --fail-on to exit with 5 if it is unhealthy.
 
@@ -58,6 +58,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> -w --interval 1s',
     '<%= config.bin %> <%= command.id %> --host db7',
+    '<%= config.bin %> <%= command.id %> --dc dc2',
     '<%= config.bin %> <%= command.id %> --until healthy --nodes 3 --timeout 2m',
     '<%= config.bin %> <%= command.id %> --fail-on degraded -q --json',
   ];
@@ -142,8 +143,11 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     if (until !== undefined) this.unreadExit = EXIT.unread;
     const run = flags.watch ? whileRead : untilInterrupted;
     const screen = new WatchText(process.stdout);
-    const seen = (view: StatusView): Promise<void> =>
-      this.#show(view, { place: (text) => screen.next(text) });
+    const seen = async (view: StatusView): Promise<void> => {
+      if (flags.watch) await this.#show(view, { place: (text) => screen.next(text) });
+      // A mistyped name fails at once, unless it may belong to a node that is still to join.
+      else if (flags.nodes === undefined) filteredStatus(view, this.#selection);
+    };
     try {
       return await run((signal) =>
         watchStatus(
@@ -153,7 +157,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
             until,
             nodes: flags.nodes,
             timeoutMs,
-            seen: flags.watch ? seen : async () => undefined,
+            seen,
             lost: (error) => this.note(`${error.message}; retrying`),
           },
           signal,

@@ -12,12 +12,22 @@ export interface AlertRow {
  */
 export const ALERTS = {
   KV_NODE_DOWN: {
-    means: 'A node has been silent for so long that its peers consider it down.',
-    next: 'Check the node and restart it; it catches up on missed writes automatically.',
+    means:
+      'A node, or every node of a machine, rack or data centre, has been silent for so long that it counts as down.',
+    next: 'Check the nodes and the network to them, and restart what has stopped; they catch up automatically.',
   },
   KV_NODE_SUSPECT: {
     means: 'A node has been silent for longer than usual.',
     next: 'Wait a moment; if the alert persists, check the node and its network.',
+  },
+  KV_LINK_BROKEN: {
+    means: 'Some nodes cannot dial others that are up, as behind a one-way firewall.',
+    next: 'Open the peer port in both directions; operations through those nodes lack replicas until then.',
+  },
+  KV_LINK_REFUSED: {
+    means:
+      'Nodes respond, but refuse each other because of a certificate, TLS, their versions or their histories.',
+    next: 'Fix the cause that the alert names; the nodes reconnect by themselves.',
   },
   KV_NODE_DRAINED: {
     means: 'An operator drained a node: it takes no clients but still serves as a replica.',

@@ -14,6 +14,13 @@ export const GOSSIP_LIMITS = {
   downAfterMs: 6_000,
   /** Consecutive failed probe rounds needed to mark a node down. */
   failedProbeRounds: 3,
+  /**
+   * A link is broken if its peer still sends heartbeats this long after it failed. That is longer
+   * than a crash goes unnoticed. See `scaledMs`.
+   */
+  brokenLinkMs: 4_000,
+  /** A refusal counts after this long, because a change of certificates causes brief ones. */
+  refusedLinkMs: 1_000,
   /** New heartbeats needed to mark a suspect or down node up. */
   upAfterHeartbeats: 2,
   /** How long the tombstone of a departed node is gossiped. */
@@ -59,7 +66,7 @@ export const GOSSIP_LIMITS = {
  * they depend on the network.
  */
 export function scaledMs(
-  timer: 'downAfterMs' | 'probeAgainMs' | 'suspicionTickMs',
+  timer: 'brokenLinkMs' | 'downAfterMs' | 'probeAgainMs' | 'suspicionTickMs',
   intervalMs: number,
 ): number {
   return (GOSSIP_LIMITS[timer] * intervalMs) / GOSSIP_LIMITS.intervalMs;

@@ -13,6 +13,7 @@ import type { Author } from './security/security-state.js';
 import type { TlsCheck } from './security/security-views.js';
 import { proposalBytes, type SerialReply, type SerialRequest } from './serial/serial-messages.js';
 import type { Stamp, Version } from './version/version.js';
+import type { LinkFailureView } from './views/link-failures.js';
 import type { NodeReport } from './views/node-views.js';
 
 /**
@@ -273,6 +274,13 @@ export type MetaRequest =
   /** A forwarded admin call. Requires wire version `ADMIN_CALLS_SINCE`. */
   | { readonly kind: 'admin'; readonly call: AdminCall };
 
+/** The peers that the author of a report cannot dial for one cause. */
+export interface ReportedLinks extends LinkFailureView {
+  readonly nodeIds: readonly NodeId[];
+  /** Replaces `nodeIds` in a report with packed liveness: the peers are packed as down. */
+  readonly members?: Uint8Array | undefined;
+}
+
 /** Asks for a report whose size does not grow with the cluster. Older nodes ignore it. */
 export interface BriefRequest {
   /** Identifies the sender's list of members. */
@@ -316,6 +324,8 @@ export type MetaReply =
       readonly report: NodeReport;
       /** With a brief report: the packed liveness of each member, if both nodes have the same. */
       readonly liveness?: Uint8Array | undefined;
+      /** Absent from older nodes. */
+      readonly brokenLinks?: readonly ReportedLinks[] | undefined;
     }
   | ({ readonly kind: 'tls-checked' } & TlsCheck)
   | { readonly kind: 'admin'; readonly response: Uint8Array }

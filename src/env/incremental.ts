@@ -24,6 +24,12 @@ export class Incremental<T> {
     return this.#result.value;
   }
 
+  /** Does the remaining work as part of another computation. */
+  *steps(): Steps<T> {
+    while (!this.#step()) yield;
+    return this.get();
+  }
+
   /** Does the remaining work, one batch in each turn of the event loop. */
   prepare(clock: Clock): Promise<void> {
     return (this.#running ??= this.#run(clock));

@@ -45,6 +45,12 @@ export function refuseOtherNode(
  */
 export type LinkState = 'idle' | 'connecting' | 'ready' | 'broken';
 
+/** Why a link does not work, and since which monotonic time. */
+export interface LinkFailure {
+  readonly error: KvError;
+  readonly sinceMs: number;
+}
+
 /**
  * The client side of the connections to one peer. Data, control and repair use separate
  * connections.
@@ -53,6 +59,8 @@ export interface PeerLink {
   readonly address: PeerAddress;
   /** State of the data connection. */
   state(): LinkState;
+  /** Undefined unless requests over the link fail. It sends nothing to find out. */
+  failure(): LinkFailure | undefined;
   /** The peer's last accepted hello. */
   remote(): Hello | undefined;
   /** Round trip of the last control exchange in ms, or undefined. */

@@ -1009,12 +1009,42 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"usage","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Usage","oneofIndex":1,"jsonName":"usage","proto3Optional":true},
             {"name":"backup","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ScheduledBackups","oneofIndex":2,"jsonName":"backup","proto3Optional":true},
             {"name":"initial_nodes","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":3,"jsonName":"initialNodes","proto3Optional":true},
+            {"name":"levels","number":30,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Levels","jsonName":"levels"},
           ],
           oneofDecl: [
             {"name":"_plan"},
             {"name":"_usage"},
             {"name":"_backup"},
             {"name":"_initial_nodes"},
+          ],
+        },
+        {
+          name: "Levels",
+          field: [
+            {"name":"namespaces","number":1,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"namespaces"},
+            {"name":"default_level","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"defaultLevel"},
+            {"name":"working","number":3,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"working"},
+            {"name":"partial","number":4,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"partial"},
+            {"name":"failing","number":5,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"failing"},
+          ],
+        },
+        {
+          name: "LinkFailure",
+          field: [
+            {"name":"cause","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"cause"},
+            {"name":"detail","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"detail"},
+            {"name":"for_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"forMs"},
+          ],
+        },
+        {
+          name: "BrokenLinks",
+          field: [
+            {"name":"cause","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"cause"},
+            {"name":"detail","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"detail"},
+            {"name":"for_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"forMs"},
+            {"name":"from","number":4,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"from"},
+            {"name":"to","number":5,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"to"},
+            {"name":"count","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"count"},
           ],
         },
         {
@@ -1082,12 +1112,16 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"report","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.NodeReport","oneofIndex":2,"jsonName":"report","proto3Optional":true},
             {"name":"error","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.AskError","oneofIndex":3,"jsonName":"error","proto3Optional":true},
             {"name":"maintenance","number":23,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"maintenance"},
+            {"name":"link","number":30,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.LinkFailure","oneofIndex":4,"jsonName":"link","proto3Optional":true},
+            {"name":"round_trip_ms","number":31,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":5,"jsonName":"roundTripMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_phi"},
             {"name":"_heartbeat_age_ms"},
             {"name":"_report"},
             {"name":"_error"},
+            {"name":"_link"},
+            {"name":"_round_trip_ms"},
           ],
         },
         {
@@ -1334,15 +1368,21 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"node","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"node","proto3Optional":true},
             {"name":"message","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"message"},
             {"name":"hints","number":5,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"hints"},
-            {"name":"host","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.AlertHost","oneofIndex":1,"jsonName":"host","proto3Optional":true},
+            {"name":"host","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.AlertPlace","oneofIndex":1,"jsonName":"host","proto3Optional":true},
+            {"name":"rack","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.AlertPlace","oneofIndex":2,"jsonName":"rack","proto3Optional":true},
+            {"name":"dc","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.AlertPlace","oneofIndex":3,"jsonName":"dc","proto3Optional":true},
+            {"name":"links","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.BrokenLinks","oneofIndex":4,"jsonName":"links","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_node"},
             {"name":"_host"},
+            {"name":"_rack"},
+            {"name":"_dc"},
+            {"name":"_links"},
           ],
         },
         {
-          name: "AlertHost",
+          name: "AlertPlace",
           field: [
             {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
             {"name":"nodes","number":2,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"nodes"},
@@ -1490,6 +1530,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"nodes","number":7,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.GossipNode","jsonName":"nodes"},
             {"name":"observers","number":8,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Observer","jsonName":"observers"},
             {"name":"groups","number":9,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.ObserverGroup","jsonName":"groups"},
+            {"name":"broken_links","number":10,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.BrokenLinks","jsonName":"brokenLinks"},
           ],
         },
         {

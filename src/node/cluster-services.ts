@@ -56,6 +56,7 @@ export function wireCluster(resources: NodeResources): ClusterServices {
     onPeerSeen: (seen) => {
       admission.onBootClaim(seen);
     },
+    identityRefusalOf: (id) => admission.identityRefusalOf(id),
   });
   readiness.subscribe(() => {
     if (readiness.failure() !== undefined) membership.setFact(FACT.disk, FAILED);

@@ -20,6 +20,7 @@ import type { NodeOptions } from './node-options.js';
 import { wireServices, type NodeServices } from './node-services.js';
 import { openNode, type OpenedNode } from './open-node.js';
 import { PeerSecurity } from './security/peer-security.js';
+import { ShutOut } from './security/shut-out.js';
 import type { MetadataService } from './services.js';
 import { DroppedCleaner } from './store/clear/dropped-cleaner.js';
 import { Sweeper } from './store/expiry-sweeper.js';
@@ -43,6 +44,7 @@ export class KvNode {
   readonly #opened: OpenedNode;
   readonly #services: NodeServices;
   readonly #peerSecurity: PeerSecurity;
+  readonly #shutOut: ShutOut;
   readonly #sweeper: Sweeper;
   readonly #dropped: DroppedCleaner;
   #clusterId: string;
@@ -88,6 +90,7 @@ export class KvNode {
         this.#end(error);
       },
     });
+    this.#shutOut = new ShutOut({ tls: given.env.tls, liveness: this.#services.membership });
     this.#dropped = new DroppedCleaner({
       env: options.env,
       store: opened.store,
@@ -287,6 +290,7 @@ export class KvNode {
     if (this.#options.countsKeys === true)
       this.#counting = store.counts.count(store, env, this.#stopping.signal);
     this.#services.backups?.start();
+    this.#checkPeersAccept();
     this.readiness.ready();
     metadata.resume();
   }
@@ -325,12 +329,19 @@ export class KvNode {
     const { clock } = this.#options.env;
     const members = this.#services.metadata.current()?.metadata.members.length ?? 1;
     this.#publishSequence();
+    this.#checkPeersAccept();
     this.#housekeeping = clock.after(
       HOUSEKEEPING_MS * Math.ceil(members / GOSSIP_LIMITS.membersPerSequenceSecond),
       () => {
         this.#refreshFacts();
       },
     );
+  }
+
+  #checkPeersAccept(): void {
+    const members = this.#services.metadata.current()?.metadata.members ?? [];
+    const peers = members.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId !== this.nodeId);
+    this.readiness.setShutOut(this.#shutOut.reason(peers));
   }
 
   /** Gossips the durable sequence so that peers can detect a rolled-back disk. */

@@ -14,6 +14,7 @@ import type { Token } from '../core/ring/token.js';
 import type { Requester } from '../core/security/requester.js';
 import type { Stamp, Version } from '../core/version/version.js';
 import type { EventView } from '../core/views/event-views.js';
+import type { LinkFailureView } from '../core/views/link-failures.js';
 import type { LivenessState, PeerLivenessView } from '../core/views/node-views.js';
 import type { PeerLink } from '../env/transport.js';
 
@@ -73,6 +74,12 @@ export interface MetadataService {
   subscribe(listener: (view: ClusterView) => void): () => void;
 }
 
+/** Why this node cannot dial a peer. */
+export interface PeerLinkFailure extends LinkFailureView {
+  /** The peer is known to run, so the failure is not just that of a crash or a restart. */
+  readonly isLasting: boolean;
+}
+
 /**
  * This node's view of which nodes are alive, and why (node/membership). It never determines
  * ownership.
@@ -85,6 +92,8 @@ export interface LivenessService {
    */
   hasFailed(nodeId: NodeId): boolean;
   livenessOf(nodeId: NodeId): PeerLivenessView | undefined;
+  /** Returns why this node cannot dial a peer, if it has tried and failed. */
+  linkFailure(nodeId: NodeId): PeerLinkFailure | undefined;
   peerLiveness(): readonly PeerLivenessView[];
   /**
    * Returns the addresses gossiped by a node, which may be this one. If undefined, use the

@@ -18,6 +18,8 @@ export interface DialTls {
   readonly key?: string | undefined;
   /** Replaces the host check, for peers. Returns what is wrong with a verified certificate. */
   readonly checkServer?: ((certificate: DetailedPeerCertificate) => string | undefined) | undefined;
+  /** For peers: explains why the other end hangs up as soon as it has seen the certificate. */
+  readonly explainRejection?: (() => string) | undefined;
 }
 
 /** How a connection is encrypted, and who makes its calls. */
@@ -85,7 +87,10 @@ export class DialCredentials extends ChannelCredentials {
         const secured = startTls(socket, this.#secure);
         this.#socket = last = secured;
         this.#failure = await verdictOn(secured, this.#secure);
-        if (this.#failure === undefined) return { socket: secured, secure: true };
+        if (this.#failure === undefined) {
+          this.#watchRejection(secured, this.#secure);
+          return { socket: secured, secure: true };
+        }
         secured.destroy();
         throw this.#failure;
       },
@@ -96,6 +101,17 @@ export class DialCredentials extends ChannelCredentials {
         plain.destroy();
       },
     };
+  }
+
+  /** In TLS 1.3 the dialling side finishes its handshake before the other side has checked it. */
+  #watchRejection(socket: TLSSocket, { tls, address }: SecureDial): void {
+    const { explainRejection } = tls;
+    if (explainRejection === undefined) return;
+    const hungUp = (): void => {
+      if (socket.bytesRead > 0) return;
+      this.#failure = new HandshakeError('REJECTED', `${address}: ${explainRejection()}`);
+    };
+    socket.once('end', hungUp).once('error', hungUp);
   }
 }
 

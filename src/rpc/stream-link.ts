@@ -3,6 +3,7 @@ import { KvError } from '../core/errors.js';
 import type { Clock, Timer } from '../env/clock.js';
 import type { Random } from '../env/random.js';
 import type { RedialPacer } from '../env/redial-pacer.js';
+import type { LinkFailure } from '../env/transport.js';
 import { formatAddress } from '../stdx/address.js';
 import { Backoff } from '../stdx/backoff.js';
 import { isConnectionLost } from './connection-error.js';
@@ -58,6 +59,7 @@ export class StreamLink {
   #channel: FrameChannel | undefined;
   #timer: Timer | undefined;
   #lastError: KvError;
+  #brokenSinceMs = 0;
   #closed = false;
 
   constructor(connection: Connection, owner: StreamOwner, env: StreamEnv) {
@@ -80,6 +82,12 @@ export class StreamLink {
   /** Returns the error that broke the stream. */
   lastError(): KvError {
     return this.#lastError;
+  }
+
+  /** Returns the latest error of a broken stream, and the monotonic time at which it broke. */
+  failure(): LinkFailure | undefined {
+    if (this.#state !== 'broken') return undefined;
+    return { error: this.#lastError, sinceMs: this.#brokenSinceMs };
   }
 
   /** Starts the first dial. Later calls do nothing. */
@@ -108,6 +116,7 @@ export class StreamLink {
   fail(error: KvError): void {
     if (this.#closed) return;
     this.#drop();
+    if (this.#state !== 'broken') this.#brokenSinceMs = this.#clock.monotonicMs();
     this.#state = 'broken';
     this.#lastError = error;
     this.#timer = this.#redials.after(this.#backoff.nextMs(), () => {

@@ -15,6 +15,7 @@ import {
   refuseOtherNode,
   type DataCall,
   type ForwardCall,
+  type LinkFailure,
   type LinkState,
   type PeerAddress,
   type PeerLink,
@@ -65,6 +66,7 @@ export class SimLink implements PeerLink, Connection {
   #sent: Hello | undefined;
   #remote: Hello | undefined;
   #lastError: KvError;
+  #brokenSinceMs = 0;
   #roundTripMs: number | undefined;
   #queuedBytes = 0;
   #attempt = 0;
@@ -86,6 +88,11 @@ export class SimLink implements PeerLink, Connection {
 
   state(): LinkState {
     return this.#state;
+  }
+
+  failure(): LinkFailure | undefined {
+    if (this.#state !== 'broken') return undefined;
+    return { error: this.#lastError, sinceMs: this.#brokenSinceMs };
   }
 
   remote(): Hello | undefined {
@@ -320,6 +327,7 @@ export class SimLink implements PeerLink, Connection {
   }
 
   #break(error: KvError): void {
+    if (this.#state !== 'broken') this.#brokenSinceMs = this.#own.process.monotonicMs();
     this.#state = 'broken';
     this.#server = undefined;
     this.#lastError = error;

@@ -6,7 +6,7 @@ import {
   type ObserverView,
 } from '../core/views/gossip-views.js';
 import { hintsByTarget, type TargetHints } from '../core/views/hint-backlog.js';
-import { byHost } from '../core/views/hosts.js';
+import { byHost } from '../core/views/locations.js';
 import { isUnusual, type NodeView } from '../core/views/node-views.js';
 import type { RingNodeView } from '../core/views/ring-views.js';
 import { VIEW_LIMITS } from '../core/views/view-limits.js';

@@ -1,4 +1,5 @@
 import { observerGroups, silentObservers, type GossipView } from '../../core/views/gossip-views.js';
+import { brokenLinksText } from '../../core/views/link-failures.js';
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import { wrapText } from '../../host/text-width.js';
 import { countOf, namesText } from '../../stdx/wording.js';
@@ -42,6 +43,7 @@ export function renderGossipGroups(view: GossipView, options: RenderOptions): st
   return document([
     `view of ${view.viewedFrom}   ${countOf(view.nodes.length, 'node')}, ${countOf(groups.length, 'distinct view')}`,
     ...described,
+    ...brokenLinkLines(view, options),
     '',
     ...(silent.length === 0 ? [] : line(`no reply from ${silent.length}: ${namesText(silent)}`)),
     ...noteLines(
@@ -49,4 +51,21 @@ export function renderGossipGroups(view: GossipView, options: RenderOptions): st
       options,
     ),
   ]);
+}
+
+/** Says who cannot dial whom, after a blank line. Only `-o wide` lists every group. */
+export function brokenLinkLines(
+  { brokenLinks }: GossipView,
+  options: RenderOptions,
+): readonly string[] {
+  if (brokenLinks.length === 0) return [];
+  const shown = options.wide ? brokenLinks : brokenLinks.slice(0, GROUPS_SHOWN);
+  const lines = shown.flatMap((links) =>
+    wrapText(cleanText(brokenLinksText(links)), options.width - 2).map(
+      (line, at) => `${at === 0 ? options.paint('bad', '!') : ' '} ${line}`,
+    ),
+  );
+  const more = brokenLinks.length - shown.length;
+  const note = `and ${countOf(more, 'more group')} of broken links; -o wide lists all`;
+  return ['', ...lines, ...(more > 0 ? noteLines(note, options) : [])];
 }

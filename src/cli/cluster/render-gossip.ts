@@ -3,6 +3,7 @@ import {
   type GossipNodeView,
   type GossipView,
 } from '../../core/views/gossip-views.js';
+import { cannotDial } from '../../core/views/link-failures.js';
 import { clipText, padText, textWidth } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatAge, formatLatency, UNKNOWN } from '../../stdx/figures.js';
@@ -12,7 +13,7 @@ import { fewOf, isTooLong, renderLongTable } from '../output/many-rows.js';
 import { tableWidth, type RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
-import { renderGossipGroups } from './gossip-groups.js';
+import { brokenLinkLines, renderGossipGroups } from './gossip-groups.js';
 
 const BAR = 8;
 /** A full bar represents this multiple of the suspicion threshold. */
@@ -30,6 +31,7 @@ export function renderGossip(view: GossipView, options: RenderOptions): string {
       options,
     ),
     ...noteLines(view, options),
+    ...brokenLinkLines(view, options),
   ]);
 }
 
@@ -156,10 +158,11 @@ export function renderGossipMatrix(given: GossipView, options: RenderOptions): s
     names.length,
     Math.max(1, Math.floor((tableWidth(options) - first) / cell)),
   );
-  const lines = [`view of ${view.viewedFrom}   . up   x down   ? suspect   blank: no reply`];
+  const dial = view.brokenLinks.length === 0 ? '' : '   ! cannot dial';
+  const lines = [`view of ${view.viewedFrom}   . up   x down   ? suspect${dial}   blank: no reply`];
   for (let from = 0; from < names.length; from += room)
     lines.push(...block(view, { from, to: from + room, first, cell }, options));
-  return document(lines.map((line) => line.trimEnd()));
+  return document([...lines.map((line) => line.trimEnd()), ...brokenLinkLines(view, options)]);
 }
 
 interface Block {
@@ -176,8 +179,10 @@ function block(
 ): readonly string[] {
   const subjects = view.nodes.slice(from, to).map(({ name }) => name);
   const heads = subjects.map((name) => padText(clipText(cleanText(name), cell - 1), cell, 'right'));
+  const isBroken = cannotDial(view.brokenLinks);
   const rows = view.observers.map(({ node, sees }) => {
     const marks = subjects.map((name) => {
+      if (isBroken(node, name)) return options.paint('bad', '!'.padStart(cell));
       const state = sees?.[name];
       const mark = livenessMark(state).padStart(cell);
       const role = state === undefined || state === 'up' ? undefined : stateRole(state);

@@ -2,17 +2,22 @@ import { scheduleStateText } from '../../core/backup/backup-views.js';
 import { isLate, oldestRepair } from '../../core/repair/oldest-repair.js';
 import { hasSteps } from '../../core/security/security-summary.js';
 import { hintsByTarget, unlistedHints, type TargetHints } from '../../core/views/hint-backlog.js';
-import { byHost, hostsOf, sharesHosts } from '../../core/views/hosts.js';
+import { byHost, hostsOf, sharesHosts } from '../../core/views/locations.js';
 import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
-import { refusedWritesText } from '../../core/views/refused-writes.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts } from '../../core/views/usage-views.js';
+import {
+  centreVerdicts,
+  operationsVerdict,
+  refusedWritesText,
+  unservedText,
+  type Verdict,
+} from '../../core/views/verdict.js';
 import { wrapText } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatKnownSize, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import { namesText } from '../../stdx/wording.js';
 import { countStates, nodeMark, nodeRole, nodeStateText } from '../node/render-node-state.js';
 import type { Role } from '../output/colour.js';
 import { adviceLines, document, flow } from '../output/lines.js';
@@ -68,6 +73,7 @@ function verdictLines(view: StatusView, options: RenderOptions): readonly string
   const refused = refusedWritesText(view);
   const verdict = refused === '' ? view.health : `${view.health}: ${refused}`;
   const disagrees = ring.agreed < ring.asked;
+  const painted = ({ role, text }: Verdict): string => paint(role, cleanText(text));
   return [
     ...flow(
       [
@@ -86,7 +92,8 @@ function verdictLines(view: StatusView, options: RenderOptions): readonly string
       width,
       ', ',
     ),
-    ...flow([rangesText(view, paint), quorumText(view, paint)], width),
+    ...flow(centreVerdicts(view).map(painted), width),
+    ...flow([rangesText(view, paint), painted(operationsVerdict(view))], width),
     ...flow(
       [
         operationText('reads', view.reads),
@@ -155,22 +162,11 @@ function replication({ replicationFactor, effectiveReplication }: StatusView): s
   return `rf ${replicationFactor}${short ? ` (${effectiveReplication} now)` : ''}`;
 }
 
-function rangesText({ ranges }: StatusView, paint: RenderOptions['paint']): string {
-  const { total, full, degraded, noQuorum, readOnly } = ranges;
-  const unserved =
-    readOnly > 0 && noQuorum === 0
-      ? paint('bad', `${readOnly} refuse writes`)
-      : `${noQuorum} without quorum`;
+function rangesText(view: StatusView, paint: RenderOptions['paint']): string {
+  const { total, full, degraded, noQuorum, readOnly } = view.ranges;
+  const text = unservedText(view);
+  const unserved = readOnly > 0 && noQuorum === 0 ? paint('bad', text) : text;
   return `ranges ${total}: ${full} full, ${degraded} degraded, ${unserved}`;
-}
-
-function quorumText({ ranges, initialNodes }: StatusView, paint: RenderOptions['paint']): string {
-  const { noQuorum, noQuorumIn, total } = ranges;
-  const takesWrites = ranges.readOnly === 0 && initialNodes === undefined;
-  if (noQuorum === 0) return paint('ok', takesWrites ? 'reads OK writes OK' : 'reads OK');
-  const where = noQuorum === total ? 'no quorum in any range' : 'no quorum in some ranges';
-  const names = cleanText(namesText(noQuorumIn, { max: 3, separator: ', ' }));
-  return paint('bad', noQuorumIn.length === 0 ? where : `${where} of ${names}`);
 }
 
 function operationText(name: string, { perSecond, p99Ms }: OperationView): string {
@@ -194,7 +190,7 @@ function nodeColumns({ nodes }: StatusView): readonly Column<NodeView>[] {
     { title: 'STATE', cell: nodeStateText, role: nodeRole },
     ...(isGrouped ? host : []),
     { title: 'ADDRESS', cell: (node) => node.address, drop: 1 },
-    { title: 'DC', cell: (node) => node.dc, drop: 2, wide: isSame(nodes, (node) => node.dc) },
+    { title: 'DC', cell: (node) => node.dc, wide: isSame(nodes, (node) => node.dc) },
     { title: 'RACK', cell: (node) => node.rack, drop: 3, wide: isSame(nodes, (node) => node.rack) },
     rightColumn('LOAD', (node) => formatKnownSize(node.report?.loadBytes)),
     rightColumn('HOLDS', (node) => formatShare(node.holds)),

@@ -1,7 +1,6 @@
-import { hostsOf } from '../../core/views/hosts.js';
+import { hostsOf, racksOf, type NamedNodes } from '../../core/views/locations.js';
 import { isUnusual, type NodeReport, type NodeView } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
-import { sortedByName } from '../../stdx/compare-names.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -11,10 +10,7 @@ import { noteLines, SUMMARY_ROWS } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
 
-interface Rack {
-  readonly name: string;
-  readonly nodes: readonly NodeView[];
-}
+type Rack = NamedNodes<NodeView>;
 
 /** Renders a large cluster's racks, its extremes, and the first nodes that need attention. */
 export function summaryLines(
@@ -27,6 +23,7 @@ export function summaryLines(
   // A dead rack shows in the table of racks, and must not hide the one node that is not ready.
   const isDown = ({ state }: NodeView): number => Number(state === 'down');
   const shown = unusual.toSorted((a, b) => isDown(a) - isDown(b)).slice(0, SUMMARY_ROWS);
+  const isOneCentre = nodes.every(({ dc }) => dc === nodes[0]?.dc);
   const what =
     unusual.length === 0
       ? 'no node needs attention'
@@ -36,22 +33,15 @@ export function summaryLines(
     ...flow(extremes(nodes), options.width),
     '',
     ...(shown.length === 0 ? [] : renderTable(columns, shown, options)),
-    ...noteLines(`${what}; for more, add --all, --host or --rack`, options),
+    ...noteLines(
+      `${what}; for more, add --all, --host${isOneCentre ? ' or --rack' : ', --rack or --dc'}`,
+      options,
+    ),
   ];
 }
 
 function rackLines(nodes: readonly NodeView[], options: RenderOptions): readonly string[] {
-  const hasCentres = new Set(nodes.map(({ dc }) => dc)).size > 1;
-  const byName = new Map<string, NodeView[]>();
-  for (const node of nodes) {
-    const name = hasCentres ? `${node.dc}/${node.rack}` : node.rack;
-    const known = byName.get(name) ?? [];
-    known.push(node);
-    byName.set(name, known);
-  }
-  const racks = sortedByName([...byName], ([name]) => name)
-    .map(([name, members]): Rack => ({ name, nodes: members }))
-    .sort((a, b) => notUp(b) - notUp(a));
+  const racks = racksOf(nodes).toSorted((a, b) => notUp(b) - notUp(a));
   const more = racks.length - SUMMARY_ROWS;
   return [
     ...renderTable(RACK_COLUMNS, racks.slice(0, SUMMARY_ROWS), options),
@@ -60,7 +50,7 @@ function rackLines(nodes: readonly NodeView[], options: RenderOptions): readonly
 }
 
 function notUp({ nodes }: Rack): number {
-  return nodes.filter(({ liveness }) => liveness !== 'up').length;
+  return nodes.filter(({ liveness, link }) => liveness !== 'up' || link !== undefined).length;
 }
 
 type Figure = (report: NodeReport) => number | undefined;

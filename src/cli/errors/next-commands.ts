@@ -12,6 +12,8 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_READ_TIMEOUT: ['kv status'],
   KV_NO_VOTER_MAJORITY: ['kv status', 'kv cluster recover --dry-run'],
   KV_NODE_SUSPECT: ['kv gossip'],
+  KV_LINK_BROKEN: ['kv gossip matrix'],
+  KV_LINK_REFUSED: ['kv gossip matrix', 'kv security status'],
   KV_NODE_DRAINED: ['kv node list', 'kv help node resume'],
   KV_NODE_MAINTENANCE: ['kv node list', 'kv help node maintenance'],
   KV_PLAN_PAUSED: ['kv job list', 'kv help job'],

@@ -29,9 +29,6 @@ export const DONE = {
   txn: 'applied',
 } as const;
 
-/** Levels that may need more replicas than quorum. */
-const STRICT: ReadonlySet<string> = new Set(['all', 'three', 'two', 'each-quorum']);
-
 /**
  * The title and outcome that coordinators put around the reason. The CLI prints them, and the
  * replicas, separately.
@@ -92,24 +89,12 @@ function hintsFor(error: KvError, operation: Operation): readonly string[] {
       keyCommand('kv siblings show', key, { flags: readFlags(given) }),
       'kv help siblings resolve',
     ];
-  // A serial write has no lower level, and the suggestion would lose its conditions.
-  if (operation.id !== undefined || kind === 'txn') return error.hints;
-  // A cluster that waits for its initial nodes names no replicas, and refuses every level.
-  const tooFew =
-    (error.code === 'KV_UNAVAILABLE' && error.replicas.length > 0) ||
-    error.code.endsWith('_TIMEOUT') ||
-    fewDisksFull(error);
-  if (!tooFew || level === undefined || !STRICT.has(level)) return error.hints;
+  // The coordinator names a level only if the replicas that it can reach would meet it.
+  const other = error.hints.find((hint) => hint.startsWith('-c '));
+  const rest = error.hints.filter((hint) => hint !== other);
+  // A suggested command would lose the conditions of a serial write.
+  if (other === undefined || operation.id !== undefined || kind === 'txn') return rest;
   // Users paste suggested commands, so never suggest a delete.
-  if (operands === undefined || kind === 'delete') return error.hints;
-  return [
-    keyCommand(`kv ${kind}`, key, { operands, flags: [...given, '-c quorum'] }),
-    ...error.hints,
-  ];
-}
-
-/** Whether a majority of replicas has disk space, so that quorum can succeed. */
-function fewDisksFull({ code, replicas }: KvError): boolean {
-  const full = replicas.filter(({ state }) => state === 'disk full').length;
-  return code === 'KV_DISK_FULL' && 2 * full < replicas.length;
+  if (operands === undefined || kind === 'delete') return level === undefined ? error.hints : rest;
+  return [keyCommand(`kv ${kind}`, key, { operands, flags: [...given, other] }), ...rest];
 }

@@ -1,19 +1,22 @@
 import { Flags } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
+import { centresOf } from '../../core/views/locations.js';
 import type { NodeView } from '../../core/views/node-views.js';
-import type { StatusView } from '../../core/views/status-views.js';
+import { alertedNodes, type StatusView } from '../../core/views/status-views.js';
 import { namesText } from '../../stdx/wording.js';
 
-/** Limits the listed nodes to a machine or a rack. */
+/** Limits the listed nodes to a machine, a rack or a data centre. */
 export const FILTER_FLAGS = {
   host: Flags.string({ helpValue: 'NAME', summary: 'only the nodes on this host' }),
   rack: Flags.string({ helpValue: 'NAME', summary: 'only the nodes in this rack' }),
+  dc: Flags.string({ helpValue: 'NAME', summary: 'only the nodes in this data centre' }),
 };
 
 export interface NodeFilter {
   readonly host?: string | undefined;
   readonly rack?: string | undefined;
+  readonly dc?: string | undefined;
 }
 
 /**
@@ -21,17 +24,29 @@ export interface NodeFilter {
  * remain those of the cluster.
  * @throws KvError KV_USAGE if no node matches
  */
-export function filteredStatus(view: StatusView, { host, rack }: NodeFilter): StatusView {
-  if (host === undefined && rack === undefined) return view;
-  const onHost = host === undefined ? view.nodes : membersOfHost(view.nodes, host);
+export function filteredStatus(view: StatusView, { host, rack, dc }: NodeFilter): StatusView {
+  if (host === undefined && rack === undefined && dc === undefined) return view;
+  const inDc = dc === undefined ? view.nodes : inCentre(view.nodes, dc);
+  const onHost = host === undefined ? inDc : membersOfHost(inDc, host);
   const nodes = rack === undefined ? onHost : inRack(onHost, rack);
   const names = new Set(nodes.map(({ name }) => name));
-  const alerts = view.alerts.filter((alert) =>
-    alert.node === undefined
-      ? (alert.host?.nodes.some((name) => names.has(name)) ?? true)
-      : names.has(alert.node),
+  // The loss of a data centre changes what works in every other.
+  const alerts = view.alerts.filter(
+    (alert) =>
+      alert.dc !== undefined || (alertedNodes(alert)?.some((name) => names.has(name)) ?? true),
   );
   return { ...view, nodes, alerts };
+}
+
+function inCentre(nodes: readonly NodeView[], name: string): readonly NodeView[] {
+  const centres = centresOf(nodes);
+  const found = centres.find((one) => one.name === name);
+  if (found !== undefined) return found.nodes;
+  const known = namesText(centres.map((one) => one.name));
+  throw new KvError(
+    'KV_USAGE',
+    `no node is in data centre ${JSON.stringify(name)}: the data centres are ${known}`,
+  );
 }
 
 function inRack(nodes: readonly NodeView[], name: string): readonly NodeView[] {

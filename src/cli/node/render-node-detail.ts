@@ -1,3 +1,4 @@
+import { brokenLinksText } from '../../core/views/link-failures.js';
 import type {
   NodeDetailView,
   NodeReport,
@@ -25,6 +26,7 @@ export function renderNodeDetail(view: NodeDetailView, options: RenderOptions): 
   const role = nodeRole(node);
   const sections: readonly (readonly [string, readonly string[]])[] = [
     ['state', stateParts(node)],
+    ['link', linkParts(view)],
     ['address', [node.address, `peer ${node.peerAddress}`, `http ${node.httpAddress}`]],
     ['location', [`host ${node.host}`, `rack ${node.rack}`, `dc ${node.dc}`]],
     ['ring', ringParts(node)],
@@ -85,6 +87,11 @@ function stateParts(node: NodeView): readonly string[] {
     node.error === undefined ? '' : `${node.error.code}: ${node.error.message}`,
     `id ${node.nodeId}`,
   ];
+}
+
+function linkParts({ node: { name, link }, viewedFrom }: NodeDetailView): readonly string[] {
+  if (link === undefined) return [];
+  return [brokenLinksText({ ...link, from: [viewedFrom], to: [name], count: 1 })];
 }
 
 function drainedText({ maintenance, report }: NodeView): string {

@@ -1,4 +1,4 @@
-import { byHost, sharesHosts } from '../../core/views/hosts.js';
+import { byHost, sharesHosts } from '../../core/views/locations.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';

@@ -1,11 +1,15 @@
 import { percent } from '../../core/rebalance/plan-text.js';
-import type { LivenessState, NodeView, ShownState } from '../../core/views/node-views.js';
+import {
+  countByWord,
+  shownWord,
+  type LivenessState,
+  type NodeView,
+  type ShownState,
+  type ShownWord,
+} from '../../core/views/node-views.js';
 import { formatElapsed } from '../../stdx/figures.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { Paint, Role } from '../output/colour.js';
-
-/** The order in which state counts are listed. */
-const ORDER: readonly ShownState[] = ['up', 'suspect', 'down', 'joining', 'leaving', 'removed'];
 
 /** Returns a one-character marker that shows the state without colour. Blank for `up`. */
 export function stateMark(state: ShownState): string {
@@ -35,7 +39,7 @@ export function livenessMark(liveness: LivenessState | undefined): string {
   return liveness === 'up' ? '.' : stateMark(liveness);
 }
 
-export function stateRole(state: ShownState): Role | undefined {
+export function stateRole(state: ShownWord): Role | undefined {
   switch (state) {
     case 'up':
       return 'ok';
@@ -45,6 +49,8 @@ export function stateRole(state: ShownState): Role | undefined {
       return 'warn';
     case 'down':
     case 'removed':
+    case 'unreachable':
+    case 'link refused':
       return 'bad';
     default:
       return unreachable(state);
@@ -62,6 +68,7 @@ export function stateText(state: ShownState, forMs: number): string {
  */
 export function nodeMark(node: NodeView): string {
   if (node.maintenance && node.membership === 'normal') return '~';
+  if (shownWord(node) !== node.state) return '!';
   if (node.state !== 'up') return stateMark(node.state);
   if (!isHealthy(node)) return '!';
   return node.viewing ? '*' : ' ';
@@ -69,6 +76,7 @@ export function nodeMark(node: NodeView): string {
 
 /** Returns the text of a node's STATE cell. */
 export function nodeStateText(node: NodeView): string {
+  if (shownWord(node) !== node.state) return shownWord(node);
   if (node.state === 'up' && node.report?.ready === false) return 'not ready';
   if (node.state === 'up' && node.maintenance) return 'maintenance';
   const moved = node.state === 'joining' ? node.report?.planReport : undefined;
@@ -79,20 +87,15 @@ export function nodeStateText(node: NodeView): string {
 
 export function nodeRole(node: NodeView): Role | undefined {
   if (node.maintenance) return 'warn';
-  return node.state === 'up' && !isHealthy(node) ? 'warn' : stateRole(node.state);
+  const word = shownWord(node);
+  return word === 'up' && !isHealthy(node) ? 'warn' : stateRole(word);
 }
 
 /** `3 nodes: 2 up, 1 down`. */
-export function countStates(
-  nodes: readonly { readonly state: ShownState }[],
-  paint: Paint,
-): string {
-  const counts = ORDER.flatMap((state) => {
-    const count = nodes.filter((node) => node.state === state).length;
-    if (count === 0) return [];
-    const text = `${count} ${state}`;
-    const role = state === 'up' ? undefined : stateRole(state);
-    return [role === undefined ? text : paint(role, text)];
+export function countStates(nodes: readonly NodeView[], paint: Paint): string {
+  const counts = countByWord(nodes).map(([word, count]) => {
+    const role = word === 'up' ? undefined : stateRole(word);
+    return role === undefined ? `${count} ${word}` : paint(role, `${count} ${word}`);
   });
   return `${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'}: ${counts.join(', ')}`;
 }

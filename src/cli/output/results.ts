@@ -152,6 +152,7 @@ export function gossipMatrixFacts(view: GossipView): Facts {
       // An explicit null distinguishes a node that did not reply from one that sees no peers.
       observers: view.observers.map(({ node, sees }) => ({ node, sees: sees ?? null })),
       groups: groupItems(view),
+      brokenLinks: view.brokenLinks,
     },
     partial: silentObservers(view).map((node) => ({ node, error: NO_RESPONSE })),
   };

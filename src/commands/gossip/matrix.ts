@@ -6,7 +6,9 @@ import { gossipMatrixFacts } from '../../cli/output/results.js';
 export default class GossipMatrix extends ClientCommand {
   static override readonly summary = 'show how each node sees every other node';
 
-  static override readonly description = `In a large cluster, nodes with the same view are grouped, and only the differences are listed.`;
+  static override readonly description = `A cell shows ! if the node of its row cannot dial the node of its column, and the lines below say why.
+
+In a large cluster, nodes with the same view are grouped, and only the differences are listed.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

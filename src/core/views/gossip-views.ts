@@ -1,3 +1,4 @@
+import type { BrokenLinks } from './link-failures.js';
 import type { LivenessState, ShownState, PeerLivenessView } from './node-views.js';
 import { livenessAt, packLiveness } from './packed-liveness.js';
 
@@ -24,6 +25,8 @@ export interface GossipView {
   readonly observers: readonly ObserverView[];
   /** In a large cluster, the nodes that responded, grouped by their view. */
   readonly groups?: readonly ObserverGroup[] | undefined;
+  /** Who cannot dial whom, among the nodes that responded. */
+  readonly brokenLinks: readonly BrokenLinks[];
 }
 
 /** Nodes that have the same liveness view. */

@@ -4,6 +4,7 @@ import type { RepairReport } from '../repair/repair-views.js';
 import type { SecurityReport } from '../security/security-views.js';
 import type { DamageReport } from './damage-views.js';
 import type { HintReport } from './hint-views.js';
+import { isRefusal, type LinkFailureView } from './link-failures.js';
 import type { LogFigures } from './log-views.js';
 import type { PinnedSpace } from './pinned-views.js';
 import type { UsageView } from './usage-views.js';
@@ -187,6 +188,38 @@ export interface NodeView {
   readonly error?: RequestError | undefined;
   /** In maintenance mode, the node takes no clients and raises no alarm when down. */
   readonly maintenance: boolean;
+  /** Why the viewed node cannot dial this one. Absent for a brief failure of a node that is up. */
+  readonly link?: LinkFailureView | undefined;
+  /** The latest round trip from the viewed node, while the link works. */
+  readonly roundTripMs?: number | undefined;
+}
+
+/** A node's display state, or the state of the link to it if that says more. */
+export type ShownWord = ShownState | 'unreachable' | 'link refused';
+
+/** Gossip shows a node as up that cannot be dialled, and one that refuses the link as down. */
+export function shownWord({
+  state,
+  liveness,
+  link,
+}: Pick<NodeView, 'state' | 'liveness' | 'link'>): ShownWord {
+  if (isRefusal(link)) return 'link refused';
+  return link !== undefined && liveness === 'up' ? 'unreachable' : state;
+}
+
+const WORD_ORDER: readonly ShownWord[] = [
+  ...(['up', 'unreachable', 'link refused', 'suspect', 'down'] as const),
+  ...(['joining', 'leaving', 'removed'] as const),
+];
+
+/** Counts the nodes by the word that they are shown with, and omits the words without any. */
+export function countByWord(
+  nodes: readonly NodeView[],
+): readonly (readonly [word: ShownWord, count: number])[] {
+  const words = nodes.map(shownWord);
+  return WORD_ORDER.map(
+    (word) => [word, words.filter((one) => one === word).length] as const,
+  ).filter(([, count]) => count > 0);
 }
 
 /** Whether a node is anything but a normal member that is up and serving. */

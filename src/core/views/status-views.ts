@@ -1,5 +1,7 @@
 import type { ScheduleView } from '../backup/backup-views.js';
 import type { PlannedChangeView, PlanView } from '../rebalance/topology-views.js';
+import type { LevelsView } from './level-views.js';
+import type { BrokenLinks } from './link-failures.js';
 import type { NodeView, OperationView } from './node-views.js';
 import type { UsageView } from './usage-views.js';
 
@@ -13,8 +15,25 @@ export interface AlertView {
   readonly message: string;
   /** Suggested commands. */
   readonly hints: readonly string[];
-  /** Present if the alert is about a whole machine: its name, and the nodes that it stands for. */
-  readonly host?: { readonly name: string; readonly nodes: readonly string[] } | undefined;
+  /** One is present if the alert is about a whole machine, rack or data centre. */
+  readonly host?: AlertPlace | undefined;
+  readonly rack?: AlertPlace | undefined;
+  readonly dc?: AlertPlace | undefined;
+  /** Present if the alert is about links that fail. */
+  readonly links?: BrokenLinks | undefined;
+}
+
+/** A location, and the nodes that its alert stands for. */
+interface AlertPlace {
+  readonly name: string;
+  readonly nodes: readonly string[];
+}
+
+/** Returns the names of the nodes that an alert is about, or undefined for the whole cluster. */
+export function alertedNodes(alert: AlertView): readonly string[] | undefined {
+  const { node, host, rack, dc, links } = alert;
+  if (links !== undefined) return [...links.from, ...links.to];
+  return node === undefined ? (host ?? rack ?? dc)?.nodes : [node];
 }
 
 /** How much the reports of a large cluster's status must list. */
@@ -62,6 +81,8 @@ export interface StatusView {
     readonly asked: number;
   };
   readonly ranges: RangesView;
+  /** The levels that the viewed node can meet. Empty while it can use every replica. */
+  readonly levels: readonly LevelsView[];
   readonly voters: { readonly total: number; readonly alive: number };
   readonly reads: OperationView;
   readonly writes: OperationView;

@@ -13,6 +13,8 @@ export const VIEW_LIMITS = {
   briefPeersNotUp: 3,
   briefHintTargets: 8,
   briefNamespaces: 8,
+  /** A gossip view with more groups of broken links merges them. */
+  linkGroups: 64,
   /** A longer list of nodes is summarised, or shows the unusual ones first. */
   readableRows: 40,
   /** Nodes that a command or the dashboard asks at the same time. */

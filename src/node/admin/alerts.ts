@@ -1,10 +1,9 @@
 import { restoreText, unfinishedRestore } from '../../core/backup/restore-state.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre } from '../../core/metadata/replication.js';
-import { majority } from '../../core/metadata/voters.js';
 import { changesText } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
@@ -12,8 +11,7 @@ import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.j
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import { securityReports } from '../../core/security/security-summary.js';
 import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
-import type { HintReport } from '../../core/views/hint-views.js';
-import { hostsOf } from '../../core/views/hosts.js';
+import type { LevelsView } from '../../core/views/level-views.js';
 import { stuckText } from '../../core/views/log-views.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
@@ -22,32 +20,29 @@ import { mapped } from '../../env/incremental.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { shellQuote } from '../../stdx/shell-words.js';
 import type { Steps } from '../../stdx/steps.js';
-import { namesText } from '../../stdx/wording.js';
 import { backupAlerts } from '../backup/schedule-status.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { securityAlerts } from '../security/security-alerts.js';
 import { recoveredUserAlerts } from '../security/user-admin.js';
-import { agreement, nameOf, type ViewContext } from './context.js';
+import { agreement, type ViewContext } from './context.js';
 import { diskAlerts } from './disk-alerts.js';
+import { hintAlerts } from './hint-alerts.js';
+import { reachAlerts, voterAlerts } from './reach-alerts.js';
 
 /** Returns the active alerts, most severe first. */
 export function* alertsOf(
   context: ViewContext,
   nodes: readonly NodeView[],
+  levels: readonly LevelsView[],
 ): Steps<readonly AlertView[]> {
-  const reports = reportsOf(context);
-  const held = heldByTarget(reports);
-  const hintsFor = (ids: readonly NodeId[]): string =>
-    hintText(ids.flatMap((id) => held.get(id) ?? []));
-  const hosts = hostAlerts(nodes, hintsFor);
-  const covered = new Set(hosts.flatMap(({ host }) => host?.nodes ?? []));
-  const ofNodes = yield* mapped(nodes, VIEW_LIMITS.rowsAtOnce, (node) =>
-    covered.has(node.name) ? reportAlerts(context, node) : nodeAlerts(context, node, hintsFor),
-  );
-  const first = [...hosts, ...ofNodes.flat(), ...hintAlerts(reports, nodes, held)];
+  const unreached = yield* reachAlerts(context, nodes, levels);
+  const ofNodes = yield* mapped(nodes, VIEW_LIMITS.rowsAtOnce, (node) => [
+    ...maintenanceAlerts(node),
+    ...reportAlerts(context, node),
+  ]);
+  const first = [...unreached, ...ofNodes.flat(), ...hintAlerts(reportsOf(context), nodes)];
   if (nodes.length > VIEW_LIMITS.rowsAtOnce) yield;
   const alerts = [
     ...first,
@@ -63,32 +58,6 @@ export function* alertsOf(
   ];
 }
 
-function nodeAlerts(
-  context: ViewContext,
-  node: NodeView,
-  hintsFor: (ids: readonly NodeId[]) => string,
-): AlertView[] {
-  const show = [`kv node show ${node.name}`, 'kv gossip'];
-  if (node.liveness === 'down') {
-    const why = node.reason === '' ? '' : ` (${node.reason})`;
-    if (node.maintenance) return [maintenanceAlert(node, `down ${formatDuration(node.forMs)}`)];
-    return [
-      alert('bad', 'KV_NODE_DOWN', {
-        node: node.name,
-        message: `down ${formatDuration(node.forMs)}${why}${hintsFor([node.nodeId])}`,
-        hints: show,
-      }),
-    ];
-  }
-  const alerts: AlertView[] = [];
-  if (node.maintenance) alerts.push(maintenanceAlert(node, node.liveness));
-  else if (node.liveness === 'suspect') {
-    const message = `suspect ${formatDuration(node.forMs)} (${node.reason})`;
-    alerts.push(alert('warn', 'KV_NODE_SUSPECT', { node: node.name, message, hints: show }));
-  }
-  return [...alerts, ...reportAlerts(context, node)];
-}
-
 /** Alerts on what a node reports, or on its failure to report. */
 function reportAlerts(context: ViewContext, node: NodeView): AlertView[] {
   if (node.liveness === 'down') return [];
@@ -96,7 +65,7 @@ function reportAlerts(context: ViewContext, node: NodeView): AlertView[] {
   const alerts: AlertView[] = [];
   const { report } = node;
   if (report === undefined) {
-    if (node.error !== undefined && node.liveness === 'up') {
+    if (node.error !== undefined && node.liveness === 'up' && node.link === undefined) {
       const message = `up according to gossip, but did not respond: ${node.error.message}`;
       alerts.push(alert('warn', node.error.code, { node: node.name, message, hints: show }));
     }
@@ -127,12 +96,12 @@ function reportAlerts(context: ViewContext, node: NodeView): AlertView[] {
  * Builds the reminder that a node is in maintenance. Maintenance silences liveness alerts, so the
  * node could otherwise be forgotten.
  */
-function maintenanceAlert({ name }: NodeView, state: string): AlertView {
-  return alert('warn', 'KV_NODE_MAINTENANCE', {
-    node: name,
-    message: `in maintenance, ${state}: rejects clients; down alerts are silenced`,
-    hints: [`kv node maintenance ${name} off`],
-  });
+function maintenanceAlerts({ name, maintenance, liveness, forMs }: NodeView): AlertView[] {
+  if (!maintenance) return [];
+  const state = liveness === 'down' ? `down ${formatDuration(forMs)}` : liveness;
+  const message = `in maintenance, ${state}: rejects clients; down alerts are silenced`;
+  const hints = [`kv node maintenance ${name} off`];
+  return [alert('warn', 'KV_NODE_MAINTENANCE', { node: name, message, hints })];
 }
 
 function auditAlerts({ name, auditProblem }: NodeReport): AlertView[] {
@@ -181,15 +150,7 @@ function clockAlerts(
 function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertView[] {
   const { metadata } = context.view;
   const alerts = otherClusterAlerts(metadata, context.otherClusters);
-  const alive = metadata.voters.filter((id) => context.stateOf(id) !== 'down');
-  if (alive.length < majority(metadata.voters.length)) {
-    const lost = metadata.voters.filter((id) => context.stateOf(id) === 'down');
-    const names = lost.map((id) => nameOf(context, id)).join(', ');
-    const message = `${alive.length} of ${metadata.voters.length} voters alive (${names} down): metadata cannot change, and no node can join, until a majority is up; reads and writes need no voters`;
-    const hints = ['kv cluster recover --dry-run'];
-    alerts.push(alert('bad', 'KV_NO_VOTER_MAJORITY', { node: undefined, message, hints }));
-  }
-  alerts.push(...planAlerts(context));
+  alerts.push(...voterAlerts(context, nodes), ...planAlerts(context));
   const { agreed, asked } = agreement(context);
   if (agreed < asked) {
     const message = `${asked - agreed} of ${asked} nodes are at a different metadata epoch`;
@@ -327,67 +288,6 @@ export function damageAlerts({
   return alerts;
 }
 
-/** The report fields that the hint alerts use. */
-type HolderReport = Pick<NodeReport, 'name' | 'hints' | 'repairMarkedSlots'>;
-
-/** The hints that one node stores for one target. */
-type HeldHints = HintReport & { readonly holder: string };
-
-/** Groups the reported hints by the id of their target. */
-export function heldByTarget(reports: readonly HolderReport[]): ReadonlyMap<NodeId, HeldHints[]> {
-  const held = new Map<NodeId, HeldHints[]>();
-  for (const { name, hints } of reports)
-    for (const one of hints) {
-      const known = held.get(one.target) ?? [];
-      known.push({ holder: name, ...one });
-      held.set(one.target, known);
-    }
-  return held;
-}
-
-/**
- * Describes which nodes store hints for a down node, and for how long. Returns an empty string if
- * there are none.
- */
-export function hintText(held: readonly HeldHints[]): string {
-  if (held.length === 0) return '';
-  const leftMs = Math.min(...held.map(({ windowLeftMs }) => windowLeftMs));
-  const names = namesText([...new Set(held.map(({ holder }) => holder))]);
-  return `; missed writes are stored as hints on ${names} for another ${formatDuration(leftMs)}; after that, automatic repair delivers them`;
-}
-
-/** Alerts on paused hints, which are easy to forget, and on dirty slots left by dropped hints. */
-export function hintAlerts(
-  reports: readonly HolderReport[],
-  nodes: readonly Pick<NodeView, 'nodeId' | 'name'>[],
-  held = heldByTarget(reports),
-): readonly AlertView[] {
-  return [
-    ...nodes.flatMap(({ nodeId, name }) => pausedAlerts(name, held.get(nodeId) ?? [])),
-    ...reports.flatMap((report) => markAlerts(report)),
-  ];
-}
-
-function pausedAlerts(name: string, held: readonly HeldHints[]): readonly AlertView[] {
-  const paused = held.filter(({ state }) => state === 'paused');
-  if (paused.length === 0) return [];
-  const count = paused.reduce((sum, one) => sum + one.count, 0);
-  const leftMs = Math.min(...paused.map(({ windowLeftMs }) => windowLeftMs));
-  const holders = namesText(paused.map(({ holder }) => holder));
-  const message = `${count} hints for it are paused on ${holders} and expire in ${formatDuration(leftMs)}`;
-  return [
-    alert('warn', 'KV_HINTS_PAUSED', { node: name, message, hints: [`kv hints resume ${name}`] }),
-  ];
-}
-
-function markAlerts({ name, repairMarkedSlots: slots }: HolderReport): readonly AlertView[] {
-  if (slots === 0) return [];
-  const of = slots === 1 ? '1 slot' : `${slots} slots`;
-  const message = `marked ${of} for repair because hints were dropped; repair starts automatically when all owners are up`;
-  const hints = ['kv hints list', 'kv repair'];
-  return [alert('warn', 'KV_REPAIR_MARKED', { node: name, message, hints })];
-}
-
 const CLIENTS = 'Clients configured with nodes from both clusters will not find their keys';
 
 /**
@@ -432,33 +332,4 @@ function foreignNodeAt(
 
 function bad(rest: Pick<AlertView, 'node' | 'message' | 'hints'>): AlertView {
   return alert('bad', 'KV_CLUSTER_MISMATCH', rest);
-}
-
-/**
- * Returns one alert for each machine with several nodes of which none is up. It replaces the alerts
- * of the nodes that it names, and keeps their code, so that monitoring rules still match.
- */
-function hostAlerts(
-  nodes: readonly NodeView[],
-  advice: (nodeIds: readonly string[]) => string,
-): readonly AlertView[] {
-  return hostsOf(nodes).flatMap(({ host, nodes: all }): AlertView | [] => {
-    if (all.length < 2 || all.some(({ liveness }) => liveness === 'up')) return [];
-    const silent = all.filter(({ maintenance }) => !maintenance);
-    const names = silent.map(({ name }) => name);
-    // The nodes of a dead machine are declared down one after the other.
-    const down = silent.filter(({ liveness }) => liveness === 'down');
-    const isDown = down.length > 0;
-    const forMs = Math.max(...(isDown ? down : silent).map((node) => node.forMs));
-    if (names.length < 2) return [];
-    const kept = isDown ? advice(silent.map(({ nodeId }) => nodeId)) : '';
-    return {
-      severity: isDown ? 'bad' : 'warn',
-      code: isDown ? 'KV_NODE_DOWN' : 'KV_NODE_SUSPECT',
-      node: undefined,
-      message: `host ${host} ${isDown ? 'down' : 'suspect'} ${formatDuration(forMs)}: none of its ${all.length} nodes responds (${namesText(names)})${kept}`,
-      hints: [`kv status --host ${shellQuote(host)}`, 'kv gossip'],
-      host: { name: host, nodes: names },
-    };
-  });
 }

@@ -1,4 +1,4 @@
-import type { BriefRequest, MetaReply } from '../../core/messages.js';
+import type { BriefRequest, MetaReply, ReportedLinks } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { HintReport } from '../../core/views/hint-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
@@ -12,19 +12,19 @@ export type ReportReply = Extract<MetaReply, { readonly kind: 'report' }>;
 
 export interface ReportReplyParts {
   readonly metadata: Pick<MetadataService, 'current'>;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
+  readonly liveness: Pick<LivenessService, 'stateOf' | 'linkFailure'>;
   /** Builds this node's report, with the liveness of these nodes or of all. */
   readonly report: (listed?: readonly NodeId[]) => NodeReport;
 }
 
 /**
  * Answers a request for this node's report. The size of a brief one does not depend on how many
- * peers are down, except for two bits of liveness per member.
+ * peers are down, except for two bits of liveness per member, and two for each cause of broken links.
  */
 export function reportReply(parts: ReportReplyParts, brief: BriefRequest | undefined): ReportReply {
   const members = parts.metadata.current()?.metadata.members;
   if (brief === undefined || members === undefined)
-    return { kind: 'report', report: parts.report() };
+    return { kind: 'report', report: parts.report(), brokenLinks: linksOf(parts, members ?? []) };
   const states = members.map(({ nodeId, state }) =>
     state === 'removed' ? 'up' : parts.liveness.stateOf(nodeId),
   );
@@ -39,7 +39,31 @@ export function reportReply(parts: ReportReplyParts, brief: BriefRequest | undef
     kind: 'report',
     report: withFewHints(report, brief.about),
     liveness: isSameList ? packLiveness(states) : undefined,
+    brokenLinks: linksOf(parts, members).map((links) =>
+      isSameList ? packed(links, members) : links,
+    ),
   };
+}
+
+/** Groups the peers that run but cannot be dialled by the cause. */
+function linksOf({ liveness }: ReportReplyParts, members: readonly Member[]): ReportedLinks[] {
+  const byCause = new Map<string, ReportedLinks & { forMs: number; nodeIds: NodeId[] }>();
+  for (const { nodeId } of members) {
+    const failure = liveness.linkFailure(nodeId);
+    if (failure?.isLasting !== true) continue;
+    const { cause, detail, forMs } = failure;
+    const links = byCause.get(cause) ?? { cause, detail, forMs, nodeIds: [] };
+    links.forMs = Math.max(links.forMs, forMs);
+    links.nodeIds.push(nodeId);
+    byCause.set(cause, links);
+  }
+  return [...byCause.values()];
+}
+
+function packed(links: ReportedLinks, members: readonly Member[]): ReportedLinks {
+  const failing = new Set(links.nodeIds);
+  const states = members.map(({ nodeId }) => (failing.has(nodeId) ? 'down' : 'up'));
+  return { ...links, nodeIds: [], members: packLiveness(states) };
 }
 
 /** Shortens a report that lists more peers than a brief one should, as those of older releases do. */

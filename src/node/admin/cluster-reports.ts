@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import type { BriefRequest } from '../../core/messages.js';
+import type { BriefRequest, ReportedLinks } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { RequestError, LivenessState, NodeReport } from '../../core/views/node-views.js';
 import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
@@ -17,9 +17,10 @@ import {
 } from './brief-report.js';
 
 /** One node's report, or the error from requesting it. */
-export type ReportResult =
+export type ReportResult = (
   | { readonly report: NodeReport; readonly error: undefined }
-  | { readonly report: undefined; readonly error: RequestError };
+  | { readonly report: undefined; readonly error: RequestError }
+) & { readonly brokenLinks?: readonly ReportedLinks[] | undefined };
 
 export type ReportResults = ReadonlyMap<NodeId, ReportResult>;
 
@@ -150,6 +151,10 @@ export class ClusterReports {
     try {
       if (skipsDown && brief?.about.includes(id) === false && liveness.stateOf(id) === 'down')
         return unreachable('it is down');
+      // A request over a link that is known to fail would only wait for its timeout.
+      const failure = liveness.linkFailure(id);
+      if (failure !== undefined && (failure.isLasting || liveness.stateOf(id) === 'down'))
+        return unreachable(failure.detail);
       const link = peers.linkTo(id);
       if (link === undefined) return unreachable('no known address');
       const reply = await link.meta(
@@ -184,12 +189,18 @@ function resultOf(
 ): ReportResult & { readonly error: undefined } {
   const { members, brief, views } = round;
   const { report } = reply;
-  if (brief === undefined) return { report, error: undefined };
-  const packed = reply.liveness ?? packReportedLiveness(report, members);
-  const key = byteText(packed);
-  const notUp = views.get(key) ?? unpack(packed, members);
-  views.set(key, notUp);
-  return { report: { notUp, ...briefReport(report, brief.about) }, error: undefined };
+  if (brief === undefined) return { report, error: undefined, brokenLinks: reply.brokenLinks };
+  const viewOf = (packed: Uint8Array): ReadonlyMap<NodeId, LivenessState> => {
+    const key = byteText(packed);
+    const view = views.get(key) ?? unpack(packed, members);
+    views.set(key, view);
+    return view;
+  };
+  const notUp = viewOf(reply.liveness ?? packReportedLiveness(report, members));
+  const brokenLinks = reply.brokenLinks?.map(({ members: packed, ...links }) =>
+    packed === undefined ? links : { ...links, nodeIds: [...viewOf(packed).keys()] },
+  );
+  return { report: { notUp, ...briefReport(report, brief.about) }, error: undefined, brokenLinks };
 }
 
 /** A complete report omits the nodes that it does not know, and a brief one those that are up. */

@@ -7,7 +7,7 @@ import {
 } from '../../core/views/node-views.js';
 import { sortedByName } from '../../stdx/compare-names.js';
 import type { OtherNode } from '../identity/other-clusters.js';
-import type { ClusterView, LivenessService } from '../services.js';
+import type { ClusterView, LivenessService, PeerLinkFailure } from '../services.js';
 import type { ReportResults } from './cluster-reports.js';
 
 /** The input shared by all views of one snapshot, which keeps them consistent. */
@@ -22,6 +22,7 @@ export interface ViewContext {
   readonly gossipIntervalMs: number;
   readonly stateOf: (nodeId: NodeId) => LivenessState;
   readonly livenessOf: (nodeId: NodeId) => PeerLivenessView | undefined;
+  readonly linkFailure: (nodeId: NodeId) => PeerLinkFailure | undefined;
   readonly addressesOf: (nodeId: NodeId) => NodeAddresses | undefined;
 }
 
@@ -34,12 +35,14 @@ export function viewContext(
   const states = new Map(
     presentMembers(parts).map(({ nodeId }) => [nodeId, liveness.stateOf(nodeId)]),
   );
+  const failures = new Map([...states.keys()].map((id) => [id, liveness.linkFailure(id)]));
   return {
     ...parts,
     round: liveness.round(),
     gossipIntervalMs: liveness.intervalMs(),
     stateOf: (id) => (id === parts.ownId ? 'up' : (states.get(id) ?? liveness.stateOf(id))),
     livenessOf: (id) => liveness.livenessOf(id),
+    linkFailure: (id) => failures.get(id),
     addressesOf: (id) => liveness.addressesOf(id),
   };
 }
@@ -76,18 +79,30 @@ export function shownState(member: Member, liveness: LivenessState): ShownState 
 }
 
 /**
- * Whether a node counts as an available replica: it is not down and has not reported that it is not
- * ready.
+ * Whether a node counts as an available replica: it is not down, this node can dial it, and it has
+ * not reported that it is not ready.
  */
 export function isServing(context: ViewContext, nodeId: NodeId): boolean {
   if (context.stateOf(nodeId) === 'down') return false;
-  return context.results.get(nodeId)?.report?.ready !== false;
+  const report = context.results.get(nodeId)?.report;
+  const failure = context.linkFailure(nodeId);
+  // A report shows that a node has just returned, and that its link is about to reconnect.
+  if (failure !== undefined && (failure.isLasting || report === undefined)) return false;
+  return report?.ready !== false;
 }
 
 /** Whether a node is serving and has not reported a full disk. */
-export function takesWrites(context: ViewContext, nodeId: NodeId): boolean {
+function takesWrites(context: ViewContext, nodeId: NodeId): boolean {
   const refused = context.results.get(nodeId)?.report?.writesRefused ?? '';
   return isServing(context, nodeId) && refused === '';
+}
+
+/** Returns the members that cannot take a write, together with the given ones. */
+export function unavailableNodes(context: ViewContext, also: readonly NodeId[] = []): NodeId[] {
+  const given = new Set(also);
+  return presentMembers(context)
+    .map(({ nodeId }) => nodeId)
+    .filter((nodeId) => given.has(nodeId) || !takesWrites(context, nodeId));
 }
 
 /** Counts the nodes that responded, and how many of them have this node's ring and epoch. */

@@ -12,6 +12,7 @@ import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { mapped } from '../../env/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { Steps } from '../../stdx/steps.js';
+import { brokenLinks } from './broken-links.js';
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
 
 /** Distinct views that are packed in one turn of the event loop. */
@@ -42,6 +43,7 @@ export function* gossipView(context: ViewContext, complete: boolean): Steps<Goss
       gossipNode(context, member, { upIn: upIn(at), askedIn: observerCount }),
     ),
     observers: [],
+    brokenLinks: yield* brokenLinks(context, VIEW_LIMITS.linkGroups),
   };
   if (members.length > (complete ? VIEW_LIMITS.matrixMembers : VIEW_LIMITS.completeMembers))
     return { ...view, groups };

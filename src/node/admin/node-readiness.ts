@@ -19,6 +19,7 @@ export class NodeReadiness implements Readiness {
   #state: State = { kind: 'starting', waitsFor: undefined };
   #drained = false;
   #maintained = false;
+  #shutOut: string | undefined;
 
   constructor(events: EventSink) {
     this.#events = events;
@@ -28,7 +29,7 @@ export class NodeReadiness implements Readiness {
     const state = this.#state;
     switch (state.kind) {
       case 'ready':
-        return undefined;
+        return this.#shutOut === undefined ? undefined : new KvError('KV_NOT_READY', this.#shutOut);
       case 'starting':
         return new KvError('KV_NOT_READY', startingMessage(state.waitsFor));
       case 'draining':
@@ -89,6 +90,18 @@ export class NodeReadiness implements Readiness {
       message: drained ? 'drained: rejects clients' : 'accepts clients again',
     });
     this.#notify();
+  }
+
+  /** Makes the node not ready for as long as its peers refuse it. Undefined ends that. */
+  setShutOut(reason: string | undefined): void {
+    if (this.#shutOut === reason) return;
+    this.#shutOut = reason;
+    this.#events.emit({
+      kind: 'node',
+      severity: reason === undefined ? 'info' : 'bad',
+      message: reason === undefined ? 'is no longer refused by its peers' : `not ready: ${reason}`,
+    });
+    if (this.#state.kind === 'ready') this.#notify();
   }
 
   /** Returns the error that stopped the node, if any. */

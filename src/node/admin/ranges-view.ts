@@ -1,12 +1,18 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { isCountedByCentre, ownerQuorums } from '../../core/rebalance/owner-quorums.js';
+import {
+  isCountedByCentre,
+  ownerQuorums,
+  type OwnerQuorum,
+} from '../../core/rebalance/owner-quorums.js';
+import type { Owners } from '../../core/rebalance/owners.js';
 import type { Token } from '../../core/ring/token.js';
+import { centresOf } from '../../core/views/locations.js';
 import type { RangesView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { Incremental } from '../../env/incremental.js';
 import type { Steps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
-import { isServing, presentMembers, takesWrites, type ViewContext } from './context.js';
+import { isServing, presentMembers, unavailableNodes, type ViewContext } from './context.js';
 
 /** Ordered from worst to best. */
 const COPIES = ['noQuorum', 'degraded', 'full'] as const;
@@ -27,8 +33,7 @@ const latest = new WeakMap<ClusterView, { key: string; counts: Incremental<Range
  */
 export function rangesView(context: ViewContext): Incremental<RangesView> {
   const { view } = context;
-  const ids = presentMembers(context).map(({ nodeId }) => nodeId);
-  const noWrites = ids.filter((nodeId) => !takesWrites(context, nodeId));
+  const noWrites = unavailableNodes(context);
   const noReads = noWrites.filter((nodeId) => !isServing(context, nodeId));
   const key = `${noWrites.join()} ${noReads.join()}`;
   const known = latest.get(view);
@@ -77,7 +82,7 @@ function* countRanges(view: ClusterView, lacking: UnservedBy): Steps<RangesView>
 }
 
 /** Yields the tokens of the current and the planned ring, in order and each once. */
-function* rangeStarts({ ring, planned }: ClusterView): Generator<Token, void, void> {
+export function* rangeStarts({ ring, planned }: ClusterView): Generator<Token, void, void> {
   const next = planned?.ring ?? ring;
   for (let [a, b] = [0, 0]; a < ring.size || b < next.size;) {
     const now = a < ring.size ? ring.tokenAt(a) : Infinity;
@@ -94,12 +99,12 @@ function rangeStates(
   namespace: Namespace,
   lacking: UnservedBy,
 ): (start: Token) => RangeState {
-  const quorumsOf = ownerQuorums(view.metadata);
+  const quorumsOf = neededQuorums(view, namespace, lacking);
   const serves = (nodeId: string): boolean => !lacking.reads.has(nodeId);
   const writes = (nodeId: string): boolean => !lacking.writes.has(nodeId);
   const stateAt = (start: Token): RangeState => {
     const owners = view.ownersOf(namespace, start);
-    const quorums = quorumsOf(namespace, owners);
+    const quorums = quorumsOf(owners);
     const haveQuorum = (can: (nodeId: string) => boolean): boolean =>
       quorums.every(({ nodeIds, needed }) => nodeIds.filter(can).length >= needed);
     const isServed = haveQuorum(serves);
@@ -128,6 +133,33 @@ function rangeStates(
 }
 
 /**
+ * Returns the quorums that a range needs. A namespace with a local default level does without a
+ * data centre that is wholly unreachable, as long as it has replicas in another.
+ */
+function neededQuorums(
+  view: ClusterView,
+  namespace: Namespace,
+  lacking: UnservedBy,
+): (owners: Owners) => readonly OwnerQuorum[] {
+  const quorumsOf = ownerQuorums(view.metadata);
+  const lost = centresOf(presentMembers({ view }))
+    .flatMap(({ nodes }) => (nodes.every(({ nodeId }) => lacking.reads.has(nodeId)) ? nodes : []))
+    .map(({ nodeId }) => nodeId);
+  if (lost.length === 0 || !isLocal(namespace)) return (owners) => quorumsOf(namespace, owners);
+  const isLost = new Set(lost);
+  const local = { ...namespace, defaultLevel: 'local-quorum' };
+  return (owners) => {
+    const all = quorumsOf(local, owners);
+    const reached = all.filter(({ nodeIds }) => !nodeIds.some((nodeId) => isLost.has(nodeId)));
+    return reached.length === 0 ? all : reached;
+  };
+}
+
+function isLocal({ defaultLevel }: Namespace): boolean {
+  return defaultLevel === 'local-quorum' || defaultLevel === 'local-one';
+}
+
+/**
  * Groups namespaces that have the same quorum rule and the same placement, both now and after the
  * plan.
  */
@@ -139,6 +171,7 @@ function servedAlike(view: ClusterView): readonly (readonly [Namespace, ...Names
         view.placementOf(first) === view.placementOf(namespace) &&
         view.planned?.placementOf(first) === view.planned?.placementOf(namespace) &&
         first.home === namespace.home &&
+        isLocal(first) === isLocal(namespace) &&
         isCountedByCentre(first) === isCountedByCentre(namespace),
     );
     if (group === undefined) groups.push([namespace]);

@@ -13,7 +13,16 @@ import type { Steps } from '../../stdx/steps.js';
 import { scheduleView } from '../backup/schedule-status.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { alertsOf } from './alerts.js';
-import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
+import {
+  agreement,
+  nameOf,
+  presentMembers,
+  shownState,
+  unavailableNodes,
+  type ViewContext,
+} from './context.js';
+import { levelsView } from './levels-view.js';
+import { lostVoters } from './reach-alerts.js';
 import { sharesOf, type Shares } from './shares.js';
 import { clusterUsage } from './usage-view.js';
 
@@ -24,10 +33,13 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
   const nodes = yield* mapped(presentMembers(context), VIEW_LIMITS.rowsAtOnce, (member) =>
     nodeView(context, member, shares),
   );
-  const alerts = yield* alertsOf(context, nodes);
+  const vantage = { coordinator: context.ownId, unavailable: unavailableNodes(context) };
+  const levels = yield* levelsView(context.view, vantage).steps();
+  const alerts = yield* alertsOf(context, nodes, levels);
   if (nodes.length > VIEW_LIMITS.rowsAtOnce) yield;
   const reports = nodes.flatMap(({ nodeId }) => context.results.get(nodeId)?.report ?? []);
   const copies = fewestCopies(metadata);
+  const total = metadata.voters.length;
   const isWaiting = missingNodes(metadata) > 0;
   return {
     clusterId: metadata.clusterId,
@@ -41,7 +53,8 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
     effectiveReplication: copies.kept,
     ring: { hash: ring.hash, epoch: metadata.epoch, ...agreement(context) },
     ranges,
-    voters: votersView(context),
+    levels,
+    voters: { total, alive: total - lostVoters(context, nodes).length },
     reads: sumOf(reports, (report) => report.reads),
     writes: sumOf(reports, (report) => report.writes),
     loadBytes: reports.reduce((sum, report) => safeSum(sum, report.loadBytes), 0),
@@ -101,12 +114,6 @@ function fewestCopies(metadata: ClusterMetadata): CentreCopies {
     .reduce((worst, one) => (one.wanted - one.kept > worst.wanted - worst.kept ? one : worst));
 }
 
-function votersView(context: ViewContext): { total: number; alive: number } {
-  const { voters } = context.view.metadata;
-  const alive = voters.filter((id) => context.stateOf(id) !== 'down');
-  return { total: voters.length, alive: alive.length };
-}
-
 /**
  * Sums the rates and takes the worst node's percentiles, because an average would hide a slow node.
  */
@@ -132,6 +139,8 @@ export function nodeView(context: ViewContext, member: Member, shares: Shares): 
   const result = context.results.get(member.nodeId);
   const peerLiveness = context.livenessOf(member.nodeId);
   const liveness = context.stateOf(member.nodeId);
+  const failure = context.linkFailure(member.nodeId);
+  const isFailing = failure !== undefined && (failure.isLasting || liveness === 'down');
   const addresses = context.addressesOf(member.nodeId) ?? member.addresses;
   const at = (port: number): string => formatAddress({ host: addresses.host, port });
   return {
@@ -158,6 +167,10 @@ export function nodeView(context: ViewContext, member: Member, shares: Shares): 
     report: result?.report && rowReport(result.report),
     error: result?.error,
     maintenance: context.view.metadata.maintenance?.includes(member.nodeId) === true,
+    link: isFailing
+      ? { cause: failure.cause, detail: failure.detail, forMs: failure.forMs }
+      : undefined,
+    roundTripMs: liveness === 'up' && !isFailing ? peerLiveness?.roundTripMs : undefined,
   };
 }
 

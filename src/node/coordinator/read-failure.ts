@@ -1,5 +1,6 @@
 import { KvError, type ErrorCode } from '../../core/errors.js';
 import { describeNeed, describeReports } from './explain.js';
+import { levelHints, type UnmetLevel } from './level-advice.js';
 import {
   countIn,
   isPending,
@@ -14,6 +15,8 @@ import type { QuorumGroup, Requirement } from './requirement.js';
 /** The state of a read that did not meet its consistency level. */
 export interface FailedRead {
   readonly requirement: Requirement;
+  /** With it, the error suggests a level that the read would have met. */
+  readonly route?: UnmetLevel | undefined;
   /** Each replica's outcome, indexed by plan position. */
   readonly outcomes: readonly ReplicaOutcome[];
   /** True if the deadline passed; false if the replies ruled out the level earlier. */
@@ -28,10 +31,13 @@ export function explainFailedRead(failed: FailedRead): KvError {
   const title = code === 'KV_READ_TIMEOUT' && !timedOut ? 'read failed' : TITLES[code];
   const replicas = reportOutcomes(outcomes, timedOut);
   const replied = countIn(group, outcomes, hasReplied);
+  const usable = outcomes.map((one) => hasReplied(one) || (isPending(one) && !timedOut));
+  const levels =
+    code === 'KV_READ_TIMEOUT' && failed.route ? levelHints(failed.route, 'read', usable) : [];
   return new KvError(
     code,
     `${title}: ${requirement.level} needs ${describeNeed(group)}, ${replied} answered (${describeReports(replicas)})`,
-    { replicas, hints: ['kv status'] },
+    { replicas, hints: [...levels, 'kv status'] },
   );
 }
 

@@ -399,6 +399,7 @@ export class ReadOperation implements Timed, Waiter {
     const readRepair = this.#readRepair;
     const { route } = attempt;
     const failed = {
+      route,
       requirement: readRepair === undefined ? route.requirement : route.writeBack,
       outcomes: readRepair?.outcomes() ?? outcomesOf(this.#context, attempt),
       timedOut: this.#remainingMs() <= 0,

@@ -48,7 +48,8 @@ interface Page {
  */
 export class ReplicaPlanCache {
   readonly view: ClusterView;
-  readonly #localDc: string;
+  /** The coordinator's data centre. */
+  readonly localDc: string;
   readonly #members: ReadonlyMap<NodeId, Member>;
   readonly #namespaces: ReadonlyMap<string, Namespace>;
   readonly #forgotten: ReadonlySet<NodeId>;
@@ -65,7 +66,7 @@ export class ReplicaPlanCache {
     this.#namespaces = new Map(namespaces.map((namespace) => [namespace.name, namespace]));
     const present = ringMembers(view.metadata);
     this.#size = { members: present.length, dcs: new Set(present.map(({ dc }) => dc)).size };
-    this.#localDc = this.#members.get(ownId)?.dc ?? '';
+    this.localDc = this.#members.get(ownId)?.dc ?? '';
   }
 
   /** Looks up a namespace by name, or returns the error for the client. */
@@ -146,7 +147,7 @@ export class ReplicaPlanCache {
     const counted = parseLevel(level === '' ? namespace.defaultLevel : level);
     if (counted instanceof KvError) return counted;
     const requirementFor = (use: RequirementUse): Requirement | KvError =>
-      requirementOf(counted, plan, { localDc: this.#localDc, use });
+      requirementOf(counted, plan, { localDc: this.localDc, use });
     const requirement = requirementFor(operation);
     if (requirement instanceof KvError) return requirement;
     const writeBack =

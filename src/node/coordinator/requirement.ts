@@ -218,9 +218,14 @@ function unreachableLevel(level: CountedLevel, { dc, needed, members, of }: Quor
   const [where, there] = dc === undefined ? ['', ''] : [` in data centre ${dc}`, ' there'];
   const copies = members.length === 1 ? '1 replica' : `${members.length} replicas`;
   const when = of === undefined ? '' : WHEN[of];
+  // Without any replica here, a lower local level would fail too.
+  const isAbsent = dc !== undefined && members.length === 0;
+  const advice = isAbsent
+    ? 'use a level that is not local, or a node in a data centre with replicas'
+    : 'use a lower level, or add nodes';
   return new KvError(
     'KV_LEVEL_UNREACHABLE',
-    `level ${level} needs ${needed} replicas${where}, but a key has ${copies}${there}${when}; use a lower level, or add nodes`,
+    `level ${level} needs ${needed} replicas${where}, but a key has ${copies}${there}${when}; ${advice}`,
   );
 }
 

@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { notJoined } from '../joined-view.js';
 import { findUnavailable, unavailable } from './explain.js';
+import { levelHints } from './level-advice.js';
 import type { OperationContext } from './operation-context.js';
 import type { ReplicaPlanCache, PlannedRequest, PlanQuery } from './replica-plan-cache.js';
 
@@ -32,9 +33,15 @@ export function findRoute(context: OperationContext, query: RouteQuery): Route |
   if (requirement.level === 'any' && query.operation === 'read') return anyRead();
   // Level `any` needs no live replica, because it can fall back to hints.
   const short = requirement.level === 'any' ? undefined : findUnavailable(requirement, alive);
-  if (short !== undefined)
-    return unavailable(query.operation, short, context.router.replicaLiveness(plan));
-  return { planCache, namespace, plan, requirement, writeBack, preferred, alive };
+  const route = { planCache, namespace, plan, requirement, writeBack, preferred, alive };
+  if (short === undefined) return route;
+  const { code, message, replicas, hints } = unavailable(
+    query.operation,
+    short,
+    context.router.replicaLiveness(plan),
+  );
+  const levels = levelHints(route, query.operation, alive);
+  return new KvError(code, message, { replicas, hints: [...levels, ...hints] });
 }
 
 /** Builds the refusal of a read at level `any`. */

@@ -1,6 +1,7 @@
 import { KvError, type ErrorCode, type Outcome } from '../../core/errors.js';
 import type { Version } from '../../core/version/version.js';
 import { describeNeed, describeReports } from './explain.js';
+import { levelHints, type UnmetLevel } from './level-advice.js';
 import {
   countIn,
   isPending,
@@ -15,6 +16,8 @@ import type { QuorumGroup, Requirement } from './requirement.js';
 /** The state of a write that did not meet its consistency level. */
 export interface FailedWrite {
   readonly requirement: Requirement;
+  /** With it, the error suggests a level that the write would have met. */
+  readonly route?: UnmetLevel | undefined;
   /** The outcomes of the last attempt, indexed by plan position. */
   readonly outcomes: readonly ReplicaOutcome[];
   /** True if the deadline passed; false if the replies ruled out the level earlier. */
@@ -43,7 +46,10 @@ export function explainFailedWrite(failed: FailedWrite): KvError {
     ...(reason === undefined ? [] : [reason]),
     tailOf(code, outcome),
   ];
-  const hints = ['kv status'];
+  const usable = outcomes.map((one) => wasConfirmed(one) || (isPending(one) && !timedOut));
+  const lacksReplicas = code !== 'KV_SUPERSEDED' && code !== 'KV_OVERLOADED';
+  const levels = lacksReplicas && failed.route ? levelHints(failed.route, 'write', usable) : [];
+  const hints = [...levels, 'kv status'];
   return new KvError(code, parts.join('; '), { outcome, replicas, hints, supersededBy });
 }
 

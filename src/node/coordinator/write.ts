@@ -352,6 +352,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     }
     const error = explainFailedWrite({
       requirement: attempt.route.requirement,
+      route: attempt.route,
       outcomes: outcomesOf(this.context, attempt),
       timedOut: this.remainingMs() <= 0,
       earlierMayApply: this.#earlierMayApply || attempt.hinted,

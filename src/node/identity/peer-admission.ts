@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { KvError, refusesIdentity } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Hello } from '../../core/messages.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
@@ -45,8 +45,10 @@ export class PeerAdmission {
   readonly #dataVerdicts = new WeakMap<Hello, DataVerdict>();
   /** Connections to peers whose metadata log has forked. */
   readonly #forked = new WeakMap<Hello, KvError>();
-  /** The last refusal reported as an event, per node. */
-  readonly #reported = new LruCache<string, string>({ maxEntries: LIMITS.peersRemembered });
+  /** The verdict on each node's latest hello, and the key under which it was reported. */
+  readonly #reported = new LruCache<string, { event: string; refusal: KvError | undefined }>({
+    maxEntries: LIMITS.peersRemembered,
+  });
 
   constructor(options: PeerAdmissionOptions) {
     this.#options = options;
@@ -66,11 +68,17 @@ export class PeerAdmission {
     if (remote.nodeId !== own().nodeId && !isForeign) this.#memory.observe(claimOf(remote));
     // A refused peer reconnects every second, so report it only once.
     const event = refusal === undefined ? '' : `${refusal.code} ${remote.boot} ${remote.nonce}`;
-    const known = this.#reported.get(remote.nodeId) ?? '';
-    this.#reported.set(remote.nodeId, event);
+    const known = this.#reported.get(remote.nodeId)?.event ?? '';
+    this.#reported.set(remote.nodeId, { event, refusal });
     if (refusal !== undefined && event !== known)
       events.emit({ kind: 'transport', ...refusalEvent(refusal, remote, seen) });
     return refusal;
+  }
+
+  /** Returns the error if a node's latest hello came from a clone, an old image or a removed node. */
+  identityRefusalOf(nodeId: string): KvError | undefined {
+    const refusal = this.#reported.get(nodeId)?.refusal;
+    return refusal !== undefined && refusesIdentity(refusal.code) ? refusal : undefined;
   }
 
   /**

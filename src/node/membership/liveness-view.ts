@@ -1,6 +1,10 @@
+import type { KvError } from '../../core/errors.js';
+import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { isRefusal, linkFailureOf } from '../../core/views/link-failures.js';
 import type { PeerLivenessView } from '../../core/views/node-views.js';
 import type { Clock } from '../../env/clock.js';
+import type { PeerLinkFailure } from '../services.js';
 import { factOf } from './endpoint-state.js';
 import type { EndpointTable } from './endpoint-table.js';
 import { FACT } from './fact-names.js';
@@ -17,6 +21,8 @@ export interface LivenessViewParts {
   readonly watch: LivenessWatch;
   /** Returns how far a peer's clock is ahead of the local clock, in ms. */
   readonly clockOffsetOf: (nodeId: NodeId) => number | undefined;
+  readonly intervalMs: number;
+  readonly identityRefusalOf: ((nodeId: NodeId) => KvError | undefined) | undefined;
 }
 
 /** Combines gossip, probe and link data into this node's view of every node, including itself. */
@@ -58,6 +64,26 @@ export class LivenessView {
       clockOffsetMs: clockOffsetOf(nodeId),
       release: stated ?? memberList.member(nodeId)?.release ?? '',
     };
+  }
+
+  /** Returns why the link to a peer fails, if it does. */
+  linkFailure(nodeId: NodeId): PeerLinkFailure | undefined {
+    const { clock, self, links, watch, intervalMs, identityRefusalOf } = this.#parts;
+    const failure = links.existing(nodeId)?.failure();
+    if (failure === undefined) return undefined;
+    const forMs = clock.monotonicMs() - failure.sinceMs;
+    // A node whose identity is refused exits, and the link shows only that nothing listens.
+    const view = {
+      forMs,
+      ...linkFailureOf(identityRefusalOf?.(nodeId) ?? failure.error, self.name),
+    };
+    if (isRefusal(view)) return { isLasting: forMs >= GOSSIP_LIMITS.refusedLinkMs, ...view };
+    const peer = watch.diagnose(nodeId);
+    // A link needs up to a second to redial, however fast the gossip is.
+    const minMs = Math.max(GOSSIP_LIMITS.brokenLinkMs / 2, scaledMs('brokenLinkMs', intervalMs));
+    const isLasting =
+      peer?.liveness === 'up' && Math.min(peer.forMs, forMs - peer.silentMs) >= minMs;
+    return { isLasting, ...view };
   }
 
   #own(): PeerLivenessView {

@@ -11,7 +11,7 @@ import type { Timer } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { PeerAddress, PeerLink } from '../../env/transport.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import type { EventSink, LivenessService, PeerDirectory } from '../services.js';
+import type { EventSink, LivenessService, PeerDirectory, PeerLinkFailure } from '../services.js';
 import { AddressBook, type AddressStore } from './address-book.js';
 import { statedAddresses } from './address-fact.js';
 import { ClockComparison } from './clock-comparison.js';
@@ -55,6 +55,8 @@ export interface MembershipOptions {
    */
   readonly onEpochSeen: (epoch: number, nodeId: NodeId) => void;
   readonly onPeerSeen: (seen: PeerSeen) => void;
+  /** Returns the error with which this node refused a peer's identity in its latest hello. */
+  readonly identityRefusalOf?: ((nodeId: NodeId) => KvError | undefined) | undefined;
 }
 
 /**
@@ -115,6 +117,8 @@ export class Membership implements LivenessService, PeerDirectory {
       memberList: this.#memberList,
       watch: this.#watch,
       clockOffsetOf: (nodeId) => this.#clocks.offsetOf(nodeId, this.#ownClocks()),
+      intervalMs: this.intervalMs(),
+      identityRefusalOf: options.identityRefusalOf,
     });
     const shared = { self, memberList: this.#memberList, watch: this.#watch };
     this.#gossipEvents = new GossipEvents({ ...shared, onEpochSeen, onPeerSeen });
@@ -268,6 +272,10 @@ export class Membership implements LivenessService, PeerDirectory {
 
   livenessOf(nodeId: NodeId): PeerLivenessView | undefined {
     return this.#livenessView.of(nodeId);
+  }
+
+  linkFailure(nodeId: NodeId): PeerLinkFailure | undefined {
+    return this.#livenessView.linkFailure(nodeId);
   }
 
   clockOffsetMs(): number | undefined {

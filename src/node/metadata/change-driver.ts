@@ -121,9 +121,10 @@ export class ChangeDriver {
    */
   lastFailure(): KvError {
     const { directory } = this.#options;
-    if (this.#lastFailure !== undefined)
-      return noMajority(this.#lastFailure, (id) => directory.nameOf(id));
-    return new KvError('KV_NO_VOTER_MAJORITY', 'timed out waiting for a majority of voters');
+    if (this.#lastFailure !== undefined) return noMajority(this.#lastFailure, directory);
+    return new KvError('KV_NO_VOTER_MAJORITY', 'timed out waiting for a majority of voters', {
+      hints: ['kv status'],
+    });
   }
 
   async #drive(attempt: Attempt): Promise<ClusterView> {

@@ -22,6 +22,7 @@ import type {
   TopologyView,
 } from '../../core/rebalance/topology-views.js';
 import type { Requester } from '../../core/security/requester.js';
+import { faultOf, linkFailureOf, remedyText } from '../../core/views/link-failures.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { Clock } from '../../env/clock.js';
 import { namesText } from '../../stdx/wording.js';
@@ -177,6 +178,7 @@ export class TopologyAdmin {
 
   async #recover(isMinorityMeant: boolean, context: RequestContext): Promise<void> {
     const { request, inputs, leftMs, by } = context;
+    refuseShutOut(this.#current().metadata, this.#parts);
     const after = afterLostVoters(this.#current(), inputs, isMinorityMeant);
     await refuseOlder(this.#parts, after.participants, ({ wireMax }) => wireMax >= 2);
     if (!request.dryRun) await this.#parts.recover({ by, ...after }, leftMs());
@@ -396,6 +398,17 @@ function halfDone(
     ],
     cause: failure,
   });
+}
+
+/** A voter that refuses this node's certificate is running, so a recovery would fork the metadata. */
+function refuseShutOut({ voters }: ClusterMetadata, { peers, name }: TopologyAdminParts): void {
+  for (const nodeId of voters) {
+    const error = peers.linkTo(nodeId)?.failure()?.error;
+    const failure = error && linkFailureOf(error, name());
+    if (failure === undefined || faultOf(failure) !== 'own') continue;
+    const to = peers.nameOf(nodeId);
+    throw refused(`${to} is alive, but ${remedyText(failure, { from: 'this node', to })}`);
+  }
 }
 
 /**

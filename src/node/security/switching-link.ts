@@ -11,7 +11,13 @@ import type { RepairReply, RepairRequest } from '../../core/repair/repair-messag
 import type { SecurityStage } from '../../core/security/security-state.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { NodeTls, ReplaceableLink } from '../../env/tls.js';
-import type { ForwardCall, LinkState, PeerAddress, PeerLink } from '../../env/transport.js';
+import type {
+  ForwardCall,
+  LinkFailure,
+  LinkState,
+  PeerAddress,
+  PeerLink,
+} from '../../env/transport.js';
 
 export interface SwitchingParts {
   readonly clock: Clock;
@@ -54,6 +60,10 @@ export class SwitchingLink implements PeerLink {
 
   state(): LinkState {
     return this.#current.link.state();
+  }
+
+  failure(): LinkFailure | undefined {
+    return this.#current.link.failure();
   }
 
   remote(): Hello | undefined {

@@ -127,7 +127,7 @@ export function metaReplyBody(reply: MetaReply): NonNullable<ResponseMessage['bo
     case 'joined':
       return { $case: 'joined', value: reply };
     case 'report':
-      return { $case: 'report', value: reply };
+      return { $case: 'report', value: { ...reply, brokenLinks: reply.brokenLinks ?? [] } };
     case 'admin':
       return { $case: 'admin', value: reply };
     case 'tls-checked':
@@ -166,9 +166,14 @@ export function metaReplyOf(body: MetaReplyBody): MetaReply {
     case 'joined':
       return { kind: 'joined', ...body.value };
     case 'report': {
-      const { report, liveness } = body.value;
+      const { report, liveness, brokenLinks } = body.value;
       const parsed = reportFromMessage(required(report));
-      return { kind: 'report', report: parsed, ...(liveness && { liveness }) };
+      return {
+        kind: 'report',
+        report: parsed,
+        ...(liveness && { liveness }),
+        ...(brokenLinks.length > 0 && { brokenLinks }),
+      };
     }
     case 'admin':
       return { kind: 'admin', response: body.value.response };

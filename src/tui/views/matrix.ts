@@ -1,4 +1,5 @@
 import type { ObserverView } from '../../core/views/gossip-views.js';
+import { brokenLinksText, cannotDial, type BrokenLinks } from '../../core/views/link-failures.js';
 import { clipText, padText } from '../../host/text-width.js';
 import { bodyArea } from '../layout.js';
 import { clean, span, type Line } from '../line.js';
@@ -49,9 +50,11 @@ export function drawMatrix(state: State, theme: Theme): Drawn {
   const states = new Map(
     (shownFacts(state).tick?.gossip.nodes ?? []).map((node) => [node.name, node]),
   );
+  const links = shownFacts(state).tick?.gossip.brokenLinks ?? [];
+  const look = { theme, isBroken: cannotDial(links) };
   const table = drawTable<ObserverView>(
     {
-      columns: [observerColumn(names), ...shown.map((name) => column(name, cells, theme))],
+      columns: [observerColumn(names), ...shown.map((name) => column(name, cells, look))],
       rows: rows.slice(window.top, window.top + window.visible),
       window,
       selected: selectedIndex(place, ids),
@@ -65,12 +68,18 @@ export function drawMatrix(state: State, theme: Theme): Drawn {
     theme,
   );
   return {
-    lines: [headLine(theme), ...table, columnsLine(left, shown.length, subjects.length)],
+    lines: [
+      headLine(theme, links),
+      ...table,
+      shown.length < subjects.length
+        ? columnsLine(left, shown.length, subjects.length)
+        : linksLine(links),
+    ],
     window,
   };
 }
 
-function headLine({ glyphs }: Theme): Line {
+function headLine({ glyphs }: Theme, links: readonly BrokenLinks[]): Line {
   return [
     span(' peer liveness  '),
     livenessMark('up', glyphs.dot),
@@ -78,12 +87,18 @@ function headLine({ glyphs }: Theme): Line {
     livenessMark('suspect', glyphs.dot),
     span(' suspect  '),
     livenessMark('down', glyphs.dot),
-    span(' down  blank: no reply'),
+    span(' down  '),
+    ...(links.length === 0 ? [] : [span('!', 'bad'), span(' cannot dial  ')]),
+    span('blank: no reply'),
   ];
 }
 
+/** Explains the largest group of broken links. The overview has an alert for each. */
+function linksLine([links]: readonly BrokenLinks[]): Line {
+  return links === undefined ? [] : [span(' ! ', 'bad'), span(clean(brokenLinksText(links)))];
+}
+
 function columnsLine(left: number, shown: number, total: number): Line {
-  if (shown >= total) return [];
   return [span(` columns ${left + 1}-${left + shown}/${total}   h l to scroll`, 'dim')];
 }
 
@@ -99,7 +114,11 @@ function observerColumn(width: number): Column<ObserverView> {
   };
 }
 
-function column(name: string, width: number, theme: Theme): Column<ObserverView> {
+function column(
+  name: string,
+  width: number,
+  { theme, isBroken }: { readonly theme: Theme; readonly isBroken: ReturnType<typeof cannotDial> },
+): Column<ObserverView> {
   return {
     id: name,
     title: padText(clipText(clean(name), width, theme.glyphs.cut), width, 'right'),
@@ -108,10 +127,12 @@ function column(name: string, width: number, theme: Theme): Column<ObserverView>
     max: width,
     drop: 1,
     cell: ({ node, sees }) => [
-      livenessMark(
-        sees?.[name] ?? (sees !== undefined && node === name ? 'up' : undefined),
-        theme.glyphs.dot,
-      ),
+      isBroken(node, name)
+        ? span('!', 'bad')
+        : livenessMark(
+            sees?.[name] ?? (sees !== undefined && node === name ? 'up' : undefined),
+            theme.glyphs.dot,
+          ),
     ],
   };
 }

@@ -1,17 +1,25 @@
 import type { EventView } from '../../core/views/event-views.js';
-import type { LivenessState, NodeView, ShownState } from '../../core/views/node-views.js';
+import {
+  shownWord,
+  type LivenessState,
+  type NodeView,
+  type ShownState,
+  type ShownWord,
+} from '../../core/views/node-views.js';
 import type { Health } from '../../core/views/status-views.js';
 import { formatElapsed } from '../../stdx/figures.js';
 import { span, type Role, type Span } from '../line.js';
 import type { Planned } from '../planned.js';
 
-const ROLES: Readonly<Record<ShownState, Role>> = {
+const ROLES: Readonly<Record<ShownWord, Role>> = {
   up: 'ok',
   suspect: 'warn',
   down: 'bad',
   joining: 'info',
   leaving: 'warn',
   removed: 'dim',
+  unreachable: 'bad',
+  'link refused': 'bad',
 };
 
 const MARKS: Readonly<Record<ShownState, string>> = {
@@ -40,24 +48,25 @@ export function stateSpan(state: ShownState, forMs: number): Span {
 }
 
 /** The marker for a member. `~` means maintenance, when downtime is expected. */
-export function nodeMark({ state, membership, maintenance, viewing, report }: NodeView): Span {
+export function nodeMark(node: NodeView): Span {
+  const { state, membership, maintenance, viewing, report } = node;
   if (maintenance && membership === 'normal') return span('~', 'warn');
+  if (shownWord(node) !== state) return span('!', 'bad');
   if (state === 'up' && report?.ready === false) return span('!', 'warn');
   return stateMark(state, viewing);
 }
 
 /** A member's state as text, `elapsedMs` after it was reported. */
-export function nodeStateSpan(
-  { state, forMs, maintenance, report }: NodeView,
-  elapsedMs: number,
-): Span {
+export function nodeStateSpan(node: NodeView, elapsedMs: number): Span {
+  const { state, forMs, maintenance, report } = node;
+  if (shownWord(node) !== state) return span(shownWord(node), 'bad');
   if (state === 'up' && report?.ready === false) return span('not ready', 'warn');
   const word = stateSpan(state, forMs + elapsedMs);
   if (!maintenance) return word;
   return span(state === 'up' ? 'maintenance' : word.text, 'warn');
 }
 
-export function stateRole(state: ShownState): Role {
+export function stateRole(state: ShownWord): Role {
   return ROLES[state];
 }
 

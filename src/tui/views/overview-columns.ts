@@ -1,4 +1,5 @@
-import { sharesHosts } from '../../core/views/hosts.js';
+import { isRefusal } from '../../core/views/link-failures.js';
+import { sharesHosts } from '../../core/views/locations.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { padText } from '../../host/text-width.js';
 import {
@@ -46,7 +47,7 @@ export function nodeColumns(context: NodeColumnContext): readonly Column<NodeVie
       id: 'state',
       title: 'STATE',
       align: 'left',
-      min: 11,
+      min: nodes.some(({ link }) => isRefusal(link)) ? 12 : 11,
       max: 13,
       drop: 0,
       cell: (node) => [nodeStateSpan(node, elapsedMs)],
@@ -60,8 +61,10 @@ export function nodeColumns(context: NodeColumnContext): readonly Column<NodeVie
       drop: 1,
     });
   }
-  if (isWide && several) {
-    columns.push({ ...text('dc', 'DC', ({ dc }) => dc), ...named(({ dc }) => dc, 8), drop: 6 });
+  if (several) {
+    columns.push({ ...text('dc', 'DC', ({ dc }) => dc), ...named(({ dc }) => dc, 12), drop: 0 });
+    const width = { width: 5, format: formatLatency };
+    columns.push(figure({ id: 'rtt', title: 'RTT', drop: 1 }, (node) => node.roundTripMs, width));
   }
   if (isWide) {
     const rack = text('rack', 'RACK', (node: NodeView) => node.rack);

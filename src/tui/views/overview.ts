@@ -4,6 +4,7 @@ import { hintsByTarget } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts, type UsageView } from '../../core/views/usage-views.js';
+import { wrapText } from '../../host/text-width.js';
 import { pasted } from '../advice-line.js';
 import { trendOf } from '../history.js';
 import { bodyArea, MIN_WIDE_COLUMNS, type Area } from '../layout.js';
@@ -19,7 +20,7 @@ import { nodeMark } from './node-state.js';
 import { nodeColumns } from './overview-columns.js';
 import { trendLines, TREND_ROWS } from './overview-trends.js';
 import { planLine } from './plan-line.js';
-import { verdictLines } from './verdict.js';
+import { verdictLines, verdictRows } from './verdict.js';
 import {
   ordered,
   selectedIndex,
@@ -31,7 +32,6 @@ import {
 } from './view.js';
 
 const EVENTS = 3;
-const VERDICT_ROWS = 2;
 
 interface Heights {
   readonly table: number;
@@ -69,8 +69,9 @@ function sorted(state: State, theme?: Theme): readonly NodeView[] {
 /** The node table has priority, and events get the remaining rows. */
 function heights(state: State, area: Area): Heights {
   const facts = shownFacts(state);
-  const alerts = rowsFor(facts.tick?.status.alerts ?? []);
-  const max = area.height < 14 ? 1 : area.height < 25 ? 3 : 6;
+  const alerts = rowsFor(facts.tick?.status.alerts ?? [], area.width);
+  const isOutage = facts.tick?.status.alerts.some(isWrapped) === true;
+  const max = area.height < 14 ? 1 : area.height < 25 && !isOutage ? 3 : 6;
   const alertRows = alerts === 0 ? 0 : 1 + Math.min(alerts, max);
   const trends = area.tall;
   const eventRows = area.height < 14 ? 0 : 1 + EVENTS;
@@ -78,7 +79,7 @@ function heights(state: State, area: Area): Heights {
   const changes = status !== undefined && isChanging(status) ? 1 : 0;
   const usage = usageLines(status?.usage, area.width).length;
   const fixed =
-    VERDICT_ROWS +
+    verdictRows(status) +
     usage +
     backupLines(status).length +
     changes +
@@ -143,23 +144,39 @@ interface Section {
 function alertLines(alerts: readonly AlertView[], state: State, section: Section): readonly Line[] {
   if (section.rows === 0) return [];
   const shown = alerts.slice(0, section.rows - 1);
-  const hasRoom = rowsFor(shown) < section.rows;
   const more = alerts.length - shown.length;
   const title: Line = [span(`alerts ${alerts.length}`, 'bold')];
   const note: Line | undefined = more > 0 ? [span(`${more} more`, 'warn')] : undefined;
+  let spare = section.rows - 1 - shown.length;
   return [
     rule(section.width, section.theme.glyphs, { title, note }),
     ...shown.flatMap((alert): Line[] => {
-      if (!hasRoom || !hasSteps(alert)) return [alertLine(alert, state, section.width)];
-      const first = alertLine({ ...alert, hints: [] }, state, section.width);
-      return [first, [span(`   ${clean(stepsText(alert))}`)]];
+      const [message = '', ...rest] = rowsOf(alert, section.width);
+      const added = rest.slice(0, spare);
+      spare -= added.length;
+      if (added.length === 0) return [alertLine(alert, state, section.width)];
+      const first = alertLine({ ...alert, message, hints: [] }, state, section.width);
+      // The last row takes what is left, so that the frame marks the cut.
+      const texts = [...added.slice(0, -1), rest.slice(added.length - 1).join(' ')];
+      return [first, ...texts.map((text) => [span(`   ${text}`)])];
     }),
   ];
 }
 
-/** Steps get their own row, so that they are not cut off. */
-function rowsFor(alerts: readonly AlertView[]): number {
-  return alerts.length + alerts.filter(hasSteps).length;
+/** Whether an alert says at its end what still works, or what to do. */
+function isWrapped({ dc, rack, links }: AlertView): boolean {
+  return (dc ?? rack ?? links) !== undefined;
+}
+
+/** Returns an alert's rows. Steps get their own row, so that they are not cut off. */
+function rowsOf(alert: AlertView, width: number): readonly string[] {
+  if (hasSteps(alert)) return [alert.message, clean(stepsText(alert))];
+  if (!isWrapped(alert)) return [alert.message];
+  return wrapText(clean(alert.message), width - 4 - (alert.node?.length ?? 0));
+}
+
+function rowsFor(alerts: readonly AlertView[], width: number): number {
+  return alerts.reduce((sum, alert) => sum + rowsOf(alert, width).length, 0);
 }
 
 /** Renders an alert, with a suggested command if it fits in full. */

@@ -1,30 +1,40 @@
-import type { ShownState } from '../../core/views/node-views.js';
+import { countByWord } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { centreVerdicts, operationsVerdict, unservedText } from '../../core/views/verdict.js';
 import { formatSize } from '../../stdx/size.js';
-import { joinFitting, lineWidth, span, type Line, type Span } from '../line.js';
+import { clean, joinFitting, lineWidth, span, type Line, type Span } from '../line.js';
 import type { Theme } from '../theme.js';
 import { stackedBar } from '../widgets/bar.js';
 import { stateRole } from './node-state.js';
 
-const ORDER: readonly ShownState[] = ['up', 'suspect', 'down', 'joining', 'leaving', 'removed'];
-
-/** Renders two lines: membership and ring agreement, then replica availability. */
+/**
+ * Renders membership and ring agreement, then replica availability. Several data centres get a
+ * third line, with their latency and what works here.
+ */
 export function verdictLines(status: StatusView, width: number, theme: Theme): readonly Line[] {
+  const centres = centreVerdicts(status);
+  const verdict = operationsVerdict(status);
+  // A problem comes first, so that a narrow screen does not drop it.
+  const parts = (verdict.role === 'ok' ? centres : [verdict, ...centres]).map(
+    ({ text, role }): Line => [span(clean(text), role === 'ok' ? undefined : role)],
+  );
   return [
     [span(' '), ...joinFitting([members(status), ...agreement(status)], width - 2)],
     rangesLine(status, width, theme),
+    ...(centres.length === 0 ? [] : [[span(' '), ...joinFitting(parts, width - 2)]]),
   ];
 }
 
+/** The number of lines that `verdictLines` renders. */
+export function verdictRows(status: StatusView | undefined): number {
+  return status === undefined || centreVerdicts(status).length === 0 ? 2 : 3;
+}
+
 function members({ nodes }: StatusView): Line {
-  const counts = new Map<ShownState, number>();
-  for (const { state } of nodes) counts.set(state, (counts.get(state) ?? 0) + 1);
   const spans: Span[] = [span(`${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'}: `)];
-  for (const state of ORDER) {
-    const count = counts.get(state);
-    if (count === undefined) continue;
+  for (const [word, count] of countByWord(nodes)) {
     if (spans.length > 1) spans.push(span(', '));
-    spans.push(span(`${count} ${state}`, stateRole(state)));
+    spans.push(span(`${count} ${word}`, stateRole(word)));
   }
   return spans;
 }
@@ -46,7 +56,10 @@ function agreement({ ring, voters, opened }: StatusView): readonly Line[] {
 
 function rangesLine(status: StatusView, width: number, theme: Theme): Line {
   const { total, full, degraded, noQuorum, readOnly } = status.ranges;
-  const missing = status.effectiveReplication > 3 ? 'missing copies' : 'missing 1 copy';
+  const missing =
+    status.effectiveReplication > 3 || verdictRows(status) > 2
+      ? 'missing copies'
+      : 'missing 1 copy';
   const copies: Line = [span(`rf ${status.replicationFactor}`)];
   const text: Line = [
     span(`ranges ${total}: `),
@@ -54,9 +67,7 @@ function rangesLine(status: StatusView, width: number, theme: Theme): Line {
     span(', '),
     span(`${degraded} ${missing}`, degraded > 0 ? 'warn' : 'dim'),
     span(', '),
-    readOnly > 0 && noQuorum === 0
-      ? span(`${readOnly} refuse writes`, 'bad')
-      : span(`${noQuorum} without quorum`, noQuorum > 0 ? 'bad' : 'dim'),
+    span(unservedText(status), noQuorum + readOnly > 0 ? 'bad' : 'dim'),
   ];
   const load: Line = [span(`load ${formatSize(status.loadBytes)}`)];
   const line = [span(' '), ...joinFitting([text, load, copies], width - 2)];

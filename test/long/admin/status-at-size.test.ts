@@ -81,6 +81,31 @@ describe('the status', () => {
     expect(Buffer.compare(again, WatchTick.encode(tick).finish())).toBe(0);
   });
 
+  it('of 300 members has one alert, and is under 1 MB, if half cannot dial the other half', async () => {
+    const dcOf = (at: number): string => (at < 150 ? 'dc1' : 'dc2');
+    const { admin } = clusterOf({
+      members: 300,
+      dcOf,
+      isBlocked: (from, to) => from >= 150 && to < 150,
+    });
+    const status = await admin.status();
+    expect(status.alerts).toMatchObject([{ code: 'KV_LINK_BROKEN', links: { count: 150 * 150 } }]);
+    expect(status.alerts[0]?.message).toMatch(/^data centre dc2 .* cannot dial data centre dc1 /);
+    expect(StatusResponse.encode(status).finish().length).toBeLessThan(1e6);
+  });
+
+  it('of 1,200 members fits a tick if every node cannot dial different peers', async () => {
+    const isBlocked = (from: number, to: number): boolean =>
+      from >= 600 && to < 600 && to !== from - 600;
+    const { admin, traffic } = clusterOf({ members: 1_200, isBlocked });
+    const tick = await admin.tick(0, true);
+    expect(tick.status.alerts).toMatchObject([{ links: { count: 600 * 599 } }]);
+    expect(tick.gossip.brokenLinks).toHaveLength(1);
+    expect(traffic.bytes).toBeLessThan(1_200 * 1_000);
+    const { length } = WatchTick.encode(tickToMessage(tick)).finish();
+    expect(length).toBeLessThan(LIMITS.grpcReceiveBytes);
+  });
+
   it('lists every peer in a small cluster, and on request while that fits a message', async () => {
     const listed = async (members: number, complete: boolean): Promise<number | undefined> => {
       const status = await clusterOf({ members }).admin.status({ complete });
@@ -208,7 +233,7 @@ describe('the liveness views of a large cluster', () => {
     const reply = reportReply(
       {
         metadata: { current: () => view },
-        liveness: { stateOf: (id) => livenessOf.get(id)?.liveness ?? 'down' },
+        liveness: { stateOf: (id) => livenessOf.get(id)?.liveness ?? 'down', linkFailure: () => undefined },
         report: (ids = []) => ({
           ...report,
           sightings: ids.flatMap((id) => livenessOf.get(id) ?? []),

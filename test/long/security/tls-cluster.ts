@@ -177,6 +177,7 @@ class SimTls implements NodeTls {
     return {
       address,
       state: () => link.state(),
+      failure: () => link.failure(),
       remote: () => link.remote(),
       roundTripMs: () => link.roundTripMs(),
       queuedBytes: () => link.queuedBytes(),

@@ -38,6 +38,7 @@ export function delegatingLink(link: PeerLink): PeerLink {
   return {
     address: link.address,
     state: () => link.state(),
+    failure: () => link.failure(),
     remote: () => link.remote(),
     roundTripMs: () => link.roundTripMs(),
     queuedBytes: () => link.queuedBytes(),

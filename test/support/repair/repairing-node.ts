@@ -180,6 +180,7 @@ export class RepairingNode {
     const link: PeerLink = {
       address: { host: 'h', port: 1 },
       state: () => 'ready',
+      failure: () => undefined,
       remote: () => undefined,
       roundTripMs: () => undefined,
       queuedBytes: () => 0,
@@ -212,6 +213,7 @@ function liveness(forMs: () => number): LivenessService {
     stateOf: () => 'up',
     hasFailed: () => false,
     addressesOf: () => undefined,
+    linkFailure: () => undefined,
     livenessOf: (nodeId) => ({
       ...{ nodeId, name: nodeId, liveness: 'up', forMs: forMs(), reason: '', boot: 1 },
       ...{ heartbeat: 1, heartbeatAgeMs: 0, phi: 0, roundTripMs: 1, clockOffsetMs: 0, release: '' },

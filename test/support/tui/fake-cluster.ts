@@ -235,6 +235,7 @@ function status(cluster: FakeCluster): StatusView {
     replicationFactor: 3,
     effectiveReplication: Math.min(3, cluster.nodes),
     ring: { hash: '9f3c21aa55e0b17d', epoch: 42, agreed: queried, asked: queried },
+    levels: [],
     ranges: {
       total: 640,
       full: 640 - degraded,
@@ -316,6 +317,7 @@ export function fakeTick(cluster: FakeCluster): WatchTick {
       suspectPhi: 1.5,
       ring: { hash: ring.hash, agreed: ring.agreed, asked: ring.asked },
       nodes: nodes.map((node, i) => gossipNode(cluster, node, i)),
+      brokenLinks: [],
       observers: nodes.map(({ name, report: nodeReport }) => ({
         node: name,
         sees: nodeReport === undefined ? undefined : seen,

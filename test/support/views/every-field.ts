@@ -117,6 +117,8 @@ const node: NodeView = {
   report,
   error: undefined,
   maintenance: true,
+  link: { cause: 'refused', detail: 'db2:7401: connection refused', forMs: 4000.5 },
+  roundTripMs: 40.5,
 };
 
 const silentNode: NodeView = {
@@ -143,6 +145,15 @@ export const STATUS: StatusView = {
   effectiveReplication: 2,
   ring: { hash: '7f3a09bc', epoch: 7, agreed: 2, asked: 3 },
   ranges: { total: 384, full: 300, degraded: 80, noQuorum: 4, noQuorumIn: ['orders'], readOnly: 7 },
+  levels: [
+    {
+      namespaces: ['orders'],
+      defaultLevel: 'quorum',
+      working: ['one'],
+      partial: ['quorum'],
+      failing: ['all'],
+    },
+  ],
   voters: { total: 3, alive: 2 },
   reads: { perSecond: 12.5, p50Ms: 0.7, p99Ms: 2.25 },
   writes: { perSecond: 3.5, p50Ms: undefined, p99Ms: undefined },
@@ -241,6 +252,9 @@ export const GOSSIP: GossipView = {
   nodes: [
     { ...liveness, state: 'leaving', self: true, upIn: 2, askedIn: 3 },
     { ...unseen, state: 'down', self: false, upIn: 0, askedIn: 3 },
+  ],
+  brokenLinks: [
+    { cause: 'no-route', detail: 'no route', forMs: 9.5, from: ['n1'], to: ['n2'], count: 1 },
   ],
   observers: [
     { node: 'n1', sees: { n1: 'up', n2: 'down' } },

@@ -126,6 +126,7 @@ export const exampleStatus: StatusView = {
   ...{ opened: true, replicationFactor: 3, effectiveReplication: 3 },
   ring: { hash: '9f3c21aa', epoch: 42, agreed: 5, asked: 5 },
   ranges: { total: 640, full: 324, degraded: 316, noQuorum: 0, noQuorumIn: [], readOnly: 0 },
+  levels: [],
   voters: { total: 3, alive: 3 },
   reads: { perSecond: 12_400, p50Ms: 1.3, p99Ms: 3.1 },
   writes: { perSecond: 4200, p50Ms: 2.2, p99Ms: 4.8 },
@@ -278,6 +279,7 @@ export const exampleGossip: GossipView = {
   suspectPhi: 1.5,
   ring: { hash: '9f3c21aa', agreed: 5, asked: 5 },
   nodes: EXAMPLES.map(gossipNode),
+  brokenLinks: [],
   observers: EXAMPLES.map(({ name }) => ({
     node: name,
     sees: name === 'n4' ? undefined : { ...sees(), ...(name === 'n5' ? { n3: 'suspect' } : {}) },

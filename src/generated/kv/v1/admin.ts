@@ -189,7 +189,46 @@ export interface StatusResponse {
     | ScheduledBackups
     | undefined;
   /** Present while a new cluster refuses writes because it has fewer nodes than this. */
-  readonly initialNodes?: number | undefined;
+  readonly initialNodes?:
+    | number
+    | undefined;
+  /** The levels that the responding node can meet. Empty while it can use every replica. */
+  readonly levels: readonly Levels[];
+}
+
+/**
+ * The consistency levels that work in some namespaces. A level that their replication never allows
+ * is in no list.
+ */
+export interface Levels {
+  readonly namespaces: readonly string[];
+  readonly defaultLevel: string;
+  /** Levels at which every key can be read and written. */
+  readonly working: readonly string[];
+  /** Levels that fail for some keys, and for all keys. */
+  readonly partial: readonly string[];
+  readonly failing: readonly string[];
+}
+
+/** Why one node cannot dial another. */
+export interface LinkFailure {
+  /** One of the causes in docs/incidents.md. Later releases may add causes. */
+  readonly cause: string;
+  /** The error of the latest attempt. */
+  readonly detail: string;
+  readonly forMs: number;
+}
+
+/** The links that fail for one cause. The first fields are as in LinkFailure. */
+export interface BrokenLinks {
+  readonly cause: string;
+  readonly detail: string;
+  readonly forMs: number;
+  /** Names of the nodes that dial, and of those that they cannot reach. */
+  readonly from: readonly string[];
+  readonly to: readonly string[];
+  /** The number of links. If many groups were merged, not every pair of `from` and `to` fails. */
+  readonly count: number;
 }
 
 /** How many of the queried nodes have the same ring as the responding node. */
@@ -257,6 +296,12 @@ export interface NodeRow {
     | undefined;
   /** In maintenance, a node accepts no clients and its downtime is expected. */
   readonly maintenance: boolean;
+  /** Why the responding node cannot dial this one. Absent for a brief failure of a node that is up. */
+  readonly link?:
+    | LinkFailure
+    | undefined;
+  /** The latest round trip from the responding node, while the link works. */
+  readonly roundTripMs?: number | undefined;
 }
 
 export interface AskError {
@@ -543,11 +588,20 @@ export interface Alert {
   readonly message: string;
   /** Suggested commands. */
   readonly hints: readonly string[];
-  /** Present if the alert is about a whole machine. `node` is then absent. */
-  readonly host?: AlertHost | undefined;
+  /**
+   * One is present if the alert is about a whole machine, rack or data centre. `node` is then
+   * absent, unless a data centre has only that node.
+   */
+  readonly host?: AlertPlace | undefined;
+  readonly rack?: AlertPlace | undefined;
+  readonly dc?:
+    | AlertPlace
+    | undefined;
+  /** Present if the alert is about links that fail. */
+  readonly links?: BrokenLinks | undefined;
 }
 
-export interface AlertHost {
+export interface AlertPlace {
   readonly name: string;
   /** Names of the nodes that the alert stands for. */
   readonly nodes: readonly string[];
@@ -686,6 +740,8 @@ export interface GossipResponse {
   readonly observers: readonly Observer[];
   /** The nodes that replied, grouped by their view. Empty if there are `observers`. */
   readonly groups: readonly ObserverGroup[];
+  /** Who cannot dial whom, among the nodes that replied. */
+  readonly brokenLinks: readonly BrokenLinks[];
 }
 
 /** Nodes that have the same liveness view. */
@@ -2491,6 +2547,7 @@ function createBaseStatusResponse(): StatusResponse {
     usage: undefined,
     backup: undefined,
     initialNodes: undefined,
+    levels: [],
   };
 }
 
@@ -2561,6 +2618,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.initialNodes !== undefined) {
       writer.uint32(176).uint32(message.initialNodes);
+    }
+    for (const v of message.levels) {
+      Levels.encode(v!, writer.uint32(242).fork()).join();
     }
     return writer;
   },
@@ -2752,6 +2812,273 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.initialNodes = reader.uint32();
+            continue;
+          }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.levels.push(Levels.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLevels(): Levels {
+  return { namespaces: [], defaultLevel: "", working: [], partial: [], failing: [] };
+}
+
+export const Levels: MessageFns<Levels> = {
+  encode(message: Levels, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.namespaces) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.defaultLevel !== "") {
+      writer.uint32(18).string(message.defaultLevel);
+    }
+    for (const v of message.working) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.partial) {
+      writer.uint32(34).string(v!);
+    }
+    for (const v of message.failing) {
+      writer.uint32(42).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Levels {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLevels() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespaces.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.defaultLevel = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.working.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.partial.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.failing.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLinkFailure(): LinkFailure {
+  return { cause: "", detail: "", forMs: 0 };
+}
+
+export const LinkFailure: MessageFns<LinkFailure> = {
+  encode(message: LinkFailure, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.cause !== "") {
+      writer.uint32(10).string(message.cause);
+    }
+    if (message.detail !== "") {
+      writer.uint32(18).string(message.detail);
+    }
+    if (message.forMs !== 0) {
+      writer.uint32(25).double(message.forMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LinkFailure {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLinkFailure() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.cause = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.detail = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.forMs = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBrokenLinks(): BrokenLinks {
+  return { cause: "", detail: "", forMs: 0, from: [], to: [], count: 0 };
+}
+
+export const BrokenLinks: MessageFns<BrokenLinks> = {
+  encode(message: BrokenLinks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.cause !== "") {
+      writer.uint32(10).string(message.cause);
+    }
+    if (message.detail !== "") {
+      writer.uint32(18).string(message.detail);
+    }
+    if (message.forMs !== 0) {
+      writer.uint32(25).double(message.forMs);
+    }
+    for (const v of message.from) {
+      writer.uint32(34).string(v!);
+    }
+    for (const v of message.to) {
+      writer.uint32(42).string(v!);
+    }
+    if (message.count !== 0) {
+      writer.uint32(48).uint32(message.count);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BrokenLinks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBrokenLinks() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.cause = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.detail = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.forMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.from.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.to.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.count = reader.uint32();
             continue;
           }
         }
@@ -3097,6 +3424,8 @@ function createBaseNodeRow(): NodeRow {
     report: undefined,
     error: undefined,
     maintenance: false,
+    link: undefined,
+    roundTripMs: undefined,
   };
 }
 
@@ -3170,6 +3499,12 @@ export const NodeRow: MessageFns<NodeRow> = {
     }
     if (message.maintenance !== false) {
       writer.uint32(184).bool(message.maintenance);
+    }
+    if (message.link !== undefined) {
+      LinkFailure.encode(message.link, writer.uint32(242).fork()).join();
+    }
+    if (message.roundTripMs !== undefined) {
+      writer.uint32(249).double(message.roundTripMs);
     }
     return writer;
   },
@@ -3369,6 +3704,22 @@ export const NodeRow: MessageFns<NodeRow> = {
             }
 
             message.maintenance = reader.bool();
+            continue;
+          }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.link = LinkFailure.decode(reader, reader.uint32());
+            continue;
+          }
+          case 31: {
+            if (tag !== 249) {
+              break;
+            }
+
+            message.roundTripMs = reader.double();
             continue;
           }
         }
@@ -5370,7 +5721,17 @@ export const Sighting: MessageFns<Sighting> = {
 };
 
 function createBaseAlert(): Alert {
-  return { severity: "", code: "", node: undefined, message: "", hints: [], host: undefined };
+  return {
+    severity: "",
+    code: "",
+    node: undefined,
+    message: "",
+    hints: [],
+    host: undefined,
+    rack: undefined,
+    dc: undefined,
+    links: undefined,
+  };
 }
 
 export const Alert: MessageFns<Alert> = {
@@ -5391,7 +5752,16 @@ export const Alert: MessageFns<Alert> = {
       writer.uint32(42).string(v!);
     }
     if (message.host !== undefined) {
-      AlertHost.encode(message.host, writer.uint32(50).fork()).join();
+      AlertPlace.encode(message.host, writer.uint32(50).fork()).join();
+    }
+    if (message.rack !== undefined) {
+      AlertPlace.encode(message.rack, writer.uint32(58).fork()).join();
+    }
+    if (message.dc !== undefined) {
+      AlertPlace.encode(message.dc, writer.uint32(66).fork()).join();
+    }
+    if (message.links !== undefined) {
+      BrokenLinks.encode(message.links, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -5454,7 +5824,31 @@ export const Alert: MessageFns<Alert> = {
               break;
             }
 
-            message.host = AlertHost.decode(reader, reader.uint32());
+            message.host = AlertPlace.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.rack = AlertPlace.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.dc = AlertPlace.decode(reader, reader.uint32());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.links = BrokenLinks.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -5470,12 +5864,12 @@ export const Alert: MessageFns<Alert> = {
   },
 };
 
-function createBaseAlertHost(): AlertHost {
+function createBaseAlertPlace(): AlertPlace {
   return { name: "", nodes: [] };
 }
 
-export const AlertHost: MessageFns<AlertHost> = {
-  encode(message: AlertHost, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+export const AlertPlace: MessageFns<AlertPlace> = {
+  encode(message: AlertPlace, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -5485,7 +5879,7 @@ export const AlertHost: MessageFns<AlertHost> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): AlertHost {
+  decode(input: BinaryReader | Uint8Array, length?: number): AlertPlace {
     const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
@@ -5494,7 +5888,7 @@ export const AlertHost: MessageFns<AlertHost> = {
     (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
     try {
       const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseAlertHost() as any;
+      const message = createBaseAlertPlace() as any;
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
@@ -6611,6 +7005,7 @@ function createBaseGossipResponse(): GossipResponse {
     nodes: [],
     observers: [],
     groups: [],
+    brokenLinks: [],
   };
 }
 
@@ -6642,6 +7037,9 @@ export const GossipResponse: MessageFns<GossipResponse> = {
     }
     for (const v of message.groups) {
       ObserverGroup.encode(v!, writer.uint32(74).fork()).join();
+    }
+    for (const v of message.brokenLinks) {
+      BrokenLinks.encode(v!, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -6729,6 +7127,14 @@ export const GossipResponse: MessageFns<GossipResponse> = {
             }
 
             message.groups.push(ObserverGroup.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.brokenLinks.push(BrokenLinks.decode(reader, reader.uint32()));
             continue;
           }
         }

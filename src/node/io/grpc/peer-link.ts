@@ -19,6 +19,7 @@ import type { ReplaceableLink } from '../../../env/tls.js';
 import {
   refuseOtherNode,
   type ForwardCall,
+  type LinkFailure,
   type LinkState,
   type PeerAddress,
 } from '../../../env/transport.js';
@@ -74,6 +75,11 @@ const CONTROL: PeerStreamKind<ControlRequest, ControlReply | KvError, LocalFailu
   }),
 };
 
+/** A link that leaves this many control requests in a row unanswered has failed. */
+const SILENT_REQUESTS = 2;
+/** Keepalive breaks a dead connection within this time, so older silence proves nothing. */
+const SILENCE_KEPT_MS = 15_000;
+
 /**
  * The outbound connections to one peer: one each for data, control and metadata, repair, and
  * forwarded admin calls.
@@ -91,6 +97,8 @@ export class GrpcPeerLink implements ReplaceableLink {
   readonly #closed: () => void;
   #roundTripMs: number | undefined;
   #unaryCalls = 0;
+  /** The control requests that timed out since the last reply or hello. */
+  #silence: { count: number; readonly firstMs: number; lastMs: number } | undefined;
 
   constructor(address: PeerAddress, env: PeerLinkEnv, closed: () => void) {
     this.address = address;
@@ -120,6 +128,17 @@ export class GrpcPeerLink implements ReplaceableLink {
     return this.#data.state();
   }
 
+  failure(): LinkFailure | undefined {
+    const silent = this.#silentFailure();
+    // Operations need only the data stream, which the first of them dials.
+    const broken =
+      this.#data.state() === 'ready'
+        ? undefined
+        : (this.#data.failure() ?? this.#control.failure());
+    if (broken === undefined) return silent;
+    return { error: broken.error, sinceMs: Math.min(broken.sinceMs, silent?.sinceMs ?? Infinity) };
+  }
+
   remote(): Hello | undefined {
     return this.#data.remote() ?? this.#control.remote();
   }
@@ -145,9 +164,11 @@ export class GrpcPeerLink implements ReplaceableLink {
     return new Promise((resolve, reject) => {
       this.#control.send(request, remainingMs, (reply) => {
         if ('localError' in reply) {
+          if (reply.localError.code === 'KV_READ_TIMEOUT') this.#noteSilence(startMs);
           reject(reply.localError);
           return;
         }
+        this.#silence = undefined;
         this.#roundTripMs = this.#env.clock.monotonicMs() - startMs;
         if (!(reply instanceof KvError)) {
           resolve(reply);
@@ -195,6 +216,23 @@ export class GrpcPeerLink implements ReplaceableLink {
     this.#closed();
   }
 
+  #noteSilence(sentMs: number): void {
+    const nowMs = this.#env.clock.monotonicMs();
+    if (this.#silence === undefined || nowMs - this.#silence.lastMs > SILENCE_KEPT_MS)
+      this.#silence = { count: 0, firstMs: sentMs, lastMs: nowMs };
+    this.#silence.count += 1;
+    this.#silence.lastMs = nowMs;
+  }
+
+  /** A firewall that drops packets leaves the connections open until keepalive gives up. */
+  #silentFailure(): LinkFailure | undefined {
+    const silence = this.#silence;
+    if (silence === undefined || silence.count < SILENT_REQUESTS) return undefined;
+    if (this.#env.clock.monotonicMs() - silence.lastMs > SILENCE_KEPT_MS) return undefined;
+    const error = new KvError('KV_UNREACHABLE', `${formatAddress(this.address)}: no response`);
+    return { error, sinceMs: silence.firstMs };
+  }
+
   #connection(receiveBytes?: number): Connection {
     const dial = this.#env.dial();
     const bounds = { receiveBytes, security: dial?.security };
@@ -208,8 +246,10 @@ export class GrpcPeerLink implements ReplaceableLink {
     kind: PeerStreamKind<Q, R, F>,
     expected?: PeerAddress,
   ): PeerStream<Q, R, F> {
-    const admit = (remote: Hello): KvError | undefined =>
-      this.#admit(connection, remote) ?? (expected && refuseOtherNode(expected, remote));
+    const admit = (remote: Hello): KvError | undefined => {
+      this.#silence = undefined;
+      return this.#admit(connection, remote) ?? (expected && refuseOtherNode(expected, remote));
+    };
     return new PeerStream(connection, kind, { ...this.#env, admit });
   }
 
@@ -367,6 +407,10 @@ class PeerStream<Q, R, F> {
 
   state(): LinkState {
     return this.#link.state();
+  }
+
+  failure(): LinkFailure | undefined {
+    return this.#link.failure();
   }
 
   remote(): Hello | undefined {

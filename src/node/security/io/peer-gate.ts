@@ -87,10 +87,14 @@ export class PeerGate {
       if (problem === undefined) server = { authority, ...holder };
       return problem;
     };
+    const explainRejection = (): string =>
+      this.#parts.directory.hasExpired()
+        ? "this node's certificate has expired"
+        : "the peer does not accept this node's certificate";
     return {
       security: () => {
         const files = tls ? this.#parts.directory.current() : undefined;
-        return files && { tls: { checkServer, ...files } };
+        return files && { tls: { checkServer, explainRejection, ...files } };
       },
       refuse: (sender) => this.#evaluate(sender, server),
       isTrusted: () => (tls && server === undefined) || this.trusts(server),

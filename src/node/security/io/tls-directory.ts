@@ -57,6 +57,11 @@ export class TlsDirectory implements TlsSource {
     return this.#removed.has(authority) || expiresMs < this.#parts.clock.wallMs();
   }
 
+  /** Whether this node's own certificate has expired since it was loaded. */
+  hasExpired(): boolean {
+    return (this.#files?.own.expiresMs ?? Infinity) < this.#parts.clock.wallMs();
+  }
+
   /** Checks the loaded set again, once the cluster is known. @throws KvError KV_CONFIG_INVALID */
   verify(): void {
     if (this.#files !== undefined) checkNodeFiles(this.#files, this.#expected());

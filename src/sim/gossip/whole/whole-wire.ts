@@ -104,6 +104,10 @@ class WholeLink implements PeerLink {
     return 'ready';
   }
 
+  failure(): undefined {
+    return undefined;
+  }
+
   remote(): Hello {
     return this.#to.hello;
   }

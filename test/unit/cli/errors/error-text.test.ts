@@ -18,6 +18,12 @@ const put: Operation = {
 };
 const all = { dc: undefined, needed: 3, members: [0, 1, 2] };
 const requirement = { level: 'all' as const, groups: [all] };
+const replicas = ['n2', 'n3', 'n4'].map((nodeId) => ({ nodeId, dc: 'dc1' }));
+const route = {
+  planCache: { localDc: 'dc1' },
+  plan: { epoch: 1, namespace: 1, replicas },
+  requirement,
+};
 const stamp = { ms: 1, logical: 0 };
 const ok = (name: string): ReplicaOutcome => ({
   kind: 'replied',
@@ -32,11 +38,19 @@ const text = (error: KvError, writes = true, debug = false): string =>
 
 describe('the error text', () => {
   it('for a rejected write lists the replica states and what to try', () => {
-    const error = unavailable('write', all, [
+    const {
+      code,
+      message,
+      replicas: states,
+    } = unavailable('write', all, [
       { name: 'n2', state: 'up', forMs: undefined },
       { name: 'n3', state: 'up', forMs: undefined },
       { name: 'n4', state: 'down', forMs: 192_000 },
     ]);
+    const error = new KvError(code, message, {
+      replicas: states,
+      hints: ['-c quorum', 'kv status'],
+    });
 
     expect(text(operationError(error, put))).toBe(
       `Error: cart:9 was not written: write needs 3 of 3 replicas, 2 are alive
@@ -53,6 +67,7 @@ describe('the error text', () => {
   it('for a timed-out write reports an unknown outcome', () => {
     const error = explainFailedWrite({
       requirement,
+      route,
       outcomes: [ok('n2'), ok('n3'), silent],
       timedOut: true,
       earlierMayApply: false,
@@ -78,7 +93,7 @@ describe('the error text', () => {
       text(
         operationError(
           explainFailedWrite({
-            ...{ requirement, outcomes, timedOut: false, earlierMayApply: false },
+            ...{ requirement, route, outcomes, timedOut: false, earlierMayApply: false },
             ...{ supersededBy: undefined, reason: undefined },
           }),
           put,

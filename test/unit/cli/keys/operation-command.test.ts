@@ -7,6 +7,7 @@ import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
 const refused = new KvError('KV_UNAVAILABLE', 'all needs 3 of 3 replicas, 2 are alive', {
   replicas: [{ node: 'n3', state: 'down' }],
+  hints: ['-c quorum'],
 });
 const late = new KvError('KV_WRITE_TIMEOUT', 'no response', { outcome: 'unknown' });
 

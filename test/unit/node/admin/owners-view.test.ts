@@ -22,6 +22,7 @@ function seen(
       gossipIntervalMs: 1000,
       stateOf: (nodeId) => (down.includes(nodeId) ? 'down' : 'up'),
       addressesOf: () => undefined,
+      linkFailure: () => undefined,
       livenessOf: () => undefined,
     },
     { key, namespace },

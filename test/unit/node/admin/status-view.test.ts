@@ -20,6 +20,7 @@ function statusOf({ now: view }: ViewsUnderTest, down: readonly NodeId[] = []): 
     stateOf: (nodeId) => (down.includes(nodeId) ? 'down' : 'up'),
     addressesOf: () => undefined,
     livenessOf: () => undefined,
+    linkFailure: () => undefined,
   };
   return new Incremental(statusView(context, rangesView(context).get())).get();
 }

@@ -212,6 +212,7 @@ export class CoordinatingNode {
         stateOf: (nodeId) => this.believes.get(nodeId) ?? 'up',
         hasFailed: () => false,
         addressesOf: () => undefined,
+        linkFailure: () => undefined,
         livenessOf: () => undefined,
         peerLiveness: () => [],
         round: () => 0,

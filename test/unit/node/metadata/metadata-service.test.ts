@@ -33,6 +33,7 @@ it('a starting node neither votes for its own proposals nor proposes changes aut
       stateOf: () => 'up',
       hasFailed: () => false,
       addressesOf: () => undefined,
+      linkFailure: () => undefined,
       livenessOf: () => undefined,
       peerLiveness: () => [],
       round: () => 0,

@@ -494,7 +494,21 @@ export interface Report {
    * The liveness of each member, packed as in kv.v1.ObserverGroup. If the two nodes have different
    * members it is absent, and a brief report lists every peer that is not up.
    */
-  readonly liveness?: Uint8Array | undefined;
+  readonly liveness?:
+    | Uint8Array
+    | undefined;
+  /** Absent before release 0.3.0. */
+  readonly brokenLinks: readonly ReportedLinks[];
+}
+
+/** The peers that a node cannot dial for one cause. The first fields are as in kv.v1.LinkFailure. */
+export interface ReportedLinks {
+  readonly cause: string;
+  readonly detail: string;
+  readonly forMs: number;
+  readonly nodeIds: readonly string[];
+  /** Replaces `node_ids` in a report that has `liveness`: the peers are packed as down. */
+  readonly members?: Uint8Array | undefined;
 }
 
 export interface RepairRequest {
@@ -4054,7 +4068,7 @@ export const Joined: MessageFns<Joined> = {
 };
 
 function createBaseReport(): Report {
-  return { report: undefined, liveness: undefined };
+  return { report: undefined, liveness: undefined, brokenLinks: [] };
 }
 
 export const Report: MessageFns<Report> = {
@@ -4064,6 +4078,9 @@ export const Report: MessageFns<Report> = {
     }
     if (message.liveness !== undefined) {
       writer.uint32(18).bytes(message.liveness);
+    }
+    for (const v of message.brokenLinks) {
+      ReportedLinks.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -4095,6 +4112,104 @@ export const Report: MessageFns<Report> = {
             }
 
             message.liveness = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.brokenLinks.push(ReportedLinks.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReportedLinks(): ReportedLinks {
+  return { cause: "", detail: "", forMs: 0, nodeIds: [], members: undefined };
+}
+
+export const ReportedLinks: MessageFns<ReportedLinks> = {
+  encode(message: ReportedLinks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.cause !== "") {
+      writer.uint32(10).string(message.cause);
+    }
+    if (message.detail !== "") {
+      writer.uint32(18).string(message.detail);
+    }
+    if (message.forMs !== 0) {
+      writer.uint32(25).double(message.forMs);
+    }
+    for (const v of message.nodeIds) {
+      writer.uint32(34).string(v!);
+    }
+    if (message.members !== undefined) {
+      writer.uint32(42).bytes(message.members);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReportedLinks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReportedLinks() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.cause = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.detail = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.forMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.nodeIds.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.members = reader.bytes();
             continue;
           }
         }

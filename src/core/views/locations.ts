@@ -23,6 +23,41 @@ export function hostsOf<Node extends Located>(nodes: readonly Node[]): readonly 
   return [...hosts.values()];
 }
 
+/** A data centre or a rack, and its nodes. */
+export interface NamedNodes<Node> {
+  readonly name: string;
+  readonly nodes: readonly Node[];
+}
+
+/** Groups nodes by data centre, in the order of the names. */
+export function centresOf<Node extends Located>(
+  nodes: readonly Node[],
+): readonly NamedNodes<Node>[] {
+  return groupedBy(nodes, ({ dc }) => dc);
+}
+
+/** Groups nodes by rack, in the order of the names. With several data centres, a name is `DC/RACK`. */
+export function racksOf<Node extends Located & { readonly rack: string }>(
+  nodes: readonly Node[],
+): readonly NamedNodes<Node>[] {
+  const hasCentres = nodes.some(({ dc }) => dc !== nodes[0]?.dc);
+  return groupedBy(nodes, ({ dc, rack }) => (hasCentres ? `${dc}/${rack}` : rack));
+}
+
+function groupedBy<Node>(
+  nodes: readonly Node[],
+  nameOf: (node: Node) => string,
+): readonly NamedNodes<Node>[] {
+  const groups = new Map<string, { name: string; nodes: Node[] }>();
+  for (const node of nodes) {
+    const name = nameOf(node);
+    const known = groups.get(name);
+    if (known === undefined) groups.set(name, { name, nodes: [node] });
+    else known.nodes.push(node);
+  }
+  return sortedByName([...groups.values()], ({ name }) => name);
+}
+
 /** Whether grouping by host is useful: there are several, and one has several nodes. */
 export function sharesHosts(nodes: readonly Located[]): boolean {
   const { length } = hostsOf(nodes);

@@ -1,0 +1,44 @@
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { faultOf, remedyText } from '../../core/views/link-failures.js';
+import type { NodeTls } from '../../env/tls.js';
+import type { LivenessService } from '../services.js';
+
+export interface ShutOutParts {
+  readonly tls: Pick<NodeTls, 'generation'> | undefined;
+  readonly liveness: Pick<LivenessService, 'stateOf' | 'linkFailure'>;
+}
+
+const ENDS = { from: 'this node', to: 'its peers' };
+
+/** Detects that the peers refuse this node because of its own certificate. */
+export class ShutOut {
+  readonly #parts: ShutOutParts;
+  /** A revocation holds for these files even while the peers that reported it are away. */
+  #revoked: { readonly generation: number; readonly reason: string } | undefined;
+
+  constructor(parts: ShutOutParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Returns why the node is shut out, if it is. One peer proves a revocation, because it has
+   * applied the entry. For any other cause, no link may work.
+   */
+  reason(peers: readonly NodeId[]): string | undefined {
+    const { tls, liveness } = this.#parts;
+    if (tls === undefined) return undefined;
+    const generation = tls.generation();
+    const failures = peers.map((nodeId) => liveness.linkFailure(nodeId));
+    const revoked = failures.find((failure) => failure?.cause === 'own-revoked');
+    const isLinked = peers.some(
+      (nodeId, at) => failures[at] === undefined && liveness.stateOf(nodeId) === 'up',
+    );
+    if (revoked !== undefined) this.#revoked = { generation, reason: remedyText(revoked, ENDS) };
+    else if (isLinked || this.#revoked?.generation !== generation) this.#revoked = undefined;
+    if (this.#revoked !== undefined || isLinked) return this.#revoked?.reason;
+    const own = failures.find(
+      (failure) => failure?.isLasting === true && faultOf(failure) === 'own',
+    );
+    return own && remedyText(own, ENDS);
+  }
+}
