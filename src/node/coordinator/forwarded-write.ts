@@ -120,7 +120,8 @@ class ForwardedWrite implements Timed {
   /** The replicas that rely on this forwarder and have not replied. */
   #awaited: Recipient[];
   #failed: Recipient[] = [];
-  #hasReplied = false;
+  /** When the first reply showed that the write had crossed the link. */
+  #crossedMs: number | undefined;
 
   constructor(write: RemoteWrite, recipients: readonly Recipient[]) {
     const { clock, choice } = write.parts;
@@ -159,14 +160,15 @@ class ForwardedWrite implements Timed {
   /** Fires when a replica's reply is overdue. */
   onTimer(): void {
     const nowMs = this.#write.parts.clock.monotonicMs();
-    const silentAtMs = this.#history.stalledSinceMs(this.#sentMs) + this.#limits.silentMs;
+    const sinceMs = this.#crossedMs ?? this.#history.stalledSinceMs(this.#sentMs);
+    const silentAtMs = sinceMs + this.#limits.silentMs;
     if (silentAtMs > nowMs) {
       this.#wakeAt(silentAtMs);
       return;
     }
     const overdue = this.#awaited.filter((recipient) => !recipient.isSettled);
     this.#awaited = [];
-    if (!this.#hasReplied) this.#history.markSlow(nowMs);
+    if (this.#crossedMs === undefined) this.#history.markSlow(nowMs);
     for (const recipient of overdue) recipient.expectCopy();
     this.#resend(overdue, `no reply in ${formatDuration(nowMs - this.#sentMs)} from`);
   }
@@ -189,9 +191,9 @@ class ForwardedWrite implements Timed {
     if (reply.kind === 'failed') return;
     const nowMs = this.#write.parts.clock.monotonicMs();
     this.#history.noteReply(this.#sentMs, nowMs);
-    if (!this.#hasReplied && nowMs - this.#sentMs > this.#limits.slowMs)
+    if (this.#crossedMs === undefined && nowMs - this.#sentMs > this.#limits.slowMs)
       this.#history.markSlow(nowMs);
-    this.#hasReplied = true;
+    this.#crossedMs ??= nowMs;
   }
 
   /** Waits for the failures that arrive together, so that those replicas share the next copy. */
@@ -220,12 +222,16 @@ class ForwardedWrite implements Timed {
 
   /** A copy over the link costs more than a hedge, so it always waits for two round trips. */
   #limitsFor(recipients: readonly Recipient[]): { slowMs: number; silentMs: number } {
-    const { parts, deadlineMs } = this.#write;
+    const { parts, request, deadlineMs } = this.#write;
     let roundTripMs = Infinity;
     for (const { link } of recipients)
       roundTripMs = Math.min(roundTripMs, link.roundTripMs() ?? Infinity);
     const linkMs = 2 * (roundTripMs === Infinity ? LIMITS.forwarderSilentMs : roundTripMs);
-    const lateMs = parts.router.monitor.delayMs(this.#forwarder.nodeId, 'write');
+    // Background writes yield to clients at the replica, and no client waits for them.
+    const isBackground = request.kind === 'write' && request.background === true;
+    const lateMs = isBackground
+      ? Infinity
+      : parts.router.monitor.delayMs(this.#forwarder.nodeId, 'write');
     const transferMs = this.#bytes / LIMITS.forwarderBytesPerMs;
     // Leave time for a second forwarder, and then for a direct copy.
     const patienceMs = Math.min(lateMs, (deadlineMs - this.#sentMs) / 3);

@@ -115,8 +115,14 @@ describe('a write to three replicas in another data centre', SLOW, () => {
 
   it('is not sent again while it waits on a busy link', async () => {
     const cluster = await LinkedCentres.open(6);
-    cluster.network.options = { ...cluster.network.options, bytesPerMs: 1_000 };
-    const writes = KEYS.map((key) => cluster.write(key, { level: 'all' }));
+    cluster.network.options = { ...cluster.network.options, bytesPerMs: 600 };
+    // Replies to later writes overtake this replica's.
+    cluster.diskDelayMs = (name) => (name === 'n5' ? 15 : 0);
+    const writes = [];
+    for (const key of KEYS) {
+      writes.push(cluster.write(key, { level: 'all' }));
+      await cluster.scheduler.advance(0.1);
+    }
     const results = await cluster.run(Promise.all(writes));
     expect(results.filter((result) => result instanceof KvError)).toEqual([]);
     expect(cluster.total(RESENDS)).toBe(0);

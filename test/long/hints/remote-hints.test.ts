@@ -61,6 +61,15 @@ describe('the hints for three replicas in another data centre', { timeout: 60_00
     expect(cluster.keysOn('n6')).toHaveLength(KEYS.length);
   });
 
+  it('cross once to a replica that is slow with background work', async () => {
+    const cluster = await partitioned();
+    cluster.diskDelayMs = (name) => (name === 'n5' ? 150 : 0);
+    const resends = cluster.total('kv_coordinator_forward_resends_total');
+    cluster.network.healAll();
+    await drained(cluster);
+    expect(cluster.total('kv_coordinator_forward_resends_total')).toBe(resends);
+  });
+
   it('are not taken along for a paused target', async () => {
     const cluster = await partitioned();
     cluster.at('n1').node.hints.pause(cluster.at('n5').node.nodeId);
