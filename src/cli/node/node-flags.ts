@@ -1,6 +1,10 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { gatherSettings, type RawSettings } from '../../node/io/config/gather-settings.js';
-import { NODE_SETTINGS, variableOf } from '../../node/io/config/node-settings.js';
+import {
+  NODE_SETTINGS,
+  variableOf,
+  type NodeSettingName,
+} from '../../node/io/config/node-settings.js';
 import { pathFlag } from '../flags.js';
 
 /** The configuration file. */
@@ -12,10 +16,14 @@ export const CONFIG_FLAG = {
   }),
 };
 
-/** Builds a flag for each node setting. The help shows its environment variable and default. */
-export function nodeFlags(): Interfaces.FlagInput {
+/**
+ * Builds a flag for each node setting, or for the named ones. The help shows its environment
+ * variable and default.
+ */
+export function nodeFlags(only?: readonly NodeSettingName[]): Interfaces.FlagInput {
   const flags: Interfaces.FlagInput = {};
   for (const setting of NODE_SETTINGS) {
+    if (only?.includes(setting.name) === false) continue;
     const fallback = 'fallback' in setting ? ` [default: ${setting.fallback}]` : '';
     // `gatherSettings` reads the variable, so that precedence is decided in one place.
     const summary = `${setting.help}${fallback} [env: ${variableOf(setting.name)}]`;

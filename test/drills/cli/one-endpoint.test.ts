@@ -140,7 +140,7 @@ const PLAN_ROWS: readonly Row[] = [
  * user changes, which need TLS and are never forwarded.
  */
 const ELSEWHERE =
-  /^(user:(?!list|show).*|dev(:.*)?|(cert|context|sim):.*|backup:(list|verify|delete)|node:(start|config)|version|explain|dashboard)$/;
+  /^(user:(?!list|show).*|dev(:.*)?|(cert|context|sim):.*|backup:(list|verify|delete)|node:(start|config|health)|version|explain|dashboard)$/;
 
 /** Concurrent commands compete for the CPU with each other and with the rest of the machine. */
 const TIMEOUT_MS = 240_000;

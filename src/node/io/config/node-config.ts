@@ -52,6 +52,7 @@ export interface NodeConfig {
   readonly logFormat: 'auto' | 'json' | 'pretty';
 }
 
+const DEFAULT_LISTEN: HostPort = { host: '127.0.0.1', port: 7400 };
 const PEER_OFFSET = 1000;
 const HTTP_OFFSET = 2000;
 
@@ -62,7 +63,7 @@ const HTTP_OFFSET = 2000;
 export function nodeConfig(raw: RawSettings): NodeConfig {
   const name = raw.name?.value;
   const defaultName = hostLabel();
-  const listen = raw.listen?.value ?? { host: '127.0.0.1', port: 7400 };
+  const listen = raw.listen?.value ?? DEFAULT_LISTEN;
   return {
     init: raw.init?.value ?? false,
     join: raw.join?.value ?? [],
@@ -73,7 +74,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     dataDir: namedTilde(raw) ?? raw['data-dir']?.value ?? `./kv-data/${name ?? defaultName}`,
     listen,
     peerListen: raw['peer-listen']?.value ?? offset(listen, PEER_OFFSET, 'peer-listen'),
-    httpListen: raw['http-listen']?.value ?? offset(listen, HTTP_OFFSET, 'http-listen'),
+    httpListen: httpListenOf(raw),
     advertise: raw.advertise?.value ?? defaultAdvertise(listen),
     tlsDir: raw['tls-dir']?.value,
     metricsAccess: raw['metrics-access']?.value ?? 'auto',
@@ -91,6 +92,12 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     logLevel: raw['log-level']?.value ?? 'info',
     logFormat: raw['log-format']?.value ?? 'auto',
   };
+}
+
+/** Returns the address of `/metrics` and the probes. @throws KvError KV_CONFIG_INVALID */
+export function httpListenOf(raw: RawSettings): HostPort {
+  const listen = raw.listen?.value ?? DEFAULT_LISTEN;
+  return raw['http-listen']?.value ?? offset(listen, HTTP_OFFSET, 'http-listen');
 }
 
 /** The default lets a running node find certificates without a restart. */
