@@ -70,7 +70,7 @@ function install(signer: Made, trusted = [signer], type: 'pkcs8' | 'pkcs1' | 'se
 function load(dir: string, cluster = 'prod') {
   const directory = join(dir, 'nodes', 'n1');
   const expected = { directory, name: 'n1', cluster, nowMs: Date.now() };
-  const files = readNodeFiles(directory);
+  const files = readNodeFiles(directory, 'n1');
   assert(files !== undefined, 'n1 has a certificate');
   return checkNodeFiles(files, expected);
 }

@@ -26,6 +26,13 @@ export interface ReadFiles extends TlsFiles {
   /** The node's certificate, then any intermediate authorities. */
   readonly chain: ReturnType<typeof readCertificates>;
   readonly privateKey: KeyObject;
+  readonly names: PairNames;
+}
+
+/** The file names of a certificate and its key. */
+interface PairNames {
+  readonly cert: string;
+  readonly key: string;
 }
 
 /** A node's certificate files, which have been checked against each other. */
@@ -43,41 +50,58 @@ export interface Expected {
 }
 
 const CA = 'ca.crt';
-const CERT = 'node.crt';
-const KEY = 'node.key';
 /** The extended key usages serverAuth and clientAuth. */
 const NODE_USAGES = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
 
-/** Returns undefined if none of the files exists. @throws KvError KV_CONFIG_INVALID */
-export function readNodeFiles(directory: string): ReadFiles | undefined {
-  if (![CA, CERT, KEY].some((name) => existsSync(join(directory, name)))) return undefined;
+/**
+ * Reads `node.crt` and `node.key`, or else the pair that is named after the node, so that nodes can
+ * share a directory. Returns undefined if none of the files exists.
+ * @throws KvError KV_CONFIG_INVALID
+ */
+export function readNodeFiles(directory: string, node: string): ReadFiles | undefined {
+  const exists = (file: string): boolean => existsSync(join(directory, file));
+  const names = ['node', node]
+    .map((stem) => ({ cert: `${stem}.crt`, key: `${stem}.key` }))
+    .find(({ cert, key }) => cert !== CA && (exists(cert) || exists(key)));
+  if (names === undefined) {
+    if (!exists(CA)) return undefined;
+    throw invalid(
+      `${directory} has no certificate for ${node}: add node.crt and node.key, or ${node}.crt and ${node}.key`,
+    );
+  }
   const trusted = readCertificates(join(directory, CA));
-  const chain = readCertificates(join(directory, CERT));
-  const privateKey = readPrivateKey(join(directory, KEY));
+  const chain = readCertificates(join(directory, names.cert));
+  const privateKey = readPrivateKey(join(directory, names.key));
   const text = {
     ca: certificatesPem(trusted),
     cert: certificatesPem(chain),
     key: keyPem(privateKey),
   };
-  return { trusted, chain, privateKey, ...text };
+  return { trusted, chain, privateKey, names, ...text };
 }
 
 /** Checks that the files belong together and to this node. @throws KvError KV_CONFIG_INVALID */
 export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles {
   const path = (name: string): string => join(expected.directory, name);
-  const { trusted, chain, privateKey } = files;
+  const { trusted, chain, privateKey, names } = files;
   const [leaf] = chain;
   if (!leaf.checkPrivateKey(privateKey))
-    throw invalid(`${path(KEY)} is not the key of ${CERT}: install both files of one pair`);
-  const holder = checkHolder(leaf, expected);
+    throw invalid(
+      `${path(names.key)} is not the key of ${names.cert}: install both files of one pair`,
+    );
+  const holder = checkHolder(leaf, path(names.cert), expected);
   const roots = new Map(
     trusted.filter((one) => one.checkIssued(one)).map((one) => [one.fingerprint256, one]),
   );
   const root = rootOf(chain, trusted);
   if (root === undefined)
-    throw invalid(`${path(CERT)} is from an authority that is not in ${CA}: add that authority`);
+    throw invalid(
+      `${path(names.cert)} is from an authority that is not in ${CA}: add that authority`,
+    );
   if (Date.parse(root.validTo) <= expected.nowMs)
-    throw invalid(`the authority of ${path(CERT)} has expired: issue it from a new authority`);
+    throw invalid(
+      `the authority of ${path(names.cert)} has expired: issue it from a new authority`,
+    );
   checkUsable(files, expected.directory);
   const authorities = [...roots].map(([fingerprint, { subject, validTo }]) => ({
     name: /^CN=(.*)$/m.exec(subject)?.[1] ?? fingerprint,
@@ -87,8 +111,11 @@ export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles 
   return { own: { authority: root.fingerprint256, ...holder }, authorities, ...files };
 }
 
-function checkHolder(leaf: X509Certificate, { directory, name, cluster, nowMs }: Expected): Holder {
-  const path = join(directory, CERT);
+function checkHolder(
+  leaf: X509Certificate,
+  path: string,
+  { name, cluster, nowMs }: Expected,
+): Holder {
   const fields = leaf.toLegacyObject();
   const wrong = (what: string): KvError => invalid(`${path}: ${what}; issue a new one`);
   const holder = holderOf(fields);

@@ -1,6 +1,8 @@
+import { accessSync, constants } from 'node:fs';
 import { resolve } from 'node:path';
 import { KvError } from '../../../core/errors.js';
 import type { Clock } from '../../../env/clock.js';
+import { errorCode } from '../../../stdx/as-error.js';
 import type { EventSink } from '../../services.js';
 import type { VerifiedCertificate } from './certificate.js';
 import {
@@ -89,12 +91,14 @@ export class TlsDirectory implements TlsSource {
   /** Returns the new set, or undefined if nothing has changed. */
   #load(): NodeFiles | undefined {
     const old = this.#files;
-    const read = readNodeFiles(this.path);
+    const read = readNodeFiles(this.path, this.#parts.name);
     if (read === undefined) {
       if (old === undefined && !this.#parts.isExplicit) return undefined;
       throw new KvError(
         'KV_CONFIG_INVALID',
-        `cannot find ca.crt, node.crt and node.key in ${this.path}: copy them there`,
+        isClosed(this.path)
+          ? `cannot read ${this.path}: permission denied; let the node's user enter it and its parents`
+          : `cannot find ca.crt, node.crt and node.key in ${this.path}: copy them there`,
         { hints: ['kv help cert node'] },
       );
     }
@@ -109,5 +113,15 @@ export class TlsDirectory implements TlsSource {
   #expected(): Expected {
     const { name, cluster, clock } = this.#parts;
     return { directory: this.path, name, cluster: cluster(), nowMs: clock.wallMs() };
+  }
+}
+
+/** Whether this user may not enter a directory, whose files then seem to be missing. */
+function isClosed(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return false;
+  } catch (error) {
+    return errorCode(error) === 'EACCES';
   }
 }
