@@ -13,7 +13,7 @@ const paths = new Set(PATHS);
 const fileNames = new Set(PATHS.map((path) => posix.basename(path)));
 /** A path from the project's root, up to any wildcard or placeholder. */
 const ROOT_PATH = new RegExp(
-  String.raw`(?<![\w./-])(?:${SOURCE_FOLDERS.join('|')})/(?:[\w.-]+(?![\w.*{<-])/?)*`,
+  String.raw`(?<![\w./-])(?:${SOURCE_FOLDERS.join('|')})/(?:[\w.@-]+(?![\w.@*{<-])/?)*`,
   'g',
 );
 

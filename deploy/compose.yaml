@@ -1,0 +1,49 @@
+# Three nodes on one machine, without TLS, so their ports are published only on loopback.
+#
+#     docker build -t kv -f deploy/Dockerfile .
+#     docker compose -f deploy/compose.yaml up --wait
+name: kv
+
+x-node: &node
+  image: kv
+  pull_policy: never
+  restart: unless-stopped
+  # A node finishes its requests for up to 10 s, then closes its store.
+  stop_grace_period: 30s
+  # The node sizes its caches for half of this.
+  mem_limit: 2g
+  ulimits:
+    nofile: { soft: 131072, hard: 131072 }
+  read_only: true
+  tmpfs: [/tmp]
+  cap_drop: [ALL]
+  security_opt: ['no-new-privileges:true']
+  logging: { driver: local }
+
+x-settings: &settings
+  KV_NODE_INIT: 'true'
+  KV_NODE_INITIAL_NODES: '3'
+  KV_NODE_JOIN: n1:7400,n2:7400,n3:7400
+
+# A node takes its name and its host from `hostname`, which would otherwise change with each container.
+services:
+  n1:
+    <<: *node
+    hostname: n1
+    environment: { <<: *settings, KV_NODE_ADVERTISE: n1 }
+    ports: ['127.0.0.1:7400:7400']
+    volumes: ['n1:/data']
+  n2:
+    <<: *node
+    hostname: n2
+    environment: { <<: *settings, KV_NODE_ADVERTISE: n2 }
+    ports: ['127.0.0.1:7410:7400']
+    volumes: ['n2:/data']
+  n3:
+    <<: *node
+    hostname: n3
+    environment: { <<: *settings, KV_NODE_ADVERTISE: n3 }
+    ports: ['127.0.0.1:7420:7400']
+    volumes: ['n3:/data']
+
+volumes: { n1: {}, n2: {}, n3: {} }

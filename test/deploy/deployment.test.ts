@@ -1,0 +1,184 @@
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { PACKAGE_FILE } from '../support/processes/installed-kv.js';
+import { Stage } from '../support/processes/stage.js';
+import { ROOT } from '../support/processes/staged-process.js';
+import { COMPOSE_FILE, composeMembers, SERVICES } from './compose.js';
+import { buildImage, type Image } from './image.js';
+import {
+  CONTAINER,
+  MANIFEST_FILE,
+  Pod,
+  RESOURCES,
+  SecretVolume,
+  STATEFUL_SET,
+} from './kubernetes.js';
+import { endOf, mainPid, outputOf } from './sandbox.js';
+import { commandsOf, expectCluster, Site, stop } from './site.js';
+import { Machine, unitSetting } from './systemd.js';
+import { tool } from './tools.js';
+
+/** Long enough for a build that cannot reuse `dist/`. */
+const BUILD_MS = 600_000;
+
+const builds = new Stage();
+let image: Image;
+let stage: Stage;
+let site: Site;
+
+beforeAll(async () => {
+  image = await buildImage(builds, ROOT);
+}, BUILD_MS);
+
+beforeEach(async ({ onTestFinished }) => {
+  stage = new Stage();
+  // These hooks run in reverse order, so the site has killed its processes by then.
+  onTestFinished(() => stage.clear());
+  site = await Site.create(stage, image);
+});
+
+afterAll(async () => {
+  await builds.clear();
+});
+
+describe('the image', () => {
+  it('has a user other than root, and neither sources nor development tools', () => {
+    expect(image.user).toMatch(/^[1-9]\d*:[1-9]\d*$/);
+    const installed = join(image.root, 'opt/kv');
+    expect(readdirSync(installed)).not.toContain('src');
+    expect(existsSync(join(installed, 'node_modules/vitest'))).toBe(false);
+  });
+
+  it('also builds from a release, and its node can be stopped while it waits', async () => {
+    const release = join(stage.dir, 'package');
+    mkdirSync(release);
+    const pack = ['npm', 'pack', '--ignore-scripts', '--pack-destination', stage.dir];
+    await outputOf(stage.run(pack));
+    await outputOf(stage.run(['tar', 'xzf', PACKAGE_FILE], { cwd: stage.dir }));
+
+    const [n1] = composeMembers(await Site.create(stage, await buildImage(stage, release)));
+    const waiting = n1?.start();
+    if (waiting === undefined) throw new Error('the Compose file has no service');
+    await waiting.line(/waiting for/);
+    process.kill(mainPid(waiting), 'SIGTERM');
+    expect(await waiting.ended).toMatchObject({ code: 143 });
+  });
+});
+
+describe('the Compose file', () => {
+  it('matches the schema, and publishes the client ports only on loopback', async () => {
+    const schema = ['--builtin-schema', 'vendor.compose-spec'];
+    await outputOf(stage.run([tool('check-jsonschema'), ...schema, COMPOSE_FILE]));
+    const ports = Object.values(SERVICES).flatMap((service) => service.ports);
+    expect(new Set(ports).size).toBe(3);
+    for (const port of ports) expect(port).toMatch(/^127\.0\.0\.1:\d+:7400$/);
+  });
+
+  it('forms a cluster that survives the restart of a container', async () => {
+    await expectCluster(site, composeMembers(site), 'n1:7400,n2:7400,n3:7400');
+  });
+});
+
+describe('the Kubernetes manifests', () => {
+  const validate = (file: string) => stage.run([tool('kubernetes-validate'), '--strict', file]);
+
+  it('match the schemas, and select the pods and ports that they define', async () => {
+    const report = await outputOf(validate(MANIFEST_FILE));
+    expect(report.match(/^INFO .* passed /gm)).toHaveLength(RESOURCES.length);
+
+    const { labels } = STATEFUL_SET.spec.template.metadata;
+    const text = JSON.stringify(RESOURCES);
+    const selectors = text.match(/(?<="(?:selector|matchLabels)":)\{[^{}]*\}/g);
+    expect(new Set(selectors)).toEqual(new Set([JSON.stringify(labels)]));
+    const targets = text.match(/(?<="targetPort":")\w+/g);
+    expect(new Set(targets)).toEqual(new Set(CONTAINER.ports.map(({ name }) => name)));
+    expect(CONTAINER.ports.map(({ containerPort }) => containerPort)).toEqual(image.ports);
+  });
+
+  it('let the first pods find each other before they are ready', () => {
+    const { serviceName } = STATEFUL_SET.spec;
+    expect(STATEFUL_SET.spec).toMatchObject({ podManagementPolicy: 'Parallel' });
+    expect(
+      RESOURCES.find(({ kind, metadata }) => kind === 'Service' && metadata.name === serviceName),
+    ).toMatchObject({ spec: { clusterIP: 'None', publishNotReadyAddresses: true } });
+  });
+
+  it('form a cluster with TLS that survives a moved pod, grows, and renews a certificate', async () => {
+    const secret = new SecretVolume(site);
+    const secretFile = join(site.home, 'secret.yaml');
+    const apply = async (commands: string): Promise<void> => {
+      const kubectl = 'kubectl() { [ "${*: -1}" != - ] || cat > ~/secret.yaml; }';
+      await site.shell(`${kubectl}\n${commands}`);
+      secret.apply(readFileSync(secretFile, 'utf8'));
+    };
+    await apply(commandsOf('docs/deployment.md#kubernetes'));
+    await outputOf(validate(secretFile));
+    expect(readdirSync(secret.dir)).not.toContain('ca.key');
+
+    const pod = (ordinal: number): Pod => new Pod(site, ordinal, { namespace: 'storage', secret });
+    const pods = Array.from({ length: STATEFUL_SET.spec.replicas }, (_, ordinal) => pod(ordinal));
+    const endpoints = pods.map(({ host }) => `${host}:7400`).join();
+    await site.shell(`kv context add prod -e ${endpoints}`);
+    const [first] = await expectCluster(site, pods, endpoints);
+
+    site.network.alias('kv-client.storage.svc', 'kv-1.kv.storage.svc');
+    await site.shell('kv get before --context prod -e kv-client.storage.svc:7400');
+
+    await apply(commandsOf('docs/deployment.md#more-pods-and-new-certificates'));
+    const added = pod(3);
+    await added.start().line(/waiting to join/);
+    expect(await added.passes(CONTAINER.startupProbe)).toBe(true);
+    expect(await added.passes(CONTAINER.livenessProbe)).toBe(true);
+    await first?.line(/loaded the certificates/);
+  });
+
+  it('print no Secret if a file is missing', async () => {
+    const end = await endOf(stage.run(['deploy/kubernetes/tls-secret.sh', stage.dir]));
+    expect(end).toMatchObject({ code: 2, stdout: '' });
+    expect(end.stderr).toMatch(/^cannot read .*ca\.crt: .*\n$/);
+  });
+});
+
+describe('the systemd unit', () => {
+  const install = async (machine: Machine, names: readonly string[]) => {
+    const issue = names.map((name) => `kv cert node ${name} ${name}.example.com --out ~/${name}`);
+    await site.shell(['kv cert init --name prod', ...issue].join('\n'));
+    const members = [];
+    for (const name of names) members.push(await machine.install(name));
+    return members;
+  };
+
+  it('runs three nodes on a machine, which restart, reload and make backups', async () => {
+    const machine = new Machine(site);
+    const members = await install(machine, ['n1', 'n2', 'n3']);
+    const endpoints = 'n1.example.com:7400,n2.example.com:7400,n3.example.com:7400';
+    await site.shell(`kv context add prod -e ${endpoints}`);
+    const [n1] = await expectCluster(site, members, endpoints);
+    if (n1 === undefined) throw new Error('there is no node');
+
+    const reload = unitSetting('ExecReload').map((word) =>
+      word.replace('$MAINPID', String(mainPid(n1))),
+    );
+    await outputOf(machine.run('n1', reload));
+    await n1.line(/SIGHUP: log level/);
+    await site.shell('kv backup create /var/lib/kv/backups --to /var/backups/kv');
+    await stop(n1);
+
+    await machine.shell('chmod 700 /etc/kv/tls');
+    const { code, stderr } = await endOf(machine.run('n1', unitSetting('ExecStart')));
+    expect(stderr).toContain('/etc/kv/tls/n1: permission denied');
+    expect(unitSetting('RestartPreventExitStatus')).toContain(String(code));
+  });
+
+  it('passes the checks of systemd-analyze, with an exposure of at most 1.5', async () => {
+    const analyze = tool('systemd-analyze');
+    const machine = new Machine(site);
+    await machine.shell('cp deploy/systemd/kv@.service /etc/systemd/system');
+    // `verify` only warns of a setting that it does not know.
+    expect(await machine.shell(`${analyze} verify kv@n1.service 2>&1`)).toBe('');
+    await machine.shell(
+      `${analyze} security --offline=true --threshold=15 /etc/systemd/system/kv@n1.service`,
+    );
+  });
+});

@@ -1,0 +1,63 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Stage } from '../support/processes/stage.js';
+import type { SpawnOptions, StagedProcess } from '../support/processes/staged-process.js';
+import { tool } from './tools.js';
+
+/**
+ * A network namespace that has only loopback. Its processes can use the ports and host names of the
+ * real files, because nothing else listens there and nothing can leave.
+ */
+export class Network {
+  readonly hostsFile: string;
+  readonly #stage: Stage;
+  readonly #holder: StagedProcess;
+  readonly #addresses = new Map<string, string>([['localhost', '127.0.0.1']]);
+  #assigned = 0;
+
+  private constructor(stage: Stage, holder: StagedProcess) {
+    this.#stage = stage;
+    this.#holder = holder;
+    this.hostsFile = join(stage.dir, `hosts-${holder.pid}`);
+    this.#writeHosts();
+  }
+
+  static async create(stage: Stage): Promise<Network> {
+    requireRoot();
+    const script = `${tool('ip')} link set lo up && echo up && exec sleep 3600`;
+    const holder = stage.run([tool('unshare'), '--net', 'sh', '-c', script]);
+    await holder.line(/^up$/);
+    return new Network(stage, holder);
+  }
+
+  /** Points a name at a new address, as a container gets one at each start, and returns it. */
+  assign(name: string): string {
+    this.#assigned += 1;
+    const address = `127.0.1.${this.#assigned}`;
+    this.#addresses.set(name, address);
+    this.#writeHosts();
+    return address;
+  }
+
+  /** Gives the address of one name to another too. */
+  alias(name: string, target: string): void {
+    this.#addresses.set(name, this.#addresses.get(target) ?? '');
+    this.#writeHosts();
+  }
+
+  run(command: readonly string[], options?: Omit<SpawnOptions, 'home'>): StagedProcess {
+    const enter = [tool('nsenter'), `--net=/proc/${this.#holder.pid}/ns/net`];
+    return this.#stage.run([...enter, ...command], options);
+  }
+
+  #writeHosts(): void {
+    const lines = [...this.#addresses].map(([name, address]) => `${address} ${name}\n`);
+    writeFileSync(this.hostsFile, lines.join(''));
+  }
+}
+
+/** @throws Error with one line that says what to do */
+export function requireRoot(): void {
+  if (process.platform !== 'linux' || process.getuid?.() !== 0)
+    throw new Error('this test creates namespaces and changes user: run it as root, on Linux');
+}
