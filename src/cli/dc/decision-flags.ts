@@ -8,8 +8,8 @@ const helpGroup = 'DATA CENTRE';
 export const namespacesFlag = (summary: string, exclusive: string[] = []) =>
   Flags.string({
     helpGroup,
-    helpValue: 'NAME,..',
-    summary,
+    helpValue: 'NAME',
+    summary: `${summary}; repeat for several`,
     multiple: true,
     multipleNonGreedy: true,
     delimiter: ',',

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { EndedPlan } from '../../core/metadata/cluster-metadata.js';
+import { summaryOf } from '../../core/rebalance/describe-plan.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanSummary, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { cleanText } from '../output/show-key.js';
@@ -21,7 +22,7 @@ export function planOfJob(view: Pick<TopologyView, 'plan' | 'ended'>, job: strin
   const ended = endedOfJob(view, job);
   if (ended === undefined) throw unknownJob(job);
   const how = ended.end === 'done' ? 'it is done' : 'it was cancelled';
-  const changes = ended.changes.map(cleanText).join(', ');
+  const changes = cleanText(summaryOf(ended.changes));
   throw new KvError('KV_USAGE', `${job} is not running: ${how} (${changes})`, {
     hints: ['kv job list'],
   });
@@ -46,7 +47,7 @@ export function endedOfJob(
 
 /** Formats a plan's outcome as one line. */
 export function endedText(plan: EndedPlan): string {
-  return `${jobOf(plan)} ${plan.end}: ${plan.changes.map(cleanText).join(', ')}`;
+  return `${jobOf(plan)} ${plan.end}: ${cleanText(summaryOf(plan.changes))}`;
 }
 
 function unknownJob(job: string): KvError {

@@ -22,11 +22,15 @@ export interface OwnerFacts {
  * fail `does`, because the plan gives up whatever they might still do.
  */
 export function isFenced(owners: Owners, facts: OwnerFacts): boolean {
-  return [owners.old, owners.next].every((set) =>
-    byCentre(set, facts).every((nodes) => {
-      const missing = nodes.filter((nodeId) => !facts.does(nodeId) || facts.isForgotten(nodeId));
-      return missing.length < majorityOf(nodes.length) || missing.every(facts.isForgotten);
-    }),
+  const isSettled = (nodeId: NodeId): boolean => facts.does(nodeId) || facts.isForgotten(nodeId);
+  // A plan for a data centre asks this of every range, and usually no owner is missing.
+  return [owners.old, owners.next].every(
+    (set) =>
+      set.every(isSettled) ||
+      byCentre(set, facts).every((nodes) => {
+        const missing = nodes.filter((nodeId) => !facts.does(nodeId) || facts.isForgotten(nodeId));
+        return missing.length < majorityOf(nodes.length) || missing.every(facts.isForgotten);
+      }),
   );
 }
 

@@ -6,7 +6,7 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
-import { gainedShares, type MovedPiece } from './plan-preview.js';
+import { gainedShares, type Move } from './plan-preview.js';
 
 type DiskReports = ReadonlyMap<
   NodeId,
@@ -28,12 +28,12 @@ const WARNS = 'nodes';
  */
 export function diskChecks(
   view: ClusterView,
-  pieces: readonly MovedPiece[],
+  moves: readonly Move[],
   reports: DiskReports,
 ): readonly PlanCheck[] {
   const { metadata } = view;
   // An unopened cluster has no data to move, only store overhead.
-  const gains = metadata.opened ? gainsOf(view, pieces, reports) : [];
+  const gains = metadata.opened ? gainsOf(view, moves, reports) : [];
   const gainers = metadata.members.flatMap(({ nodeId, name, host }) => {
     const own = gains.filter((gain) => gain.nodeId === nodeId);
     const { diskFreeBytes: free, diskReserveBytes: reserve = 0 } = reports.get(nodeId) ?? {};
@@ -108,14 +108,12 @@ interface Gain {
  * Estimates the bytes that each node gains per namespace, assuming that the namespace holds all
  * data. Sorted largest first.
  */
-function gainsOf(
-  view: ClusterView,
-  pieces: readonly MovedPiece[],
-  reports: DiskReports,
-): readonly Gain[] {
-  const gained = view.metadata.namespaces.flatMap((namespace) => {
+function gainsOf(view: ClusterView, moves: readonly Move[], reports: DiskReports): readonly Gain[] {
+  const gained = moves.flatMap(({ namespaces, pieces }) => {
+    // The others have equal gains. `default` comes first if it is among them.
+    const namespace = namespaces[0]!;
     const { holds } = view.placementOf(namespace).shares();
-    const gains = gainedShares(pieces.filter((piece) => piece.namespace === namespace));
+    const gains = gainedShares(pieces);
     const kept = [...reports].map(([nodeId, { loadBytes, diskBytes }]) => ({
       holds: holds.get(nodeId) ?? 0,
       loadBytes: diskBytes ?? loadBytes,

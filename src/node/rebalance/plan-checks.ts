@@ -12,7 +12,14 @@ import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';
-import { gainedShares, piecesOf, type MovedPiece, type PlanInputs } from './plan-preview.js';
+import {
+  countPieces,
+  gainedShares,
+  movesOf,
+  type Move,
+  type MovedPiece,
+  type PlanInputs,
+} from './plan-preview.js';
 
 /** The input to the checks that run before a plan starts. */
 export interface CheckedPlan {
@@ -29,20 +36,20 @@ export interface CheckedPlan {
  * Runs every check on a plan and returns all results, so the operator sees all problems together.
  */
 export function checksOf(plan: CheckedPlan, inputs: PlanInputs): readonly PlanCheck[] {
-  const pieces = piecesOf(plan.view);
+  const moves = movesOf(plan.view);
   return [
     runningCheck(plan),
     ...deadChecks(plan, inputs),
     ...leaverChecks(plan, inputs),
     ...maintenanceChecks(plan),
-    quorumCheck(plan, pieces, inputs),
+    quorumCheck(plan, moves, inputs),
     upCheck(plan, inputs),
     copiesCheck(plan),
     ...resumeChecks(plan),
-    ...hostChecks(plan.view, pieces),
-    ...removalAdvice(plan.view, pieces),
+    ...hostChecks(plan.view, moves),
+    ...removalAdvice(plan.view, moves),
     ...nodesChecks(plan),
-    ...diskChecks(plan.view, pieces, inputs.reports),
+    ...diskChecks(plan.view, moves, inputs.reports),
     releaseCheck(plan, inputs),
   ];
 }
@@ -167,19 +174,19 @@ export function nodesThatSee(nodeId: NodeId, reports: PlanInputs['reports']): re
 /** Checks that every moving range has enough live owners to cover all acknowledged writes. */
 function quorumCheck(
   { view, changes }: CheckedPlan,
-  pieces: readonly MovedPiece[],
+  moves: readonly Move[],
   { stateOf }: PlanInputs,
 ): PlanCheck {
   const dcs = new Map(view.metadata.members.map(({ nodeId, dc }) => [nodeId, dc]));
   const forgotten = forgottenBy(view.metadata, changes);
+  const up = new Set([...dcs.keys()].filter((nodeId) => stateOf(nodeId) === 'up'));
   const facts = {
     isForgotten: (nodeId: NodeId): boolean => forgotten.has(nodeId),
     dcOf: (nodeId: NodeId): string => dcs.get(nodeId) ?? '',
-    does: (nodeId: NodeId): boolean => stateOf(nodeId) === 'up',
+    does: (nodeId: NodeId): boolean => up.has(nodeId),
   };
   const lacking = (given: typeof facts): number =>
-    pieces.filter(({ old, next }) => !isCovered({ old, next, write: old, read: old }, given))
-      .length;
+    countPieces(moves, ({ old, next }) => !isCovered({ old, next, write: old, read: old }, given));
   const short = lacking(facts);
   if (short > 0) {
     const dead = view.metadata.members.filter(
@@ -192,14 +199,14 @@ function quorumCheck(
       first === undefined
         ? ''
         : `: start ${names}, or remove them with --forget --stage if permanently lost`;
-    const message = `${short} of ${pieces.length} moving ranges have too few live owners${remedy}`;
+    const message = `${short} of ${countPieces(moves)} moving ranges have too few live owners${remedy}`;
     return { name: 'quorum', passed: false, message };
   }
   const given = forgotten.size === 0 ? 0 : lacking({ ...facts, isForgotten: () => false });
   const message =
     given === 0
       ? `every moving range has enough live owners`
-      : `${given} of ${pieces.length} moving ranges have too few owners left: data held only by forgotten nodes is lost`;
+      : `${given} of ${countPieces(moves)} moving ranges have too few owners left: data held only by forgotten nodes is lost`;
   return { name: 'quorum', passed: true, message };
 }
 
@@ -326,17 +333,18 @@ function nameIn(view: ClusterView, nodeId: NodeId): string {
  */
 function hostChecks(
   { metadata: { members } }: ClusterView,
-  pieces: readonly MovedPiece[],
+  moves: readonly Move[],
 ): readonly PlanCheck[] {
   const hosts = new Map(members.map(({ nodeId, dc, host }) => [nodeId, `${dc}/${host}`]));
   const shared = (owners: readonly NodeId[]): number =>
     owners.length - new Set(owners.map((nodeId) => hosts.get(nodeId))).size;
   // On a single machine, every replica shares it, and the operator knows that.
   if (new Set(hosts.values()).size === 1) return [];
-  const crowded = pieces.filter((one) => shared(one.next) > shared(one.old));
+  const isCrowded = (one: MovedPiece): boolean => shared(one.next) > shared(one.old);
+  const crowded = moves.filter(({ pieces }) => pieces.some(isCrowded));
   if (crowded.length === 0) return [];
-  const names = [...new Set(crowded.map(({ namespace }) => namespace.name))].join(' ');
-  const message = `${crowded.length} ranges of ${names} will have several replicas on one host: add a host, or its failure takes them all`;
+  const names = crowded.flatMap(({ namespaces }) => namespaces.map(({ name }) => name)).join(' ');
+  const message = `${countPieces(crowded, isCrowded)} ranges of ${names} will have several replicas on one host: add a host, or its failure takes them all`;
   return [{ name: 'nodes', passed: false, message }];
 }
 
@@ -347,10 +355,7 @@ const MIN_SPEED_UP = 2;
  * Advises removing dead nodes instead of replacing them, if that restores their replicas sooner.
  * Nodes receive in parallel, so a plan takes as long as its largest gain.
  */
-function removalAdvice(
-  { metadata }: ClusterView,
-  pieces: readonly MovedPiece[],
-): readonly PlanCheck[] {
+function removalAdvice({ metadata }: ClusterView, moves: readonly Move[]): readonly PlanCheck[] {
   const { plan, namespaces } = metadata;
   const dead = plan?.changes.flatMap((one) => (one.kind === 'join' ? (one.replaces ?? []) : []));
   if (plan === undefined || dead === undefined || dead.length === 0) return [];
@@ -366,8 +371,8 @@ function removalAdvice(
     return now.every(([dc, count]) => (left[dc] ?? 0) >= count);
   });
   if (!keepsReplicas) return [];
-  const removal = gainsOf(piecesOf(clusterViewOf({ ...metadata, plan: { ...plan, changes } })));
-  const times = Math.max(...gainsOf(pieces)) / Math.max(...removal);
+  const removal = gainsOf(movesOf(clusterViewOf({ ...metadata, plan: { ...plan, changes } })));
+  const times = Math.max(...gainsOf(moves)) / Math.max(...removal);
   if (removal.length === 0 || times < MIN_SPEED_UP) return [];
   const names = namesText(dead.map((nodeId) => memberOf(metadata, nodeId)?.name ?? nodeId));
   const message = `removing ${names} restores the replicas about ${Math.round(times)} times faster, because ${removal.length} nodes share the work; a new node can join afterwards`;
@@ -375,6 +380,10 @@ function removalAdvice(
 }
 
 /** Returns the share of the ring that each gaining node receives, summed over the namespaces. */
-function gainsOf(pieces: readonly MovedPiece[]): readonly number[] {
-  return [...gainedShares(pieces).values()];
+function gainsOf(moves: readonly Move[]): readonly number[] {
+  const gains = new Map<NodeId, number>();
+  for (const { namespaces, pieces } of moves)
+    for (const [nodeId, share] of gainedShares(pieces))
+      gains.set(nodeId, (gains.get(nodeId) ?? 0) + share * namespaces.length);
+  return [...gains.values()];
 }

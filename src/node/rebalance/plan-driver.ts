@@ -364,8 +364,9 @@ function unfencedOwners(view: ClusterView, does: (nodeId: NodeId) => boolean): r
   const forgotten = forgottenMembers(view.metadata);
   const isForgotten = (nodeId: NodeId): boolean => forgotten.has(nodeId);
   const facts = { does, isForgotten, dcOf: (nodeId: NodeId): string => dcs.get(nodeId) ?? '' };
-  const lacking = namespaces
-    .flatMap((namespace) => movingRanges(view, namespace))
+  // Namespaces with equal replication share their ranges.
+  const lacking = [...new Set(namespaces.map((namespace) => movingRanges(view, namespace)))]
+    .flat()
     .filter(({ owners }) => !isFenced(owners, facts))
     .flatMap(({ owners }) => owners.write.filter((id) => !does(id) && !isForgotten(id)));
   return [...new Set(lacking)];

@@ -235,20 +235,26 @@ export class PlanFollower {
     const { ownId } = this.#parts;
     const forgotten = forgottenMembers(view.metadata);
     const sharers = new Set(sharersOf(view.metadata));
-    return view.metadata.namespaces
-      .flatMap((namespace) => movingGroups(namespace.id, movingRanges(view, namespace)))
-      .filter((group) => {
-        const gainer = moverOf(
-          group,
-          gainersOf(group.owners).filter((id) => !forgotten.has(id)),
-        );
-        if (gainer !== undefined) return gainer === ownId;
-        const sharer = moverOf(
-          group,
-          group.owners.next.filter((id) => sharers.has(id)),
-        );
-        return sharer === ownId || (isDriver && (sharer === undefined || absent.has(sharer)));
-      });
+    const isOwn = (group: MovingGroup): boolean => {
+      const gainer = moverOf(
+        group,
+        gainersOf(group.owners).filter((id) => !forgotten.has(id)),
+      );
+      if (gainer !== undefined) return gainer === ownId;
+      const sharer = moverOf(
+        group,
+        group.owners.next.filter((id) => sharers.has(id)),
+      );
+      return sharer === ownId || (isDriver && (sharer === undefined || absent.has(sharer)));
+    };
+    // Namespaces with equal replication share their ranges, and therefore their groups.
+    const known = new Map<readonly OwnedRange[], readonly MovingGroup[]>();
+    return view.metadata.namespaces.flatMap((namespace) => {
+      const ranges = movingRanges(view, namespace);
+      const own = known.get(ranges) ?? movingGroups(namespace.id, ranges).filter(isOwn);
+      known.set(ranges, own);
+      return own.map((group) => ({ ...group, namespace: namespace.id }));
+    });
   }
 
   /** Moves one group. Returns undefined on success, or the reason that it is blocked. */

@@ -2,39 +2,61 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import type { PlanNodeView, PlanPreview } from '../../core/rebalance/topology-views.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
+import type { Placement } from '../../core/ring/placement.js';
 import { changedPieces, RingPieces } from '../../core/ring/ring-pieces.js';
 import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
 import type { LivenessState, NodeReport } from '../../core/views/node-views.js';
+import { perPair } from '../../stdx/per-pair.js';
 import { safeSum } from '../../stdx/size.js';
 import type { ClusterView } from '../services.js';
 import { streamRateOf } from './planned-views.js';
 
 /** A range of the ring, with its owners before and after the plan. */
 export interface MovedPiece {
-  readonly namespace: Namespace;
   /** Share of the ring, 0..1. */
   readonly share: number;
   readonly old: readonly NodeId[];
   readonly next: readonly NodeId[];
 }
 
+/** The ranges whose owners a plan changes, and the namespaces in which they change alike. */
+export interface Move {
+  readonly namespaces: readonly Namespace[];
+  readonly pieces: readonly MovedPiece[];
+}
+
+const piecesBetween = perPair((now: Placement, next: Placement): readonly MovedPiece[] =>
+  changedPieces(now, next).map(({ start, end }) => ({
+    share: distanceBetween(start, end) / RING_SIZE,
+    old: now.replicaSetOf(start),
+    next: next.replicaSetOf(start),
+  })),
+);
+
 /**
- * Returns the ranges of every namespace whose owners the plan changes. The view must have a plan,
- * in any step.
+ * Returns what the view's plan moves, in any step. A plan for a data centre moves every range, so
+ * namespaces with equal replication share the work of examining them.
  */
-export function piecesOf(view: ClusterView): readonly MovedPiece[] {
+export function movesOf(view: ClusterView): readonly Move[] {
   const { planned } = view;
   if (planned === undefined) return [];
-  return view.metadata.namespaces.flatMap((namespace) => {
-    const now = view.placementOf(namespace);
-    const next = planned.placementOf(namespace);
-    return changedPieces(now, next).map(({ start, end }) => ({
-      namespace,
-      share: distanceBetween(start, end) / RING_SIZE,
-      old: now.replicaSetOf(start),
-      next: next.replicaSetOf(start),
-    }));
-  });
+  const moves = new Map<readonly MovedPiece[], readonly Namespace[]>();
+  for (const namespace of view.metadata.namespaces) {
+    const pieces = piecesBetween(view.placementOf(namespace), planned.placementOf(namespace));
+    moves.set(pieces, [...(moves.get(pieces) ?? []), namespace]);
+  }
+  return [...moves].map(([pieces, namespaces]) => ({ pieces, namespaces }));
+}
+
+/** Counts the matching ranges of all namespaces. */
+export function countPieces(
+  moves: readonly Move[],
+  matches: (piece: MovedPiece) => boolean = () => true,
+): number {
+  return moves.reduce(
+    (sum, one) => sum + one.namespaces.length * one.pieces.filter(matches).length,
+    0,
+  );
 }
 
 /** Whether a range gains an owner, so that its data must be copied. */
@@ -53,13 +75,15 @@ export function previewOf(
   view: ClusterView,
   { reports, stateOf }: PlanInputs,
 ): Omit<PlanPreview, 'checks'> {
-  const pieces = piecesOf(view);
+  const moves = movesOf(view);
   const { namespaces } = view.metadata;
   const defaultNamespace =
     namespaces.find(({ id }) => id === DEFAULT_NAMESPACE.id) ?? DEFAULT_NAMESPACE;
   const { holds } = view.placementOf(defaultNamespace).shares();
   const after = (view.planned ?? view).placementOf(defaultNamespace).shares();
-  const gained = gainedShares(pieces.filter(({ namespace }) => namespace === defaultNamespace));
+  const gained = gainedShares(
+    moves.find((one) => one.namespaces.includes(defaultNamespace))?.pieces ?? [],
+  );
   const kept = [...reports].map(([nodeId, { loadBytes }]) => ({
     holds: holds.get(nodeId) ?? 0,
     loadBytes,
@@ -89,8 +113,8 @@ export function previewOf(
   const max = nodes.reduce((bytes, { gainsBytes }) => Math.max(bytes, gainsBytes), 0);
   return {
     ranges: RingPieces.of(view.ring, view.planned?.ring).size * namespaces.length,
-    movingRanges: pieces.length,
-    copiedRanges: hasData ? pieces.filter(isCopied).length : 0,
+    movingRanges: countPieces(moves),
+    copiedRanges: hasData ? countPieces(moves, isCopied) : 0,
     movedBytes,
     // Nodes receive their ranges in parallel.
     movedMs: (max * 1000) / streamRateOf(view.metadata),

@@ -334,6 +334,7 @@ export class RingOperator {
       checks: 'enabled',
       commit: false,
       dryRun: false,
+      decisions: { acceptsLink: true },
       ...how,
     };
     this.#send(pick(running, this.#random), request);

@@ -17,7 +17,7 @@ class TwoDcs extends ChangingCluster {
   static async open(size = 5, prepare?: (cluster: TwoDcs) => void): Promise<TwoDcs> {
     const cluster = new TwoDcs(new Scheduler(eachTurn), 1);
     prepare?.(cluster);
-    cluster.startOptions = { vnodes: 4 };
+    cluster.startOptions = { vnodes: 4, repairCycleMs: 3_600_000 };
     cluster.locationOf = (host) => ({ host, rack: 'r1', dc: DC2.includes(host) ? 'dc2' : 'dc1' });
     await cluster.boot(size);
     await cluster.until(() => cluster.view('n1').metadata.voters.length === size);
@@ -143,9 +143,12 @@ describe('two data centres', () => {
     cluster.network.healAll();
     await cluster.until(() => cluster.isSettled(5));
     await cluster.lose(down);
+    const via = down === 'n1' ? 'n2' : 'n1';
+    const stale = await cluster.execute(via, { kind: 'get', key: 'k0', level: 'local-one' });
+    expect(stale.kind === 'read' && text(stale)).toBe('first');
     await cluster.change('n4', { action: 'retire-dc', dc: 'dc2' }, { checks: 'enabled' });
     await cluster.until(() => cluster.running().length === 2, MOVE_MS);
-    expect(await cluster.values(down === 'n1' ? 'n2' : 'n1', 'default')).toEqual(['alone']);
+    expect(await cluster.values(via, 'default')).toEqual(['alone']);
   });
 
   it('both survive if each abandons the other', async () => {

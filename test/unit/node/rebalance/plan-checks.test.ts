@@ -6,7 +6,7 @@ import type {
 import { blockersOf } from '../../../../src/core/rebalance/plan-blockers.js';
 import { diskChecks } from '../../../../src/node/rebalance/disk-checks.js';
 import { checksOf } from '../../../../src/node/rebalance/plan-checks.js';
-import { piecesOf } from '../../../../src/node/rebalance/plan-preview.js';
+import { movesOf } from '../../../../src/node/rebalance/plan-preview.js';
 import { clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 
@@ -67,7 +67,7 @@ describe('the disk space check', () => {
     // Data that is compressed on the source disk is also compressed on the target.
     const report = { loadBytes: 90 * GIB, diskBytes: 30 * GIB, diskFreeBytes };
     const reports = new Map([1, 2, 3, 4].map((n) => [idOf(n), report]));
-    return diskChecks(views.now, piecesOf(views.now), reports);
+    return diskChecks(views.now, movesOf(views.now), reports);
   }
 
   it('blocks for the default namespace, assuming that it holds all the data', () => {
