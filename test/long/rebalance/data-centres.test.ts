@@ -1,23 +1,33 @@
 import { describe, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { text } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster, MOVE_MS } from '../../support/cluster/changing-cluster.js';
-import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
+import { faultyLinks, type LinkFault } from '../../support/cluster/link-faults.js';
 
 const DC1 = ['n1', 'n2', 'n3'];
 const DC2 = ['n4', 'n5'];
 const KEYS = Array.from({ length: 16 }, (_, i) => `k${i}`);
 const SERIAL = { mode: 'serial', defaultLevel: 'serial' } as const;
 
+/** Fails the repairs of a node that has no ranges to move in a plan. */
+const onlyPlansRepair: LinkFault = (link, run) => ({
+  repair: async (request, remainingMs) => {
+    if ((run.node.plan().report?.streams.length ?? 0) > 0)
+      return await link.repair(request, remainingMs);
+    throw new KvError('KV_UNREACHABLE', 'the test allows no other repair');
+  },
+});
+
 /** Three nodes in dc1, which has the majority of the voters, and two in dc2. */
 class TwoDcs extends ChangingCluster {
   static async open(size = 5, prepare?: (cluster: TwoDcs) => void): Promise<TwoDcs> {
     const cluster = new TwoDcs(new Scheduler(eachTurn), 1);
     prepare?.(cluster);
-    cluster.startOptions = { vnodes: 4, repairCycleMs: 3_600_000 };
+    cluster.startOptions = { vnodes: 4 };
     cluster.locationOf = (host) => ({ host, rack: 'r1', dc: DC2.includes(host) ? 'dc2' : 'dc1' });
     await cluster.boot(size);
     await cluster.until(() => cluster.view('n1').metadata.voters.length === size);
@@ -136,19 +146,21 @@ describe('two data centres', () => {
     expect(cluster.view('n4').metadata.namespaces.map(({ name }) => name)).toEqual(names);
   });
 
-  it.each(DC1)('copy what only the retiring one has, while %s is down', async (down) => {
-    const cluster = await TwoDcs.open(5, faultyLinks(loseHints));
+  it('copy what only the retiring one has, also in the ranges of a node that is down', async () => {
+    const cluster = await TwoDcs.open(5, faultyLinks(onlyPlansRepair));
     await cluster.partition();
     await cluster.write('n4', 'default', 'alone');
+    await cluster.scheduler.advance(3_000);
+    for (const { nodeId } of cluster.view('n4').metadata.members)
+      await cluster.run(cluster.at('n4').node.hints.purge(nodeId));
     cluster.network.healAll();
     await cluster.until(() => cluster.isSettled(5));
-    await cluster.lose(down);
-    const via = down === 'n1' ? 'n2' : 'n1';
-    const stale = await cluster.execute(via, { kind: 'get', key: 'k0', level: 'local-one' });
+    await cluster.lose('n2');
+    const stale = await cluster.execute('n1', { kind: 'get', key: 'k0', level: 'local-one' });
     expect(stale.kind === 'read' && text(stale)).toBe('first');
     await cluster.change('n4', { action: 'retire-dc', dc: 'dc2' }, { checks: 'enabled' });
     await cluster.until(() => cluster.running().length === 2, MOVE_MS);
-    expect(await cluster.values(via, 'default')).toEqual(['alone']);
+    expect(await cluster.values('n1', 'default')).toEqual(['alone']);
   });
 
   it('both survive if each abandons the other', async () => {
