@@ -6,6 +6,9 @@
 const UNSETTLED = 13;
 /** The threads mostly wait for the disk, so there are more of them than cores. */
 const THREADS = { perCore: 4, min: 12, max: 64 };
+const DIAL_CHECK_MS = 50;
+/** The resources that are no pending work: dials, their sockets, and the standard streams. */
+const IDLE = ['ConnectWrap', 'TCPSocketWrap', 'PipeWrap', 'TTYWrap'];
 
 /** Runs `main` like the top level of an ES module. */
 exports.launch = function launch(main) {
@@ -15,8 +18,22 @@ exports.launch = function launch(main) {
     process.exitCode ??= UNSETTLED;
   };
   process.once('beforeExit', unsettled);
-  void main().then(() => process.off('beforeExit', unsettled));
+  void main().then(() => {
+    process.off('beforeExit', unsettled);
+    const timer = setInterval(() => {
+      if (onlyDialsRemain(process.getActiveResourcesInfo())) process.exit();
+    }, DIAL_CHECK_MS);
+    timer.unref();
+  });
 };
+
+/**
+ * Whether nothing but unanswered dials keeps the process running. gRPC cannot cancel a dial, so an
+ * address behind a cut link would hold a finished command for minutes.
+ */
+function onlyDialsRemain(resources) {
+  return resources.includes('ConnectWrap') && resources.every((one) => IDLE.includes(one));
+}
 
 function sizeThreadPool({ env, execArgv }) {
   // A preloaded ES module has already started the pool, and the node must not count on more threads.
