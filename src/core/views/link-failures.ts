@@ -88,13 +88,13 @@ const CAUSES = {
   untrusted: {
     fault: 'either',
     matches: /from another authority/,
-    why: 'the certificate of TO is from an authority that is not trusted on FROM',
+    why: 'the certificate of TO is from an authority that is not trusted by FROM',
     ...TRUST,
   },
   'own-untrusted': {
     fault: 'own',
     matches: /does not accept this node's certificate/,
-    why: 'the certificate of FROM is not accepted on TO',
+    why: 'the certificate of FROM is not accepted by TO',
     ...TRUST,
   },
   'wrong-name': {

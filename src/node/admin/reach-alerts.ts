@@ -59,7 +59,9 @@ export function* reachAlerts(
   );
   for (const place of silent.size === 0 ? [] : placesOf(nodes)) {
     const lost = place.nodes.filter((node) => silent.has(node));
-    const isLost = place.nodes.every(({ liveness }) => liveness !== 'up');
+    const isLost = place.nodes.every(
+      (node) => node.liveness !== 'up' && !refusing.has(node.nodeId),
+    );
     if (!isLost || lost.length < (place.kind === 'dc' ? 1 : 2)) continue;
     alerts.push(placeAlert(reach, place, lost));
     for (const node of lost) silent.delete(node);

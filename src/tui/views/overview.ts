@@ -74,7 +74,6 @@ function heights(state: State, area: Area): Heights {
   const max = area.height < 14 ? 1 : area.height < 25 && !isOutage ? 3 : 6;
   const alertRows = alerts === 0 ? 0 : 1 + Math.min(alerts, max);
   const trends = area.tall;
-  const eventRows = area.height < 14 ? 0 : 1 + EVENTS;
   const status = facts.tick?.status;
   const changes = status !== undefined && isChanging(status) ? 1 : 0;
   const usage = usageLines(status?.usage, area.width).length;
@@ -86,6 +85,9 @@ function heights(state: State, area: Area): Heights {
     1 +
     alertRows +
     (trends ? TREND_ROWS : 0);
+  // The events of an outage only repeat its alert, so they give way to the nodes.
+  const isTight = isOutage && area.height - fixed - 1 - EVENTS < overviewRows(state).length;
+  const eventRows = area.height < 14 || isTight ? 0 : 1 + EVENTS;
   const room = Math.max(1, area.height - fixed - eventRows);
   const table = Math.min(room, Math.max(1, overviewRows(state).length));
   const events = eventRows === 0 ? 0 : eventRows + room - table;

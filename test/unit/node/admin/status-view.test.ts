@@ -13,14 +13,18 @@ import { clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 
 /** Returns the status that n1 reports when the given nodes are down and no other node responds. */
-function statusOf({ now: view }: ViewsUnderTest, down: readonly NodeId[] = []): StatusView {
+function statusOf(
+  { now: view }: ViewsUnderTest,
+  down: readonly NodeId[] = [],
+  linkFailure: ViewContext['linkFailure'] = () => undefined,
+): StatusView {
   const context: ViewContext = {
     ...{ view, ownId: idOf(1), results: new Map(), otherClusters: [], atMs: 0, round: 0 },
     gossipIntervalMs: 1000,
     stateOf: (nodeId) => (down.includes(nodeId) ? 'down' : 'up'),
     addressesOf: () => undefined,
     livenessOf: () => undefined,
-    linkFailure: () => undefined,
+    linkFailure,
   };
   return new Incremental(statusView(context, rangesView(context).get())).get();
 }
@@ -59,6 +63,16 @@ describe('ranges have no quorum', () => {
     views.step('write-both');
     expect(statusOf(views, [idOf(4)]).ranges.noQuorum).toBe(lost + 1);
   });
+});
+
+it('a data centre whose nodes refuse the viewed node is not reported as unreachable', () => {
+  const causes = new Map([[idOf(4), 'expired']]);
+  const peers = [2, 3, 4, 5].map(idOf);
+  const { alerts } = statusOf(twoCentres(2), peers, (nodeId) => ({
+    ...{ cause: causes.get(nodeId) ?? 'own-untrusted', detail: '', forMs: 9, isLasting: true },
+  }));
+  const down = alerts.filter(({ code }) => code === 'KV_NODE_DOWN');
+  expect(down.map(({ node, dc }) => node ?? dc?.name)).toEqual(['n4']);
 });
 
 describe('missing replicas', () => {
