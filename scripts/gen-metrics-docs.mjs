@@ -58,7 +58,9 @@ function fromSpec(name, nodes) {
       property.initializer ?? nodes.filter(ts.isVariableDeclaration).find(isNamed)?.initializer
     );
   };
-  const labels = field('labels')?.properties.map((label) => label.name.getText());
+  const labels =
+    field('labels')?.properties.map((label) => label.name.getText()) ??
+    field('labelNames')?.elements.map((label) => label.text);
   return {
     help: field('help')?.text,
     labels: labels ?? [field('label')?.text ?? []].flat(),

@@ -24,6 +24,7 @@ import { AdminService, type AdminServiceParts } from '../../src/node/admin/admin
 import { reportReply } from '../../src/node/admin/brief-report.js';
 import { ClusterReports, reportsIn } from '../../src/node/admin/cluster-reports.js';
 import { EventLog } from '../../src/node/admin/event-log.js';
+import type { HealthMetricsParts } from '../../src/node/admin/health-metrics.js';
 import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
 import { TopologyAdmin } from '../../src/node/rebalance/topology-admin.js';
 import { SecurityAdmin } from '../../src/node/security/security-admin.js';
@@ -88,6 +89,8 @@ export class StatusCluster {
   readonly admin: AdminService;
   readonly events: EventLog;
   readonly security: SecurityAdmin;
+  /** What the node's services are built from. */
+  readonly parts: AdminServiceParts & Omit<HealthMetricsParts, 'metrics'>;
   view: ClusterView;
   /** The report requests that the node has sent, and the bytes of the replies. */
   readonly traffic = { requests: 0, bytes: 0 };
@@ -121,7 +124,8 @@ export class StatusCluster {
       storage: () => Promise.resolve([]),
       inspect: () => Promise.resolve(new Map()),
       // The admin calls use no other part.
-    } as unknown as AdminServiceParts;
+    } as unknown as StatusCluster['parts'];
+    this.parts = parts;
     const reports = new ClusterReports(parts);
     const topology = new TopologyAdmin({
       ...parts,
@@ -170,6 +174,8 @@ export class StatusCluster {
         livenessOf,
         linkFailure: (id: string) =>
           this.#shape.isBlocked?.(at, this.#positionOf(id)) === true ? BLOCKED : undefined,
+        hasFailed: () => false,
+        isFull: () => false,
         addressesOf: () => undefined,
         clockOffsetMs: () => 0,
         round: () => 86_400,

@@ -27,6 +27,17 @@ export interface GaugesSpec extends Pick<MetricSpec, 'name' | 'help'> {
   readonly label: string;
 }
 
+/** A metric with any number of labels. It is a counter if its name ends in `_total`. */
+export interface SeriesSpec extends Pick<MetricSpec, 'name' | 'help'> {
+  readonly labelNames: readonly string[];
+}
+
+/** One series of a metric. Its label values are in the order of `labelNames`. */
+export interface Series {
+  readonly labels: readonly string[];
+  readonly value: number;
+}
+
 /**
  * Creates metrics. The same name and labels return the same instance, so callers can hold on to it.
  */
@@ -44,4 +55,6 @@ export interface Metrics {
    * returns.
    */
   gaugesFrom(spec: GaugesSpec, read: () => ReadonlyMap<string, number>): void;
+  /** Registers a metric that has exactly the series that `read` returns on each collection. */
+  seriesFrom(spec: SeriesSpec, read: () => readonly Series[]): void;
 }

@@ -72,7 +72,7 @@ export function wireData(
     hints,
     heal,
     context: coordinator.context,
-    execute: coordinator.execute.bind(coordinator),
+    execute: coordinator.executeForwarded.bind(coordinator),
   });
   const restore = new RestoreService({ ...parts, coordinator });
   return { replica, coordinator, restore, hints, serial, heal };

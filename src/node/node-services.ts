@@ -3,6 +3,7 @@ import type { NodeDetailView } from '../core/views/node-views.js';
 import { AdminForwarder } from './admin/admin-forwarder.js';
 import { AdminService } from './admin/admin-service.js';
 import { reportReply } from './admin/brief-report.js';
+import { HealthMetrics } from './admin/health-metrics.js';
 import { reporter } from './admin/node-report.js';
 import { AdmittedReplica } from './admission/admitted-replica.js';
 import { ByteBudget } from './admission/byte-budget.js';
@@ -29,6 +30,7 @@ export interface NodeServices extends ClusterServices, DataServices {
   readonly storage: StorageServices;
   readonly topology: TopologyServices;
   readonly admin: AdminService;
+  readonly health: HealthMetrics;
   readonly forwarder: AdminForwarder;
   readonly backups: BackupService | undefined;
   readonly dispatch: Dispatch;
@@ -127,6 +129,7 @@ export function wireServices(resources: NodeResources): NodeServices {
     storage: keeping,
     topology,
     admin,
+    health: new HealthMetrics({ ...parts, report }),
     forwarder,
     backups: wireBackup(resources, { ...common, forwarder }),
     dispatch,

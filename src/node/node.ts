@@ -130,6 +130,11 @@ export class KvNode {
     return this.#services.admin;
   }
 
+  /** Brings the health metrics up to date. Call it before each scrape. */
+  refreshHealth(): Promise<void> {
+    return this.#services.health.refresh();
+  }
+
   /** Changes the security stage and revokes node certificates. */
   get security(): NodeServices['security'] {
     return this.#services.security;
@@ -330,6 +335,7 @@ export class KvNode {
     const members = this.#services.metadata.current()?.metadata.members.length ?? 1;
     this.#publishSequence();
     this.#checkPeersAccept();
+    this.#services.membership.setFull(this.#opened.disk.fullness() !== undefined);
     this.#housekeeping = clock.after(
       HOUSEKEEPING_MS * Math.ceil(members / GOSSIP_LIMITS.membersPerSequenceSecond),
       () => {

@@ -1,5 +1,12 @@
 import type { LogFields, Logger } from '../env/log.js';
-import type { GaugesSpec, Labels, Metrics, MetricSpec } from '../env/metrics.js';
+import type {
+  GaugesSpec,
+  Labels,
+  Metrics,
+  MetricSpec,
+  Series,
+  SeriesSpec,
+} from '../env/metrics.js';
 
 export interface LogLine {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
@@ -40,6 +47,13 @@ export class MetricsRecorder implements Metrics {
   readonly #cells = new Map<string, { value: number }>();
   readonly #readers = new Map<string, () => number>();
   readonly #families = new Map<string, (labels: Labels) => number | undefined>();
+  readonly #series = new Map<string, () => readonly Series[]>();
+
+  /** The values of a metric from `seriesFrom`, by its label values joined with spaces. */
+  series(name: string): Readonly<Record<string, number>> {
+    const all = this.#series.get(name)?.() ?? [];
+    return Object.fromEntries(all.map(({ labels, value }) => [labels.join(' '), value]));
+  }
 
   /** The sum of a counter or histogram, or the value of a gauge. Zero if never recorded. */
   value(name: string, labels: Labels = {}): number {
@@ -85,6 +99,10 @@ export class MetricsRecorder implements Metrics {
 
   gaugesFrom({ name, label }: GaugesSpec, read: () => ReadonlyMap<string, number>): void {
     this.#families.set(name, (labels) => read().get(labels[label] ?? ''));
+  }
+
+  seriesFrom({ name }: SeriesSpec, read: () => readonly Series[]): void {
+    this.#series.set(name, read);
   }
 
   #cellOf({ name, labels }: MetricSpec): { value: number } {

@@ -158,7 +158,7 @@ function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertV
       alert('warn', 'KV_RING_DISAGREES', { node: undefined, message, hints: ['kv ring show'] }),
     );
   }
-  const releases = new Set(nodes.flatMap((node) => node.report?.release ?? []));
+  const releases = new Set(nodes.flatMap((node) => releaseOf(context, node) ?? []));
   if (releases.size > 1) {
     const message = `nodes run different versions of kv: ${[...releases].sort().join(', ')}`;
     alerts.push(
@@ -173,6 +173,16 @@ function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertV
   if (waiting === undefined) return [...alerts, ...copiesAlerts(metadata)];
   const { message, hints } = waiting;
   return [...alerts, alert('bad', 'KV_AWAITING_NODES', { node: undefined, message, hints })];
+}
+
+/** Returns the version that a node reports, or else the one that it gossips while it is up. */
+function releaseOf(
+  context: ViewContext,
+  { nodeId, liveness, report }: NodeView,
+): string | undefined {
+  if (report !== undefined || liveness !== 'up') return report?.release;
+  const release = context.livenessOf(nodeId)?.release;
+  return release === '' ? undefined : release;
 }
 
 /**

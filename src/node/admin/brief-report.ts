@@ -46,7 +46,10 @@ export function reportReply(parts: ReportReplyParts, brief: BriefRequest | undef
 }
 
 /** Groups the peers that run but cannot be dialled by the cause. */
-function linksOf({ liveness }: ReportReplyParts, members: readonly Member[]): ReportedLinks[] {
+export function linksOf(
+  { liveness }: ReportReplyParts,
+  members: readonly Member[],
+): ReportedLinks[] {
   const byCause = new Map<string, ReportedLinks & { forMs: number; nodeIds: NodeId[] }>();
   for (const { nodeId } of members) {
     const failure = liveness.linkFailure(nodeId);

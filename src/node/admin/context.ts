@@ -24,6 +24,8 @@ export interface ViewContext {
   readonly livenessOf: (nodeId: NodeId) => PeerLivenessView | undefined;
   readonly linkFailure: (nodeId: NodeId) => PeerLinkFailure | undefined;
   readonly addressesOf: (nodeId: NodeId) => NodeAddresses | undefined;
+  /** What the nodes gossip about their disks. It is present if their reports were not requested. */
+  readonly disks?: { hasFailed(nodeId: NodeId): boolean; isFull(nodeId: NodeId): boolean };
 }
 
 /** Adds the liveness lookups to a snapshot. */
@@ -83,18 +85,20 @@ export function shownState(member: Member, liveness: LivenessState): ShownState 
  * not reported that it is not ready.
  */
 export function isServing(context: ViewContext, nodeId: NodeId): boolean {
-  if (context.stateOf(nodeId) === 'down') return false;
+  const { disks } = context;
+  if (context.stateOf(nodeId) === 'down' || disks?.hasFailed(nodeId) === true) return false;
   const report = context.results.get(nodeId)?.report;
   const failure = context.linkFailure(nodeId);
   // A report shows that a node has just returned, and that its link is about to reconnect.
-  if (failure !== undefined && (failure.isLasting || report === undefined)) return false;
+  const isSilent = report === undefined && disks === undefined;
+  if (failure !== undefined && (failure.isLasting || isSilent)) return false;
   return report?.ready !== false;
 }
 
 /** Whether a node is serving and has not reported a full disk. */
 function takesWrites(context: ViewContext, nodeId: NodeId): boolean {
   const refused = context.results.get(nodeId)?.report?.writesRefused ?? '';
-  return isServing(context, nodeId) && refused === '';
+  return isServing(context, nodeId) && refused === '' && context.disks?.isFull(nodeId) !== true;
 }
 
 /** Returns the members that cannot take a write, together with the given ones. */

@@ -29,22 +29,18 @@ import { clusterUsage } from './usage-view.js';
 /** Returns cluster health, cluster-wide statistics and one row per node. */
 export function* statusView(context: ViewContext, ranges: RangesView): Steps<StatusView> {
   const { metadata, ring } = context.view;
-  const shares = sharesOf(context.view);
-  const nodes = yield* mapped(presentMembers(context), VIEW_LIMITS.rowsAtOnce, (member) =>
-    nodeView(context, member, shares),
-  );
   const vantage = { coordinator: context.ownId, unavailable: unavailableNodes(context) };
   const levels = yield* levelsView(context.view, vantage).steps();
-  const alerts = yield* alertsOf(context, nodes, levels);
+  const shares = sharesOf(context.view);
+  const { health, voters, nodes, alerts } = yield* healthView(context, ranges, { shares, levels });
   if (nodes.length > VIEW_LIMITS.rowsAtOnce) yield;
   const reports = nodes.flatMap(({ nodeId }) => context.results.get(nodeId)?.report ?? []);
   const copies = fewestCopies(metadata);
-  const total = metadata.voters.length;
   const isWaiting = missingNodes(metadata) > 0;
   return {
     clusterId: metadata.clusterId,
     cluster: metadata.clusterName,
-    health: isWaiting ? 'CRITICAL' : healthOf(ranges, !alerts.every(isInformational)),
+    health,
     viewedFrom: nameOf(context, context.ownId),
     atMs: context.atMs,
     opened: metadata.opened,
@@ -54,7 +50,7 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
     ring: { hash: ring.hash, epoch: metadata.epoch, ...agreement(context) },
     ranges,
     levels,
-    voters: { total, alive: total - lostVoters(context, nodes).length },
+    voters,
     reads: sumOf(reports, (report) => report.reads),
     writes: sumOf(reports, (report) => report.writes),
     loadBytes: reports.reduce((sum, report) => safeSum(sum, report.loadBytes), 0),
@@ -67,6 +63,29 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
       reportOf: (nodeId) => context.results.get(nodeId)?.report,
     }),
   };
+}
+
+/** The part of the status that the metrics export too. */
+export type HealthView = Pick<StatusView, 'health' | 'ranges' | 'voters' | 'nodes' | 'alerts'>;
+
+type NodeShares = Pick<Shares, 'primary' | 'holds'>;
+
+/** Returns the health and its reasons. The shares and levels only fill in rows and messages. */
+export function* healthView(
+  context: ViewContext,
+  ranges: RangesView,
+  { shares, levels }: { readonly shares: NodeShares; readonly levels: StatusView['levels'] },
+): Steps<HealthView> {
+  const { metadata } = context.view;
+  const nodes = yield* mapped(presentMembers(context), VIEW_LIMITS.rowsAtOnce, (member) =>
+    nodeView(context, member, shares),
+  );
+  const alerts = yield* alertsOf(context, nodes, levels);
+  const total = metadata.voters.length;
+  const voters = { total, alive: total - lostVoters(context, nodes).length };
+  const isWaiting = missingNodes(metadata) > 0;
+  const health = isWaiting ? 'CRITICAL' : healthOf(ranges, !alerts.every(isInformational));
+  return { health, ranges, voters, nodes, alerts };
 }
 
 /** Alerts for states that an operator requested, or that are normal in a new or trial cluster. */
@@ -134,7 +153,7 @@ function sumOf(
 }
 
 /** Builds a member's row from the metadata, gossip and the member's report. */
-export function nodeView(context: ViewContext, member: Member, shares: Shares): NodeView {
+export function nodeView(context: ViewContext, member: Member, shares: NodeShares): NodeView {
   const viewing = member.nodeId === context.ownId;
   const result = context.results.get(member.nodeId);
   const peerLiveness = context.livenessOf(member.nodeId);

@@ -5,6 +5,8 @@ import type { OperationView } from '../../core/views/node-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { Counter, Metrics, Observer } from '../../env/metrics.js';
 import { Histogram } from '../../stdx/histogram.js';
+import type { MetadataService } from '../services.js';
+import { NamespaceOperations } from './namespace-operations.js';
 
 type OperationKind = ClientRequest['kind'];
 
@@ -18,13 +20,15 @@ export class CoordinatorMetrics {
   readonly replans: Counter;
   readonly corruptCopies: Counter;
   readonly healedCopies: Counter;
+  readonly byNamespace: NamespaceOperations;
   readonly #superseded: Counter;
   readonly #metrics: Metrics;
   readonly #durations: ReadonlyMap<OperationKind, Observer>;
   readonly #outcomes = new Map<OperationKind, Map<string, Map<string, Counter>>>();
 
-  constructor(metrics: Metrics) {
+  constructor(metrics: Metrics, metadata: MetadataService) {
     this.#metrics = metrics;
+    this.byNamespace = new NamespaceOperations(metrics, metadata);
     const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
     this.readRepairs = counter(
       'kv_read_repairs_total',

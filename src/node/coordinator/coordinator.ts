@@ -85,6 +85,8 @@ interface Running {
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
   readonly done: Done;
+  /** Another coordinator received the request from its client. */
+  isForwarded: boolean;
 }
 
 /**
@@ -104,7 +106,7 @@ export class Coordinator {
   constructor(parts: CoordinatorParts) {
     this.#parts = parts;
     const { clock, buggify, hlc, expiry, metadata } = parts;
-    this.#metrics = new CoordinatorMetrics(parts.metrics);
+    this.#metrics = new CoordinatorMetrics(parts.metrics, metadata);
     this.#admission = new RequestValidator(parts);
     this.#reads = new OperationStats(clock);
     this.#writes = new OperationStats(clock);
@@ -140,14 +142,30 @@ export class Coordinator {
    * plus one timer tick.
    */
   execute(request: ClientRequest, remainingMs: number, done: Done): void {
+    this.#start(this.#running(request, remainingMs, done), remainingMs);
+  }
+
+  /** Like `execute`, for a serial operation that its first coordinator counts for the namespace. */
+  executeForwarded(request: ClientRequest, remainingMs: number, done: Done): void {
+    const running = this.#running(request, remainingMs, done);
+    running.isForwarded = true;
+    this.#start(running, remainingMs);
+  }
+
+  #running(request: ClientRequest, remainingMs: number, done: Done): Running {
     const startMs = this.#parts.clock.monotonicMs();
-    const running: Running = {
+    return {
       request,
       startMs,
       deadlineMs: startMs + remainingMs,
       trace: request.trace ? new TraceRecorder(this.#parts.clock) : undefined,
       done,
+      isForwarded: false,
     };
+  }
+
+  #start(running: Running, remainingMs: number): void {
+    const { request } = running;
     const refusal = this.#admission.refusalOf(request, remainingMs);
     if (refusal !== undefined) {
       this.#end(running, refusal);
@@ -364,6 +382,7 @@ export class Coordinator {
     const tookMs = this.#tookMs(running);
     const outcome = result instanceof KvError ? result.code : 'ok';
     this.#metrics.ended(request, outcome, tookMs);
+    if (!running.isForwarded) this.#metrics.byNamespace.count(request.kind, request, outcome);
     if (outcome === 'ok') this.#context.hedging.refill();
     const stats = isWrite(request) ? this.#writes : this.#reads;
     stats.record(running.startMs + tookMs, tookMs);

@@ -307,10 +307,10 @@ function httpFacade(
   { metrics, node, starting }: Parameters<typeof openListeners>[1],
 ): HttpFacade {
   return {
-    metrics: async () => ({
-      contentType: metrics.registry.contentType,
-      body: await metrics.registry.metrics(),
-    }),
+    metrics: async () => {
+      await node()?.refreshHealth();
+      return { contentType: metrics.registry.contentType, body: await metrics.registry.metrics() };
+    },
     refuseMetrics: metricsGuard(metricsAccess, tls, () => node()?.metadata.current()?.metadata),
     notReady: () => {
       const running = node();

@@ -20,6 +20,8 @@ export const FACT = {
    * and in older releases.
    */
   log: 'log',
+  /** `full` while the node rejects writes for lack of disk space, then `free`; absent until then. */
+  space: 'space',
   /** In a tombstone: wall time of the removal in ms. */
   departed: 'departed',
 } as const;
@@ -32,6 +34,9 @@ export const STOPPING = 'stopping';
  * is excluded from work that must write there.
  */
 export const FAILED = 'failed';
+
+/** The value of the `space` fact while the node rejects writes. */
+export const FULL = 'full';
 
 /**
  * Whether a fact changes constantly and is not urgent. Such facts have the same priority as

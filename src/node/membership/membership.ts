@@ -24,7 +24,7 @@ import {
   type Incarnation,
 } from './endpoint-state.js';
 import { EndpointTable } from './endpoint-table.js';
-import { FACT, FAILED, STOPPING } from './fact-names.js';
+import { FACT, FAILED, FULL, STOPPING } from './fact-names.js';
 import { GossipEvents, type PeerSeen } from './gossip-events.js';
 import { Gossiper } from './gossiper.js';
 import { LivenessView } from './liveness-view.js';
@@ -263,6 +263,18 @@ export class Membership implements LivenessService, PeerDirectory {
    */
   hasFailedLog(nodeId: NodeId): boolean {
     return this.#statesFailure(nodeId, FACT.log);
+  }
+
+  /** Whether a node, possibly this one, has reported that its disk is too full for writes. */
+  isFull(nodeId: NodeId): boolean {
+    const state = this.#endpointOf(nodeId);
+    return state !== undefined && factOf(state, FACT.space) === FULL;
+  }
+
+  /** Gossips a change of this node's disk space. A node that was never full gossips nothing. */
+  setFull(isFull: boolean): void {
+    if (isFull !== this.isFull(this.#options.self.nodeId))
+      this.setFact(FACT.space, isFull ? FULL : 'free');
   }
 
   /** Returns the liveness view of every node, this node first. */

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { asKvError, KvError } from '../../core/errors.js';
 import { FEATURES, waitsForUpgrade } from '../../core/features.js';
 import type { Member, Namespace } from '../../core/metadata/cluster-metadata.js';
 import { levelRefusal } from '../../core/mode-rules.js';
@@ -80,7 +80,7 @@ export class ScanCoordinator {
 
   /** Returns the page at the request's cursor. @throws KvError */
   async page(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
-    const { clock, stopping } = this.#parts;
+    const { clock, stopping, context } = this.#parts;
     const startMs = clock.monotonicMs();
     try {
       const scan = this.#admit(request);
@@ -90,9 +90,11 @@ export class ScanCoordinator {
       const result = resultOf(scan, await this.#read(scan, startMs + remainingMs));
       this.#counters.pages.inc();
       this.#counters.keys.inc(result.entries.length);
+      context.metrics.byNamespace.count('scan', request, 'ok');
       return result;
     } catch (error) {
       this.#counters.failures.inc();
+      context.metrics.byNamespace.count('scan', request, asKvError(error).code);
       throw error;
     }
   }

@@ -1,5 +1,12 @@
 import { Counter, Gauge, Registry } from 'prom-client';
-import type { GaugesSpec, Labels, Metrics, MetricSpec } from '../../../env/metrics.js';
+import type {
+  GaugesSpec,
+  Labels,
+  Metrics,
+  MetricSpec,
+  Series,
+  SeriesSpec,
+} from '../../../env/metrics.js';
 import { BucketCounts, CountedHistogram } from './bucket-counts.js';
 
 /**
@@ -96,6 +103,17 @@ export class PrometheusMetrics implements Metrics {
       metric.reset();
       for (const [value, reading] of read()) metric.labels(value).set(reading);
     });
+  }
+
+  seriesFrom({ name, help, labelNames }: SeriesSpec, read: () => readonly Series[]): void {
+    const collect = (): void => {
+      metric.reset();
+      // A reset leaves a metric without labels at 0.
+      if (labelNames.length === 0) metric.remove();
+      for (const { labels, value } of read()) metric.labels(...labels).inc(value);
+    };
+    const options = { name, help, labelNames, registers: [this.registry], collect };
+    const metric = name.endsWith('_total') ? new Counter(options) : new Gauge(options);
   }
 
   #gaugeFamily(spec: MetricSpec): GaugeFamily {

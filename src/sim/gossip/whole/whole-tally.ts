@@ -55,4 +55,8 @@ export class WholeTally implements Metrics {
   gaugesFrom(): void {
     // The run does not read gauges.
   }
+
+  seriesFrom(): void {
+    // Gossip has no such metrics.
+  }
 }

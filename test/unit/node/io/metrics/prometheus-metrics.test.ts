@@ -45,3 +45,23 @@ it('a counter exports the total of each series at every scrape, including unused
     'kv_ops_total{kind="get"} 3\nkv_ops_total{kind="put"} 0',
   );
 });
+
+it('a metric from `seriesFrom` has exactly the series of each scrape, or none', async () => {
+  const metrics = new PrometheusMetrics();
+  let values: number[] = [];
+  const spec = { name: 'kv_ops_total', help: 'Ops.', labelNames: ['a', 'b'] };
+  metrics.seriesFrom(spec, () => values.map((value) => ({ labels: ['x', `y${value}`], value })));
+  metrics.seriesFrom({ name: 'kv_health', help: 'Health.', labelNames: [] }, () =>
+    values.map((value) => ({ labels: [], value })),
+  );
+  const lines = async (): Promise<unknown> =>
+    (await metrics.registry.metrics()).match(/^(?:kv_|# TYPE).*/gm);
+  const types = ['# TYPE kv_ops_total counter', '# TYPE kv_health gauge'];
+
+  expect(await lines()).toEqual(types);
+  for (const value of [2, 0]) {
+    values = [value];
+    const counter = `kv_ops_total{a="x",b="y${value}"} ${value}`;
+    expect(await lines()).toEqual([types[0], counter, types[1], `kv_health ${value}`]);
+  }
+});
