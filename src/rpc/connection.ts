@@ -49,6 +49,8 @@ export interface ConnectionBounds {
   readonly receiveBytes?: number | undefined;
   /** Asked for each new channel, so that it uses the current certificates. */
   readonly security?: (() => DialSecurity | undefined) | undefined;
+  /** Called with each TCP socket that connects. */
+  readonly onSocket?: ((socket: Socket) => void) | undefined;
 }
 
 /** One TCP connection to a listener, dialled by the first call, replaced after `discard`. */
@@ -61,6 +63,7 @@ export class Connection {
   readonly #redialMs: number;
   readonly #receiveBytes: number;
   readonly #security: ConnectionBounds['security'];
+  readonly #onSocket: ConnectionBounds['onSocket'];
   #client: Client | undefined;
   #credentials = new DialCredentials();
   /** The `authorization` header of the current client. */
@@ -80,6 +83,7 @@ export class Connection {
       redialMs = REDIAL_MS,
       receiveBytes = LIMITS.grpcReceiveBytes,
       security,
+      onSocket,
     }: ConnectionBounds = {},
   ) {
     this.target = target;
@@ -89,6 +93,7 @@ export class Connection {
     this.#receiveBytes = receiveBytes;
     this.#clock = clock;
     this.#security = security;
+    this.#onSocket = onSocket;
   }
 
   /** Opens a bidirectional stream. The caller must listen for `error` and `status`. */
@@ -241,6 +246,7 @@ export class Connection {
     const address = formatAddress(this.target);
     this.#credentials = new DialCredentials(
       tls && { tls, address, host: this.target.host, clock: this.#clock },
+      this.#onSocket,
     );
     this.#login =
       tls && login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`;

@@ -46,12 +46,14 @@ type Connector = ReturnType<CreateConnector>;
 export class DialCredentials extends ChannelCredentials {
   readonly #plain = ChannelCredentials.createInsecure();
   readonly #secure: SecureDial | undefined;
+  readonly #onSocket: ((socket: Socket) => void) | undefined;
   #failure: HandshakeError | undefined;
   #socket: Socket | undefined;
 
-  constructor(secure?: SecureDial) {
+  constructor(secure?: SecureDial, onSocket?: (socket: Socket) => void) {
     super();
     this.#secure = secure;
+    this.#onSocket = onSocket;
   }
 
   /** Why the latest handshake failed. gRPC passes on only text, and only for the last address. */
@@ -83,6 +85,7 @@ export class DialCredentials extends ChannelCredentials {
         // gRPC closes the socket when a connector fails.
         if (isClosed) throw new Error('the channel was closed');
         this.#socket = last = socket;
+        this.#onSocket?.(socket);
         if (this.#secure === undefined) return await plain.connect(socket);
         const secured = startTls(socket, this.#secure);
         this.#socket = last = secured;

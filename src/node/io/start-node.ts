@@ -1,6 +1,7 @@
 import { collectDefaultMetrics } from 'prom-client';
 import { asKvError, KvError } from '../../core/errors.js';
 import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import type { MetadataSource } from '../../core/security/caller.js';
 import { stageOf } from '../../core/security/security-state.js';
 import { openNotice, stepsText } from '../../core/security/security-summary.js';
@@ -257,7 +258,12 @@ async function openListeners(
       }),
     },
   });
-  const peers = new GrpcTransport({ ...base, ...tls.listener('peer'), gate: tls.gate });
+  const peers = new GrpcTransport({
+    ...base,
+    ...tls.listener('peer'),
+    gate: tls.gate,
+    dcOf: (nodeId) => memberOf(metadata() ?? { members: [] }, nodeId)?.dc,
+  });
   let http: HttpListener | undefined;
   try {
     const clientPort = await client.listen(config.listen);

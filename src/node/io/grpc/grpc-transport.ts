@@ -1,6 +1,8 @@
+import type { Socket } from 'node:net';
 import type { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Hello } from '../../../core/messages.js';
+import type { NodeId } from '../../../core/metadata/cluster-metadata.js';
 import { HandshakeError } from '../../../core/security/handshake-error.js';
 import { isTlsRequired } from '../../../core/security/tls-required.js';
 import type { Clock } from '../../../env/clock.js';
@@ -16,6 +18,7 @@ import type { Inbound } from '../../security/io/tls-inbound.js';
 import { GrpcListener, type ListenerEnv } from './grpc-listener.js';
 import { GrpcPeerLink } from './peer-link.js';
 import { addPeerService, type PeerNode } from './peer-serving.js';
+import { PeerTraffic } from './peer-traffic.js';
 
 /** Dependencies of the peer transport. */
 export interface GrpcTransportEnv extends ListenerEnv {
@@ -23,6 +26,8 @@ export interface GrpcTransportEnv extends ListenerEnv {
   readonly random: Random;
   /** Without it, links are plain and any peer may send a hello. */
   readonly gate?: PeerGate | undefined;
+  /** Returns a member's data centre. Traffic to other nodes is not counted. */
+  readonly dcOf?: ((nodeId: NodeId) => string | undefined) | undefined;
 }
 
 /**
@@ -37,11 +42,13 @@ export class GrpcTransport implements Transport {
   readonly #listener: GrpcListener;
   readonly #links = new Set<PeerLink>();
   readonly #redials: RedialPacer;
+  readonly #traffic: PeerTraffic;
   #node: PeerNode | undefined;
 
   constructor(env: GrpcTransportEnv) {
     this.#env = env;
     this.#redials = new RedialPacer(env.clock);
+    this.#traffic = new PeerTraffic(env.metrics, (nodeId) => env.dcOf?.(nodeId));
     const bounds = {
       receiveBytes: LIMITS.peerReceiveBytes,
       windowBytes: WINDOW_BYTES,
@@ -100,6 +107,9 @@ export class GrpcTransport implements Transport {
           gate?.dialFailed(formatAddress(address), error);
       },
       dial: () => gate?.dial(options.tls),
+      onSocket: (socket: Socket) => {
+        if (address.nodeId !== undefined) this.#traffic.watch(socket, address.nodeId);
+      },
     };
     const link: ReplaceableLink = new GrpcPeerLink(address, env, () => this.#links.delete(link));
     this.#links.add(link);

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import { KvError, refusesIdentity, type ErrorCode } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type {
@@ -51,6 +52,8 @@ import type { PeerDial } from '../../security/io/peer-gate.js';
 export interface PeerLinkEnv extends PeerStreamEnv {
   /** Returns the identity checks for one connection. */
   dial(): PeerDial | undefined;
+  /** Called with each TCP socket that connects. */
+  readonly onSocket: (socket: Socket) => void;
 }
 
 /** A local failure, as opposed to an error that the peer sent. */
@@ -235,7 +238,7 @@ export class GrpcPeerLink implements ReplaceableLink {
 
   #connection(receiveBytes?: number): Connection {
     const dial = this.#env.dial();
-    const bounds = { receiveBytes, security: dial?.security };
+    const bounds = { receiveBytes, security: dial?.security, onSocket: this.#env.onSocket };
     const connection = new Connection(this.address, this.#env.clock, bounds);
     if (dial !== undefined) this.#dials.set(connection, dial);
     return connection;
