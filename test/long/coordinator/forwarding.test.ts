@@ -275,7 +275,7 @@ describe('a forwarder', SLOW, () => {
     };
     void forward('n5', large);
     await cluster.scheduler.advance(2 * LINK_MS);
-    expect(await cluster.run(forward('n5', large))).toMatchObject({ code: 'KV_OVERLOADED' });
+    expect(await cluster.run(forward('n5', large))).toMatchObject({ code: 'KV_OVERLOADED', message: 'n4 cannot forward to n5: the queue is full' });
     expect(await cluster.run(forward('n6'))).toMatchObject({ kind: 'written' });
     await cluster.scheduler.advance(2_100);
     expect(cluster.total('kv_forwarder_queue_bytes', ['n4'])).toBe(0);

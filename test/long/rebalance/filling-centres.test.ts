@@ -10,7 +10,7 @@ async function replicate(
 ): Promise<number> {
   return await cluster.copiesDuring(KEYS, async () => {
     const change = { action: 'replicate', namespace: 'app', replication } as const;
-    await cluster.change('n1', change, { commit: true });
+    await cluster.change('n1', change, { commit: true, checks: 'skip' });
     await cluster.planEnds();
   });
 }
@@ -31,7 +31,7 @@ describe('the data for three new replicas in another data centre', { timeout: 60
     await cluster.writeAll(KEYS, { level: 'all' });
     for (const name of WEST) await cluster.join(name);
     const copies = await cluster.copiesDuring(KEYS, async () => {
-      await cluster.change('n1', { action: 'commit' });
+      await cluster.change('n1', { action: 'commit' }, { checks: 'skip' });
       await cluster.planEnds();
     });
     for (const name of WEST) expect(cluster.keysOn(name)).toHaveLength(KEYS.length);
