@@ -13,6 +13,7 @@ import {
   LINK_MS,
   LinkedCentres,
   NORTH,
+  VALUE_BYTES,
   WEST,
 } from '../../support/cluster/linked-centres.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
@@ -85,6 +86,25 @@ describe('a write to three replicas in another data centre', SLOW, () => {
     await cluster.stored(WEST, KEYS);
     expect(copies).toBeGreaterThan(1);
     expect(copies).toBeLessThan(1.3);
+  });
+
+  it('crosses once as a restored record', async () => {
+    const cluster = await LinkedCentres.open(6);
+    const { node } = cluster.at('n1');
+    const mark = { step: 'begin', backup: '20260101-000000-0a1b', namespaces: ['default'] };
+    const stamp = await cluster.run(node.restore.mark(mark, 2_000));
+    const value = new Uint8Array(VALUE_BYTES);
+    const batch = {
+      clusterId: node.clusterId(),
+      namespaceId: 1,
+      version: { ...stamp, writerHi: 1, writerLo: 0 },
+      records: KEYS.map((key) => ({ key: utf8Encode(key), value, sibling: 0 })),
+    };
+    const copies = await cluster.copiesDuring(KEYS, async () => {
+      await cluster.run(node.restore.load(batch, 5_000));
+      await cluster.stored(WEST, KEYS);
+    });
+    expect(copies).toBeLessThan(1.1);
   });
 
   it('shows the hop and each acknowledgement in its trace', async () => {
@@ -275,7 +295,10 @@ describe('a forwarder', SLOW, () => {
     };
     void forward('n5', large);
     await cluster.scheduler.advance(2 * LINK_MS);
-    expect(await cluster.run(forward('n5', large))).toMatchObject({ code: 'KV_OVERLOADED', message: 'n4 cannot forward to n5: the queue is full' });
+    expect(await cluster.run(forward('n5', large))).toMatchObject({
+      code: 'KV_OVERLOADED',
+      message: 'n4 cannot forward to n5: the queue is full',
+    });
     expect(await cluster.run(forward('n6'))).toMatchObject({ kind: 'written' });
     await cluster.scheduler.advance(2_100);
     expect(cluster.total('kv_forwarder_queue_bytes', ['n4'])).toBe(0);
