@@ -7,6 +7,7 @@ import { HintService, type HintServiceParts } from './hints/hint-service.js';
 import type { NodeResources } from './node-resources.js';
 import type { Recovery } from './repair/recovery.js';
 import { Replica } from './replica/replica-service.js';
+import { WriteForwarder } from './replica/write-forwarder.js';
 import { wireSerial, type SerialParts, type SerialServices } from './serial/wire-serial.js';
 import type { HintSink } from './services.js';
 
@@ -24,6 +25,7 @@ type DataParts = Omit<
 /** The services that handle reads and writes, as replica and as coordinator. */
 export interface DataServices {
   readonly replica: Replica;
+  readonly writeForwarder: WriteForwarder;
   readonly coordinator: Coordinator;
   readonly hints: HintService;
   readonly serial: SerialServices;
@@ -75,7 +77,8 @@ export function wireData(
     execute: coordinator.executeForwarded.bind(coordinator),
   });
   const restore = new RestoreService({ ...parts, coordinator });
-  return { replica, coordinator, restore, hints, serial, heal };
+  const writeForwarder = new WriteForwarder(parts);
+  return { replica, writeForwarder, coordinator, restore, hints, serial, heal };
 }
 
 /** Binds the hint service lazily, because it and the coordinator depend on each other. */

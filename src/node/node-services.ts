@@ -16,7 +16,6 @@ import { Dispatch } from './dispatch.js';
 import type { NodeResources } from './node-resources.js';
 import { wireTopology, type TopologyServices } from './rebalance/wire-topology.js';
 import { wireRepair, type RepairResources, type RepairServices } from './repair/wire-repair.js';
-import { WriteForwarder } from './replica/write-forwarder.js';
 import { ScanCoordinator } from './scan/scan-coordinator.js';
 import { ScanReplica } from './scan/scan-replica.js';
 import { wireStorage, type StorageServices } from './storage-services.js';
@@ -62,6 +61,19 @@ function repairingOf({
   };
 }
 
+/** Returns what the admin service shows of a node's data. */
+function inspectingOf(
+  { hints, coordinator }: DataServices,
+  store: NodeResources['store'],
+): Pick<ConstructorParameters<typeof AdminService>[0], 'hints' | 'inspect' | 'storage'> {
+  return {
+    hints,
+    inspect: (key, namespace) =>
+      coordinator.inspect(key, { namespace, remainingMs: LIMITS.requestMs }),
+    storage: () => propertiesOf(store),
+  };
+}
+
 /** Creates a node's services without starting them. */
 export function wireServices(resources: NodeResources): NodeServices {
   const { env, directory, store, hlc, expiry, readiness, end } = resources;
@@ -103,19 +115,16 @@ export function wireServices(resources: NodeResources): NodeServices {
     topology: topology.admin,
     upkeep: keeping.admin,
     report,
-    hints,
     repairs: repair.jobs,
-    inspect: (key, namespace) =>
-      coordinator.inspect(key, { namespace, remainingMs: LIMITS.requestMs }),
-    storage: () => propertiesOf(store),
+    ...inspectingOf(data, store),
   });
   const forwarder = new AdminForwarder(common);
   const dispatch = new Dispatch({
     ...common,
     ...cluster,
+    ...data,
     report: (brief) => reportReply({ ...parts, report }, brief),
     replica: new AdmittedReplica(replica, budget),
-    writeForwarder: new WriteForwarder(parts),
     repair: repair.replica,
     onRefused: end,
   });
