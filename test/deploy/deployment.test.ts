@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { PACKAGE_FILE } from '../support/processes/installed-kv.js';
@@ -19,7 +19,7 @@ import { commandsOf, expectCluster, Site, stop } from './site.js';
 import { Machine, unitSetting } from './systemd.js';
 import { tool } from './tools.js';
 
-/** Long enough for a build that cannot reuse `dist/`. */
+/** Long enough for a build that cannot reuse `dist/` or npm's cache. */
 const BUILD_MS = 600_000;
 
 const builds = new Stage();
@@ -52,7 +52,6 @@ describe('the image', () => {
 
   it('also builds from a release, and its node can be stopped while it waits', async () => {
     const release = join(stage.dir, 'package');
-    mkdirSync(release);
     const pack = ['npm', 'pack', '--ignore-scripts', '--pack-destination', stage.dir];
     await outputOf(stage.run(pack));
     await outputOf(stage.run(['tar', 'xzf', PACKAGE_FILE], { cwd: stage.dir }));
@@ -63,7 +62,7 @@ describe('the image', () => {
     await waiting.line(/waiting for/);
     process.kill(mainPid(waiting), 'SIGTERM');
     expect(await waiting.ended).toMatchObject({ code: 143 });
-  });
+  }, BUILD_MS);
 });
 
 describe('the Compose file', () => {
