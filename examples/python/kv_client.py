@@ -21,8 +21,6 @@ VALUE_BYTES_MAX = 1024 * 1024
 CHANNEL_OPTIONS = [
     # By default, gRPC waits for up to two minutes before it dials a restarted node again.
     ("grpc.max_reconnect_backoff_ms", 1000),
-    # A page of a scan can exceed the default of 4 MiB.
-    ("grpc.max_receive_message_length", 18 * 1024 * 1024),
 ]
 
 # Without an error from the node, these mean that it was unreachable or did not reply.

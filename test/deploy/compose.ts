@@ -49,7 +49,7 @@ export function composeMembers(site: Site): readonly Member[] {
       });
     return {
       start: () => {
-        address = site.network.assign(name);
+        address = site.network.publish(name);
         return run([...image.entrypoint, ...(service.command ?? image.command)]);
       },
       isReady: async () => (await endOf(run(image.healthCheck))).code === 0,

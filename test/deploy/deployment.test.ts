@@ -50,19 +50,23 @@ describe('the image', () => {
     expect(existsSync(join(installed, 'node_modules/vitest'))).toBe(false);
   });
 
-  it('also builds from a release, and its node can be stopped while it waits', async () => {
-    const release = join(stage.dir, 'package');
-    const pack = ['npm', 'pack', '--ignore-scripts', '--pack-destination', stage.dir];
-    await outputOf(stage.run(pack));
-    await outputOf(stage.run(['tar', 'xzf', PACKAGE_FILE], { cwd: stage.dir }));
+  it(
+    'also builds from a release, and its node can be stopped while it waits',
+    async () => {
+      const release = join(stage.dir, 'package');
+      const pack = ['npm', 'pack', '--ignore-scripts', '--pack-destination', stage.dir];
+      await outputOf(stage.run(pack));
+      await outputOf(stage.run(['tar', 'xzf', PACKAGE_FILE], { cwd: stage.dir }));
 
-    const [n1] = composeMembers(await Site.create(stage, await buildImage(stage, release)));
-    const waiting = n1?.start();
-    if (waiting === undefined) throw new Error('the Compose file has no service');
-    await waiting.line(/waiting for/);
-    process.kill(mainPid(waiting), 'SIGTERM');
-    expect(await waiting.ended).toMatchObject({ code: 143 });
-  }, BUILD_MS);
+      const [n1] = composeMembers(await Site.create(stage, await buildImage(stage, release)));
+      const waiting = n1?.start();
+      if (waiting === undefined) throw new Error('the Compose file has no service');
+      await waiting.line(/waiting for/);
+      process.kill(mainPid(waiting), 'SIGTERM');
+      expect(await waiting.ended).toMatchObject({ code: 143 });
+    },
+    BUILD_MS,
+  );
 });
 
 describe('the Compose file', () => {
@@ -121,7 +125,7 @@ describe('the Kubernetes manifests', () => {
     await site.shell(`kv context add prod -e ${endpoints}`);
     const [first] = await expectCluster(site, pods, endpoints);
 
-    site.network.alias('kv-client.storage.svc', 'kv-1.kv.storage.svc');
+    site.network.publish('kv-client.storage.svc', pods[1]!.address);
     await site.shell('kv get before --context prod -e kv-client.storage.svc:7400');
 
     await apply(commandsOf('docs/deployment.md#more-pods-and-new-certificates'));

@@ -125,11 +125,20 @@ export class Pod implements Member {
     return `${this.#name}.${STATEFUL_SET.spec.serviceName}.${this.#namespace}.svc`;
   }
 
+  get address(): string {
+    return this.#address;
+  }
+
   start(): StagedProcess {
     const { entrypoint, command } = this.#site.image;
-    this.#address = this.#site.network.assign(this.host);
+    const { network } = this.#site;
+    this.#address = network.newAddress();
     const args = CONTAINER.args ?? (CONTAINER.command === undefined ? command : []);
-    return this.#run([...(CONTAINER.command ?? entrypoint), ...args]);
+    const started = this.#run([...(CONTAINER.command ?? entrypoint), ...args]);
+    // DNS lags behind the pod, so its peers first find no address, or the previous one.
+    const publish = (): void => void network.publish(this.host, this.#address);
+    started.line(/waiting for|serving clients on/).then(publish, publish);
+    return started;
   }
 
   async isReady(): Promise<boolean> {

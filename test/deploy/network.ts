@@ -30,19 +30,17 @@ export class Network {
     return new Network(stage, holder);
   }
 
-  /** Points a name at a new address, as a container gets one at each start, and returns it. */
-  assign(name: string): string {
+  /** Returns an unused address, as a container gets one at each start. */
+  newAddress(): string {
     this.#assigned += 1;
-    const address = `127.0.1.${this.#assigned}`;
+    return `127.0.1.${this.#assigned}`;
+  }
+
+  /** Makes a name resolve to an address, and returns the address. */
+  publish(name: string, address = this.newAddress()): string {
     this.#addresses.set(name, address);
     this.#writeHosts();
     return address;
-  }
-
-  /** Gives the address of one name to another too. */
-  alias(name: string, target: string): void {
-    this.#addresses.set(name, this.#addresses.get(target) ?? '');
-    this.#writeHosts();
   }
 
   run(command: readonly string[], options?: Omit<SpawnOptions, 'home'>): StagedProcess {

@@ -38,7 +38,7 @@ export class Machine {
   async install(name: string): Promise<Member> {
     const commands = commandsOf('docs/deployment.md#systemd').replace(/(?<!systemd\/)n1/g, name);
     await this.shell(`systemctl() { :; }\n${commands}`);
-    const address = this.#site.network.assign(`${name}.example.com`);
+    const address = this.#site.network.publish(`${name}.example.com`);
     const file = join(this.#etc, `kv/${name}.toml`);
     const own = readFileSync(file, 'utf8').replace(/n1(?!\.example\.com:)/g, name);
     writeFileSync(file, own.replace('0.0.0.0', address));
