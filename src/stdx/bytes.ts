@@ -73,10 +73,13 @@ export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
   return whole;
 }
 
+/** `toString(16)` is slow, and decoding a sibling set formats the request id of each value. */
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+
 /** Two lower-case hex digits per byte. */
 export function toHex(bytes: Uint8Array): string {
   let text = '';
-  for (const byte of bytes) text += byte.toString(16).padStart(2, '0');
+  for (const byte of bytes) text += HEX[byte]!;
   return text;
 }
 
@@ -91,7 +94,9 @@ export function fromHex(text: string): Uint8Array | undefined {
 
 /** Formats a 32-bit number, such as a token or ring hash, as eight lower-case hex digits. */
 export function hex32(value: number): string {
-  return (value >>> 0).toString(16).padStart(8, '0');
+  return (
+    HEX[value >>> 24]! + HEX[(value >>> 16) & 255]! + HEX[(value >>> 8) & 255]! + HEX[value & 255]!
+  );
 }
 
 /** Reads 16 bits. The caller must check the bounds. */
