@@ -5,7 +5,7 @@ import { PACKAGE_FILE } from '../support/processes/installed-kv.js';
 import { Stage } from '../support/processes/stage.js';
 import { ROOT } from '../support/processes/staged-process.js';
 import { COMPOSE_FILE, composeMembers, SERVICES } from './compose.js';
-import { buildImage, type Image } from './image.js';
+import { buildImage, buildsParent, type Image } from './image.js';
 import {
   CONTAINER,
   MANIFEST_FILE,
@@ -22,7 +22,7 @@ import { tool } from './tools.js';
 /** Long enough for a build that cannot reuse `dist/` or npm's cache. */
 const BUILD_MS = 600_000;
 
-const builds = new Stage();
+const builds = new Stage(buildsParent());
 let image: Image;
 let stage: Stage;
 let site: Site;
@@ -53,12 +53,12 @@ describe('the image', () => {
   it(
     'also builds from a release, and its node can be stopped while it waits',
     async () => {
-      const release = join(stage.dir, 'package');
-      const pack = ['npm', 'pack', '--ignore-scripts', '--pack-destination', stage.dir];
+      const release = join(builds.dir, 'package');
+      const pack = ['npm', 'pack', '--ignore-scripts', '--pack-destination', builds.dir];
       await outputOf(stage.run(pack));
-      await outputOf(stage.run(['tar', 'xzf', PACKAGE_FILE], { cwd: stage.dir }));
+      await outputOf(stage.run(['tar', 'xzf', PACKAGE_FILE], { cwd: builds.dir }));
 
-      const [n1] = composeMembers(await Site.create(stage, await buildImage(stage, release)));
+      const [n1] = composeMembers(await Site.create(stage, await buildImage(builds, release)));
       const waiting = n1?.start();
       if (waiting === undefined) throw new Error('the Compose file has no service');
       await waiting.line(/waiting for/);

@@ -1,10 +1,12 @@
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs';
-import { homedir } from 'node:os';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, statfsSync } from 'node:fs';
+import { homedir, tmpdir } from 'node:os';
 import { join, posix } from 'node:path';
 import { cleanEnv } from '../support/processes/kv-process.js';
 import type { Stage } from '../support/processes/stage.js';
 import { requireRoot } from './network.js';
 import { createRoot, outputOf, sandboxed, type Variables } from './sandbox.js';
+
+const BUILDS_BYTES = 2 * 1024 ** 3;
 
 /** The result of a Dockerfile's stage. */
 export interface Image {
@@ -26,9 +28,20 @@ interface Build {
   readonly roots: Map<string, string>;
 }
 
+/**
+ * Returns a directory for builds, in memory if that has room and may hold programs. Some disks take
+ * a minute to delete an image's files.
+ */
+export function buildsParent(): string {
+  requireRoot();
+  const canRun = /^\S+ \/dev\/shm (?!.*noexec)/m.test(readFileSync('/proc/mounts', 'utf8'));
+  if (!canRun) return tmpdir();
+  const { bavail, bsize } = statfsSync('/dev/shm');
+  return bavail * bsize >= BUILDS_BYTES ? '/dev/shm' : tmpdir();
+}
+
 /** Runs the instructions of `deploy/Dockerfile` in a clone or a release. It fails on unknown ones. */
 export async function buildImage(stage: Stage, context: string): Promise<Image> {
-  requireRoot();
   const build = { stage, context, roots: new Map<string, string>() };
   let image: Image | undefined;
   for (const line of linesOf(join(context, 'deploy/Dockerfile'))) {

@@ -11,8 +11,12 @@ export interface CommandEnd extends ProcessEnd {
 
 /** The processes and files of one test file. `clear` removes them all. */
 export class Stage {
-  readonly dir = mkdtempSync(join(tmpdir(), 'kv-e2e-'));
+  readonly dir: string;
   readonly #processes: StagedProcess[] = [];
+
+  constructor(parent = tmpdir()) {
+    this.dir = mkdtempSync(join(parent, 'kv-e2e-'));
+  }
 
   /** Starts `kv` and tracks the process. */
   kv(args: readonly string[], options: Omit<SpawnOptions, 'home'> = {}): StagedProcess {
