@@ -19,6 +19,7 @@ export interface QueueTicket {
 
 interface Entry extends Linked<Entry> {
   readonly ticket: QueueTicket;
+  readonly queue: Queue;
   readonly keys: Set<string>;
   readonly turn: Deferred<boolean>;
   /** Ends the wait, and later the turn. */
@@ -53,7 +54,7 @@ export class ConflictQueues {
       isContended: (key) => this.#queues.get(name)?.readers.has(key) === true,
       wait: (keys, deadlineMs) => {
         const entry = this.#entries.get(ticket) ?? this.#join(name, ticket, deadlineMs);
-        const { readers } = this.#queues.get(name)!;
+        const { readers } = entry.queue;
         for (const key of keys) {
           if (!entry.keys.has(key)) readers.set(key, (readers.get(key) ?? 0) + 1);
           entry.keys.add(key);
@@ -76,6 +77,7 @@ export class ConflictQueues {
     const waitMs = Math.max(0, deadlineMs - this.#clock.monotonicMs());
     const entry: Entry = {
       ticket,
+      queue,
       keys: new Set(),
       turn: new Deferred(),
       timer: this.#clock.after(waitMs, ticket.leave),
@@ -91,14 +93,14 @@ export class ConflictQueues {
   #leave(name: string, ticket: QueueTicket): void {
     const entry = this.#entries.get(ticket);
     if (entry === undefined) return;
-    const { entries, readers } = this.#queues.get(name)!;
+    const { entries, readers } = entry.queue;
     const hadTurn = entries.first === entry;
     this.#entries.delete(ticket);
     entries.delete(entry);
     entry.timer.cancel();
     entry.turn.resolve(false);
     for (const key of entry.keys) {
-      const others = readers.get(key)! - 1;
+      const others = (readers.get(key) ?? 1) - 1;
       if (others === 0) readers.delete(key);
       else readers.set(key, others);
     }

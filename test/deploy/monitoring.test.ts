@@ -111,7 +111,7 @@ describe('a Prometheus that scrapes a secured cluster', () => {
       const [, selector = '', label = name] =
         /^label_values\((.*), (\w+)\)$/.exec(query) ?? /^query_result\((.*)\)$/.exec(query) ?? [];
       const samples = await prometheus.query(filled(selector));
-      offered[name] = [...new Set(samples.map(({ metric }) => metric[label]))].sort();
+      offered[name] = [...new Set(samples.map(({ metric }) => metric[label] ?? ''))].sort();
     }
     expect(offered).toEqual({
       cluster: ['prod'],

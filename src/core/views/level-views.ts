@@ -43,8 +43,8 @@ function clauseOf({ working, partial, failing }: LevelsView, named: readonly str
   const works = subject(working, 'work');
   const some = subject(partial, 'fail').map((text) => `${text} for some keys`);
   if (works.length + some.length === 0 && !failing.includes('serial')) return 'no level works';
-  const fails = [...some, ...subject(failing, 'fail')].join(', and ');
-  return [...works, ...(fails === '' ? [] : [fails])].join(', but ');
+  const failures = [...some, ...subject(failing, 'fail')].join(', and ');
+  return [...works, ...(failures === '' ? [] : [failures])].join(', but ');
 }
 
 /** Lists the first few namespaces. */

@@ -82,7 +82,7 @@ function* sampleTokens(
   );
   const kindsOf = (ids: readonly NodeId[]): string =>
     ids
-      .map((nodeId) => kinds.get(nodeId))
+      .map((nodeId) => kinds.get(nodeId) ?? '')
       .sort()
       .join('');
   const placement = view.placementOf(namespace);

@@ -23,19 +23,14 @@ export function describeEntry(state: ClusterMetadata, entry: MetadataEntry): str
 
 /** Like `describeEntry`, without the epoch and the author. */
 export function describeChange(state: ClusterMetadata, { change, epoch }: MetadataEntry): string {
-  const nameOf = (id: NodeId): string =>
-    state.members.find((member) => member.nodeId === id)?.name ?? id;
-  const namespaceOf = (id: number): string =>
-    state.namespaces.find((one) => one.id === id)?.name ?? String(id);
+  const { nameOf, namespaceOf } = namesIn(state);
   switch (change.kind) {
     case 'init':
       return `cluster ${change.clusterName} is created by ${change.member.name}`;
     case 'join':
       return `${change.member.name} joins with ${change.tokens.length} vnodes`;
-    case 'update': {
-      const { name, addresses, release } = change.member;
-      return `${name} is at ${formatAddress({ host: addresses.host, port: addresses.clientPort })}, release ${release}`;
-    }
+    case 'update':
+      return describeUpdate(change);
     case 'remove':
       return `${nameOf(change.nodeId)} is removed`;
     case 'voters':
@@ -94,6 +89,20 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
     default:
       return unreachable(change);
   }
+}
+
+function namesIn({ members, namespaces }: ClusterMetadata): {
+  readonly nameOf: (id: NodeId) => string;
+  readonly namespaceOf: (id: number) => string;
+} {
+  return {
+    nameOf: (id) => members.find((member) => member.nodeId === id)?.name ?? id,
+    namespaceOf: (id) => namespaces.find((one) => one.id === id)?.name ?? String(id),
+  };
+}
+
+function describeUpdate({ member: { name, addresses, release } }: ChangeOf<'update'>): string {
+  return `${name} is at ${formatAddress({ host: addresses.host, port: addresses.clientPort })}, release ${release}`;
 }
 
 function describeStagedJoin(

@@ -54,7 +54,9 @@ describe('real nodes in two data centres', () => {
       await put('opens the connections');
       const before = await crossedBytes();
       const keys = Array.from({ length: WRITES }, (_, i) => `k${i}`);
-      await eachAtOnce(keys, 20, async (key) => void (await put(key)));
+      await eachAtOnce(keys, 20, async (key) => {
+        await put(key);
+      });
       const copies = ((await crossedBytes()) - before) / (WRITES * VALUE_BYTES);
       expect(copies).toBeGreaterThan(1);
       expect(copies).toBeLessThan(1.2);

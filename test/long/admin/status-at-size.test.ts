@@ -233,7 +233,10 @@ describe('the liveness views of a large cluster', () => {
     const reply = reportReply(
       {
         metadata: { current: () => view },
-        liveness: { stateOf: (id) => livenessOf.get(id)?.liveness ?? 'down', linkFailure: () => undefined },
+        liveness: {
+          stateOf: (id) => livenessOf.get(id)?.liveness ?? 'down',
+          linkFailure: () => undefined,
+        },
         report: (ids = []) => ({
           ...report,
           sightings: ids.flatMap((id) => livenessOf.get(id) ?? []),

@@ -226,7 +226,10 @@ describe('a write whose forwarder', SLOW, () => {
       let isFaulty = false;
       const fault: LinkFault = (link, { machine }) => ({
         forward: (call, done) => {
-          if (!isFaulty || !WEST.includes(link.address.host)) return link.forward(call, done);
+          if (!isFaulty || !WEST.includes(link.address.host)) {
+            link.forward(call, done);
+            return;
+          }
           const targets = call.targets.map((one) => ({ ...one, done: () => one.done(LOST) }));
           link.forward({ ...call, targets }, () => done(FULL));
         },

@@ -33,7 +33,7 @@ describe('the simulator detects', () => {
         WriteForwarder.prototype,
         'forward',
         (forward) =>
-          function (this: WriteForwarder, target, call, done) {
+          function (this: WriteForwarder, ...[target, call, done]) {
             forward.call(this, target, call, () => undefined);
             done({ kind: 'written', stamp: { ms: 0, logical: 0 } });
           },

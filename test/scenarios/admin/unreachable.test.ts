@@ -53,7 +53,7 @@ function alertsOf({ alerts }: StatusView, code: string): readonly string[] {
 
 /** Checks the listed levels, and the level that each error suggests, against real writes. */
 async function expectTrueLevels(cluster: BootedCluster, name: string): Promise<void> {
-  const [{ working = [], failing = [] } = {}] = (await statusOf(cluster, name)).levels;
+  const { working, failing } = (await statusOf(cluster, name)).levels[0]!;
   expect(working.length + failing.length).toBe(8);
   for (const level of working) await cluster.execute(name, { kind: 'put', key: 'k', level });
   for (const level of failing) {

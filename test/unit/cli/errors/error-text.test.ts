@@ -144,12 +144,12 @@ describe('the error text', () => {
   });
 
   it('wraps the replica list to the width', () => {
-    const replicas = Array.from({ length: 9 }, (_, i) => ({
+    const many = Array.from({ length: 9 }, (_, i) => ({
       node: `node-number-${i}`,
       state: 'down',
       detail: '3m12s',
     }));
-    const lines = text(new KvError('KV_UNAVAILABLE', 'no', { replicas })).split('\n');
+    const lines = text(new KvError('KV_UNAVAILABLE', 'no', { replicas: many })).split('\n');
 
     expect(Math.max(...lines.map(({ length }) => length))).toBeLessThanOrEqual(80);
     expect(lines.join(' ').match(/node-number/g)).toHaveLength(9);
@@ -157,10 +157,10 @@ describe('the error text', () => {
 
   it('contains no escape sequences from untrusted text', () => {
     const evil = 'a\u001B[2Jb';
-    const replicas = [{ node: evil, state: evil, detail: evil }];
+    const named = [{ node: evil, state: evil, detail: evil }];
 
-    expect(text(new KvError('KV_UNAVAILABLE', evil, { replicas, hints: [evil] }))).not.toContain(
-      '\u001B',
-    );
+    expect(
+      text(new KvError('KV_UNAVAILABLE', evil, { replicas: named, hints: [evil] })),
+    ).not.toContain('\u001B');
   });
 });

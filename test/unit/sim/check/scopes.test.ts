@@ -23,7 +23,7 @@ describe('with two data centres', () => {
     ['each-quorum', 'quorum', 'c2', true],
     ['quorum', 'quorum', 'c2', true],
     ['quorum', 'local-quorum', 'c3', false],
-  ])('a write at %s must be seen at %s by %s: %s', (write, read, reader, isFresh) => {
+  ])('a write at %s must be seen at %s by %s: %s', (...[write, read, reader, isFresh]) => {
     expect(missesWrite(write, read, reader)).toBe(isFresh);
   });
 
