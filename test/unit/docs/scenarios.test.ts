@@ -59,6 +59,7 @@ describe('docs/scenarios.md', () => {
     const scenario: Record<string, unknown> = { ...parseScenario('') };
     scenario.graceMs ??= 'set by the seed';
     scenario.racks ??= 1;
+    scenario.dcs ??= 1;
     const named: Record<string, string> = { about: 'description', grace: 'graceMs' };
     for (const [[form = ''], byDefault] of rowsUnder('Settings')) {
       const setting = form.split(' ')[0] ?? '';
