@@ -102,7 +102,9 @@ export class Dispatch implements PeerHandler {
   refused(address: PeerAddress, error: KvError, by?: Hello): void {
     const { others, departure, events, onRefused } = this.#parts;
     // An abandoned data centre may have removed this node from its own copy of the metadata.
-    if (by !== undefined && this.#parts.admission.isForgotten(by)) return;
+    // A refusal of a revoked certificate comes without a hello.
+    const nodeId = by?.nodeId ?? address.nodeId;
+    if (nodeId !== undefined && this.#parts.admission.isForgotten(nodeId)) return;
     const where = formatAddress(address);
     const isOfOther = by !== undefined && this.#isOfOther(by);
     // A link to a node of another cluster redials every second, so emit only one event.

@@ -32,6 +32,17 @@ export function targetVoters(members: readonly Member[]): readonly NodeId[] {
 }
 
 /**
+ * Returns the voters after a recovery. If every live member is leaving, they vote, so that their
+ * plan can be cancelled.
+ */
+export function recoveryVoters(live: readonly Member[]): readonly NodeId[] {
+  const voters = targetVoters(live);
+  if (voters.length > 0) return voters;
+  const leaving = live.filter((one) => one.state === 'leaving' && one.isForgotten !== true);
+  return targetVoters(leaving.map((one) => ({ ...one, state: 'normal' })));
+}
+
+/**
  * Returns the voter set one change closer to the target, or undefined if no change is needed or
  * possible yet. A node that is not up is excluded from the target unless it is already a voter.
  */

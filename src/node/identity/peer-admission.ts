@@ -106,7 +106,7 @@ export class PeerAdmission {
   }
 
   /** Whether the cluster has continued without this peer, whose opinion therefore does not count. */
-  isForgotten({ nodeId }: Hello): boolean {
+  isForgotten(nodeId: string): boolean {
     const metadata = this.#options.metadata();
     return metadata !== undefined && memberOf(metadata, nodeId)?.isForgotten === true;
   }

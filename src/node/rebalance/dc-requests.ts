@@ -139,7 +139,7 @@ function refuseTarget(
     throw new KvError(
       'KV_PLAN_REFUSED',
       `no data centre would remain without ${dc}${plan === undefined ? '' : `: cancel plan ${jobOf(plan)} first`}`,
-      { hints: ['kv dc list'] },
+      { hints: ['kv dc list', ...(plan === undefined ? [] : ['kv help cluster recover'])] },
     );
   if (to !== undefined && !remaining.includes(to))
     throw new KvError(
@@ -255,7 +255,7 @@ function votersIn(state: ClusterMetadata, dc: string): number {
   return membersIn(state, dc).filter(({ nodeId }) => state.voters.includes(nodeId)).length;
 }
 
-function membersIn({ members }: ClusterMetadata, dc: string): readonly Member[] {
+export function membersIn({ members }: ClusterMetadata, dc: string): readonly Member[] {
   return members.filter((member) => member.dc === dc && member.state !== 'removed');
 }
 

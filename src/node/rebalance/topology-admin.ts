@@ -7,7 +7,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { formatOf } from '../../core/metadata/metadata-format.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
-import { majority, targetVoters } from '../../core/metadata/voters.js';
+import { majority, recoveryVoters } from '../../core/metadata/voters.js';
 import { forgottenIn } from '../../core/rebalance/forgotten.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { beginPlan } from '../../core/rebalance/plan-entries.js';
@@ -33,7 +33,13 @@ import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
 import { editsFor } from './dc-decisions.js';
-import { abandonChecks, dcEntryOf, handOverCheck, needsNewVoters } from './dc-requests.js';
+import {
+  abandonChecks,
+  dcEntryOf,
+  handOverCheck,
+  membersIn,
+  needsNewVoters,
+} from './dc-requests.js';
 import { forgetDuringPlan, isForgotten, refuseLossyCancel } from './forget-requests.js';
 import { decisionChecks, effectsOf, effectView, levelChecks } from './namespace-effects.js';
 import { checksOf, nodesThatSee } from './plan-checks.js';
@@ -178,7 +184,7 @@ export class TopologyAdmin {
 
   async #recover(isMinorityMeant: boolean, context: RequestContext): Promise<void> {
     const { request, inputs, leftMs, by } = context;
-    refuseShutOut(this.#current().metadata, this.#parts);
+    refuseShutOut(this.#current().metadata.voters, this.#parts);
     const after = afterLostVoters(this.#current(), inputs, isMinorityMeant);
     await refuseOlder(this.#parts, after.participants, ({ wireMax }) => wireMax >= 2);
     if (!request.dryRun) await this.#parts.recover({ by, ...after }, leftMs());
@@ -196,6 +202,8 @@ export class TopologyAdmin {
     if (typeof entry === 'string')
       return { ...this.#viewOf(before, context.inputs), repeats: entry };
     const isLost = action === 'abandon-dc';
+    const lost = isLost ? membersIn(before, dc).map(({ nodeId }) => nodeId) : [];
+    refuseShutOut(lost, this.#parts);
     const own = isLost ? abandonChecks(before, dc, context.inputs) : [handOverCheck(dc)];
     const removal = action === 'add-dc' ? undefined : { dc, checks: own };
     const inputs = { ...context.inputs, removal };
@@ -400,12 +408,16 @@ function halfDone(
   });
 }
 
-/** A voter that refuses this node's certificate is running, so a recovery would fork the metadata. */
-function refuseShutOut({ voters }: ClusterMetadata, { peers, name }: TopologyAdminParts): void {
-  for (const nodeId of voters) {
+/**
+ * A node that refuses a connection is running, so to continue without it would fork the cluster.
+ * That is allowed if the fault is its own, such as a revoked certificate, or if it has forked already.
+ */
+function refuseShutOut(nodeIds: readonly NodeId[], { peers, name }: TopologyAdminParts): void {
+  for (const nodeId of nodeIds) {
     const error = peers.linkTo(nodeId)?.failure()?.error;
     const failure = error && linkFailureOf(error, name());
-    if (failure === undefined || faultOf(failure) !== 'own') continue;
+    if (failure === undefined || failure.cause === 'other-history') continue;
+    if (faultOf(failure) !== 'own' && faultOf(failure) !== 'either') continue;
     const to = peers.nameOf(nodeId);
     throw refused(`${to} is alive, but ${remedyText(failure, { from: 'this node', to })}`);
   }
@@ -451,7 +463,7 @@ function afterLostVoters(
       `only ${live.length} of ${present.length} nodes are up: the others may still be running behind a network partition`,
       { hints: ['kv status', '--minority'] },
     );
-  return { participants: live.map(({ nodeId }) => nodeId), voters: targetVoters(live) };
+  return { participants: live.map(({ nodeId }) => nodeId), voters: recoveryVoters(live) };
 }
 
 function namesOf(nodes: readonly { readonly name: string }[]): string {

@@ -2,7 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
+import type { PeerHandler } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { replacing } from '../../../src/sim/run/replacing.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { text } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster, MOVE_MS } from '../../support/cluster/changing-cluster.js';
@@ -174,6 +176,68 @@ describe('two data centres', () => {
     await cluster.scheduler.advance(30_000);
     await cluster.expectOnly(DC1, 'dc2');
     await cluster.expectOnly(DC2, 'dc1');
+  });
+
+  it('ignore a refusal without a hello from an abandoned node, as after a revocation', async () => {
+    const handlers = new Map<string, PeerHandler>();
+    const cluster = await TwoDcs.open(5, (prepared) => {
+      prepared.observer = {
+        launched: ({ machine }, env) => ({
+          ...env,
+          transport: replacing(env.transport, {
+            start: (handler, hello) => {
+              handlers.set(machine.name, handler);
+              env.transport.start(handler, hello);
+            },
+          }),
+        }),
+        up: () => undefined,
+        failed: () => undefined,
+      };
+    });
+    const { nodeId } = cluster.view('n1').metadata.members[0]!;
+    await cluster.partition();
+    await cluster.change('n4', { action: 'abandon-dc', dc: 'dc1' });
+    await cluster.stepped('n4', 'write-both');
+    const removed = new KvError('KV_IDENTITY_REMOVED', 'this node was removed');
+    handlers.get('n4')?.refused({ host: 'n1', port: 1, nodeId }, removed);
+    await cluster.expectOnly(DC2, 'dc1');
+    expect([handlers.size, cluster.running().length]).toEqual([5, 5]);
+  });
+
+  it('do not take one that responds with an untrusted certificate for lost', async () => {
+    const error = new KvError('KV_UNREACHABLE', 'its certificate is from another authority');
+    let isCut = false;
+    const untrusted: LinkFault = (link, { machine }) => ({
+      failure: () =>
+        isCut && DC2.includes(machine.name) !== DC2.includes(link.address.host)
+          ? { error, sinceMs: 0 }
+          : link.failure(),
+    });
+    const cluster = await TwoDcs.open(5, faultyLinks(untrusted));
+    await cluster.partition();
+    isCut = true;
+    const refusals = [
+      await cluster.refusal('n1', { action: 'abandon-dc', dc: 'dc2' }),
+      await cluster.refusal('n4', { action: 'abandon-dc', dc: 'dc1' }),
+      await cluster.refusal('n4', { action: 'recover', isMinorityMeant: true }),
+    ];
+    for (const refusal of refusals) expect(refusal).toMatch(/is alive, but .* not trusted/);
+  });
+
+  it('continue in the retiring one if the other is lost with all the votes', async () => {
+    const cluster = await TwoDcs.open();
+    await cluster.change('n1', { action: 'retire-dc', dc: 'dc2' });
+    const plan = cluster.view('n1').metadata.plan?.id ?? 0;
+    await cluster.change('n1', { action: 'pause', plan });
+    await cluster.until(() => cluster.view('n4').metadata.voters.length === DC1.length);
+    for (const name of DC1) await cluster.lose(name);
+    expect(await cluster.refusal('n4', { action: 'abandon-dc', dc: 'dc1' })).toMatch('cancel plan');
+    await cluster.change('n4', { action: 'recover', isMinorityMeant: true });
+    await cluster.change('n4', { action: 'cancel', plan });
+    await cluster.change('n4', { action: 'abandon-dc', dc: 'dc1' });
+    await cluster.expectOnly(DC2, 'dc1');
+    expect(await cluster.values('n4', 'default')).toEqual(['first']);
   });
 
   describe.each(['prepare', 'write-both', 'read-new'])(
