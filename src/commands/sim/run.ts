@@ -118,8 +118,10 @@ for the rules and the scenario file syntax.`);
     const replay = {
       of: `${describeShape(shape)}  ${size.clients} clients  ${size.minutes} virtual minutes  faults ${file}${mode ? `  mode ${mode}` : ''}${ringChanges ? '  ring changes' : ''}${jobs > 1 ? `  ${jobs} parallel jobs` : ''}`,
       about: scenario?.description ?? '',
-      command: (seed: number): string =>
-        `kv sim run --seed ${seed} ${sizeFlagsOf(optionsOf(plan, seed))} --faults ${shellWord(file)}${changes}`,
+      command: (seed: number): string => {
+        const sizes = sizeFlagsOf(optionsOf(plan, seed));
+        return `kv sim run --seed ${seed} ${sizes} --faults ${shellWord(file)}${changes}`;
+      },
       commandFor: (seed: number, scenarioFile: string): string =>
         `kv sim run --seed ${seed} --faults ${scenarioFile}${changes}`,
     };

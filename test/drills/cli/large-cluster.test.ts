@@ -32,8 +32,8 @@ describe('with 1,200 members on 300 hosts, and a dead rack', () => {
   });
 
   it.each([
-    ['status', /^r3 +100 +400 +0 +400 [^]*^x host db3 down[^]*and 97 more alerts/m],
-    ['status --host db3', /^x n9 +down \S+ +db3 [^]*^x n12 .*\n\nx host db3 down/m],
+    ['status', /^r3 +100 +400 +0 +400 [^]*^x rack r3 .* is unreachable/m],
+    ['status --host db3', /^x n9 +down \S+ +db3 [^]*^x n12 .*\n\nx rack r3 .* is unreachable/m],
     ['node list --host db2', /^ +NODE.*\n(.* db2 .*\n){4}$/],
     ['gossip matrix', /800 nodes .* see all nodes up, except\n +400 down: n9 /],
     ['hints list', /more hints .* are not in these rows/],
