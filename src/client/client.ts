@@ -3,11 +3,8 @@
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { errorForCaller, type ClientRequest, type ClientResult } from '../core/operations.js';
+import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { RepairResult } from '../core/repair/repair-views.js';
-import { RetryBudget } from '../core/retry-budget.js';
-import { Hlc } from '../core/version/hlc.js';
-import type { Version } from '../core/version/version.js';
 import type { DescribeView, EndpointCluster } from '../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { GossipView } from '../core/views/gossip-views.js';
@@ -17,7 +14,7 @@ import type { NodeDetailView } from '../core/views/node-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import { formatAddress } from '../stdx/address.js';
-import { readU32be, toHex } from '../stdx/bytes.js';
+import { toHex } from '../stdx/bytes.js';
 import {
   bytesOf,
   checkOptions,
@@ -29,17 +26,15 @@ import {
   type BytesLike,
   type OptionChecks,
 } from './arguments.js';
-import { ClusterPin } from './cluster-pin.js';
+import type { ClusterPin } from './cluster-pin.js';
 import { ConflictQueues } from './conflict-queues.js';
-import { Connections } from './connections.js';
+import { Dispatcher } from './dispatcher.js';
 import { getResult, type GetResult } from './get-result.js';
 import { entriesOf, keysOf, runMany, type GivenKey } from './many-keys.js';
 import type { Merge } from './merges.js';
-import { NodeCalls, type NodeEndpoint, type NodeRequest } from './node-calls.js';
-import { NodeRanking } from './node-ranking.js';
-import { clientClosed, OpenCalls } from './open-calls.js';
-import { runOperation, type ClientStats, type OperationContext } from './operation.js';
-import { OperationWindow } from './operation-window.js';
+import type { NodeCalls, NodeEndpoint, NodeRequest } from './node-calls.js';
+import type { OpenCalls } from './open-calls.js';
+import type { ClientStats } from './operation.js';
 import {
   CLIENT_OPTIONS,
   ENDPOINT,
@@ -54,13 +49,9 @@ import {
   type TransactOptions,
   type WriteOptions,
 } from './options.js';
-import { Persistence } from './persistence.js';
-import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
 import { repairCall, type RepairInput } from './repair-input.js';
-import { requestRefusal, transactRequest, writeRequest } from './requests.js';
-import { RingCopy } from './ring-copy.js';
+import { transactRequest, writeRequest } from './requests.js';
 import { Scan, type ScanOptions } from './scan.js';
-import { StallDetector } from './stall-detector.js';
 import { runTransaction, type TransactionParts, type TransactionScope } from './transaction.js';
 import { transactionOf, type TransactionInput } from './transaction-input.js';
 import type { Endpoint } from './transport.js';
@@ -72,8 +63,6 @@ export type WriteResult = Extract<ClientResult, { readonly kind: 'written' }>;
 /** The result of `add`. `value` is the counter after the addition. */
 export type AddResult = WriteResult & { readonly value: bigint };
 
-const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
-
 /**
  * A client for one cluster. It routes each operation to a replica of the key, assigns versions to
  * writes, and retries or restamps only when that is safe. Failed operations throw a KvError. Close
@@ -81,19 +70,12 @@ const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
  */
 export class KvClient {
   readonly #options: ClientOptions;
+  readonly #dispatcher: Dispatcher;
   readonly #pin: ClusterPin;
-  readonly #connections: Connections;
-  readonly #ranking: NodeRanking;
   readonly #nodes: NodeCalls;
-  readonly #context: OperationContext;
-  readonly #hlc = new Hlc({ ms: 0, logical: 0 });
-  readonly #writerHi: number;
-  readonly #writerLo: number;
-  readonly #ring: RingCopy;
   readonly #calls: OpenCalls;
   readonly #conflicts: ConflictQueues;
   readonly #timeoutMs: number;
-  #operations = 0;
 
   constructor(options: ClientOptions) {
     checkOptions<ClientOptions>(options, CLIENT_OPTIONS, {
@@ -101,57 +83,10 @@ export class KvClient {
       required: ['endpoints', 'transport', 'clock', 'random'],
     });
     this.#options = options;
-    this.#timeoutMs = options.timeoutMs ?? LIMITS.clientTotalMs;
-    const persistence = new Persistence(options);
-    const shut = (): void => {
-      persistence.close();
-      this.#context.window.close(clientClosed());
-      this.#context.stalls.close();
-      this.#connections.close();
-    };
-    this.#calls = new OpenCalls({ clock: options.clock, timeoutMs: this.#timeoutMs, shut });
+    this.#dispatcher = new Dispatcher(options);
+    ({ pin: this.#pin, nodes: this.#nodes, calls: this.#calls } = this.#dispatcher);
+    this.#timeoutMs = this.#dispatcher.timeoutMs;
     this.#conflicts = new ConflictQueues(options.clock);
-    this.#pin = new ClusterPin({
-      options,
-      connect: (endpoint) => this.#connections.to(endpoint),
-      known: () => (this.#calls.isClosed ? [] : allRoutes(ANYWHERE, this.#context.sources)),
-    });
-    this.#connections = new Connections(options.transport, options.clock, (address, clusterId) =>
-      this.#pin.admit(address, clusterId),
-    );
-    this.#ranking = new NodeRanking(options.clock, this.#connections);
-    this.#nodes = new NodeCalls({
-      persistence,
-      pin: this.#pin,
-      ranking: this.#ranking,
-      clock: options.clock,
-      connections: this.#connections,
-      routes: () => allRoutes(ANYWHERE, this.#context.sources),
-      isClosed: () => this.#calls.isClosed,
-    });
-    this.#ring = this.#ringCopy(persistence);
-    const writer = options.random.bytes(8);
-    this.#writerHi = readU32be(writer, 0);
-    this.#writerLo = readU32be(writer, 4);
-    this.#context = {
-      clock: options.clock,
-      random: options.random,
-      budget: new RetryBudget(),
-      hedgeBudget: options.hedge === false ? undefined : new RetryBudget(LIMITS.clientHedgeBurst),
-      stalls: new StallDetector(options.clock, this.#connections),
-      stats: { hedges: 0, hedgesWon: 0 },
-      window: new OperationWindow(options.clock),
-      persistence,
-      sources: this.#sources(),
-      refresh: () => {
-        if (options.routing !== 'any') this.#ring.renew();
-      },
-      observe: (version) => {
-        this.#hlc.observe(version);
-      },
-      issue: () => this.#issue(),
-      isClosed: () => this.#calls.isClosed,
-    };
   }
 
   /**
@@ -314,19 +249,15 @@ export class KvClient {
    * sent until the result is iterated.
    */
   scan(options: ScanOptions = {}): Scan {
-    const { sources, observe, persistence } = this.#context;
-    const parts = {
-      options: this.#options,
-      ring: this.#ring,
-      pin: this.#pin,
-      ranking: this.#ranking,
-    };
+    const { context, ring, pin, ranking } = this.#dispatcher;
+    const { sources, observe, persistence } = context;
+    const parts = { options: this.#options, ring, pin, ranking };
     return new Scan({ sources, observe, persistence, ...parts }, options);
   }
 
   /** Returns this client's counters since its creation. */
   stats(): ClientStats {
-    return { ...this.#context.stats };
+    return { ...this.#dispatcher.context.stats };
   }
 
   /** Resolves once an endpoint replies, as `connect` does. @throws KvError */
@@ -475,28 +406,9 @@ export class KvClient {
     return this.#calls.run(() => this.#nodes.callAny(admitted, this.#timeoutMs));
   }
 
-  /** Uses getters, because the ring can change between uses. */
-  #sources(): RouteSources {
-    const { routing } = this.#options;
-    const [ring, pin] = [this.#ring, this.#pin];
-    return {
-      get endpoints() {
-        return pin.endpoints;
-      },
-      get map() {
-        return routing === 'any' ? undefined : ring.map;
-      },
-      connections: this.#connections,
-      get dc() {
-        return ring.dc;
-      },
-      isNear: (connection) => ring.isNear(connection),
-    };
-  }
-
   async #read(kind: 'get' | 'exists', key: Uint8Array, options: ReadOptions): Promise<ReadResult> {
     this.#check<WriteOptions>(options, OPERATION_OPTIONS);
-    const result = await this.#run(
+    const result = await this.#dispatcher.run(
       {
         kind,
         key,
@@ -513,7 +425,7 @@ export class KvClient {
   }
 
   async #write(request: ClientRequest, options: ReadOptions): Promise<WriteResult> {
-    const result = await this.#run(request, options);
+    const result = await this.#dispatcher.run(request, options);
     if (result.kind !== 'written')
       throw new KvError('KV_INTERNAL', 'received a read response to a write request');
     return result;
@@ -527,74 +439,5 @@ export class KvClient {
       runMany(keys, (key, i) => this.#calls.step(() => run(key, i)));
     // On a closed client each key fails by itself, so that the error lists them.
     return this.#calls.isOpen ? this.#calls.run(all) : runMany(keys, run);
-  }
-
-  async #run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {
-    this.#calls.beginRequest();
-    try {
-      const refusal = requestRefusal(request, this.#options.clock);
-      if (refusal !== undefined) throw refusal;
-      const { clock, routing } = this.#options;
-      let timeoutMs = options.timeoutMs ?? this.#timeoutMs;
-      const start = this.#operations++;
-      const local = isLocal(request.level);
-      if (local || routing !== 'any') this.#ring.keepFresh();
-      if (!this.#pin.isSettled) timeoutMs = await this.#pin.choose(timeoutMs, options);
-      if (local && this.#ring.map === undefined) {
-        const beganMs = clock.monotonicMs();
-        await this.#ring.known(timeoutMs);
-        timeoutMs -= clock.monotonicMs() - beganMs;
-      }
-      const call = { request, timeoutMs, start, signal: options.signal };
-      const end = await new Promise<ClientResult | KvError>((resolve) => {
-        runOperation(this.#context, call, (result) => {
-          // Order this client's next write after every version it has read or written.
-          if (!(result instanceof KvError) && result.version !== undefined)
-            this.#hlc.observe(result.version);
-          resolve(result);
-        });
-      });
-      if (!(end instanceof KvError)) return end;
-      // The error was created in the reply handler. Recapture its stack so that it shows the caller.
-      Error.captureStackTrace(end);
-      throw errorForCaller(request, end);
-    } finally {
-      this.#calls.endRequest();
-    }
-  }
-
-  #issue(): Version {
-    const stamp = this.#hlc.issue(this.#options.clock.wallMs());
-    return {
-      ms: stamp.ms,
-      logical: stamp.logical,
-      writerHi: this.#writerHi,
-      writerLo: this.#writerLo,
-    };
-  }
-
-  #ringCopy(persistence: Persistence): RingCopy {
-    const { clock, dc, endpoints } = this.#options;
-    return new RingCopy({
-      clock,
-      dc,
-      persistence,
-      fetch: () =>
-        this.#nodes.callEachOnce(
-          async (by, ms) => ({
-            by,
-            view: await this.#pin.admitReply(by.endpoint, await by.describe(ms)),
-          }),
-          this.#timeoutMs,
-        ),
-      connections: () => allRoutes(ANYWHERE, this.#context.sources),
-      taken: ({ nodes }) => {
-        if (this.#calls.isClosed) return;
-        this.#nodes.learn(
-          nodes.map(({ nodeId, endpoint }) => ({ nodeId, address: formatAddress(endpoint) })),
-        );
-        this.#connections.retain([...nodes.map((node) => node.endpoint), ...endpoints]);
-      },
-    });
   }
 }

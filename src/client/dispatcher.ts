@@ -1,0 +1,183 @@
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import { errorForCaller, type ClientRequest, type ClientResult } from '../core/operations.js';
+import { RetryBudget } from '../core/retry-budget.js';
+import { Hlc } from '../core/version/hlc.js';
+import type { Version } from '../core/version/version.js';
+import { formatAddress } from '../stdx/address.js';
+import { readU32be } from '../stdx/bytes.js';
+import { ClusterPin } from './cluster-pin.js';
+import { Connections } from './connections.js';
+import { NodeCalls } from './node-calls.js';
+import { NodeRanking } from './node-ranking.js';
+import { clientClosed, OpenCalls } from './open-calls.js';
+import { runOperation, type OperationContext } from './operation.js';
+import { OperationWindow } from './operation-window.js';
+import type { ClientOptions, ReadOptions } from './options.js';
+import { Persistence } from './persistence.js';
+import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
+import { requestRefusal } from './requests.js';
+import { RingCopy } from './ring-copy.js';
+import { StallDetector } from './stall-detector.js';
+
+const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
+
+/** Sends requests to one cluster. It holds the connections, a copy of the ring and the clock for versions. */
+export class Dispatcher {
+  readonly pin: ClusterPin;
+  readonly ranking: NodeRanking;
+  readonly nodes: NodeCalls;
+  readonly context: OperationContext;
+  readonly ring: RingCopy;
+  readonly calls: OpenCalls;
+  readonly timeoutMs: number;
+  readonly #options: ClientOptions;
+  readonly #connections: Connections;
+  readonly #hlc = new Hlc({ ms: 0, logical: 0 });
+  readonly #writerHi: number;
+  readonly #writerLo: number;
+  #operations = 0;
+
+  constructor(options: ClientOptions) {
+    this.#options = options;
+    this.timeoutMs = options.timeoutMs ?? LIMITS.clientTotalMs;
+    const persistence = new Persistence(options);
+    const shut = (): void => {
+      persistence.close();
+      this.context.window.close(clientClosed());
+      this.context.stalls.close();
+      this.#connections.close();
+    };
+    this.calls = new OpenCalls({ clock: options.clock, timeoutMs: this.timeoutMs, shut });
+    this.pin = new ClusterPin({
+      options,
+      connect: (endpoint) => this.#connections.to(endpoint),
+      known: () => (this.calls.isClosed ? [] : allRoutes(ANYWHERE, this.context.sources)),
+    });
+    this.#connections = new Connections(options.transport, options.clock, (address, clusterId) =>
+      this.pin.admit(address, clusterId),
+    );
+    this.ranking = new NodeRanking(options.clock, this.#connections);
+    this.nodes = new NodeCalls({
+      persistence,
+      pin: this.pin,
+      ranking: this.ranking,
+      clock: options.clock,
+      connections: this.#connections,
+      routes: () => allRoutes(ANYWHERE, this.context.sources),
+      isClosed: () => this.calls.isClosed,
+    });
+    this.ring = this.#ringCopy(persistence);
+    const writer = options.random.bytes(8);
+    this.#writerHi = readU32be(writer, 0);
+    this.#writerLo = readU32be(writer, 4);
+    this.context = {
+      clock: options.clock,
+      random: options.random,
+      budget: new RetryBudget(),
+      hedgeBudget: options.hedge === false ? undefined : new RetryBudget(LIMITS.clientHedgeBurst),
+      stalls: new StallDetector(options.clock, this.#connections),
+      stats: { hedges: 0, hedgesWon: 0 },
+      window: new OperationWindow(options.clock),
+      persistence,
+      sources: this.#sources(),
+      refresh: () => {
+        if (options.routing !== 'any') this.ring.renew();
+      },
+      observe: (version) => {
+        this.#hlc.observe(version);
+      },
+      issue: () => this.#issue(),
+      isClosed: () => this.calls.isClosed,
+    };
+  }
+
+  /** Runs one operation. @throws KvError */
+  async run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {
+    this.calls.beginRequest();
+    try {
+      const refusal = requestRefusal(request, this.#options.clock);
+      if (refusal !== undefined) throw refusal;
+      const { clock, routing } = this.#options;
+      let timeoutMs = options.timeoutMs ?? this.timeoutMs;
+      const start = this.#operations++;
+      const local = isLocal(request.level);
+      if (local || routing !== 'any') this.ring.keepFresh();
+      if (!this.pin.isSettled) timeoutMs = await this.pin.choose(timeoutMs, options);
+      if (local && this.ring.map === undefined) {
+        const beganMs = clock.monotonicMs();
+        await this.ring.known(timeoutMs);
+        timeoutMs -= clock.monotonicMs() - beganMs;
+      }
+      const call = { request, timeoutMs, start, signal: options.signal };
+      const end = await new Promise<ClientResult | KvError>((resolve) => {
+        runOperation(this.context, call, (result) => {
+          // Order this client's next write after every version it has read or written.
+          if (!(result instanceof KvError) && result.version !== undefined)
+            this.#hlc.observe(result.version);
+          resolve(result);
+        });
+      });
+      if (!(end instanceof KvError)) return end;
+      // The error was created in the reply handler. Recapture its stack so that it shows the caller.
+      Error.captureStackTrace(end);
+      throw errorForCaller(request, end);
+    } finally {
+      this.calls.endRequest();
+    }
+  }
+
+  #issue(): Version {
+    const stamp = this.#hlc.issue(this.#options.clock.wallMs());
+    return {
+      ms: stamp.ms,
+      logical: stamp.logical,
+      writerHi: this.#writerHi,
+      writerLo: this.#writerLo,
+    };
+  }
+
+  #ringCopy(persistence: Persistence): RingCopy {
+    const { clock, dc, endpoints } = this.#options;
+    return new RingCopy({
+      clock,
+      dc,
+      persistence,
+      fetch: () =>
+        this.nodes.callEachOnce(
+          async (by, ms) => ({
+            by,
+            view: await this.pin.admitReply(by.endpoint, await by.describe(ms)),
+          }),
+          this.timeoutMs,
+        ),
+      connections: () => allRoutes(ANYWHERE, this.context.sources),
+      taken: ({ nodes }) => {
+        if (this.calls.isClosed) return;
+        this.nodes.learn(
+          nodes.map(({ nodeId, endpoint }) => ({ nodeId, address: formatAddress(endpoint) })),
+        );
+        this.#connections.retain([...nodes.map((node) => node.endpoint), ...endpoints]);
+      },
+    });
+  }
+
+  /** Uses getters, because the ring can change between uses. */
+  #sources(): RouteSources {
+    const { routing } = this.#options;
+    const [ring, pin] = [this.ring, this.pin];
+    return {
+      get endpoints() {
+        return pin.endpoints;
+      },
+      get map() {
+        return routing === 'any' ? undefined : ring.map;
+      },
+      connections: this.#connections,
+      get dc() {
+        return ring.dc;
+      },
+      isNear: (connection) => ring.isNear(connection),
+    };
+  }
+}
