@@ -7,8 +7,8 @@ import tseslint from 'typescript-eslint';
  * imports; this file checks their use of globals.
  */
 const deterministic = {
-  files: ['src/{stdx,core,env,node,restore,sim,client}/**'],
-  ignores: ['src/{node,restore}/**/io/**', 'src/client/grpc/**'],
+  files: ['src/{stdx,core,env,node,restore,sim,client,router,redis}/**'],
+  ignores: ['src/{node,restore,router,redis}/**/io/**', 'src/client/grpc/**'],
 };
 
 const collected = 'Garbage collection is nondeterministic: release resources explicitly.';

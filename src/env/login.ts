@@ -1,0 +1,48 @@
+import type { KvError } from '../core/errors.js';
+import type { NamespaceMode } from '../core/metadata/cluster-metadata.js';
+import type { ClientRequest, ClientResult } from '../core/operations.js';
+import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
+
+/** A user name and a password, as a client sent them. */
+export interface Credentials {
+  readonly user: string;
+  readonly password: string;
+}
+
+/** One caller's access to the data, through a node or a router. Every call checks permissions. */
+export interface Login {
+  /** Undefined for an anonymous caller. */
+  readonly user: string | undefined;
+  /** Equal for logins that have the same rights and audit lines, so that they may share work. */
+  readonly identity: string;
+  /** Aborts when the login is no longer accepted, for example after a revocation. */
+  readonly ended: AbortSignal;
+  /**
+   * Runs an operation, and retries where that is safe. A write without a version gets one, which
+   * every retry keeps as its request id. `done` is called exactly once, possibly before this returns.
+   */
+  execute(
+    request: ClientRequest,
+    remainingMs: number,
+    done: (result: ClientResult | KvError) => void,
+  ): void;
+  /** Returns one page of a scan. @throws KvError */
+  scan(request: ScanRequest, remainingMs: number): Promise<ScanResult>;
+  /** Returns the error that an operation would get for a missing role, without running it. */
+  refusal(action: 'read' | 'write', namespace: string): KvError | undefined;
+  /** Returns the mode of a namespace as far as it is known here, without waiting. */
+  modeOf(namespace: string): NamespaceMode | undefined;
+  /**
+   * Looks a namespace up, and with `create` creates a missing one in serial mode.
+   * @throws KvError if it must be created and this login cannot do that
+   */
+  openNamespace(
+    name: string,
+    options: { readonly create: boolean },
+  ): Promise<NamespaceMode | undefined>;
+  /** Releases the login. Operations that have started still finish. */
+  close(): void;
+}
+
+/** Logs one connection in: with a password, or else by its certificate or anonymously. @throws KvError */
+export type LogIn = (credentials?: Credentials) => Promise<Login>;

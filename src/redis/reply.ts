@@ -1,0 +1,30 @@
+/** A reply, independent of the protocol version. Bytes are a bulk string, and numbers are integers. */
+export type Reply =
+  | null
+  | number
+  | bigint
+  | Uint8Array
+  | readonly Reply[]
+  | { readonly kind: 'status'; readonly text: string }
+  | ErrorReply
+  /** Keys and values in turn. RESP2 sends them as an array. */
+  | { readonly kind: 'map'; readonly items: readonly Reply[] }
+  /** RESP2 sends it as a bulk string. */
+  | { readonly kind: 'verbatim'; readonly text: string }
+  | { readonly kind: 'null-array' };
+
+export interface ErrorReply {
+  readonly kind: 'error';
+  /** Starts with the error's prefix, such as `ERR`. */
+  readonly text: string;
+}
+
+export const OK: Reply = { kind: 'status', text: 'OK' };
+
+export function errorReply(text: string): ErrorReply {
+  return { kind: 'error', text };
+}
+
+export function isErrorReply(reply: unknown): reply is ErrorReply {
+  return typeof reply === 'object' && reply !== null && 'kind' in reply && reply.kind === 'error';
+}
