@@ -1,4 +1,5 @@
 import { KvError } from './errors.js';
+import type { RoutedCaller } from './security/routed-caller.js';
 import { transactionBytes, type Transaction } from './transaction.js';
 import type { Version } from './version/version.js';
 import type { TraceView } from './views/trace-views.js';
@@ -11,6 +12,7 @@ export type ClientRequest =
       readonly key: Uint8Array;
       readonly level: string;
       readonly trace: boolean;
+      readonly caller?: RoutedCaller | undefined;
     }
   | {
       readonly kind: 'exists';
@@ -18,6 +20,7 @@ export type ClientRequest =
       readonly key: Uint8Array;
       readonly level: string;
       readonly trace: boolean;
+      readonly caller?: RoutedCaller | undefined;
     }
   | ({
       readonly kind: 'put';
@@ -48,6 +51,8 @@ interface ClientWrite {
   readonly key: Uint8Array;
   readonly level: string;
   readonly trace: boolean;
+  /** Set only by a router: the client for whom it sends the request. */
+  readonly caller?: RoutedCaller | undefined;
   /**
    * The version chosen by the operation's originator. Only the originator may restamp, so a
    * coordinator replies KV_SUPERSEDED if the key has a newer version. Undefined makes the

@@ -1,5 +1,6 @@
 import type { Sibling } from '../operations.js';
 import type { SlotRun } from '../repair/slot-map.js';
+import type { RoutedCaller } from '../security/routed-caller.js';
 import type { Version } from '../version/version.js';
 
 /** Which keys a scan returns. Empty bytes do not restrict it. */
@@ -24,6 +25,8 @@ export interface ScanRequest extends ScanFilter {
   readonly pageSize: number;
   /** Empty for the first page. */
   readonly cursor: string;
+  /** Set only by a router: the client for whom it sends the request. */
+  readonly caller?: RoutedCaller | undefined;
 }
 
 /** A live key. With siblings, the single-value fields describe the newest one. */
