@@ -48,3 +48,9 @@ export function hashTagOf(key: Uint8Array): Uint8Array | undefined {
   const close = key.indexOf(CLOSE_BRACE, open + 1);
   return close > open + 1 ? key.subarray(open + 1, close) : undefined;
 }
+
+/** Whether `hashTagOf` finds a tag. It allocates nothing. */
+export function hasHashTag(key: Uint8Array): boolean {
+  const open = key.indexOf(OPEN_BRACE);
+  return open >= 0 && key.indexOf(CLOSE_BRACE, open + 1) > open + 1;
+}

@@ -1,7 +1,14 @@
 import { KvError } from '../../core/errors.js';
+import { HotSketch } from '../../core/hot/hot-sketch.js';
+import type { KeyHeat } from '../../core/hot/key-heat.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import {
+  isWrite,
+  resultValueBytes,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { OperationView } from '../../core/views/node-views.js';
@@ -81,12 +88,15 @@ interface Restored {
 
 interface Running {
   readonly request: ClientRequest;
+  readonly token: number;
   readonly startMs: number;
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
   readonly done: Done;
   /** Another coordinator received the request from its client. */
   isForwarded: boolean;
+  /** Set once the request is counted, if its key or hash tag is frequent. */
+  heat: KeyHeat | undefined;
 }
 
 /**
@@ -101,6 +111,7 @@ export class Coordinator {
   readonly #missed: HintedHandoff;
   readonly #reads: OperationStats;
   readonly #writes: OperationStats;
+  readonly #sketch = new HotSketch();
   #plans: ReplicaPlanCache | undefined;
 
   constructor(parts: CoordinatorParts) {
@@ -156,11 +167,13 @@ export class Coordinator {
     const startMs = this.#parts.clock.monotonicMs();
     return {
       request,
+      token: tokenOf(request.key),
       startMs,
       deadlineMs: startMs + remainingMs,
       trace: request.trace ? new TraceRecorder(this.#parts.clock) : undefined,
       done,
       isForwarded: false,
+      heat: undefined,
     };
   }
 
@@ -171,6 +184,13 @@ export class Coordinator {
       this.#end(running, refusal);
       return;
     }
+    const namespace = this.#currentPlans()?.namespace(request.namespace);
+    assert(namespace !== undefined, 'only a node with metadata admits requests');
+    if (namespace instanceof KvError) {
+      this.#end(running, namespace);
+      return;
+    }
+    running.heat = this.#sketch.count(running);
     const sizeBytes = sizeOfRequest(request);
     if (!this.#parts.budget.admit(sizeBytes)) {
       this.#end(running, this.#parts.budget.overloaded('this node'));
@@ -180,7 +200,7 @@ export class Coordinator {
       this.#parts.budget.release(sizeBytes);
       this.#end(running, result);
     };
-    this.#dispatch(running, release);
+    this.#dispatch(running, namespace, release);
   }
 
   /**
@@ -260,14 +280,8 @@ export class Coordinator {
   }
 
   /** Starts a validated request with the protocol of its namespace's mode. */
-  #dispatch(running: Running, done: Done): void {
+  #dispatch(running: Running, namespace: Namespace, done: Done): void {
     const { request } = running;
-    const namespace = this.#currentPlans()?.namespace(request.namespace);
-    assert(namespace !== undefined, 'only a node with metadata admits requests');
-    if (namespace instanceof KvError) {
-      done(namespace);
-      return;
-    }
     switch (namespace.mode) {
       case 'serial':
         if (this.#parts.serial !== undefined)
@@ -300,9 +314,10 @@ export class Coordinator {
   }
 
   #writeTask(running: Running, request: WriteClientRequest, done: Done): WriteTask {
-    const { deadlineMs, trace } = running;
+    const { token, deadlineMs, trace } = running;
     return {
       request,
+      token,
       deadlineMs,
       trace,
       done: (result) => {
@@ -328,11 +343,12 @@ export class Coordinator {
   }
 
   #read(running: Running, done: Done): void {
-    const { request, deadlineMs, trace } = running;
+    const { request, token, deadlineMs, trace } = running;
     const { namespace, key, level } = request;
     const wantsRecord = request.kind === 'get';
     new ReadOperation(this.#context, {
       parameters: { namespace, key, level, wantsRecord, exclude: [] },
+      token,
       deadlineMs,
       trace,
       done: (result) => {
@@ -384,6 +400,8 @@ export class Coordinator {
     this.#metrics.ended(request, outcome, tookMs);
     if (!running.isForwarded) this.#metrics.byNamespace.count(request.kind, request, outcome);
     if (outcome === 'ok') this.#context.hedging.refill();
+    if (!(result instanceof KvError))
+      this.#sketch.countResult(running, resultValueBytes(result) ?? 0);
     const stats = isWrite(request) ? this.#writes : this.#reads;
     stats.record(running.startMs + tookMs, tookMs);
     done(result);

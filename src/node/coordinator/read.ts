@@ -85,6 +85,8 @@ interface ReadAttempt extends AttemptProgress {
 
 export interface ReadTask {
   readonly parameters: ReadParameters;
+  /** The token of the key, if the caller knows it. */
+  readonly token?: number | undefined;
   /** Monotonic time. */
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
@@ -120,7 +122,7 @@ export class ReadOperation implements Timed, Waiter {
   constructor(context: OperationContext, task: ReadTask) {
     this.#context = context;
     this.#task = task;
-    this.#token = tokenOf(task.parameters.key);
+    this.#token = task.token ?? tokenOf(task.parameters.key);
     this.hedgesAtOnce = context.buggify('coordinator.early-silence');
   }
 

@@ -50,6 +50,8 @@ export interface WriteTask {
   /** Set if `assigned` comes from a backup: the id of its namespace, which may have any mode. */
   readonly restoresInto?: number | undefined;
   readonly request: WriteClientRequest;
+  /** The token of the key, if the caller knows it. */
+  readonly token?: number | undefined;
   /** Monotonic time. */
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
@@ -91,7 +93,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     this.#missed = missed;
     this.#task = task;
     this.trace = task.trace;
-    this.#token = tokenOf(task.request.key);
+    this.#token = task.token ?? tokenOf(task.request.key);
     this.#version = task.assigned?.version ?? task.request.version;
     this.#earlierMayApply = task.assigned !== undefined && task.restoresInto === undefined;
   }
