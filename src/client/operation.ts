@@ -486,8 +486,8 @@ function stamped(request: WriteRequest, version: Version): WriteRequest {
   if (request.kind === 'transact' || request.context !== undefined) return { ...request, version };
   const { namespace, key, level, trace } = request;
   if (request.kind === 'delete') return { kind: 'delete', namespace, key, level, trace, version };
-  const { value, ttlMs } = request;
-  return { kind: 'put', namespace, key, value, ttlMs, level, trace, version };
+  const { value, ttlMs, expiresAtMs } = request;
+  return { kind: 'put', namespace, key, value, ttlMs, expiresAtMs, level, trace, version };
 }
 
 /**

@@ -58,6 +58,7 @@ export class ReplyTimes {
       put: new ReplyTime(),
       delete: new ReplyTime(),
       transact: new ReplyTime(),
+      snapshot: new ReplyTime(),
       large: new ReplyTime(),
     };
     this.#byNamespace.set(namespace, byLevel.set(level, byKind));

@@ -12,6 +12,7 @@ export const FEATURES = {
   backup: { format: 6, title: 'backups' },
   security: { format: 6, title: 'security' },
   restoreShares: { format: 7, title: 'restore workers' },
+  redis: { format: 7, title: 'the Redis protocol' },
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -1,6 +1,8 @@
 import { KvError } from './errors.js';
 import type { RoutedCaller } from './security/routed-caller.js';
+import { snapshotBytes, type PartitionSnapshot } from './snapshot.js';
 import { transactionBytes, type Transaction } from './transaction.js';
+import type { Lifetime } from './version/time-to-live.js';
 import type { Version } from './version/version.js';
 import type { TraceView } from './views/trace-views.js';
 
@@ -22,13 +24,22 @@ export type ClientRequest =
       readonly trace: boolean;
       readonly caller?: RoutedCaller | undefined;
     }
-  | ({
-      readonly kind: 'put';
-      readonly value: Uint8Array;
-      readonly ttlMs: number | undefined;
-    } & PlainWrite)
+  | SnapshotRequest
+  | ({ readonly kind: 'put'; readonly value: Uint8Array } & Lifetime & PlainWrite)
   | ({ readonly kind: 'delete' } & PlainWrite)
   | TransactRequest;
+
+/** A linearizable read of several keys of one partition. `key` is the first, which routes it. */
+export interface SnapshotRequest {
+  readonly kind: 'snapshot';
+  readonly namespace: string;
+  readonly key: Uint8Array;
+  readonly keys: readonly Uint8Array[];
+  readonly keysOnly: boolean;
+  readonly level: string;
+  readonly trace: boolean;
+  readonly caller?: RoutedCaller | undefined;
+}
 
 /** A conditional write, addition or transaction. `key` is its first key, which routes it. */
 export interface TransactRequest extends ClientWrite, Transaction {
@@ -81,6 +92,8 @@ export type ClientResult =
       readonly siblings?: readonly Sibling[] | undefined;
       /** `siblings` only: the opaque context, which is never empty, even if nothing was found. */
       readonly context?: Uint8Array | undefined;
+      /** The whole result of a `snapshot`, which leaves the fields of a single key empty. */
+      readonly snapshot?: PartitionSnapshot | undefined;
       readonly coordinator: string;
       readonly tookMs: number;
       readonly trace: TraceView | undefined;
@@ -115,15 +128,30 @@ export interface Sibling {
 }
 
 /** A request that may change data. */
-export type WriteRequest = Exclude<ClientRequest, { readonly kind: 'get' | 'exists' }>;
+export type WriteRequest = Exclude<ClientRequest, { readonly kind: 'get' | 'exists' | 'snapshot' }>;
 
 /** Whether the request may change data. */
 export function isWrite(request: ClientRequest): request is WriteRequest {
-  return request.kind !== 'get' && request.kind !== 'exists';
+  return request.kind !== 'get' && request.kind !== 'exists' && request.kind !== 'snapshot';
+}
+
+/** Whether the request uses a part of the feature `redis`, which release 0.2.0 would ignore. */
+export function needsRedisFeature(request: ClientRequest): boolean {
+  if (request.kind === 'put') return request.expiresAtMs !== undefined;
+  if (request.kind !== 'transact') return request.kind === 'snapshot';
+  return (
+    request.conditions.some((one) => one.kind === 'absent' && one.tombstone !== undefined) ||
+    request.writes.some((write) =>
+      write.kind === 'put'
+        ? write.expiresAtMs !== undefined
+        : write.kind === 'add' && write.isStrict === true,
+    )
+  );
 }
 
 /** Counts the bytes of a request's keys, values and context. */
 export function payloadBytes(request: ClientRequest): number {
+  if (request.kind === 'snapshot') return request.keys.reduce((sum, key) => sum + key.length, 0);
   if (!isWrite(request)) return request.key.length;
   if (request.kind === 'transact') return transactionBytes(request);
   const valueBytes = request.kind === 'put' ? request.value.length : 0;
@@ -133,6 +161,7 @@ export function payloadBytes(request: ClientRequest): number {
 /** Counts the bytes of the values in a result. Returns undefined if it has none. */
 export function resultValueBytes(result: ClientResult): number | undefined {
   if (result.kind !== 'read') return undefined;
+  if (result.snapshot !== undefined) return snapshotBytes(result.snapshot);
   return result.siblings?.reduce((sum, { value }) => sum + value.length, 0) ?? result.value?.length;
 }
 

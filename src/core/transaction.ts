@@ -4,29 +4,38 @@ import { KvError } from './errors.js';
 import { quoteBytes } from './quote-bytes.js';
 import { partitionOf } from './ring/token.js';
 import { keyRefusal, valueRefusal } from './size-refusals.js';
+import type { Lifetime } from './version/time-to-live.js';
 import { compareVersions, formatVersion, type Version } from './version/version.js';
 
 /** The operators that compare a counter with a number. */
 export const COMPARISONS = ['==', '!=', '<', '<=', '>', '>='] as const;
 export type Comparison = (typeof COMPARISONS)[number];
 
-/** A test of one key. If the key is missing, deleted or expired, only `absent` holds. */
-export type Condition = { readonly key: Uint8Array } & (
-  | { readonly kind: 'absent' }
-  | { readonly kind: 'present' }
-  | { readonly kind: 'version'; readonly version: Version }
-  | { readonly kind: 'value'; readonly value: Uint8Array }
-  | { readonly kind: 'number'; readonly comparison: Comparison; readonly operand: bigint }
-);
+/** A test of one key. If the key is missing, deleted or expired, only `absent` can hold. */
+export type Condition = { readonly key: Uint8Array } &
+  /** With `tombstone`, the key must not have been written since a snapshot reported that. */
+  (
+    | { readonly kind: 'absent'; readonly tombstone?: Version | 'none' | undefined }
+    | { readonly kind: 'present' }
+    | { readonly kind: 'version'; readonly version: Version }
+    | { readonly kind: 'value'; readonly value: Uint8Array }
+    | { readonly kind: 'number'; readonly comparison: Comparison; readonly operand: bigint }
+  );
 
 /**
  * A change of one key. `add` counts a missing key as 0. Without `ttlMs`, it keeps the expiry of an
  * existing counter and gives a new one the namespace's default.
  */
 export type TransactionWrite = { readonly key: Uint8Array } & (
-  | { readonly kind: 'put'; readonly value: Uint8Array; readonly ttlMs: number | undefined }
+  | ({ readonly kind: 'put'; readonly value: Uint8Array } & Lifetime)
   | { readonly kind: 'delete' }
-  | { readonly kind: 'add'; readonly amount: bigint; readonly ttlMs: number | undefined }
+  | {
+      readonly kind: 'add';
+      readonly amount: bigint;
+      readonly ttlMs: number | undefined;
+      /** Refuses a counter that is not in its shortest form, such as `007`, `+5` or `-0`. */
+      readonly isStrict?: true | undefined;
+    }
 );
 
 /**
@@ -144,15 +153,18 @@ function usage(message: string): KvError {
 /**
  * Returns KV_CONDITION_FAILED for the first condition that does not hold, or KV_NOT_A_COUNTER if it
  * compares a number with some other value.
+ * @param tombstoneOf the version that a snapshot reports for a key without a value
  */
 export function conditionsRefusal(
   conditions: readonly Condition[],
   valueOf: (key: Uint8Array) => LiveValue | undefined,
+  tombstoneOf: (key: Uint8Array) => Version | undefined = () => undefined,
 ): KvError | undefined {
   for (const [index, condition] of conditions.entries()) {
     const { key } = condition;
     const live = valueOf(key);
-    const mismatch = mismatchOf(condition, live);
+    const mismatch =
+      live === undefined ? absentMismatchOf(condition, tombstoneOf) : mismatchOf(condition, live);
     if (mismatch === undefined) continue;
     if (mismatch instanceof KvError) return mismatch;
     const isSmall = live !== undefined && live.value.length <= REPORTED_VALUE_BYTES;
@@ -164,11 +176,22 @@ export function conditionsRefusal(
   return undefined;
 }
 
-function mismatchOf(
+function absentMismatchOf(
   condition: Condition,
-  live: LiveValue | undefined,
-): string | KvError | undefined {
-  if (live === undefined) return condition.kind === 'absent' ? undefined : 'does not exist';
+  tombstoneOf: (key: Uint8Array) => Version | undefined,
+): string | undefined {
+  if (condition.kind !== 'absent') return 'does not exist';
+  const { key, tombstone: seen } = condition;
+  if (seen === undefined) return undefined;
+  const tombstone = tombstoneOf(key);
+  // A later write would have left a tombstone, so without one the old one was only purged.
+  if (tombstone === undefined) return undefined;
+  return seen !== 'none' && compareVersions(tombstone, seen) === 0
+    ? undefined
+    : 'was written since it was read';
+}
+
+function mismatchOf(condition: Condition, live: LiveValue): string | KvError | undefined {
   switch (condition.kind) {
     case 'absent':
       return 'already exists';
@@ -201,10 +224,10 @@ const COMPARE: Readonly<Record<Comparison, (a: bigint, b: bigint) => boolean>> =
 
 /** Returns the counter after an addition, or KV_NOT_A_COUNTER or KV_COUNTER_OVERFLOW. */
 export function sumOf(
-  { key, amount }: { readonly key: Uint8Array; readonly amount: bigint },
+  { key, amount, isStrict }: Omit<Extract<TransactionWrite, { kind: 'add' }>, 'kind' | 'ttlMs'>,
   value: Uint8Array | undefined,
 ): bigint | KvError {
-  const before = value === undefined ? 0n : counterIn(key, value);
+  const before = value === undefined ? 0n : counterIn(key, value, isStrict);
   if (before instanceof KvError) return before;
   if (isCounter(before + amount)) return before + amount;
   return new KvError(
@@ -213,9 +236,10 @@ export function sumOf(
   );
 }
 
-function counterIn(key: Uint8Array, value: Uint8Array): bigint | KvError {
+function counterIn(key: Uint8Array, value: Uint8Array, isStrict = false): bigint | KvError {
   const number = value.length > COUNTER_LENGTH_MAX ? undefined : parseCounter(utf8Decode(value));
-  if (number !== undefined) return number;
+  // Every other form of a number is longer.
+  if (number !== undefined && (!isStrict || `${number}`.length === value.length)) return number;
   return new KvError(
     'KV_NOT_A_COUNTER',
     `${quoteBytes(key)} holds ${quoteBytes(value)}, which is not a 64-bit integer: put a number first, or use another key`,

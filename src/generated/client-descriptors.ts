@@ -521,9 +521,46 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"value","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"value"},
             {"name":"amount","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"amount"},
             {"name":"ttl_ms","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"ttlMs","proto3Optional":true},
+            {"name":"expires_at_ms","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"expiresAtMs","proto3Optional":true},
+            {"name":"never_expires","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":2,"jsonName":"neverExpires","proto3Optional":true},
+            {"name":"strict","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":3,"jsonName":"strict","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_ttl_ms"},
+            {"name":"_expires_at_ms"},
+            {"name":"_never_expires"},
+            {"name":"_strict"},
+          ],
+        },
+        {
+          name: "SnapshotQuery",
+          field: [
+            {"name":"keys","number":1,"label":"LABEL_REPEATED","type":"TYPE_BYTES","jsonName":"keys"},
+            {"name":"keys_only","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"keysOnly"},
+          ],
+        },
+        {
+          name: "Snapshot",
+          field: [
+            {"name":"now_ms","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"nowMs"},
+            {"name":"entries","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.KeyState","jsonName":"entries"},
+            {"name":"default_ttl_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"defaultTtlMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_default_ttl_ms"},
+          ],
+        },
+        {
+          name: "KeyState",
+          field: [
+            {"name":"found","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"found"},
+            {"name":"value","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":0,"jsonName":"value","proto3Optional":true},
+            {"name":"version","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"version"},
+            {"name":"expires_at_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"expiresAtMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_value"},
+            {"name":"_expires_at_ms"},
           ],
         },
         {
@@ -637,11 +674,17 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"version","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"version"},
             {"name":"context","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":1,"jsonName":"context","proto3Optional":true},
             {"name":"transaction","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Transaction","oneofIndex":2,"jsonName":"transaction","proto3Optional":true},
+            {"name":"expires_at_ms","number":18,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":3,"jsonName":"expiresAtMs","proto3Optional":true},
+            {"name":"never_expires","number":19,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":4,"jsonName":"neverExpires","proto3Optional":true},
+            {"name":"snapshot","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SnapshotQuery","oneofIndex":5,"jsonName":"snapshot","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_ttl_ms"},
             {"name":"_context"},
             {"name":"_transaction"},
+            {"name":"_expires_at_ms"},
+            {"name":"_never_expires"},
+            {"name":"_snapshot"},
           ],
           reservedRange: [
             {"start":11,"end":12},
@@ -665,6 +708,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"context","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":4,"jsonName":"context","proto3Optional":true},
             {"name":"siblings","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Siblings","oneofIndex":5,"jsonName":"siblings","proto3Optional":true},
             {"name":"serial","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SerialResult","oneofIndex":6,"jsonName":"serial","proto3Optional":true},
+            {"name":"snapshot","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Snapshot","oneofIndex":7,"jsonName":"snapshot","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_value"},
@@ -674,6 +718,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_context"},
             {"name":"_siblings"},
             {"name":"_serial"},
+            {"name":"_snapshot"},
           ],
         },
         {
@@ -762,10 +807,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"page_size","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"pageSize"},
             {"name":"limit","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"limit"},
             {"name":"max_pages","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"maxPages"},
+            {"name":"from_token","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":2,"jsonName":"fromToken","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_newer_than_ms"},
             {"name":"_older_than_ms"},
+            {"name":"_from_token"},
           ],
         },
         {
@@ -805,6 +852,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"OP_KIND_PUT","number":3},
             {"name":"OP_KIND_DELETE","number":4},
             {"name":"OP_KIND_TRANSACT","number":5},
+            {"name":"OP_KIND_SNAPSHOT","number":6},
           ],
         },
         {

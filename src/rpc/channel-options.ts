@@ -41,3 +41,6 @@ export const CLUSTER_HEADER = 'kv-cluster-id';
 
 /** The response header that lists a node's namespace modes. Nodes that know only lww omit it. */
 export const MODES_HEADER = 'kv-modes';
+
+/** The response header with the newest metadata format that a node reads. Release 0.2.0 omits it. */
+export const FORMAT_HEADER = 'kv-format';

@@ -1,4 +1,5 @@
 import { isMissingMethod, waitsForUpgrade } from '../../core/features.js';
+import { decodeCursor } from '../../core/scan/scan-cursor.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import { AdminService } from '../../generated/kv/v1/admin.js';
 import { KvService } from '../../generated/kv/v1/kv.js';
@@ -16,9 +17,14 @@ export async function scanPage(
   timeoutMs: number,
 ): Promise<ScanResult> {
   try {
-    return scanFromMessage(
+    const page = scanFromMessage(
       await connection.unary(KvService.scan, { maxPages: 1, limit: 0, ...request }, timeoutMs),
     );
+    const { cursor, fromToken = 0 } = request;
+    // Release 0.2.0 ignores the token, and starts at 0.
+    if (cursor === '' && fromToken > 0 && decodeCursor(page.startCursor).token !== fromToken)
+      throw waitsForUpgrade(['a node'], 'redis');
+    return page;
   } catch (cause) {
     if (!isMissingMethod(cause)) throw cause;
     // This call fails in the same way unless the server is a node of an older release.

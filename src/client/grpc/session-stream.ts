@@ -1,9 +1,15 @@
 import { KvError } from '../../core/errors.js';
+import { FEATURES, waitsForUpgrade } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
-import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import {
+  isWrite,
+  needsRedisFeature,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
 import type { Clock } from '../../env/clock.js';
 import { KvService } from '../../generated/kv/v1/kv.js';
-import { CLUSTER_HEADER, MODES_HEADER } from '../../rpc/channel-options.js';
+import { CLUSTER_HEADER, FORMAT_HEADER, MODES_HEADER } from '../../rpc/channel-options.js';
 import type { Connection } from '../../rpc/connection.js';
 import { FrameSender } from '../../rpc/frame-sender.js';
 import { PendingTable, type Awaited } from '../../rpc/pending-table.js';
@@ -126,6 +132,7 @@ export class SessionStream {
   #repliesToAll = false;
   /** False for older nodes, which ignore a context and close the session on a transaction. */
   #knowsModes = false;
+  #format = 0;
   readonly #linger = new Linger();
   readonly #group: SessionGroup;
   #chunks = new ChunkAssembly();
@@ -227,10 +234,11 @@ export class SessionStream {
 
   #write(writer: ProtoWriter, operation: Operation): void {
     if (operation.phase === 'over') return;
-    if (!this.#knowsModes && needsModes(operation.request)) {
+    const refusal = this.#upgradeRefusal(operation.request);
+    if (refusal !== undefined) {
       // Report it after this frame is packed, because the callback may queue more operations.
       queueMicrotask(() => {
-        this.#settle([{ id: operation.id, result: olderNode() }]);
+        this.#settle([{ id: operation.id, result: refusal }]);
       });
       return;
     }
@@ -241,6 +249,13 @@ export class SessionStream {
     writeClientOp(writer, { id, request, remainingMs });
     pacer.started();
     pacer.allocated(operation.bytes, operation.sentMs);
+  }
+
+  /** Returns the error for a request that this node would misread. */
+  #upgradeRefusal(request: ClientRequest): KvError | undefined {
+    if (!this.#knowsModes && needsModes(request)) return olderNode();
+    if (this.#format >= FEATURES.redis.format || !needsRedisFeature(request)) return undefined;
+    return waitsForUpgrade(['a node'], 'redis');
   }
 
   #owner(): StreamOwner {
@@ -255,6 +270,7 @@ export class SessionStream {
         const [clusterId] = headers.get(CLUSTER_HEADER);
         this.#repliesToAll = clusterId !== undefined;
         this.#knowsModes = headers.get(MODES_HEADER).length > 0;
+        this.#format = Number(headers.get(FORMAT_HEADER)[0] ?? 0);
         const refusal = this.#admits?.(String(clusterId ?? ''));
         if (refusal !== undefined) {
           this.#link.fail(refusal);
@@ -298,8 +314,7 @@ export class SessionStream {
  * The error for an operation that was sent but got no reply. For a write, the outcome is unknown.
  */
 function noReplyError(request: ClientRequest, why: string): KvError {
-  if (request.kind === 'get' || request.kind === 'exists')
-    return new KvError('KV_READ_TIMEOUT', why);
+  if (!isWrite(request)) return new KvError('KV_READ_TIMEOUT', why);
   return new KvError('KV_WRITE_TIMEOUT', `${why}; the write may still apply`, {
     outcome: 'unknown',
   });

@@ -25,6 +25,8 @@ export interface ScanRequest extends ScanFilter {
   readonly pageSize: number;
   /** Empty for the first page. */
   readonly cursor: string;
+  /** Without a cursor: skips the keys with a lower token. The page is paced like a later one. */
+  readonly fromToken?: number | undefined;
   /** Set only by a router: the client for whom it sends the request. */
   readonly caller?: RoutedCaller | undefined;
 }

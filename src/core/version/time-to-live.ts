@@ -1,8 +1,31 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { KvError } from '../errors.js';
+import type { ExpiryTimes } from './expiry.js';
+import type { Version } from './version.js';
 
 /** A record stores its expiry as 48 bits of milliseconds. */
 const MS_END = 0x1_0000_0000_0000;
+
+/** When a put's value expires. With neither field, the namespace's default applies. */
+export interface Lifetime {
+  /** Counts from when the cluster applies the put. */
+  readonly ttlMs: number | undefined;
+  /** Unix ms. A put with a time that has passed only removes the old value. */
+  readonly expiresAtMs?: number | 'never' | undefined;
+}
+
+/** Returns KV_USAGE if a put's absolute expiry is invalid, otherwise undefined. */
+export function expiresAtRefusal({ ttlMs, expiresAtMs }: Lifetime): KvError | undefined {
+  if (expiresAtMs === undefined) return undefined;
+  if (ttlMs !== undefined)
+    return new KvError('KV_USAGE', 'a put has both a time to live and an expiry: use only one');
+  if (expiresAtMs === 'never') return undefined;
+  if (Number.isInteger(expiresAtMs) && expiresAtMs >= 0 && expiresAtMs < MS_END) return undefined;
+  return new KvError(
+    'KV_USAGE',
+    `an expiry of ${expiresAtMs} is invalid: use whole milliseconds since 1970, below 2^48`,
+  );
+}
 
 /** Returns KV_USAGE if a TTL starting at `fromMs` is invalid, otherwise undefined. */
 export function ttlRefusal(ttlMs: number, fromMs: number): KvError | undefined {
@@ -14,6 +37,21 @@ export function ttlRefusal(ttlMs: number, fromMs: number): KvError | undefined {
   if (ttlMs < MS_END - fromMs) return undefined;
   const message = `a time to live of ${formatDuration(ttlMs)} is too long: it ends after the year 10888`;
   return new KvError('KV_USAGE', message);
+}
+
+/** Returns when the value of a put in an `lww` namespace expires. */
+export function expiryOfPut(
+  put: Lifetime & { readonly version: Version | undefined },
+  defaultTtlMs: number | undefined,
+  times: ExpiryTimes,
+): number | undefined {
+  const { expiresAtMs, ttlMs = defaultTtlMs } = put;
+  if (expiresAtMs === 'never') return undefined;
+  // An expiry far in the past could let the record be purged before the value that it replaces.
+  if (expiresAtMs !== undefined) return Math.max(expiresAtMs, times.earliestMs());
+  if (ttlMs === undefined) return undefined;
+  // A slow client clock must not shorten the value's life.
+  return expiryOf(ttlMs, Math.max(times.latestMs(), put.version?.ms ?? 0));
 }
 
 /** Returns when a value expires, capped at the last time that a record can hold. */

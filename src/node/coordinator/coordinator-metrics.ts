@@ -10,7 +10,7 @@ import { NamespaceOperations } from './namespace-operations.js';
 
 type OperationKind = ClientRequest['kind'];
 
-const KINDS: readonly OperationKind[] = ['get', 'exists', 'put', 'delete', 'transact'];
+const KINDS: readonly OperationKind[] = ['get', 'exists', 'put', 'delete', 'transact', 'snapshot'];
 
 /** Metrics for coordinated operations. Each counter is created once and reused. */
 export class CoordinatorMetrics {

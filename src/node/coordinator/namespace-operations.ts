@@ -4,7 +4,7 @@ import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { Metrics, Series } from '../../env/metrics.js';
 import type { MetadataService } from '../services.js';
 
-const KINDS = ['get', 'exists', 'put', 'delete', 'transact', 'scan'] as const;
+const KINDS = ['get', 'exists', 'put', 'delete', 'transact', 'scan', 'snapshot'] as const;
 /** Clients supply the level, so all unknown ones share a label. */
 const LEVELS: readonly string[] = [...CONSISTENCY_LEVELS, 'invalid'];
 const OUTCOMES = ['ok', 'rejected', 'failed'] as const;

@@ -1,34 +1,43 @@
 import { KvError } from '../../core/errors.js';
-import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { FEATURES, waitsForUpgrade, type Feature } from '../../core/features.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { modeRefusal } from '../../core/mode-rules.js';
 import {
   isWrite,
+  needsRedisFeature,
   payloadBytes,
   type ClientRequest,
   type TransactRequest,
 } from '../../core/operations.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
+import { snapshotRefusal } from '../../core/snapshot.js';
 import { transactionRefusal } from '../../core/transaction.js';
-import { ttlRefusal } from '../../core/version/time-to-live.js';
+import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
 import { notJoined } from '../joined-view.js';
-import type { LivenessService, MetadataService, Readiness } from '../services.js';
+import type { LivenessService, MetadataService, PeerDirectory, Readiness } from '../services.js';
 
 export interface RequestValidatorParts {
   readonly clock: Clock;
   readonly metadata: MetadataService;
   readonly liveness: LivenessService;
   readonly readiness: Readiness;
+  readonly ownId: NodeId;
+  readonly peers: PeerDirectory;
 }
+
+/** How long it is trusted that no member is too old, so that a request need not check them all. */
+const UPGRADE_CHECK_MS = 1_000;
 
 /** Validates client requests before anything is planned or sent. */
 export class RequestValidator {
   readonly #parts: RequestValidatorParts;
   #namespaces:
     { readonly all: readonly Namespace[]; readonly byName: Map<string, Namespace> } | undefined;
+  #redisUntilMs = -Infinity;
 
   constructor(parts: RequestValidatorParts) {
     this.#parts = parts;
@@ -52,10 +61,37 @@ export class RequestValidator {
       expiredRefusal(request, remainingMs) ??
       (request.kind === 'transact'
         ? this.#transactionRefusal(request, settings)
-        : keyRefusal(request.key)) ??
+        : request.kind === 'snapshot'
+          ? snapshotRefusal(request.keys)
+          : keyRefusal(request.key)) ??
       (namespace === undefined ? undefined : modeRefusal(namespace, request)) ??
-      this.#writeRefusal(request, settings)
+      this.#writeRefusal(request, settings) ??
+      (needsRedisFeature(request) ? this.#redisRefusal() : undefined)
     );
+  }
+
+  /** Returns the error for a feature that a live member is known to lack. */
+  upgradeRefusal(feature: Feature): KvError | undefined {
+    const { metadata, ownId, peers, liveness } = this.#parts;
+    const older = (metadata.current()?.metadata.members ?? []).filter(
+      ({ nodeId }) =>
+        nodeId !== ownId &&
+        liveness.stateOf(nodeId) !== 'down' &&
+        (peers.linkTo(nodeId)?.remote()?.format ?? Infinity) < FEATURES[feature].format,
+    );
+    if (older.length === 0) return undefined;
+    return waitsForUpgrade(
+      older.map(({ name }) => name),
+      feature,
+    );
+  }
+
+  #redisRefusal(): KvError | undefined {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs < this.#redisUntilMs) return undefined;
+    const refusal = this.upgradeRefusal('redis');
+    if (refusal === undefined) this.#redisUntilMs = nowMs + UPGRADE_CHECK_MS;
+    return refusal;
   }
 
   /**
@@ -78,14 +114,14 @@ export class RequestValidator {
     if (skew !== undefined || request.kind !== 'put') return skew;
     return (
       valueRefusal(request.value, settings.valueBytesMax) ??
-      this.#ttlRefusal(request.ttlMs, settings)
+      this.#lifetimeRefusal(request, settings)
     );
   }
 
   #transactionRefusal(request: TransactRequest, settings: ClusterSettings): KvError | undefined {
     let refusal = transactionRefusal(request, settings.valueBytesMax);
     for (const write of request.writes)
-      if (write.kind !== 'delete') refusal ??= this.#ttlRefusal(write.ttlMs, settings);
+      if (write.kind !== 'delete') refusal ??= this.#lifetimeRefusal(write, settings);
     return refusal;
   }
 
@@ -102,8 +138,9 @@ export class RequestValidator {
     );
   }
 
-  #ttlRefusal(ttlMs: number | undefined, { clockSkewMaxMs }: ClusterSettings): KvError | undefined {
-    if (ttlMs === undefined) return undefined;
+  #lifetimeRefusal(lifetime: Lifetime, { clockSkewMaxMs }: ClusterSettings): KvError | undefined {
+    const { ttlMs, expiresAtMs } = lifetime;
+    if (ttlMs === undefined || expiresAtMs !== undefined) return expiresAtRefusal(lifetime);
     return ttlRefusal(ttlMs, this.#parts.clock.wallMs() + clockSkewMaxMs);
   }
 }

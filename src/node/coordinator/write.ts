@@ -7,7 +7,7 @@ import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { encodeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
-import { expiryOf } from '../../core/version/time-to-live.js';
+import { expiryOfPut } from '../../core/version/time-to-live.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import { filled } from '../../stdx/filled.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
@@ -163,14 +163,8 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     }
     this.#version = version;
     const { request, assigned } = this.#task;
-    const ttlMs =
-      request.kind === 'put' ? (request.ttlMs ?? route.namespace.defaultTtlMs) : undefined;
-    // A slow client clock must not shorten the value's life.
-    if (ttlMs !== undefined)
-      this.#expiresAtMs ??= expiryOf(
-        ttlMs,
-        Math.max(this.context.expiry.latestMs(), request.version?.ms ?? 0),
-      );
+    if (request.kind === 'put')
+      this.#expiresAtMs ??= expiryOfPut(request, route.namespace.defaultTtlMs, this.context.expiry);
     const attempt = beginWriteAttempt(route, {
       request,
       assigned,

@@ -1,6 +1,5 @@
 import { asKvError, KvError } from '../../core/errors.js';
-import { FEATURES, waitsForUpgrade } from '../../core/features.js';
-import type { Member, Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { levelRefusal } from '../../core/mode-rules.js';
 import { RING_SIZE, SLOT_COUNT, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
 import {
@@ -53,7 +52,7 @@ interface Filled {
   readonly until: Uint8Array;
 }
 
-const START = { token: 0, key: new Uint8Array(0), spanSlots: SCAN_LIMITS.spanSlots };
+const START = { key: new Uint8Array(0), spanSlots: SCAN_LIMITS.spanSlots };
 
 /** Serves the pages of scans. All state is in the cursor, so any node can serve the next page. */
 export class ScanCoordinator {
@@ -113,13 +112,25 @@ export class ScanCoordinator {
     const refusal =
       levelRefusal(namespace, effective) ?? (effective === 'any' ? anyRead() : undefined);
     if (refusal !== undefined) throw refusal;
-    if (request.cursor === '') this.#refuseOlder(plans.view.metadata.members);
+    const { fromToken } = request;
+    if (
+      fromToken !== undefined &&
+      !(Number.isInteger(fromToken) && fromToken >= 0 && fromToken < RING_SIZE)
+    )
+      throw new KvError('KV_USAGE', `${fromToken} is not a token: use 0 to ${RING_SIZE - 1}`);
+    const older =
+      request.cursor === ''
+        ? this.#validator.upgradeRefusal(fromToken === undefined ? 'scan' : 'redis')
+        : undefined;
+    // Otherwise the scan could stop halfway, at the first range that needs an older node.
+    if (older !== undefined) throw older;
     const filter = checkedFilter(request);
     const first = {
       scope: scopeChecksum(clusterId, namespace.id),
       filter: filterChecksum(filter),
       startedMs: context.hlc.read().ms,
       ...START,
+      token: fromToken ?? 0,
     };
     const cursor = request.cursor === '' ? first : resumed(request.cursor, first);
     const { gte, lt } = rangeOf(namespace.id, filter);
@@ -134,24 +145,8 @@ export class ScanCoordinator {
       cursor,
       range,
       limit,
-      isFirst: cursor === first,
+      isFirst: cursor === first && fromToken === undefined,
     };
-  }
-
-  /** Otherwise the scan could stop halfway, at the first range that needs an older node. */
-  #refuseOlder(members: readonly Member[]): void {
-    const { context, peers, liveness } = this.#parts;
-    const older = members.filter(
-      ({ nodeId }) =>
-        nodeId !== context.router.ownId &&
-        liveness.stateOf(nodeId) !== 'down' &&
-        (peers.linkTo(nodeId)?.remote()?.format ?? Infinity) < FEATURES.scan.format,
-    );
-    if (older.length > 0)
-      throw waitsForUpgrade(
-        older.map(({ name }) => name),
-        'scan',
-      );
   }
 
   async #read(scan: Admitted, deadlineMs: number): Promise<Filled> {

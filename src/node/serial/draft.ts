@@ -6,6 +6,7 @@ import type {
   Receipt,
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
+import type { KeyState, PartitionSnapshot } from '../../core/snapshot.js';
 import {
   conditionsRefusal,
   sumOf,
@@ -44,6 +45,7 @@ export interface Write extends Transaction {
 export type Command =
   | Write
   | { readonly kind: 'read'; readonly key: Uint8Array }
+  | { readonly kind: 'snapshot'; readonly keys: readonly Uint8Array[]; readonly keysOnly: boolean }
   | { readonly kind: 'scan'; readonly range: PartitionRange }
   /** Decides a proposal, so that every earlier one is committed on a quorum or can never apply. */
   | { readonly kind: 'settle'; readonly fallback?: Fallback | undefined };
@@ -64,6 +66,7 @@ export type Effect =
       readonly untilMs: number;
       readonly isRepeat: boolean;
     }
+  | { readonly kind: 'snapshot'; readonly snapshot: PartitionSnapshot }
   | { readonly kind: 'scanned'; readonly snapshot: Snapshot | undefined }
   | { readonly kind: 'settled' }
   | { readonly kind: 'refused'; readonly error: KvError };
@@ -87,6 +90,7 @@ const EXPIRY_WRITER = { writerHi: 0, writerLo: 0 } as const;
 
 /** Returns the keys whose records a command needs. A plain put or delete needs none. */
 export function keysReadBy(command: Command): readonly Uint8Array[] {
+  if (command.kind === 'snapshot') return command.keys;
   if (command.kind !== 'write') return command.kind === 'read' ? [command.key] : [];
   const keys = command.conditions.map(({ key }) => key);
   for (const { kind, key } of command.writes) if (kind === 'add') keys.push(key);
@@ -164,6 +168,11 @@ export class Draft {
   run(command: Command, version: Version): Effect {
     if (command.kind === 'write') return this.#write(command, version);
     if (command.kind === 'scan') return { kind: 'scanned', snapshot: this.#snapshot };
+    if (command.kind === 'snapshot') {
+      const entries = command.keys.map((key) => this.#stateOf(key, command.keysOnly));
+      const { defaultTtlMs } = this.#basis;
+      return { kind: 'snapshot', snapshot: { nowMs: this.#nowMs(), defaultTtlMs, entries } };
+    }
     if (command.kind === 'read')
       return {
         kind: 'read',
@@ -204,14 +213,10 @@ export class Draft {
 
   /** Expiry is a write, so a proposal in flight or a slower clock cannot see the value again. */
   #noteExpiry(key: Uint8Array, record: StoredRecord): void {
-    const { quorumState, expiry } = this.#basis;
+    const { quorumState } = this.#basis;
     const { expiresAtMs, version } = record;
     if (expiresAtMs === undefined || expiresAtMs <= quorumState.watermarkMs) return;
-    if (
-      isDecidedExpiry(record) ||
-      effectiveView(record, (this.#passedMs ??= expiry.earliestMs())) === 'found'
-    )
-      return;
+    if (isDecidedExpiry(record) || effectiveView(record, this.#nowMs()) === 'found') return;
     this.#expired.push({ key, expiresAtMs });
     this.#needsDecision = true;
     // The tombstone has the lowest writer, so it needs a later timestamp than the value.
@@ -234,6 +239,26 @@ export class Draft {
     return record && effectiveView(record, watermarkMs) === 'found' ? record : undefined;
   }
 
+  #nowMs(): number {
+    return (this.#passedMs ??= this.#basis.expiry.earliestMs());
+  }
+
+  #stateOf(key: Uint8Array, keysOnly: boolean): KeyState {
+    const live = this.#liveOf(key);
+    return {
+      found: live !== undefined,
+      value: keysOnly ? undefined : live?.value,
+      version: live?.version ?? this.#tombstoneOf(key),
+      expiresAtMs: live?.expiresAtMs,
+    };
+  }
+
+  /** Replicas purge at different times, so a tombstone below the watermark counts as purged. */
+  #tombstoneOf(key: Uint8Array): Version | undefined {
+    const version = this.recordOf(key)?.version;
+    return version && version.ms > this.#basis.quorumState.watermarkMs ? version : undefined;
+  }
+
   #write(write: Write, version: Version): Effect {
     const { id, hash, call } = write;
     const { nowMs, expiry } = this.#basis;
@@ -245,8 +270,11 @@ export class Draft {
     if (call.ms + SERIAL_LIMITS.retryMs <= nowMs)
       return { kind: 'refused', error: tooOld(call.ms, nowMs) };
     const result =
-      conditionsRefusal(write.conditions, (key) => this.#liveOf(key)) ??
-      this.#apply(write.writes, version);
+      conditionsRefusal(
+        write.conditions,
+        (key) => this.#liveOf(key),
+        (key) => this.#tombstoneOf(key),
+      ) ?? this.#apply(write.writes, version);
     const untilMs = isUserId(id)
       ? expiry.latestMs() + SERIAL_LIMITS.userIdMs
       : call.ms + SERIAL_LIMITS.retryMs;
@@ -268,6 +296,10 @@ export class Draft {
     const sums: bigint[] = [];
     const contents: RecordContent[] = [];
     for (const write of writes) {
+      if (write.kind === 'delete' || this.#hasPassed(write)) {
+        contents.push({ version, tombstone: true, expiresAtMs: undefined, value: NO_VALUE });
+        continue;
+      }
       const expiresAtMs = this.#expiryOf(write);
       let value = write.kind === 'put' ? write.value : NO_VALUE;
       if (write.kind === 'add') {
@@ -276,7 +308,7 @@ export class Draft {
         sums.push(sum);
         value = utf8Encode(`${sum}`);
       }
-      contents.push({ version, tombstone: write.kind === 'delete', expiresAtMs, value });
+      contents.push({ version, tombstone: false, expiresAtMs, value });
     }
     for (const [at, { key }] of writes.entries()) this.#put(key, contents[at]!);
     return sums;
@@ -289,8 +321,14 @@ export class Draft {
     this.#written.set(name, { key, value: record.encoded });
   }
 
-  #expiryOf(write: TransactionWrite): number | undefined {
-    if (write.kind === 'delete') return undefined;
+  #hasPassed(write: TransactionWrite): boolean {
+    const expiresAtMs = write.kind === 'put' ? write.expiresAtMs : undefined;
+    return typeof expiresAtMs === 'number' && expiresAtMs <= this.#nowMs();
+  }
+
+  #expiryOf(write: Exclude<TransactionWrite, { kind: 'delete' }>): number | undefined {
+    if (write.kind === 'put' && write.expiresAtMs !== undefined)
+      return write.expiresAtMs === 'never' ? undefined : write.expiresAtMs;
     const counter = write.kind === 'add' ? this.#liveOf(write.key) : undefined;
     if (counter !== undefined && write.ttlMs === undefined) return counter.expiresAtMs;
     const ttlMs = write.ttlMs ?? this.#basis.defaultTtlMs;

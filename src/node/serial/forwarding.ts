@@ -1,6 +1,12 @@
 import { KvError, type ErrorCode } from '../../core/errors.js';
+import { FEATURES } from '../../core/features.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import {
+  isWrite,
+  needsRedisFeature,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { OperationTimer } from '../coordinator/operation-timers.js';
 import { provesNotApplied } from '../coordinator/replica-outcome.js';
@@ -32,7 +38,7 @@ export interface Forwarding {
  * ballot, so that rivals share a queue. Returns undefined if this node coordinates. @throws KvError
  */
 export function forwardingOf(
-  { context, contended }: ProposerParts,
+  { context, contended, peers }: ProposerParts,
   { home }: Namespace,
   { address, request }: { readonly address: PartitionAddress; readonly request: ClientRequest },
 ): Forwarding | undefined {
@@ -53,6 +59,12 @@ export function forwardingOf(
           router.monitor.silentAtMs(nodeId) > clock.monotonicMs())),
   )?.nodeId;
   if (first === undefined || first === router.ownId) return undefined;
+  // An older owner would ignore a part of the request. Any node can coordinate, only more slowly.
+  if (
+    needsRedisFeature(request) &&
+    (peers.linkTo(first)?.remote()?.format ?? 0) < FEATURES.redis.format
+  )
+    return undefined;
   if (!isWrite(request)) return { nodeId: first, request, isOptional };
   const stamped = { ...request, version: request.version ?? hlc.issue() };
   const repeatable = stamped.kind === 'transact' ? { ...stamped, isRetry: true } : stamped;

@@ -128,7 +128,10 @@ export class Proposer {
       if (isFallback && batch.length > 0) break;
       batch.push(waiting);
       if (waiting.runsAlone || isFallback || this.#waiting.size === 1) break;
-      keys += command.kind === 'write' ? command.conditions.length + command.writes.length : 1;
+      keys +=
+        command.kind === 'write'
+          ? command.conditions.length + command.writes.length
+          : Math.max(1, keysReadBy(command).length);
       bytes += command.kind === 'write' ? transactionBytes(command) : 0;
       if (keys >= SERIAL_LIMITS.batchKeys || bytes >= SERIAL_LIMITS.batchBytes) break;
     }
@@ -367,7 +370,7 @@ function addsValue({ submission: { command } }: Waiting): boolean {
 
 function operationOf({ submission }: Waiting): OperationKind {
   const { kind } = submission.command;
-  return kind === 'read' || kind === 'scan' ? 'read' : 'write';
+  return kind === 'write' || kind === 'settle' ? 'write' : 'read';
 }
 
 function rangeOf(batch: readonly Waiting[]): PartitionRange | undefined {

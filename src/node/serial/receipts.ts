@@ -20,6 +20,8 @@ const PART = {
   delete: 6,
   add: 7,
 } as const;
+/** Added to the tag of a part that has an absolute expiry, a tombstone, or `isStrict`. */
+const VARIANT = 0x80;
 const HASH_KEY: Hash64 = { hi: 0, lo: 0 };
 const NO_SUMS = Uint8Array.of(RESULT.applied, 0, 0);
 
@@ -42,7 +44,13 @@ export function isUserId(id: Uint8Array): boolean {
 export function hashOf({ conditions, writes }: Transaction): Hash64 {
   const fields = new FieldWriter();
   const write = (part: Condition | TransactionWrite): void => {
-    fields.u8(PART[part.kind]).bytes(part.key);
+    const expiresAtMs = part.kind === 'put' ? part.expiresAtMs : undefined;
+    const tombstone = part.kind === 'absent' ? part.tombstone : undefined;
+    const isStrict = part.kind === 'add' ? part.isStrict : undefined;
+    const isVariant = (expiresAtMs ?? tombstone ?? isStrict) !== undefined;
+    fields.u8(PART[part.kind] + (isVariant ? VARIANT : 0)).bytes(part.key);
+    if (expiresAtMs !== undefined) fields.bytes(utf8Encode(`${expiresAtMs}`));
+    if (tombstone !== undefined) fields.version(tombstone === 'none' ? ballotAt(0) : tombstone);
     if (part.kind === 'put' || part.kind === 'value') fields.bytes(part.value);
     if (part.kind === 'put' || part.kind === 'add') fields.u48(part.ttlMs ?? 0);
     if (part.kind === 'version') fields.version(part.version);

@@ -26,7 +26,7 @@ import {
 } from '../coordinator/operation-context.js';
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
 import type { WriteFanout } from '../coordinator/write-fanout.js';
-import type { HintSink } from '../services.js';
+import type { HintSink, PeerDirectory } from '../services.js';
 import type { ContendedPartitions } from './contended-partitions.js';
 import type { Draft, DraftBasis, Fallback } from './draft.js';
 import {
@@ -49,6 +49,7 @@ export interface ProposerParts {
   readonly random: Random;
   readonly hlc: Pick<DurableHlc, 'issueMany'>;
   readonly hints: HintSink;
+  readonly peers: Pick<PeerDirectory, 'linkTo'>;
   readonly counters: SerialMetrics;
   readonly commits: CommitQueue;
   readonly contended: ContendedPartitions;

@@ -11,6 +11,7 @@ import { partitionOf, tokenOf } from '../../core/ring/token.js';
 import type { PartitionRange } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { valueRefusal } from '../../core/size-refusals.js';
+import { snapshotSizeRefusal } from '../../core/snapshot.js';
 import type { Transaction } from '../../core/transaction.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { TraceView } from '../../core/views/trace-views.js';
@@ -50,6 +51,14 @@ interface SnapshotQuery {
 }
 
 type Done = (result: ClientResult | KvError) => void;
+
+const NO_KEY = {
+  kind: 'read',
+  found: false,
+  value: undefined,
+  version: undefined,
+  expiresAtMs: undefined,
+} as const;
 
 /** Coordinates the operations of serial namespaces, with one proposer per busy partition. */
 export class SerialCoordinator {
@@ -214,6 +223,7 @@ export class SerialCoordinator {
   }
 
   #commandOf(request: ClientRequest): Command {
+    if (request.kind === 'snapshot') return request;
     if (!isWrite(request)) return { kind: 'read', key: request.key };
     const refusal =
       request.kind === 'put' ? valueRefusal(request.value, SERIAL_LIMITS.valueBytes) : undefined;
@@ -242,6 +252,10 @@ export class SerialCoordinator {
     const tookMs = clock.monotonicMs() - startMs;
     const trace = traceOf(operation, round);
     if (effect.kind === 'refused') return withTrace(effect.error, trace);
+    if (effect.kind === 'snapshot') {
+      const { snapshot } = effect;
+      return snapshotSizeRefusal(snapshot) ?? { snapshot, coordinator, tookMs, trace, ...NO_KEY };
+    }
     if (effect.kind === 'read') {
       const { found, record } = effect;
       const value = found && request.kind === 'get' ? record?.value : undefined;

@@ -3,7 +3,13 @@ import type { Version } from '../../core/version/version.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
-import { decodeTransaction, encodeTransaction } from './mode-message.js';
+import {
+  decodeSnapshotQuery,
+  decodeTransaction,
+  encodeSnapshotQuery,
+  encodeTransaction,
+  withExpiry,
+} from './mode-message.js';
 import { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 
@@ -23,7 +29,7 @@ export interface ClientFrame {
 /** The field number for a Chunk in ClientFrame and ServerFrame. */
 export const SESSION_CHUNK_FIELD = 2;
 
-const KINDS = ['unspecified', 'get', 'exists', 'put', 'delete', 'transact'] as const;
+const KINDS = ['unspecified', 'get', 'exists', 'put', 'delete', 'transact', 'snapshot'] as const;
 const EMPTY = new Uint8Array(0);
 /** Maximum size of an Op's fixed fields. */
 const FIXED_BYTES = 128;
@@ -34,6 +40,7 @@ const PART_BYTES = 64;
 export function clientOpBytes(request: ClientRequest): number {
   const words = 3 * (request.namespace.length + request.level.length);
   const bytes = FIXED_BYTES + words + payloadBytes(request);
+  if (request.kind === 'snapshot') return bytes + PART_BYTES * request.keys.length;
   if (request.kind !== 'transact') return bytes;
   const { conditions, writes, id = '' } = request;
   return bytes + PART_BYTES * (conditions.length + writes.length) + 3 * id.length;
@@ -47,12 +54,15 @@ export function writeClientOp(writer: ProtoWriter, op: ClientOp): void {
   writer.uint(2, KINDS.indexOf(request.kind));
   writer.uint(3, op.remainingMs);
   writer.string(4, request.namespace);
-  if (request.kind !== 'transact') writer.bytes(5, request.key);
+  if (request.kind === 'snapshot') writer.bytesAlways(20, encodeSnapshotQuery(request));
+  else if (request.kind !== 'transact') writer.bytes(5, request.key);
   writer.string(6, request.level);
   writer.bool(7, request.trace);
   if (request.kind === 'put') {
     writer.bytes(8, request.value);
     if (request.ttlMs !== undefined) writer.uintAlways(9, request.ttlMs);
+    if (request.expiresAtMs === 'never') writer.bool(19, true);
+    else if (request.expiresAtMs !== undefined) writer.uintAlways(18, request.expiresAtMs);
   }
   if (request.kind === 'put' || request.kind === 'delete') {
     if (request.version !== undefined) writer.version(10, request.version);
@@ -96,6 +106,9 @@ interface OpFields {
   version: Version | undefined;
   context: Uint8Array | undefined;
   transaction: Uint8Array | undefined;
+  expiresAtMs: number | undefined;
+  neverExpires: boolean;
+  snapshot: Uint8Array;
 }
 
 function readOp(reader: ProtoReader): ClientOp {
@@ -112,6 +125,9 @@ function readOp(reader: ProtoReader): ClientOp {
     version: undefined,
     context: undefined,
     transaction: undefined,
+    expiresAtMs: undefined,
+    neverExpires: false,
+    snapshot: EMPTY,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readOpField(reader, tag, fields);
   return { id: fields.id, remainingMs: fields.remainingMs, request: requestOf(fields) };
@@ -155,6 +171,15 @@ function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
     case 106:
       fields.transaction = reader.bytes();
       return;
+    case 144:
+      fields.expiresAtMs = reader.uint();
+      return;
+    case 152:
+      fields.neverExpires = reader.bool();
+      return;
+    case 162:
+      fields.snapshot = reader.bytes();
+      return;
     default:
       reader.skip(tag);
   }
@@ -172,8 +197,13 @@ function requestOf(fields: OpFields): ClientRequest {
       return { kind, namespace, key, level, trace };
     case 'put': {
       const { value, ttlMs } = fields;
-      return { kind, namespace, key, value, ttlMs, level, trace, version, context };
+      return withExpiry(
+        { kind, namespace, key, value, ttlMs, level, trace, version, context },
+        fields,
+      );
     }
+    case 'snapshot':
+      return { kind, namespace, level, trace, ...decodeSnapshotQuery(fields.snapshot) };
     case 'delete':
       return { kind, namespace, key, level, trace, version, context };
     case 'transact':

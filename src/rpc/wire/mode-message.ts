@@ -1,5 +1,11 @@
 import { KvError } from '../../core/errors.js';
-import type { ClientResult, Sibling, TransactRequest } from '../../core/operations.js';
+import type {
+  ClientResult,
+  Sibling,
+  SnapshotRequest,
+  TransactRequest,
+} from '../../core/operations.js';
+import type { PartitionSnapshot } from '../../core/snapshot.js';
 import {
   COMPARISONS,
   firstKeyOf,
@@ -7,8 +13,11 @@ import {
   type Condition,
   type TransactionWrite,
 } from '../../core/transaction.js';
+import type { Lifetime } from '../../core/version/time-to-live.js';
 import type { Version } from '../../core/version/version.js';
 import {
+  Snapshot,
+  SnapshotQuery,
   Transaction,
   type Condition as ConditionMessage,
   type SerialResult,
@@ -35,35 +44,100 @@ export function encodeTransaction({
   isRetry,
 }: TransactRequest): Uint8Array {
   return Transaction.encode({
-    conditions: conditions.map((one) => ({
-      key: one.key,
-      kind: one.kind === 'number' ? one.comparison : one.kind,
-      version: one.kind === 'version' ? versionToBytes(one.version) : EMPTY,
-      value: one.kind === 'value' ? one.value : EMPTY,
-      operand: one.kind === 'number' ? String(one.operand) : '',
-    })),
+    conditions: conditions.map(conditionToMessage),
     writes: writes.map((one) => ({
       key: one.key,
       kind: one.kind,
       value: one.kind === 'put' ? one.value : EMPTY,
       amount: one.kind === 'add' ? String(one.amount) : '',
       ttlMs: one.kind === 'delete' ? undefined : one.ttlMs,
+      expiresAtMs: one.kind === 'put' && one.expiresAtMs !== 'never' ? one.expiresAtMs : undefined,
+      neverExpires: (one.kind === 'put' && one.expiresAtMs === 'never') || undefined,
+      strict: one.kind === 'add' ? one.isStrict : undefined,
     })),
     id,
     retry: isRetry,
   }).finish();
 }
 
+function conditionToMessage(one: Condition): ConditionMessage {
+  const { key } = one;
+  if (one.kind === 'absent' && one.tombstone !== undefined) {
+    const version = one.tombstone === 'none' ? EMPTY : versionToBytes(one.tombstone);
+    return { key, kind: 'still-absent', version, value: EMPTY, operand: '' };
+  }
+  return {
+    key,
+    kind: one.kind === 'number' ? one.comparison : one.kind,
+    version: one.kind === 'version' ? versionToBytes(one.version) : EMPTY,
+    value: one.kind === 'value' ? one.value : EMPTY,
+    operand: one.kind === 'number' ? String(one.operand) : '',
+  };
+}
+
 /** Decodes the Transaction message of a session operation. @throws BadFrame if it is malformed */
 export function decodeTransaction(bytes: Uint8Array): TransactFields {
-  // Bound the number of fields first, because the generated decoder allocates an object for each.
+  return bounded(bytes, 'transaction', () => transactionFromMessage(Transaction.decode(bytes)));
+}
+
+export function encodeSnapshotQuery({ keys, keysOnly }: SnapshotRequest): Uint8Array {
+  return SnapshotQuery.encode({ keys: [...keys], keysOnly }).finish();
+}
+
+/** @throws BadFrame if it is malformed */
+export function decodeSnapshotQuery(
+  bytes: Uint8Array,
+): Pick<SnapshotRequest, 'key' | 'keys' | 'keysOnly'> {
+  const { keys, keysOnly } = bounded(bytes, 'snapshot', () => SnapshotQuery.decode(bytes));
+  return { key: keys[0] ?? EMPTY, keys, keysOnly };
+}
+
+export function encodeSnapshot({ nowMs, defaultTtlMs, entries }: PartitionSnapshot): Uint8Array {
+  return Snapshot.encode({
+    nowMs,
+    defaultTtlMs,
+    entries: entries.map(({ found, value, version, expiresAtMs }) => ({
+      found,
+      value,
+      version: versionToBytes(version),
+      expiresAtMs,
+    })),
+  }).finish();
+}
+
+/** @throws BadFrame if it is malformed */
+export function decodeSnapshot(bytes: Uint8Array): PartitionSnapshot {
+  const { nowMs, defaultTtlMs, entries } = bounded(bytes, 'snapshot', () => Snapshot.decode(bytes));
+  return {
+    nowMs,
+    defaultTtlMs,
+    entries: entries.map(({ found, value, version, expiresAtMs }) => ({
+      found,
+      value: value && keptBytes(value),
+      version: versionFromBytes(version),
+      expiresAtMs,
+    })),
+  };
+}
+
+/** Bounds the number of fields first, because a generated decoder allocates an object for each. */
+function bounded<T>(bytes: Uint8Array, name: string, decode: () => T): T {
   const reader = new ProtoReader(bytes);
   for (let tag = reader.frameTag(); tag !== 0; tag = reader.frameTag()) reader.skip(tag);
   try {
-    return transactionFromMessage(Transaction.decode(bytes));
+    return decode();
   } catch (cause) {
-    throw new BadFrame('a malformed transaction', { cause });
+    throw new BadFrame(`a malformed ${name}`, { cause });
   }
+}
+
+/** Adds an absolute expiry to a put, if its message has one. `neverExpires` wins. */
+export function withExpiry<const T extends Lifetime>(
+  put: T,
+  { expiresAtMs, neverExpires }: Pick<Write, 'expiresAtMs' | 'neverExpires'>,
+): T {
+  if (neverExpires === true) return { expiresAtMs: 'never', ...put };
+  return expiresAtMs === undefined ? put : { expiresAtMs, ...put };
 }
 
 /** Parses a transaction. @throws KvError KV_USAGE for an invalid kind, number or version */
@@ -82,6 +156,8 @@ export function transactionFromMessage(message: Transaction | undefined): Transa
 function conditionOf({ key, kind, version, value, operand }: ConditionMessage): Condition {
   if (kind === 'absent' || kind === 'present') return { kind, key };
   if (kind === 'version') return { kind, key, version: versionOf(version) };
+  if (kind === 'still-absent')
+    return { kind: 'absent', key, tombstone: version.length === 0 ? 'none' : versionOf(version) };
   if (kind === 'value') return { kind, key, value };
   const comparison = COMPARISONS.find((one) => one === kind);
   if (comparison !== undefined)
@@ -92,10 +168,16 @@ function conditionOf({ key, kind, version, value, operand }: ConditionMessage): 
   );
 }
 
-function writeOf({ key, kind, value, amount, ttlMs }: Write): TransactionWrite {
-  if (kind === 'put') return { kind, key, value, ttlMs };
+function writeOf(message: Write): TransactionWrite {
+  const { key, kind, value, amount, ttlMs, strict } = message;
+  if (kind === 'put') return withExpiry({ kind, key, value, ttlMs }, message);
   if (kind === 'delete') return { kind, key };
-  if (kind === 'add') return { kind, key, amount: integerOf(amount), ttlMs };
+  if (kind === 'add') {
+    if (message.expiresAtMs !== undefined || message.neverExpires === true)
+      throw new KvError('KV_USAGE', 'an addition cannot have an absolute expiry: use ttl_ms');
+    const add = { kind, key, amount: integerOf(amount), ttlMs } as const;
+    return strict === true ? { isStrict: true, ...add } : add;
+  }
   throw invalid(kind, 'a kind of write: use put, delete or add');
 }
 

@@ -5,7 +5,14 @@ import { SerialResult, Siblings, Trace } from '../../generated/kv/v1/kv.js';
 import { BadFrame, generated } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
 import { decodeError, encodeError } from './error-message.js';
-import { serialToMessage, siblingsToMessage, withSerial, withSiblings } from './mode-message.js';
+import {
+  decodeSnapshot,
+  encodeSnapshot,
+  serialToMessage,
+  siblingsToMessage,
+  withSerial,
+  withSiblings,
+} from './mode-message.js';
 import { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 import { traceFromMessage } from './trace-message.js';
@@ -32,14 +39,16 @@ const FIXED_BYTES = 256;
  * Size estimate for an error or trace, which are rare and long. The writer grows if it is too low.
  */
 const RARE_BYTES = 4096;
-/** Maximum size of a sum, or of a sibling without its value. */
+/** Maximum size of a sum, or of a sibling or snapshot entry without its value. */
 const PART_BYTES = 40;
 
 /** Estimates the bytes that `writeOpResult` appends. */
 export function opResultBytes(result: ClientResult | KvError): number {
   if (result instanceof KvError) return RARE_BYTES;
   const rare = result.trace === undefined ? 0 : RARE_BYTES;
-  const parts = (result.kind === 'read' ? result.siblings : result.sums)?.length ?? 0;
+  const parts =
+    (result.kind === 'read' ? (result.siblings ?? result.snapshot?.entries) : result.sums)
+      ?.length ?? 0;
   const payload = (resultValueBytes(result) ?? 0) + (result.context?.length ?? 0);
   return FIXED_BYTES + rare + PART_BYTES * parts + payload;
 }
@@ -66,6 +75,7 @@ function writeResult(writer: ProtoWriter, result: ClientResult): void {
     if (result.expiresAtMs !== undefined) writer.uintAlways(6, result.expiresAtMs);
     const siblings = siblingsToMessage(result);
     if (siblings !== undefined) writer.bytesAlways(14, Siblings.encode(siblings).finish());
+    if (result.snapshot !== undefined) writer.bytesAlways(22, encodeSnapshot(result.snapshot));
   } else {
     writer.uint(2, WRITTEN);
     writer.version(5, result.version);
@@ -115,6 +125,7 @@ interface ResultFields {
   context: Uint8Array | undefined;
   siblings: Uint8Array | undefined;
   serial: Uint8Array | undefined;
+  snapshot: Uint8Array | undefined;
 }
 
 function readResult(reader: ProtoReader): OpResult {
@@ -134,6 +145,7 @@ function readResult(reader: ProtoReader): OpResult {
     context: undefined,
     siblings: undefined,
     serial: undefined,
+    snapshot: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readResultField(reader, tag, fields);
   return { id: fields.id, result: withModeFields(resultOf(fields), fields) };
@@ -186,6 +198,9 @@ function readResultField(reader: ProtoReader, tag: number, fields: ResultFields)
     case 122:
       fields.serial = reader.bytes();
       return;
+    case 178:
+      fields.snapshot = reader.bytes();
+      return;
     default:
       reader.skip(tag);
   }
@@ -215,12 +230,14 @@ function resultOf(fields: ResultFields): ClientResult | KvError {
 /** Adds the fields of the `serial` and `siblings` modes. An `lww` result is returned as it is. */
 function withModeFields(
   plain: ClientResult | KvError,
-  { context, siblings, serial }: ResultFields,
+  { context, siblings, serial, snapshot }: ResultFields,
 ): ClientResult | KvError {
   if (plain instanceof KvError) return plain;
   const result = context === undefined ? plain : { context, ...plain };
   if (result.kind === 'read' && siblings !== undefined)
     return generated(siblings, (bytes) => withSiblings(result, Siblings.decode(bytes)));
+  if (result.kind === 'read' && snapshot !== undefined)
+    return { snapshot: decodeSnapshot(snapshot), ...result };
   if (result.kind === 'written' && serial !== undefined)
     return generated(serial, (bytes) => withSerial(result, SerialResult.decode(bytes)));
   return result;

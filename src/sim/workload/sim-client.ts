@@ -1,6 +1,6 @@
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
-import type { ClientRequest } from '../../core/operations.js';
+import { isWrite, type ClientRequest } from '../../core/operations.js';
 import type { Random } from '../../env/random.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import type { EndedOperation } from '../data-centres/ended-operation.js';
@@ -64,7 +64,7 @@ export class SimClient {
 
   /** Records the version that the client library gives each outgoing write. */
   onRequest(request: ClientRequest): void {
-    if (request.kind === 'get' || request.kind === 'exists' || this.#open === undefined) return;
+    if (!isWrite(request) || this.#open === undefined) return;
     this.#open.stamped ??= request.version;
     this.#open.lastStamped = request.version ?? this.#open.lastStamped;
   }

@@ -35,6 +35,8 @@ export const OpKind = {
   OP_KIND_DELETE: 4,
   /** OP_KIND_TRANSACT - Only for nodes that send the `kv-modes` response header. Others close the connection. */
   OP_KIND_TRANSACT: 5,
+  /** OP_KIND_SNAPSHOT - Only for nodes whose `kv-format` response header is at least 7. */
+  OP_KIND_SNAPSHOT: 6,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -47,6 +49,7 @@ export namespace OpKind {
   export type OP_KIND_PUT = typeof OpKind.OP_KIND_PUT;
   export type OP_KIND_DELETE = typeof OpKind.OP_KIND_DELETE;
   export type OP_KIND_TRANSACT = typeof OpKind.OP_KIND_TRANSACT;
+  export type OP_KIND_SNAPSHOT = typeof OpKind.OP_KIND_SNAPSHOT;
   export type UNRECOGNIZED = typeof OpKind.UNRECOGNIZED;
 }
 
@@ -157,10 +160,13 @@ export interface Transaction {
   readonly retry?: boolean | undefined;
 }
 
-/** If the key has no value, only `absent` holds. */
+/** If the key has no value, only `absent` and `still-absent` can hold. */
 export interface Condition {
   readonly key: Uint8Array;
-  /** One of: absent, present, version, value; or, to compare with `operand`: ==, !=, <, <=, >, >=. */
+  /**
+   * One of: absent, present, version, value; or, to compare with `operand`: ==, !=, <, <=, >, >=.
+   * still-absent: absent, and not written since a snapshot reported `version`, which may be empty.
+   */
   readonly kind: string;
   readonly version: Uint8Array;
   readonly value: Uint8Array;
@@ -176,7 +182,48 @@ export interface Write {
   /** For add: a signed 64-bit integer in decimal. A missing key counts as 0. */
   readonly amount: string;
   /** Default: the namespace's setting. An addition to an existing counter keeps its expiry. */
-  readonly ttlMs?: number | undefined;
+  readonly ttlMs?:
+    | number
+    | undefined;
+  /**
+   * For put, instead of `ttl_ms`: Unix time in milliseconds. A time that has passed deletes the key.
+   * Release 0.2.0 ignores this field and the next two.
+   */
+  readonly expiresAtMs?:
+    | number
+    | undefined;
+  /** For put, instead of `ttl_ms`: the value never expires, whatever the namespace's setting. */
+  readonly neverExpires?:
+    | boolean
+    | undefined;
+  /** For add: refuses a counter that is not in its shortest form, such as 007, +5 or -0. */
+  readonly strict?: boolean | undefined;
+}
+
+/** Reads 1 to 128 keys with one hash tag at one instant, in a namespace in serial mode. */
+export interface SnapshotQuery {
+  readonly keys: readonly Uint8Array[];
+  readonly keysOnly: boolean;
+}
+
+/** At most 8 MiB of values. */
+export interface Snapshot {
+  /** The time by which the cluster judged expiry. Unix time in milliseconds. */
+  readonly nowMs: number;
+  /** In the order of the query's keys. */
+  readonly entries: readonly KeyState[];
+  /** The namespace's time to live. */
+  readonly defaultTtlMs?: number | undefined;
+}
+
+export interface KeyState {
+  readonly found: boolean;
+  readonly value?:
+    | Uint8Array
+    | undefined;
+  /** Version of the value or tombstone. Empty if there is none. */
+  readonly version: Uint8Array;
+  readonly expiresAtMs?: number | undefined;
 }
 
 export interface ReadResponse {
@@ -283,7 +330,13 @@ export interface Op {
    */
   readonly version: Uint8Array;
   readonly context?: Uint8Array | undefined;
-  readonly transaction?: Transaction | undefined;
+  readonly transaction?:
+    | Transaction
+    | undefined;
+  /** As in Write. Not in siblings mode. */
+  readonly expiresAtMs?: number | undefined;
+  readonly neverExpires?: boolean | undefined;
+  readonly snapshot?: SnapshotQuery | undefined;
 }
 
 /**
@@ -306,6 +359,7 @@ export interface OpResult {
   readonly context?: Uint8Array | undefined;
   readonly siblings?: Siblings | undefined;
   readonly serial?: SerialResult | undefined;
+  readonly snapshot?: Snapshot | undefined;
 }
 
 /** An error from docs/errors.md, with the details of this occurrence. */
@@ -395,6 +449,8 @@ export interface ScanRequest {
   /** Ends the stream after this many entries, or pages. 0: no limit. */
   readonly limit: number;
   readonly maxPages: number;
+  /** Without a cursor: skips the keys with a lower token. Release 0.2.0 ignores it. */
+  readonly fromToken?: number | undefined;
 }
 
 export interface ScanResponse {
@@ -1003,7 +1059,16 @@ export const Condition: MessageFns<Condition> = {
 };
 
 function createBaseWrite(): Write {
-  return { key: new Uint8Array(0), kind: "", value: new Uint8Array(0), amount: "", ttlMs: undefined };
+  return {
+    key: new Uint8Array(0),
+    kind: "",
+    value: new Uint8Array(0),
+    amount: "",
+    ttlMs: undefined,
+    expiresAtMs: undefined,
+    neverExpires: undefined,
+    strict: undefined,
+  };
 }
 
 export const Write: MessageFns<Write> = {
@@ -1022,6 +1087,15 @@ export const Write: MessageFns<Write> = {
     }
     if (message.ttlMs !== undefined) {
       writer.uint32(40).uint64(message.ttlMs);
+    }
+    if (message.expiresAtMs !== undefined) {
+      writer.uint32(48).uint64(message.expiresAtMs);
+    }
+    if (message.neverExpires !== undefined) {
+      writer.uint32(56).bool(message.neverExpires);
+    }
+    if (message.strict !== undefined) {
+      writer.uint32(64).bool(message.strict);
     }
     return writer;
   },
@@ -1077,6 +1151,234 @@ export const Write: MessageFns<Write> = {
             }
 
             message.ttlMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.expiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.neverExpires = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.strict = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSnapshotQuery(): SnapshotQuery {
+  return { keys: [], keysOnly: false };
+}
+
+export const SnapshotQuery: MessageFns<SnapshotQuery> = {
+  encode(message: SnapshotQuery, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.keys) {
+      writer.uint32(10).bytes(v!);
+    }
+    if (message.keysOnly !== false) {
+      writer.uint32(16).bool(message.keysOnly);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotQuery {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSnapshotQuery() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.keys.push(reader.bytes());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.keysOnly = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSnapshot(): Snapshot {
+  return { nowMs: 0, entries: [], defaultTtlMs: undefined };
+}
+
+export const Snapshot: MessageFns<Snapshot> = {
+  encode(message: Snapshot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nowMs !== 0) {
+      writer.uint32(8).uint64(message.nowMs);
+    }
+    for (const v of message.entries) {
+      KeyState.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.defaultTtlMs !== undefined) {
+      writer.uint32(24).uint64(message.defaultTtlMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Snapshot {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSnapshot() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.nowMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.entries.push(KeyState.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.defaultTtlMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseKeyState(): KeyState {
+  return { found: false, value: undefined, version: new Uint8Array(0), expiresAtMs: undefined };
+}
+
+export const KeyState: MessageFns<KeyState> = {
+  encode(message: KeyState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.found !== false) {
+      writer.uint32(8).bool(message.found);
+    }
+    if (message.value !== undefined) {
+      writer.uint32(18).bytes(message.value);
+    }
+    if (message.version.length !== 0) {
+      writer.uint32(26).bytes(message.version);
+    }
+    if (message.expiresAtMs !== undefined) {
+      writer.uint32(32).uint64(message.expiresAtMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): KeyState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseKeyState() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.found = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.version = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.expiresAtMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1757,6 +2059,9 @@ function createBaseOp(): Op {
     version: new Uint8Array(0),
     context: undefined,
     transaction: undefined,
+    expiresAtMs: undefined,
+    neverExpires: undefined,
+    snapshot: undefined,
   };
 }
 
@@ -1797,6 +2102,15 @@ export const Op: MessageFns<Op> = {
     }
     if (message.transaction !== undefined) {
       Transaction.encode(message.transaction, writer.uint32(106).fork()).join();
+    }
+    if (message.expiresAtMs !== undefined) {
+      writer.uint32(144).uint64(message.expiresAtMs);
+    }
+    if (message.neverExpires !== undefined) {
+      writer.uint32(152).bool(message.neverExpires);
+    }
+    if (message.snapshot !== undefined) {
+      SnapshotQuery.encode(message.snapshot, writer.uint32(162).fork()).join();
     }
     return writer;
   },
@@ -1910,6 +2224,30 @@ export const Op: MessageFns<Op> = {
             message.transaction = Transaction.decode(reader, reader.uint32());
             continue;
           }
+          case 18: {
+            if (tag !== 144) {
+              break;
+            }
+
+            message.expiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 19: {
+            if (tag !== 152) {
+              break;
+            }
+
+            message.neverExpires = reader.bool();
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.snapshot = SnapshotQuery.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1940,6 +2278,7 @@ function createBaseOpResult(): OpResult {
     context: undefined,
     siblings: undefined,
     serial: undefined,
+    snapshot: undefined,
   };
 }
 
@@ -1989,6 +2328,9 @@ export const OpResult: MessageFns<OpResult> = {
     }
     if (message.serial !== undefined) {
       SerialResult.encode(message.serial, writer.uint32(122).fork()).join();
+    }
+    if (message.snapshot !== undefined) {
+      Snapshot.encode(message.snapshot, writer.uint32(178).fork()).join();
     }
     return writer;
   },
@@ -2124,6 +2466,14 @@ export const OpResult: MessageFns<OpResult> = {
             }
 
             message.serial = SerialResult.decode(reader, reader.uint32());
+            continue;
+          }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.snapshot = Snapshot.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -2702,6 +3052,7 @@ function createBaseScanRequest(): ScanRequest {
     pageSize: 0,
     limit: 0,
     maxPages: 0,
+    fromToken: undefined,
   };
 }
 
@@ -2745,6 +3096,9 @@ export const ScanRequest: MessageFns<ScanRequest> = {
     }
     if (message.maxPages !== 0) {
       writer.uint32(104).uint32(message.maxPages);
+    }
+    if (message.fromToken !== undefined) {
+      writer.uint32(120).uint32(message.fromToken);
     }
     return writer;
   },
@@ -2864,6 +3218,14 @@ export const ScanRequest: MessageFns<ScanRequest> = {
             }
 
             message.maxPages = reader.uint32();
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.fromToken = reader.uint32();
             continue;
           }
         }

@@ -1,5 +1,5 @@
 import type { KvError } from '../../../core/errors.js';
-import type { ClientRequest, ClientResult } from '../../../core/operations.js';
+import { isWrite, type ClientRequest, type ClientResult } from '../../../core/operations.js';
 import { authorize } from '../../../core/security/authorize.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { CallContext } from './client-facade.js';
@@ -10,6 +10,7 @@ const METHODS: Readonly<Record<ClientRequest['kind'], string>> = {
   put: 'Put',
   delete: 'Delete',
   transact: 'Transact',
+  snapshot: 'Snapshot',
 };
 
 /** Executes an operation if the caller is authorised. An empty namespace means `default`. */
@@ -21,7 +22,7 @@ export function executeAuthorized(
   const request = sent.namespace === '' ? { ...sent, namespace: 'default' } : sent;
   const { kind, namespace } = request;
   const { caller } = context;
-  const action = kind === 'get' || kind === 'exists' ? 'read' : 'write';
+  const action = isWrite(request) ? 'write' : 'read';
   const refusal = authorize(caller, action, namespace);
   if (refusal !== undefined) {
     gate.refused(caller, { method: METHODS[kind], need: { action, namespace } }, refusal);

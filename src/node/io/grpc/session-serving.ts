@@ -1,9 +1,9 @@
 import { Metadata } from '@grpc/grpc-js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import { NAMESPACE_MODES } from '../../../core/metadata/cluster-metadata.js';
+import { METADATA_FORMAT, NAMESPACE_MODES } from '../../../core/metadata/cluster-metadata.js';
 import type { Caller } from '../../../core/security/caller.js';
-import { CLUSTER_HEADER, MODES_HEADER } from '../../../rpc/channel-options.js';
+import { CLUSTER_HEADER, FORMAT_HEADER, MODES_HEADER } from '../../../rpc/channel-options.js';
 import type { FrameFormat } from '../../../rpc/frame-sender.js';
 import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
 import {
@@ -54,6 +54,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     this.#clusterId = env.facade.clusterId();
     headers.set(CLUSTER_HEADER, this.#clusterId);
     headers.set(MODES_HEADER, NAMESPACE_MODES.join(' '));
+    headers.set(FORMAT_HEADER, String(METADATA_FORMAT));
     call.sendMetadata(headers);
     this.#stream.start();
   }

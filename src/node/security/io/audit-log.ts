@@ -206,6 +206,10 @@ function keysOf(
   request: ClientRequest,
   { data }: AuditSetting,
 ): readonly { readonly kind: string; readonly key: Uint8Array }[] {
+  if (request.kind === 'snapshot') {
+    const kind = request.keysOnly ? 'exists' : 'get';
+    return request.keys.slice(0, CONDITIONS_MAX).map((key) => ({ kind, key }));
+  }
   if (request.kind !== 'transact') return [request];
   // A transaction above the limits is rejected, and must not fill the queue.
   const read = data === 'all' ? request.conditions.slice(0, CONDITIONS_MAX) : [];
