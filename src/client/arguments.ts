@@ -105,6 +105,10 @@ export const MILLISECONDS = check(
   'a number of milliseconds',
   (given) => typeof given === 'number' && !Number.isNaN(given),
 );
+export const AGE = check(
+  'a number of milliseconds, 0 or more',
+  (given) => typeof given === 'number' && given >= 0,
+);
 
 /** Accepts only the given strings. */
 export function oneOf(...texts: readonly string[]): Check {

@@ -28,22 +28,23 @@ import {
 } from './arguments.js';
 import type { ClusterPin } from './cluster-pin.js';
 import { ConflictQueues } from './conflict-queues.js';
-import { Dispatcher } from './dispatcher.js';
+import { Dispatcher, type ClientStats } from './dispatcher.js';
 import { getResult, type GetResult } from './get-result.js';
 import { entriesOf, keysOf, runMany, type GivenKey } from './many-keys.js';
 import type { Merge } from './merges.js';
 import type { NodeCalls, NodeEndpoint, NodeRequest } from './node-calls.js';
 import type { OpenCalls } from './open-calls.js';
-import type { ClientStats } from './operation.js';
 import {
   CLIENT_OPTIONS,
   ENDPOINT,
+  GET_OPTIONS,
   HINTS_ACTION,
   OPERATION_OPTIONS,
   PUT_OPTIONS,
   TRANSACT_OPTIONS,
   type ClientOptions,
   type DeleteOptions,
+  type GetOptions,
   type PutOptions,
   type ReadOptions,
   type TransactOptions,
@@ -94,13 +95,13 @@ export class KvClient {
    * value.
    * @throws KvError
    */
-  async get(key: BytesLike, options: ReadOptions = {}): Promise<GetResult> {
+  async get(key: BytesLike, options: GetOptions = {}): Promise<GetResult> {
     const bytes = bytesOf('key', key);
     return getResult(bytes, await this.#read('get', bytes, options));
   }
 
   /** Checks whether a key has a value, without fetching it; see `found`. @throws KvError */
-  async exists(key: BytesLike, options: ReadOptions = {}): Promise<ReadResult> {
+  async exists(key: BytesLike, options: GetOptions = {}): Promise<ReadResult> {
     return await this.#read('exists', bytesOf('key', key), options);
   }
 
@@ -214,10 +215,10 @@ export class KvClient {
    */
   async getMany(
     keys: Iterable<BytesLike>,
-    options: ReadOptions = {},
+    options: GetOptions = {},
   ): Promise<readonly GetResult[]> {
     const list = keysOf(keys);
-    this.#check<WriteOptions>(options, OPERATION_OPTIONS);
+    this.#check<GetOptions & WriteOptions>(options, GET_OPTIONS);
     return await this.#many(list, (key) => this.get(key, options));
   }
 
@@ -249,15 +250,15 @@ export class KvClient {
    * sent until the result is iterated.
    */
   scan(options: ScanOptions = {}): Scan {
-    const { context, ring, pin, ranking } = this.#dispatcher;
+    const { context, ring, pin, ranking, cache } = this.#dispatcher;
     const { sources, observe, persistence } = context;
-    const parts = { options: this.#options, ring, pin, ranking };
+    const parts = { options: this.#options, ring, pin, ranking, cache };
     return new Scan({ sources, observe, persistence, ...parts }, options);
   }
 
   /** Returns this client's counters since its creation. */
   stats(): ClientStats {
-    return { ...this.#dispatcher.context.stats };
+    return this.#dispatcher.stats();
   }
 
   /** Resolves once an endpoint replies, as `connect` does. @throws KvError */
@@ -406,8 +407,8 @@ export class KvClient {
     return this.#calls.run(() => this.#nodes.callAny(admitted, this.#timeoutMs));
   }
 
-  async #read(kind: 'get' | 'exists', key: Uint8Array, options: ReadOptions): Promise<ReadResult> {
-    this.#check<WriteOptions>(options, OPERATION_OPTIONS);
+  async #read(kind: 'get' | 'exists', key: Uint8Array, options: GetOptions): Promise<ReadResult> {
+    this.#check<GetOptions & WriteOptions>(options, GET_OPTIONS);
     const result = await this.#dispatcher.run(
       {
         kind,
@@ -415,6 +416,7 @@ export class KvClient {
         namespace: options.namespace ?? this.#options.namespace ?? 'default',
         level: options.level ?? this.#options.level ?? '',
         trace: options.trace ?? false,
+        maxStaleMs: options.maxStaleMs ?? undefined,
       },
       options,
     );

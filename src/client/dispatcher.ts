@@ -11,14 +11,18 @@ import { Connections } from './connections.js';
 import { NodeCalls } from './node-calls.js';
 import { NodeRanking } from './node-ranking.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
-import { runOperation, type OperationContext } from './operation.js';
+import { runOperation, type OperationCall, type OperationContext, type OperationStats } from './operation.js';
 import { OperationWindow } from './operation-window.js';
 import type { ClientOptions, ReadOptions } from './options.js';
 import { Persistence } from './persistence.js';
 import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
+import { ReadCache, type CacheStats } from './read-cache.js';
 import { requestRefusal } from './requests.js';
 import { RingCopy } from './ring-copy.js';
 import { StallDetector } from './stall-detector.js';
+
+/** A client's counters. */
+export interface ClientStats extends OperationStats, CacheStats {}
 
 const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
 
@@ -30,6 +34,7 @@ export class Dispatcher {
   readonly context: OperationContext;
   readonly ring: RingCopy;
   readonly calls: OpenCalls;
+  readonly cache: ReadCache;
   readonly timeoutMs: number;
   readonly #options: ClientOptions;
   readonly #connections: Connections;
@@ -37,6 +42,7 @@ export class Dispatcher {
   readonly #writerHi: number;
   readonly #writerLo: number;
   #operations = 0;
+  #epoch: number | undefined;
 
   constructor(options: ClientOptions) {
     this.#options = options;
@@ -47,6 +53,7 @@ export class Dispatcher {
       this.context.window.close(clientClosed());
       this.context.stalls.close();
       this.#connections.close();
+      this.cache.clear();
     };
     this.calls = new OpenCalls({ clock: options.clock, timeoutMs: this.timeoutMs, shut });
     this.pin = new ClusterPin({
@@ -68,6 +75,12 @@ export class Dispatcher {
       isClosed: () => this.calls.isClosed,
     });
     this.ring = this.#ringCopy(persistence);
+    this.cache = new ReadCache({
+      clock: options.clock,
+      send: (call, done) => {
+        this.#sendUncached(call, done);
+      },
+    });
     const writer = options.random.bytes(8);
     this.#writerHi = readU32be(writer, 0);
     this.#writerLo = readU32be(writer, 4);
@@ -111,12 +124,7 @@ export class Dispatcher {
       }
       const call = { request, timeoutMs, start, signal: options.signal };
       const end = await new Promise<ClientResult | KvError>((resolve) => {
-        runOperation(this.context, call, (result) => {
-          // Order this client's next write after every version it has read or written.
-          if (!(result instanceof KvError) && result.version !== undefined)
-            this.#hlc.observe(result.version);
-          resolve(result);
-        });
+        this.send(call, resolve);
       });
       if (!(end instanceof KvError)) return end;
       // The error was created in the reply handler. Recapture its stack so that it shows the caller.
@@ -125,6 +133,24 @@ export class Dispatcher {
     } finally {
       this.calls.endRequest();
     }
+  }
+
+  /** Runs a validated operation. Calls `done` exactly once. */
+  send(call: OperationCall, done: (result: ClientResult | KvError) => void): void {
+    this.cache.send(call, done);
+  }
+
+  stats(): ClientStats {
+    return { ...this.context.stats, ...this.cache.stats() };
+  }
+
+  #sendUncached(call: OperationCall, done: (result: ClientResult | KvError) => void): void {
+    runOperation(this.context, call, (result) => {
+      // Order this client's next write after every version it has read or written.
+      if (!(result instanceof KvError) && result.version !== undefined)
+        this.#hlc.observe(result.version);
+      done(result);
+    });
   }
 
   #issue(): Version {
@@ -152,8 +178,11 @@ export class Dispatcher {
           this.timeoutMs,
         ),
       connections: () => allRoutes(ANYWHERE, this.context.sources),
-      taken: ({ nodes }) => {
+      taken: ({ nodes, epoch }) => {
         if (this.calls.isClosed) return;
+        // A namespace may be gone, or a caller may have lost a role.
+        if (epoch !== (this.#epoch ?? epoch)) this.cache.clear();
+        this.#epoch = epoch;
         this.nodes.learn(
           nodes.map(({ nodeId, endpoint }) => ({ nodeId, address: formatAddress(endpoint) })),
         );

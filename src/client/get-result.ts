@@ -30,6 +30,8 @@ class ReadResultBase {
   readonly tookMs: number;
   /** Per-replica trace, if the `trace` option was set. */
   readonly trace: TraceView | undefined;
+  /** With `maxStaleMs`: the age of the cached copy that answered, or 0 if the replicas did. */
+  declare readonly ageMs: number | undefined;
   readonly #context: Uint8Array | undefined;
 
   constructor(result: ReadResult) {
@@ -38,6 +40,7 @@ class ReadResultBase {
     this.coordinator = result.coordinator;
     this.tookMs = result.tookMs;
     this.trace = result.trace;
+    if (result.ageMs !== undefined) this.ageMs = result.ageMs;
     this.#context = result.context;
   }
 

@@ -33,8 +33,8 @@ import {
 import type { Attempt, AttemptOwner, StallDetector } from './stall-detector.js';
 import { QueueFull, type ClientConnection } from './transport.js';
 
-/** A client's counters. */
-export interface ClientStats {
+/** The counters of a client's operations. */
+export interface OperationStats {
   /** Operations that were also sent to a second node, because the first had stalled. */
   hedges: number;
   /** Those of them that succeeded on the second node first. */
@@ -49,7 +49,7 @@ export interface OperationContext {
   /** Undefined if hedging is off. */
   readonly hedgeBudget: RetryBudget | undefined;
   readonly stalls: StallDetector;
-  readonly stats: ClientStats;
+  readonly stats: OperationStats;
   readonly window: OperationWindow;
   readonly persistence: Persistence;
   readonly sources: RouteSources;

@@ -3,6 +3,7 @@ import type { KvError } from '../core/errors.js';
 import type { Clock } from '../env/clock.js';
 import type { Random } from '../env/random.js';
 import {
+  AGE,
   FLAG,
   FUNCTION,
   MILLISECONDS,
@@ -84,6 +85,15 @@ export interface ReadOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface GetOptions extends ReadOptions {
+  /**
+   * `lww` only: accepts what the same level returned up to this many ms ago, from the cache of this
+   * client or of a router. With 0, the cluster confirms the copy each time. If unset, nothing is
+   * cached.
+   */
+  readonly maxStaleMs?: number | undefined;
+}
+
 export interface WriteOptions extends ReadOptions {
   /** Time to live, in ms from now. If unset, the namespace's setting applies. */
   readonly ttlMs?: number | undefined;
@@ -122,6 +132,8 @@ export const OPERATION_OPTIONS = {
   signal: ABORT_SIGNAL,
   ttlMs: NUMBER,
 };
+
+export const GET_OPTIONS = { ...OPERATION_OPTIONS, maxStaleMs: AGE };
 
 export const TRANSACT_OPTIONS = { ...OPERATION_OPTIONS, id: TEXT };
 

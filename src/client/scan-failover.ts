@@ -12,6 +12,7 @@ import type { NodeRanking } from './node-ranking.js';
 import type { ClientOptions, ReadOptions } from './options.js';
 import type { Persistence } from './persistence.js';
 import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
+import type { ReadCache } from './read-cache.js';
 import type { RingCopy } from './ring-copy.js';
 import type { ClientConnection } from './transport.js';
 
@@ -23,6 +24,7 @@ export interface PageSource {
   readonly pin: ClusterPin;
   readonly ranking: NodeRanking;
   readonly persistence: Persistence;
+  readonly cache: ReadCache;
   /** Orders the client's later writes after a version that it has read. */
   readonly observe: (version: Version) => void;
 }

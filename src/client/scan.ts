@@ -2,7 +2,7 @@ import { KvError } from '../core/errors.js';
 import { cursorAfter, decodeCursor } from '../core/scan/scan-cursor.js';
 import { checkedFilter } from '../core/scan/scan-filter.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
-import { bytesOf, check, checkOptions, FLAG, TEXT, type BytesLike } from './arguments.js';
+import { AGE, bytesOf, check, checkOptions, FLAG, TEXT, type BytesLike } from './arguments.js';
 import { OPERATION_OPTIONS, type ReadOptions } from './options.js';
 import { ScanEntry } from './scan-entry.js';
 import { fetchPage, throwIfCancelled, type PageSource } from './scan-failover.js';
@@ -42,7 +42,6 @@ export interface ScanPage {
 
 const atLeast = (min: number, given: unknown): boolean => typeof given === 'number' && given >= min;
 const isWhole = (given: unknown): boolean => Number.isInteger(given) || given === Infinity;
-const AGE = check('a number of milliseconds, 0 or more', (given) => atLeast(0, given));
 const U32_MAX = 0xffff_ffff;
 /** The cursor before the first key. It is not empty, because loops test a cursor for truth. */
 export const START_CURSOR = 'start';
@@ -145,6 +144,8 @@ export class Scan implements AsyncIterable<ScanEntry> {
         { ...this.#request, keysOnly, cursor, pageSize },
         this.#options,
       );
+      for (const { key, version } of page.entries)
+        this.#source.cache.observeScanned(this.#request.namespace, key, version);
       yield page;
       if (page.cursor === '') return;
       cursor = page.cursor;

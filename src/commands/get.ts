@@ -14,6 +14,18 @@ import type { ReadResult } from '../client/client.js';
 import type { GetResult } from '../client/get-result.js';
 import { KvError } from '../core/errors.js';
 import { errorMessage } from '../stdx/as-error.js';
+import { parseDuration } from '../stdx/duration.js';
+import { quoted } from '../stdx/nearest.js';
+
+/** Unlike other durations, it may be zero. */
+const maxStaleFlag = Flags.custom<number>({
+  helpValue: 'TIME',
+  parse: async (text) => {
+    const ms = text === '0' ? 0 : parseDuration(text);
+    if (ms !== undefined) return ms;
+    throw new KvError('KV_USAGE', `--max-stale: ${quoted(text)} is not a duration: use 500ms, 2s or 0`);
+  },
+});
 
 /** Reads keys and prints their values byte for byte. */
 export default class Get extends OperationCommand {
@@ -32,6 +44,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> user:1042',
     '<%= config.bin %> <%= command.id %> user:1042 -c quorum --trace',
+    '<%= config.bin %> <%= command.id %> post:9 --max-stale 500ms',
     '<%= config.bin %> <%= command.id %> photo:7 --out photo.jpg',
     '<%= config.bin %> <%= command.id %> user:1042 user:1043 --json',
     '<%= config.bin %> <%= command.id %> --batch keys.txt',
@@ -53,6 +66,9 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
       summary: 'read keys from a file or standard input, and print JSON Lines',
       exclusive: ['out', 'raw', 'hex'],
     }),
+    'max-stale': maxStaleFlag({
+      summary: "accept a copy up to this old from a router's cache, or from earlier in a batch",
+    }),
     out: pathFlag({ summary: 'write the value to this file' }),
     raw: Flags.boolean({
       summary: 'print the exact bytes, even on a terminal',
@@ -69,7 +85,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
   async run(): Promise<void> {
     const { flags, args, raw } = await this.parse(Get);
     const encoding = flags['key-encoding'];
-    const options = this.optionsFrom(flags, raw);
+    const options = { maxStaleMs: flags['max-stale'], ...this.optionsFrom(flags, raw) };
     if (flags.batch) {
       await this.runBatch(flags, args.key ?? [], { kind: 'get', encoding, options });
       return;

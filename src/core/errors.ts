@@ -210,6 +210,11 @@ export const ERRORS = {
     'A queue is full; the request was rejected before it had any effect.',
     'Slow down and retry with backoff.',
   ),
+  KV_RATE_LIMITED: row(
+    [75, 'RESOURCE_EXHAUSTED', true],
+    "The namespace's limit on operations, or on writes to one key, is reached; the request had no effect.",
+    'Retry after the time in the message, or raise the limit of the namespace.',
+  ),
   KV_CANCELLED: row(
     [75, 'CANCELLED', true],
     'The program cancelled the operation with its `signal`.',
@@ -353,6 +358,7 @@ export interface KvErrorOptions {
   readonly supersededBy?: Version | undefined;
   readonly condition?: FailedCondition | undefined;
   readonly trace?: TraceView | undefined;
+  readonly retryAfterMs?: number | undefined;
   /** Advice that replaces the code's, when repeating the request could apply it twice. */
   readonly unsafeRetry?: string | undefined;
   readonly cause?: unknown;
@@ -373,6 +379,8 @@ export class KvError extends Error {
   declare readonly condition: FailedCondition | undefined;
   /** For a traced serial write that a condition, counter or id refused. */
   declare readonly trace: TraceView | undefined;
+  /** For KV_RATE_LIMITED: how long to wait before the next attempt. */
+  declare readonly retryAfterMs: number | undefined;
   /** If set, `row.retryable` is false whatever the code, and this says what to do instead. */
   declare readonly unsafeRetry: string | undefined;
 
@@ -387,6 +395,7 @@ export class KvError extends Error {
     if (options.supersededBy !== undefined) this.supersededBy = options.supersededBy;
     if (options.condition !== undefined) this.condition = options.condition;
     if (options.trace !== undefined) this.trace = options.trace;
+    if (options.retryAfterMs !== undefined) this.retryAfterMs = options.retryAfterMs;
     if (options.unsafeRetry !== undefined) this.unsafeRetry = options.unsafeRetry;
     if (this.replicas.length > 0) abridge(this, 'replicas');
     if (this.condition !== undefined) abridge(this, 'condition');

@@ -113,6 +113,10 @@ export const LIMITS = {
    */
   clientQueuedOperations: 500_000,
   clientQueuedBytes: 1024 ** 3,
+  /** Memory for the copies of cached reads, in one client or one worker of a router. */
+  readCacheBytes: 16 * 1024 * 1024,
+  /** The largest `maxStaleMs` that a request can carry: 49 days. */
+  staleMaxMs: 0xffff_ffff,
   dialMs: 2_000,
   /** Attempts to restore broken connections, across all peers of a node or nodes of a client. */
   redialsPerSecond: 40,

@@ -1,3 +1,4 @@
+import { equalBytes } from '../stdx/bytes.js';
 import { KvError } from './errors.js';
 import type { RoutedCaller } from './security/routed-caller.js';
 import { snapshotBytes, type PartitionSnapshot } from './snapshot.js';
@@ -8,22 +9,8 @@ import type { TraceView } from './views/trace-views.js';
 
 /** A client operation, which any node can coordinate. */
 export type ClientRequest =
-  | {
-      readonly kind: 'get';
-      readonly namespace: string;
-      readonly key: Uint8Array;
-      readonly level: string;
-      readonly trace: boolean;
-      readonly caller?: RoutedCaller | undefined;
-    }
-  | {
-      readonly kind: 'exists';
-      readonly namespace: string;
-      readonly key: Uint8Array;
-      readonly level: string;
-      readonly trace: boolean;
-      readonly caller?: RoutedCaller | undefined;
-    }
+  | ({ readonly kind: 'get' } & ClientRead)
+  | ({ readonly kind: 'exists' } & ClientRead)
   | SnapshotRequest
   | ({ readonly kind: 'put'; readonly value: Uint8Array } & Lifetime & PlainWrite)
   | ({ readonly kind: 'delete' } & PlainWrite)
@@ -48,6 +35,22 @@ export interface TransactRequest extends ClientWrite, Transaction {
   readonly id: string | undefined;
   /** An earlier attempt had an unknown outcome, so even a refusal is stored under the id. */
   readonly isRetry?: boolean | undefined;
+}
+
+/** A get or exists. */
+export type KeyRead = Extract<ClientRequest, { readonly kind: 'get' | 'exists' }>;
+
+/** The fields of a read of one key. Its result has an etag if it has `maxStaleMs` or `etag`. */
+interface ClientRead {
+  readonly namespace: string;
+  readonly key: Uint8Array;
+  readonly level: string;
+  readonly trace: boolean;
+  readonly caller?: RoutedCaller | undefined;
+  /** A cache may answer with what the same level returned up to this long ago. */
+  readonly maxStaleMs?: number | undefined;
+  /** Identifies a copy that the caller holds. Empty if it has none. */
+  readonly etag?: Uint8Array | undefined;
 }
 
 /** A put or delete. */
@@ -94,6 +97,14 @@ export type ClientResult =
       readonly context?: Uint8Array | undefined;
       /** The whole result of a `snapshot`, which leaves the fields of a single key empty. */
       readonly snapshot?: PartitionSnapshot | undefined;
+      /** `lww` only, on request: identifies this value, or the absence of one. */
+      readonly etag?: Uint8Array | undefined;
+      /** The request's etag is still current, so `value` is left out. */
+      readonly notModified?: boolean | undefined;
+      /** With an etag: the age of the cached copy that answered, or 0. */
+      readonly ageMs?: number | undefined;
+      /** With an etag: how long the value has left to live, if it expires. */
+      readonly lifeMs?: number | undefined;
       readonly coordinator: string;
       readonly tookMs: number;
       readonly trace: TraceView | undefined;
@@ -152,7 +163,7 @@ export function needsRedisFeature(request: ClientRequest): boolean {
 /** Counts the bytes of a request's keys, values and context. */
 export function payloadBytes(request: ClientRequest): number {
   if (request.kind === 'snapshot') return request.keys.reduce((sum, key) => sum + key.length, 0);
-  if (!isWrite(request)) return request.key.length;
+  if (!isWrite(request)) return request.key.length + (request.etag?.length ?? 0);
   if (request.kind === 'transact') return transactionBytes(request);
   const valueBytes = request.kind === 'put' ? request.value.length : 0;
   return request.key.length + valueBytes + (request.context?.length ?? 0);
@@ -163,6 +174,16 @@ export function resultValueBytes(result: ClientResult): number | undefined {
   if (result.kind !== 'read') return undefined;
   if (result.snapshot !== undefined) return snapshotBytes(result.snapshot);
   return result.siblings?.reduce((sum, { value }) => sum + value.length, 0) ?? result.value?.length;
+}
+
+/** Adds the etag to a result, and leaves out the value if the caller holds the same etag. */
+export function withEtag(
+  result: Extract<ClientResult, { readonly kind: 'read' }>,
+  etag: Uint8Array,
+  held: Uint8Array | undefined,
+): Extract<ClientResult, { readonly kind: 'read' }> {
+  const notModified = held !== undefined && equalBytes(held, etag);
+  return { ...result, etag, notModified, value: notModified ? undefined : result.value };
 }
 
 /** Marks the error as not retryable if a second call could apply the same transaction again. */

@@ -447,6 +447,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"key","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"key"},
             {"name":"level","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"level"},
             {"name":"trace","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"trace"},
+            {"name":"max_stale_ms","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":0,"jsonName":"maxStaleMs","proto3Optional":true},
+            {"name":"etag","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":1,"jsonName":"etag","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_max_stale_ms"},
+            {"name":"_etag"},
           ],
         },
         {
@@ -575,6 +581,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"trace","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Trace","oneofIndex":2,"jsonName":"trace","proto3Optional":true},
             {"name":"context","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":3,"jsonName":"context","proto3Optional":true},
             {"name":"siblings","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Siblings","oneofIndex":4,"jsonName":"siblings","proto3Optional":true},
+            {"name":"etag","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"etag"},
+            {"name":"not_modified","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"notModified"},
+            {"name":"age_ms","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"ageMs"},
+            {"name":"life_ms","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":5,"jsonName":"lifeMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_value"},
@@ -582,6 +592,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_trace"},
             {"name":"_context"},
             {"name":"_siblings"},
+            {"name":"_life_ms"},
           ],
         },
         {
@@ -677,6 +688,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"expires_at_ms","number":18,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":3,"jsonName":"expiresAtMs","proto3Optional":true},
             {"name":"never_expires","number":19,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":4,"jsonName":"neverExpires","proto3Optional":true},
             {"name":"snapshot","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SnapshotQuery","oneofIndex":5,"jsonName":"snapshot","proto3Optional":true},
+            {"name":"max_stale_ms","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":6,"jsonName":"maxStaleMs","proto3Optional":true},
+            {"name":"etag","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":7,"jsonName":"etag","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_ttl_ms"},
@@ -685,6 +698,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_expires_at_ms"},
             {"name":"_never_expires"},
             {"name":"_snapshot"},
+            {"name":"_max_stale_ms"},
+            {"name":"_etag"},
           ],
           reservedRange: [
             {"start":11,"end":12},
@@ -709,6 +724,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"siblings","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Siblings","oneofIndex":5,"jsonName":"siblings","proto3Optional":true},
             {"name":"serial","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SerialResult","oneofIndex":6,"jsonName":"serial","proto3Optional":true},
             {"name":"snapshot","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Snapshot","oneofIndex":7,"jsonName":"snapshot","proto3Optional":true},
+            {"name":"etag","number":16,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"etag"},
+            {"name":"not_modified","number":17,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"notModified"},
+            {"name":"age_ms","number":18,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"ageMs"},
+            {"name":"life_ms","number":19,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":8,"jsonName":"lifeMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_value"},
@@ -719,6 +738,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_siblings"},
             {"name":"_serial"},
             {"name":"_snapshot"},
+            {"name":"_life_ms"},
           ],
         },
         {
@@ -733,10 +753,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"superseded_by","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"supersededBy"},
             {"name":"condition","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.FailedCondition","oneofIndex":0,"jsonName":"condition","proto3Optional":true},
             {"name":"trace","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Trace","oneofIndex":1,"jsonName":"trace","proto3Optional":true},
+            {"name":"retry_after_ms","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":2,"jsonName":"retryAfterMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_condition"},
             {"name":"_trace"},
+            {"name":"_retry_after_ms"},
           ],
         },
         {

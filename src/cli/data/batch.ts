@@ -1,5 +1,5 @@
 import type { KvClient } from '../../client/client.js';
-import type { PutOptions } from '../../client/options.js';
+import type { GetOptions, PutOptions } from '../../client/options.js';
 import { KvError } from '../../core/errors.js';
 import { parseVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
@@ -43,7 +43,7 @@ export interface BatchJob {
   readonly kind: 'get' | 'put' | 'delete';
   readonly encoding: KeyEncoding;
   /** The options from the flags. A line's own fields override them. */
-  readonly options: PutOptions;
+  readonly options: PutOptions & GetOptions;
 }
 
 interface BatchEnv {
@@ -123,7 +123,7 @@ export class Batch {
     };
   }
 
-  async #get(key: Uint8Array, options: PutOptions): Promise<LineResult> {
+  async #get(key: Uint8Array, options: GetOptions): Promise<LineResult> {
     const result = await this.#env.client.get(key, options);
     const exit =
       result.values.length > 1 ? EXIT.siblings : result.found ? EXIT.done : EXIT.notFound;

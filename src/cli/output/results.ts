@@ -32,6 +32,7 @@ export function readItem(
     expiresAt:
       result.expiresAtMs === undefined ? undefined : new Date(result.expiresAtMs).toISOString(),
     context: result.context && toHex(result.context),
+    ageMs: result.ageMs,
     coordinator: result.coordinator,
     tookMs: result.tookMs,
     trace: result.trace,

@@ -54,6 +54,9 @@ export function decideRetry(error: KvError, attempts: number): RetryDecision {
     case 'KV_SUPERSEDED':
       // The same version would be superseded again. `runOperation` decides whether to restamp.
       return GIVE_UP;
+    case 'KV_RATE_LIMITED':
+      // Another node would admit it, and so multiply the limit.
+      return GIVE_UP;
     case 'KV_USAGE':
     case 'KV_KEY_INVALID':
     case 'KV_VALUE_TOO_LARGE':

@@ -4,12 +4,13 @@ import type { KeyHeat } from '../../core/hot/key-heat.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import {
-  isWrite,
+  isWrite, withEtag,
   resultValueBytes,
   type ClientRequest,
   type ClientResult,
 } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
+import { etagOf } from '../../core/version/etag.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { OperationView } from '../../core/views/node-views.js';
 import type { Buggify } from '../../env/buggify.js';
@@ -371,9 +372,25 @@ export class Coordinator {
       tookMs: this.#tookMs(running),
       trace: this.#trace(running, { route, readRepair }),
     };
-    if (siblings === undefined) return read;
+    if (siblings === undefined) return this.#cacheable(running.request, read, result);
     if (running.request.kind !== 'get') return withSiblings(read, siblings, false);
     return oversizedError(record?.encoded) ?? withSiblings(read, siblings, true);
+  }
+
+  /** Adds what a cache needs, if the request asks for it. An expired value has an absence's etag. */
+  #cacheable(
+    request: ClientRequest,
+    read: Extract<ClientResult, { readonly kind: 'read' }>,
+    { found, digest, route }: ReadResult,
+  ): ClientResult {
+    if (request.kind !== 'get' && request.kind !== 'exists') return read;
+    if (request.maxStaleMs === undefined && request.etag === undefined) return read;
+    const live = found ? digest : undefined;
+    const lifeMs =
+      live?.expiresAtMs === undefined
+        ? undefined
+        : Math.max(0, Math.floor(live.expiresAtMs - this.#parts.expiry.latestMs()));
+    return withEtag({ ageMs: 0, lifeMs, ...read }, etagOf(route.namespace.id, live), request.etag);
   }
 
   #trace(

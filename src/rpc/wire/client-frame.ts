@@ -58,6 +58,10 @@ export function writeClientOp(writer: ProtoWriter, op: ClientOp): void {
   else if (request.kind !== 'transact') writer.bytes(5, request.key);
   writer.string(6, request.level);
   writer.bool(7, request.trace);
+  if (request.kind === 'get' || request.kind === 'exists') {
+    if (request.maxStaleMs !== undefined) writer.uintAlways(14, request.maxStaleMs);
+    if (request.etag !== undefined) writer.bytesAlways(15, request.etag);
+  }
   if (request.kind === 'put') {
     writer.bytes(8, request.value);
     if (request.ttlMs !== undefined) writer.uintAlways(9, request.ttlMs);
@@ -109,6 +113,8 @@ interface OpFields {
   expiresAtMs: number | undefined;
   neverExpires: boolean;
   snapshot: Uint8Array;
+  maxStaleMs: number | undefined;
+  etag: Uint8Array | undefined;
 }
 
 function readOp(reader: ProtoReader): ClientOp {
@@ -128,6 +134,8 @@ function readOp(reader: ProtoReader): ClientOp {
     expiresAtMs: undefined,
     neverExpires: false,
     snapshot: EMPTY,
+    maxStaleMs: undefined,
+    etag: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readOpField(reader, tag, fields);
   return { id: fields.id, remainingMs: fields.remainingMs, request: requestOf(fields) };
@@ -180,6 +188,12 @@ function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
     case 162:
       fields.snapshot = reader.bytes();
       return;
+    case 112:
+      fields.maxStaleMs = reader.uint();
+      return;
+    case 122:
+      fields.etag = reader.bytes();
+      return;
     default:
       reader.skip(tag);
   }
@@ -193,8 +207,10 @@ function requestOf(fields: OpFields): ClientRequest {
     throw new BadFrame('a transaction in an operation of another kind');
   switch (kind) {
     case 'get':
-    case 'exists':
-      return { kind, namespace, key, level, trace };
+    case 'exists': {
+      const { maxStaleMs, etag } = fields;
+      return { kind, namespace, key, level, trace, maxStaleMs, etag };
+    }
     case 'put': {
       const { value, ttlMs } = fields;
       return withExpiry(

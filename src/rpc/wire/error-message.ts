@@ -28,6 +28,7 @@ export function errorToMessage(error: KvError): ErrorMessage {
     supersededBy: versionToBytes(error.supersededBy),
     condition: condition && { ...condition, version: versionToBytes(condition.version) },
     trace: trace && { ...trace, steps: trace.steps.slice(-TRACE_STEPS) },
+    retryAfterMs: error.retryAfterMs,
   };
 }
 
@@ -48,6 +49,7 @@ export function errorFromMessage(message: ErrorMessage): KvError {
       version: versionFromBytes(condition.version),
     },
     trace: message.trace && traceFromMessage(message.trace),
+    retryAfterMs: message.retryAfterMs,
   };
   if (isErrorCode(message.code)) return new KvError(message.code, message.message, options);
   return new KvError('KV_INTERNAL', `${message.code}: ${message.message}`, options);

@@ -76,6 +76,12 @@ function writeResult(writer: ProtoWriter, result: ClientResult): void {
     const siblings = siblingsToMessage(result);
     if (siblings !== undefined) writer.bytesAlways(14, Siblings.encode(siblings).finish());
     if (result.snapshot !== undefined) writer.bytesAlways(22, encodeSnapshot(result.snapshot));
+    if (result.etag !== undefined) {
+      writer.bytes(16, result.etag);
+      writer.bool(17, result.notModified === true);
+      writer.uint(18, result.ageMs ?? 0);
+      if (result.lifeMs !== undefined) writer.uintAlways(19, result.lifeMs);
+    }
   } else {
     writer.uint(2, WRITTEN);
     writer.version(5, result.version);
@@ -126,6 +132,10 @@ interface ResultFields {
   siblings: Uint8Array | undefined;
   serial: Uint8Array | undefined;
   snapshot: Uint8Array | undefined;
+  etag: Uint8Array | undefined;
+  notModified: boolean;
+  ageMs: number;
+  lifeMs: number | undefined;
 }
 
 function readResult(reader: ProtoReader): OpResult {
@@ -146,6 +156,10 @@ function readResult(reader: ProtoReader): OpResult {
     siblings: undefined,
     serial: undefined,
     snapshot: undefined,
+    etag: undefined,
+    notModified: false,
+    ageMs: 0,
+    lifeMs: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readResultField(reader, tag, fields);
   return { id: fields.id, result: withModeFields(resultOf(fields), fields) };
@@ -202,6 +216,25 @@ function readResultField(reader: ProtoReader, tag: number, fields: ResultFields)
       fields.snapshot = reader.bytes();
       return;
     default:
+      readCacheField(reader, tag, fields);
+  }
+}
+
+function readCacheField(reader: ProtoReader, tag: number, fields: ResultFields): void {
+  switch (tag) {
+    case 130:
+      fields.etag = reader.keptBytes();
+      return;
+    case 136:
+      fields.notModified = reader.bool();
+      return;
+    case 144:
+      fields.ageMs = reader.uint();
+      return;
+    case 152:
+      fields.lifeMs = reader.uint();
+      return;
+    default:
       reader.skip(tag);
   }
 }
@@ -212,7 +245,11 @@ function resultOf(fields: ResultFields): ClientResult | KvError {
   switch (fields.kind) {
     case READ: {
       const { found, value, expiresAtMs } = fields;
-      return { kind: 'read', found, value, version, expiresAtMs, coordinator, tookMs, trace };
+      const kind = 'read';
+      const read = { kind, found, value, version, expiresAtMs, coordinator, tookMs, trace } as const;
+      if (fields.etag === undefined) return read;
+      const { etag, notModified, ageMs, lifeMs } = fields;
+      return { etag, notModified, ageMs, lifeMs, ...read };
     }
     case WRITTEN: {
       const { acks, warnings } = fields;

@@ -99,6 +99,12 @@ export interface GetRequest {
    */
   readonly level: string;
   readonly trace: boolean;
+  /** Lets a router answer with what the same level returned up to this long ago. A node always reads. */
+  readonly maxStaleMs?:
+    | number
+    | undefined;
+  /** The etag of a copy that the caller holds. If it is still current, the response has no value. */
+  readonly etag?: Uint8Array | undefined;
 }
 
 export interface PutRequest {
@@ -246,7 +252,17 @@ export interface ReadResponse {
     | Uint8Array
     | undefined;
   /** Siblings mode, Get only. Merge these with `value` before you write with the context. */
-  readonly siblings?: Siblings | undefined;
+  readonly siblings?:
+    | Siblings
+    | undefined;
+  /** Identifies this value, or the absence of one. Opaque, and only in lww mode. */
+  readonly etag: Uint8Array;
+  /** The request's etag is still current, so `value` is left out. */
+  readonly notModified: boolean;
+  /** The age of a router's copy. 0 if the replicas were read for this request. */
+  readonly ageMs: number;
+  /** With an etag: how long the value has left to live, if it expires. */
+  readonly lifeMs?: number | undefined;
 }
 
 export interface Siblings {
@@ -336,7 +352,12 @@ export interface Op {
   /** As in Write. Not in siblings mode. */
   readonly expiresAtMs?: number | undefined;
   readonly neverExpires?: boolean | undefined;
-  readonly snapshot?: SnapshotQuery | undefined;
+  readonly snapshot?:
+    | SnapshotQuery
+    | undefined;
+  /** As in GetRequest. The result has an etag only if one of them is present; `etag` may be empty. */
+  readonly maxStaleMs?: number | undefined;
+  readonly etag?: Uint8Array | undefined;
 }
 
 /**
@@ -360,6 +381,10 @@ export interface OpResult {
   readonly siblings?: Siblings | undefined;
   readonly serial?: SerialResult | undefined;
   readonly snapshot?: Snapshot | undefined;
+  readonly etag: Uint8Array;
+  readonly notModified: boolean;
+  readonly ageMs: number;
+  readonly lifeMs?: number | undefined;
 }
 
 /** An error from docs/errors.md, with the details of this occurrence. */
@@ -382,7 +407,11 @@ export interface Error {
     | FailedCondition
     | undefined;
   /** For a traced serial write that a condition, counter or id refused. */
-  readonly trace?: Trace | undefined;
+  readonly trace?:
+    | Trace
+    | undefined;
+  /** For KV_RATE_LIMITED: how long to wait before the next attempt. */
+  readonly retryAfterMs?: number | undefined;
 }
 
 /** The first condition that did not hold, and the state of its key. */
@@ -481,7 +510,7 @@ export interface ScanEntry {
 }
 
 function createBaseGetRequest(): GetRequest {
-  return { namespace: "", key: new Uint8Array(0), level: "", trace: false };
+  return { namespace: "", key: new Uint8Array(0), level: "", trace: false, maxStaleMs: undefined, etag: undefined };
 }
 
 export const GetRequest: MessageFns<GetRequest> = {
@@ -497,6 +526,12 @@ export const GetRequest: MessageFns<GetRequest> = {
     }
     if (message.trace !== false) {
       writer.uint32(32).bool(message.trace);
+    }
+    if (message.maxStaleMs !== undefined) {
+      writer.uint32(40).uint32(message.maxStaleMs);
+    }
+    if (message.etag !== undefined) {
+      writer.uint32(50).bytes(message.etag);
     }
     return writer;
   },
@@ -544,6 +579,22 @@ export const GetRequest: MessageFns<GetRequest> = {
             }
 
             message.trace = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.maxStaleMs = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.etag = reader.bytes();
             continue;
           }
         }
@@ -1405,6 +1456,10 @@ function createBaseReadResponse(): ReadResponse {
     trace: undefined,
     context: undefined,
     siblings: undefined,
+    etag: new Uint8Array(0),
+    notModified: false,
+    ageMs: 0,
+    lifeMs: undefined,
   };
 }
 
@@ -1436,6 +1491,18 @@ export const ReadResponse: MessageFns<ReadResponse> = {
     }
     if (message.siblings !== undefined) {
       Siblings.encode(message.siblings, writer.uint32(74).fork()).join();
+    }
+    if (message.etag.length !== 0) {
+      writer.uint32(82).bytes(message.etag);
+    }
+    if (message.notModified !== false) {
+      writer.uint32(88).bool(message.notModified);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(96).uint32(message.ageMs);
+    }
+    if (message.lifeMs !== undefined) {
+      writer.uint32(104).uint64(message.lifeMs);
     }
     return writer;
   },
@@ -1523,6 +1590,38 @@ export const ReadResponse: MessageFns<ReadResponse> = {
             }
 
             message.siblings = Siblings.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.etag = reader.bytes();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.notModified = reader.bool();
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.ageMs = reader.uint32();
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.lifeMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2062,6 +2161,8 @@ function createBaseOp(): Op {
     expiresAtMs: undefined,
     neverExpires: undefined,
     snapshot: undefined,
+    maxStaleMs: undefined,
+    etag: undefined,
   };
 }
 
@@ -2111,6 +2212,12 @@ export const Op: MessageFns<Op> = {
     }
     if (message.snapshot !== undefined) {
       SnapshotQuery.encode(message.snapshot, writer.uint32(162).fork()).join();
+    }
+    if (message.maxStaleMs !== undefined) {
+      writer.uint32(112).uint32(message.maxStaleMs);
+    }
+    if (message.etag !== undefined) {
+      writer.uint32(122).bytes(message.etag);
     }
     return writer;
   },
@@ -2248,6 +2355,22 @@ export const Op: MessageFns<Op> = {
             message.snapshot = SnapshotQuery.decode(reader, reader.uint32());
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.maxStaleMs = reader.uint32();
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.etag = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2279,6 +2402,10 @@ function createBaseOpResult(): OpResult {
     siblings: undefined,
     serial: undefined,
     snapshot: undefined,
+    etag: new Uint8Array(0),
+    notModified: false,
+    ageMs: 0,
+    lifeMs: undefined,
   };
 }
 
@@ -2331,6 +2458,18 @@ export const OpResult: MessageFns<OpResult> = {
     }
     if (message.snapshot !== undefined) {
       Snapshot.encode(message.snapshot, writer.uint32(178).fork()).join();
+    }
+    if (message.etag.length !== 0) {
+      writer.uint32(130).bytes(message.etag);
+    }
+    if (message.notModified !== false) {
+      writer.uint32(136).bool(message.notModified);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(144).uint32(message.ageMs);
+    }
+    if (message.lifeMs !== undefined) {
+      writer.uint32(152).uint64(message.lifeMs);
     }
     return writer;
   },
@@ -2476,6 +2615,38 @@ export const OpResult: MessageFns<OpResult> = {
             message.snapshot = Snapshot.decode(reader, reader.uint32());
             continue;
           }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.etag = reader.bytes();
+            continue;
+          }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.notModified = reader.bool();
+            continue;
+          }
+          case 18: {
+            if (tag !== 144) {
+              break;
+            }
+
+            message.ageMs = reader.uint32();
+            continue;
+          }
+          case 19: {
+            if (tag !== 152) {
+              break;
+            }
+
+            message.lifeMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2500,6 +2671,7 @@ function createBaseError(): Error {
     supersededBy: new Uint8Array(0),
     condition: undefined,
     trace: undefined,
+    retryAfterMs: undefined,
   };
 }
 
@@ -2531,6 +2703,9 @@ export const Error: MessageFns<Error> = {
     }
     if (message.trace !== undefined) {
       Trace.encode(message.trace, writer.uint32(74).fork()).join();
+    }
+    if (message.retryAfterMs !== undefined) {
+      writer.uint32(80).uint32(message.retryAfterMs);
     }
     return writer;
   },
@@ -2618,6 +2793,14 @@ export const Error: MessageFns<Error> = {
             }
 
             message.trace = Trace.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.retryAfterMs = reader.uint32();
             continue;
           }
         }

@@ -59,8 +59,8 @@ export function addKvService(env: ClientServiceEnv): Sessions {
     { ...KvService, session: rawMethod(KvService.session) },
     {
       session,
-      get: unary(env, (message: GetRequest) => ({ kind: 'get', ...message }), readResponse),
-      exists: unary(env, (message: GetRequest) => ({ kind: 'exists', ...message }), readResponse),
+      get: unary(env, (message: GetRequest) => readRequest('get', message), readResponse),
+      exists: unary(env, (message: GetRequest) => readRequest('exists', message), readResponse),
       put: unary(env, putRequest, writeResponse),
       delete: unary(env, deleteRequest, writeResponse),
       transact: unary(env, transactRequest, writeResponse),
@@ -102,6 +102,11 @@ function unary<Q, R>(
   };
 }
 
+/** A unary read always asks for an etag. */
+function readRequest(kind: 'get' | 'exists', message: GetRequest): ClientRequest {
+  return { kind, ...message, etag: message.etag ?? new Uint8Array(0) };
+}
+
 function putRequest({ version, ttlMs, ...message }: PutRequest): ClientRequest {
   return { kind: 'put', ...message, ttlMs, version: versionOf(version) };
 }
@@ -132,6 +137,10 @@ function readResponse(result: ClientResult): ReadResponse {
     trace,
     context: result.context,
     siblings: siblingsToMessage(result),
+    etag: result.etag ?? new Uint8Array(0),
+    notModified: result.notModified ?? false,
+    ageMs: result.ageMs ?? 0,
+    lifeMs: result.lifeMs,
   };
 }
 

@@ -127,7 +127,7 @@ describe('an operation on a stalled node', () => {
     expect(asked.map(({ request }) => request)).toEqual([asked[0]!.request, asked[0]!.request]);
     expect(asked[1]!.node).not.toBe(asked[0]!.node);
     expect(tookMs).toBeLessThan(2 * LIMITS.stallMinMs);
-    expect(stage.nodes.client.stats()).toEqual({ hedges: 1, hedgesWon: 1 });
+    expect(stage.nodes.client.stats()).toMatchObject({ hedges: 1, hedgesWon: 1 });
   });
 
   it.each<[string, Call, ScriptedOptions?]>([
@@ -154,7 +154,7 @@ describe('an operation on a stalled node', () => {
     const { asked, result } = await stage.run(put, { afterMs: 500 }, NEVER);
     expect(asked).toHaveLength(2);
     expect(result).toMatchObject({ coordinator: asked[0]!.node });
-    expect(stage.nodes.client.stats()).toEqual({ hedges: 1, hedgesWon: 0 });
+    expect(stage.nodes.client.stats()).toMatchObject({ hedges: 1, hedgesWon: 0 });
   });
 
   it('shows the hedge in its trace', async () => {
