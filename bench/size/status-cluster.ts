@@ -64,7 +64,7 @@ const AUTHORITY = {
 };
 const SECURITY: NodeReport['security'] = {
   ...{ stage: 'required', directory: '/etc/kv/tls', loadError: '', exposed: [], plainPeers: [] },
-  ...{ clientConnections: 40, anonymousConnections: 0, anonymousClients: [] },
+  ...{ clientConnections: 40, anonymousConnections: 0, anonymousClients: [], routers: [] },
   certificate: { authority: AUTHORITY.fingerprint, expiresAtMs: 4e12 },
   authorities: [AUTHORITY],
 };

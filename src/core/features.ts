@@ -11,6 +11,7 @@ export const FEATURES = {
   scan: { format: 6, title: 'scans' },
   backup: { format: 6, title: 'backups' },
   security: { format: 6, title: 'security' },
+  routers: { format: 7, title: "routers' certificates" },
   restoreShares: { format: 7, title: 'restore workers' },
   redis: { format: 7, title: 'the Redis protocol' },
 } as const;

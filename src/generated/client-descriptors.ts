@@ -276,6 +276,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"code","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":4,"jsonName":"code","proto3Optional":true},
             {"name":"count","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":5,"jsonName":"count","proto3Optional":true},
             {"name":"epoch","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+            {"name":"router","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":6,"jsonName":"router","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_user"},
@@ -284,6 +285,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_key"},
             {"name":"_code"},
             {"name":"_count"},
+            {"name":"_router"},
           ],
         },
         {
@@ -685,6 +687,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"version","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"version"},
             {"name":"context","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":1,"jsonName":"context","proto3Optional":true},
             {"name":"transaction","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Transaction","oneofIndex":2,"jsonName":"transaction","proto3Optional":true},
+            {"name":"caller_proof","number":16,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"callerProof"},
+            {"name":"caller_address","number":17,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"callerAddress"},
             {"name":"expires_at_ms","number":18,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":3,"jsonName":"expiresAtMs","proto3Optional":true},
             {"name":"never_expires","number":19,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":4,"jsonName":"neverExpires","proto3Optional":true},
             {"name":"snapshot","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SnapshotQuery","oneofIndex":5,"jsonName":"snapshot","proto3Optional":true},
@@ -1304,6 +1308,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"anonymous_connections","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"anonymousConnections"},
             {"name":"anonymous_clients","number":9,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport.AnonymousClient","jsonName":"anonymousClients"},
             {"name":"plain_peers","number":10,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"plainPeers"},
+            {"name":"routers","number":12,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport.RouterCertificate","jsonName":"routers"},
           ],
           nestedType: [
             {
@@ -1328,6 +1333,15 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
                 {"name":"host","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"host"},
                 {"name":"tls","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"tls"},
                 {"name":"connections","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"connections"},
+              ],
+            },
+            {
+              name: "RouterCertificate",
+              field: [
+                {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
+                {"name":"authority","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"authority"},
+                {"name":"expires_at_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"expiresAtMs"},
+                {"name":"workers","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"workers"},
               ],
             },
           ],
@@ -2420,6 +2434,80 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
       syntax: "proto3",
     },
     {
+      name: "kv/v1/logins.proto",
+      package: "kv.v1",
+      dependency: [
+        "kv/v1/admin.proto",
+        "kv/v1/kv.proto",
+      ],
+      messageType: [
+        {
+          name: "CheckLoginRequest",
+          field: [
+            {"name":"address","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"address"},
+            {"name":"proof","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"proof"},
+            {"name":"user","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"user"},
+            {"name":"password","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"password"},
+          ],
+        },
+        {
+          name: "CheckLoginResponse",
+          field: [
+            {"name":"epoch","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+            {"name":"proof","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"proof"},
+            {"name":"rights","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Rights","jsonName":"rights"},
+          ],
+        },
+        {
+          name: "RecheckLoginsRequest",
+          field: [
+            {"name":"proofs","number":1,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"proofs"},
+            {"name":"anonymous_clients","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport.AnonymousClient","jsonName":"anonymousClients"},
+          ],
+        },
+        {
+          name: "RecheckLoginsResponse",
+          field: [
+            {"name":"epoch","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+            {"name":"stage","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"stage"},
+            {"name":"rights","number":3,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Rights","jsonName":"rights"},
+            {"name":"audits_data","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"auditsData"},
+          ],
+        },
+        {
+          name: "Rights",
+          field: [
+            {"name":"everywhere","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"everywhere"},
+            {"name":"by_namespace","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Rights.ByNamespaceEntry","jsonName":"byNamespace"},
+            {"name":"refusal","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Error","oneofIndex":0,"jsonName":"refusal","proto3Optional":true},
+          ],
+          nestedType: [
+            {
+              name: "ByNamespaceEntry",
+              field: [
+                {"name":"key","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"key"},
+                {"name":"value","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"value"},
+              ],
+              options: {"mapEntry":true},
+            },
+          ],
+          oneofDecl: [
+            {"name":"_refusal"},
+          ],
+        },
+      ],
+      service: [
+        {
+          name: "Logins",
+          method: [
+            {"name":"CheckLogin","inputType":".kv.v1.CheckLoginRequest","outputType":".kv.v1.CheckLoginResponse"},
+            {"name":"RecheckLogins","inputType":".kv.v1.RecheckLoginsRequest","outputType":".kv.v1.RecheckLoginsResponse"},
+          ],
+        },
+      ],
+      syntax: "proto3",
+    },
+    {
       name: "kv/v1/restore.proto",
       package: "kv.v1",
       messageType: [
@@ -2528,6 +2616,22 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"epoch","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
           ],
         },
+        {
+          name: "RevokeRouterRequest",
+          field: [
+            {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
+            {"name":"now_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"nowMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_now_ms"},
+          ],
+        },
+        {
+          name: "RevokeRouterResponse",
+          field: [
+            {"name":"epoch","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+          ],
+        },
       ],
       service: [
         {
@@ -2535,6 +2639,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           method: [
             {"name":"SetStage","inputType":".kv.v1.SetStageRequest","outputType":".kv.v1.SetStageResponse"},
             {"name":"RevokeNode","inputType":".kv.v1.RevokeNodeRequest","outputType":".kv.v1.RevokeNodeResponse"},
+            {"name":"RevokeRouter","inputType":".kv.v1.RevokeRouterRequest","outputType":".kv.v1.RevokeRouterResponse"},
           ],
         },
       ],

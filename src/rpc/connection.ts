@@ -14,6 +14,7 @@ import { LIMITS } from '../core/limits.js';
 import { NoResponse } from '../core/no-response.js';
 import type { Clock } from '../env/clock.js';
 import { formatAddress } from '../stdx/address.js';
+import { setClaim, type RoutedMethod } from './caller-header.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import {
   ConnectionDropped,
@@ -139,7 +140,7 @@ export class Connection {
    * @throws KvError KV_UNREACHABLE, KV_NOT_A_KV_NODE, KV_READ_TIMEOUT at the deadline, or the
    * server's error
    */
-  unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
+  unary<Q, R>(method: RoutedMethod<Q, R>, request: Q, timeoutMs: number): Promise<R> {
     return this.#call(method, request, { timeoutMs, isMutation: false });
   }
 
@@ -152,13 +153,14 @@ export class Connection {
   }
 
   #call<Q, R>(
-    method: MethodDefinition<Q, R>,
+    method: RoutedMethod<Q, R>,
     request: Q,
     { timeoutMs, isMutation }: { readonly timeoutMs: number; readonly isMutation: boolean },
   ): Promise<R> {
     const client = this.#current();
     // gRPC's own deadline would ignore the clock, and expire before a buffered reply is read.
     const headers = this.#headers();
+    if (method.caller !== undefined) setClaim(headers, method.caller);
     if (timeoutMs <= HEADER_MAX_MS)
       headers.set('grpc-timeout', `${Math.max(1, Math.ceil(timeoutMs))}m`);
     return new Promise((resolve, reject) => {

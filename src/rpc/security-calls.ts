@@ -14,5 +14,11 @@ export function securityCalls(connection: Connection): SecurityCalls {
       connection.mutate(SecurityService.setStage, request, ms).catch(explained),
     revokeNode: (name, ms, nowMs) =>
       connection.mutate(SecurityService.revokeNode, { name, nowMs }, ms).catch(explained),
+    revokeRouter: (name, ms, nowMs) =>
+      connection
+        .mutate(SecurityService.revokeRouter, { name, nowMs }, ms)
+        .catch((error: unknown) => {
+          throw explainMissingMethod(error, formatAddress(connection.target), 'routers');
+        }),
   };
 }

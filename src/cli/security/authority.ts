@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
+import { isHolderKind } from '../../core/security/security-state.js';
 import { isAuthority, pathOf } from '../../host/security/certificate-chain.js';
 import type { CertificateRequest, KeyPair } from '../../host/security/issue-certificate.js';
 import {
@@ -27,7 +28,7 @@ export interface Issued extends CertificateView {
 
 /**
  * A cluster's authority in the operator's directory. `ca.crt` lists the trusted authorities, oldest
- * first, and `ca.key` signs. `nodes/` and `users/` keep what it issued, for renewal and rotation.
+ * first, and `ca.key` signs. `nodes/`, `routers/` and `users/` keep what it issued, for renewal and rotation.
  */
 export class Authority {
   readonly dir: string;
@@ -87,7 +88,7 @@ export class Authority {
     return new Authority(dir);
   }
 
-  /** Returns the latest certificate of a node or user, if it has one. */
+  /** Returns the latest certificate of a holder, if it has one. */
   latest(holder: Holder): CertificateView | undefined {
     const file = `${stemOf(this.dir, holder)}.crt`;
     return existsSync(file) ? certificateView(readCertificates(file)[0], file) : undefined;
@@ -95,14 +96,14 @@ export class Authority {
 
   /** Issues a certificate in place of the holder's previous one, and copies the files to `out`. */
   async issue(request: CertificateRequest, out?: string): Promise<Issued> {
-    const isNode = request.kind === 'node';
+    const isServer = request.kind !== 'user';
     const kept = stemOf(this.dir, request);
-    const stem = out === undefined ? kept : join(out, isNode ? 'node' : request.name);
+    const stem = out === undefined ? kept : join(out, isServer ? request.kind : request.name);
     if (out !== undefined) refuseOverwrite(out, stem);
     const { cert, key } = await this.#sign(request);
     let caFile = this.view.file;
     for (const place of new Set([kept, stem])) {
-      if (isNode || place !== kept) {
+      if (isServer || place !== kept) {
         caFile = join(dirname(place), 'ca.crt');
         await saveFile(caFile, certificatesPem(this.trusted));
       }
@@ -148,7 +149,7 @@ export class Authority {
   #servedCluster(): string | undefined {
     const { subject } = this.signer.toLegacyObject();
     if (fieldOf(subject, 'OU') === 'authority') return this.view.cluster;
-    const issued = certificatesIn(this.dir).filter(({ kind }) => ['node', 'user'].includes(kind));
+    const issued = certificatesIn(this.dir).filter(({ kind }) => isHolderKind(kind));
     return issued.find(({ cluster }) => cluster !== '')?.cluster;
   }
 }
@@ -169,10 +170,12 @@ export async function issueTime(): Promise<number> {
   return Math.max(nextMs, Date.now());
 }
 
-/** Lists the certificates in a directory and in its `nodes` and `users`. Reads no key. */
+/** Lists the certificates in a directory and in its `nodes`, `routers` and `users`. Reads no key. */
 export function certificatesIn(dir: string): readonly CertificateView[] {
-  const nodes = pathsIn(join(dir, 'nodes')).map((node) => join(node, 'node.crt'));
-  return [...pathsIn(dir), ...nodes, ...pathsIn(join(dir, 'users'))]
+  const servers = ['node', 'router'].flatMap((kind) =>
+    pathsIn(join(dir, `${kind}s`)).map((place) => join(place, `${kind}.crt`)),
+  );
+  return [...pathsIn(dir), ...servers, ...pathsIn(join(dir, 'users'))]
     .filter((file) => file.endsWith('.crt') && existsSync(file))
     .flatMap((file) => readCertificates(file).map((one) => certificateView(one, file)));
 }
@@ -195,7 +198,7 @@ function isRoot({ subject, issuer }: X509Certificate): boolean {
 }
 
 function stemOf(dir: string, { kind, name }: Holder): string {
-  return kind === 'node' ? join(dir, 'nodes', name, 'node') : join(dir, 'users', name);
+  return kind === 'user' ? join(dir, 'users', name) : join(dir, `${kind}s`, name, kind);
 }
 
 function refuseOverwrite(out: string, stem: string): void {

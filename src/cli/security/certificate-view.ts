@@ -8,7 +8,7 @@ import { isAuthority } from '../../host/security/certificate-chain.js';
 export interface CertificateView {
   readonly file: string;
   readonly cluster: string;
-  /** `authority`, `node` or `user`, if the certificate is meant for kv. */
+  /** `authority`, `node`, `router` or `user`, if the certificate is meant for kv. */
   readonly kind: string;
   readonly name: string;
   /** Without the loopback addresses, which every node's certificate covers. */

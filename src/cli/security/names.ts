@@ -8,7 +8,7 @@ import { shortened } from '../../stdx/nearest.js';
 const HOST_NAME = /^(\*\.)?(\w[\w-]{0,62}\.)*\w[\w-]{0,62}$/;
 
 /** Checks a name, which also becomes part of a path. @throws KvError KV_USAGE */
-export function checkedName(what: 'cluster' | 'node' | 'context', name: string): string {
+export function checkedName(what: 'cluster' | 'node' | 'router' | 'context', name: string): string {
   if (isStrictName(name)) return name;
   throw usage(name, `is not a ${what} name: use ${NAME_RULE}, starting with a letter or digit`);
 }

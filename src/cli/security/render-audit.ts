@@ -8,14 +8,15 @@ import type { EventLine } from '../cluster/render-events.js';
 
 /** Shows a record as an event: `ok  namespace.drop carts (by ana from 10.0.0.7:51234)`. */
 export function auditLine(record: AuditRecord): EventLine {
-  const { action, target, key, outcome, code, count, user, address } = record;
+  const { action, target, key, outcome, code, count, user, address, router } = record;
+  const through = router === undefined ? '' : ` through router ${router}`;
   const words = [
     action.startsWith(ENTRY_ACTION) ? `epoch ${record.epoch}:` : action,
     target,
     key?.startsWith('text:') === true ? JSON.stringify(key.slice('text:'.length)) : key,
     outcome === 'refused' ? undefined : code,
     count === undefined ? undefined : `x${count}`,
-    address && `(${user === undefined ? '' : `by ${user} `}from ${address})`,
+    address && `(${user === undefined ? '' : `by ${user} `}from ${address}${through})`,
   ];
   return {
     atMs: Date.parse(record.time),

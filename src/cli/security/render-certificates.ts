@@ -36,7 +36,7 @@ export function issuedLines(issued: Issued): readonly string[] {
   const { kind, name, cluster, expires, hosts } = issued;
   return [
     `issued a certificate for ${kind} ${name} of cluster ${cluster}, valid until ${expires.slice(0, 10)}`,
-    ...(kind === 'node' ? [`  hosts        ${[...hosts, 'loopback'].join(', ')}`] : []),
+    ...(kind === 'user' ? [] : [`  hosts        ${[...hosts, 'loopback'].join(', ')}`]),
     `  authority    ${issued.caFile}`,
     `  certificate  ${issued.file}`,
     `  key          ${issued.keyFile}`,

@@ -5,7 +5,11 @@ import {
   someOf,
   type AuthorityUse,
 } from '../../core/security/security-summary.js';
-import type { AnonymousClient, SecurityReport } from '../../core/security/security-views.js';
+import type {
+  AnonymousClient,
+  RouterCertificate,
+  SecurityReport,
+} from '../../core/security/security-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { wrapText } from '../../host/text-width.js';
@@ -25,9 +29,9 @@ const MEANINGS: ReadonlyMap<string, string> = new Map([
   ['required', 'every connection needs TLS, and every client a login'],
 ]);
 
-/** Renders the stage, each node's certificate, the authorities and the anonymous clients. */
+/** Renders the stage, the certificates of nodes and routers, the authorities and the anonymous clients. */
 export function renderSecurity(view: StatusView, options: RenderOptions): string {
-  const { stage, authorities, anonymousClients } = securitySummary(view.nodes);
+  const { stage, authorities, anonymousClients, routers } = securitySummary(view.nodes);
   const title = `${cleanText(view.cluster)}  stage ${stageText(stage, options)}`;
   const sections = [
     flow([title, MEANINGS.get(stage) ?? ''], options.width, ': '),
@@ -36,6 +40,7 @@ export function renderSecurity(view: StatusView, options: RenderOptions): string
       view.nodes,
       options,
     ),
+    routers.length === 0 ? [] : renderTable(routerColumns(authorities), routers, options),
     authorities.length === 0 ? [] : renderTable(AUTHORITY_COLUMNS, authorities, options),
     anonymousLines(anonymousClients, options),
     stage === 'required' ? [] : nextSteps(view, options),
@@ -96,6 +101,14 @@ export function renderRevoked(
   return document([
     ...flow([`Revoked the certificates of ${node}.`, next], options.width, ' '),
     ...adviceLines(member ? [`kv cert node ${node}`] : [], options),
+  ]);
+}
+
+export function renderRouterRevoked(router: string, options: RenderOptions): string {
+  const lines = [`Revoked the certificates of router ${router}.`, 'Issue and install a new one.'];
+  return document([
+    ...flow(lines, options.width, ' '),
+    ...adviceLines([`kv cert router ${router}`], options),
   ]);
 }
 
@@ -167,6 +180,17 @@ const NODE_COLUMNS: readonly Column<NodeView>[] = [
   { ...reported('AUTHORITY', issuerOf), wide: true },
   { ...reported('DIRECTORY', ({ directory }) => directory), wide: true },
 ];
+
+function routerColumns(authorities: readonly AuthorityUse[]): readonly Column<RouterCertificate>[] {
+  const issuer = ({ authority }: RouterCertificate): string =>
+    authorities.find(({ fingerprint }) => fingerprint === authority)?.name ?? UNKNOWN;
+  return [
+    { title: 'ROUTER', cell: ({ name }) => name },
+    { title: 'CERTIFICATE', cell: ({ expiresAtMs }) => `until ${dayOf(expiresAtMs)}` },
+    { title: 'WORKERS', cell: ({ workers }) => String(workers), align: 'right' },
+    { title: 'AUTHORITY', cell: issuer, drop: 1 },
+  ];
+}
 
 const AUTHORITY_COLUMNS: readonly Column<AuthorityUse>[] = [
   { title: 'AUTHORITY', cell: ({ name }) => name },

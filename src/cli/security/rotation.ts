@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import { BACKDATE_MS } from '../../core/security/certificate-times.js';
+import { isHolderKind } from '../../core/security/security-state.js';
 import { certificatesPem, keyPem, readPrivateKey } from '../../host/security/pem-files.js';
 import { Authority, certificatesIn, issueTime, newAuthority, type Holder } from './authority.js';
 import type { CertificateView } from './certificate-view.js';
@@ -47,15 +48,15 @@ function isSwitched({ trusted, chain }: Authority): boolean {
 function outdated(authority: Authority): readonly (CertificateView & Holder)[] {
   return certificatesIn(authority.dir).flatMap((one) => {
     const { kind, name, file } = one;
-    if ((kind !== 'node' && kind !== 'user') || one.authority === authority.view.name) return [];
+    if (!isHolderKind(kind) || one.authority === authority.view.name) return [];
     return authority.latest({ kind, name })?.file === file ? { ...one, kind } : [];
   });
 }
 
 /** Writes the authority's own `ca.crt` last, because that completes the step. */
 async function trust(dir: string, pem: string): Promise<void> {
-  const nodes = certificatesIn(dir).filter(({ kind }) => kind === 'node');
-  for (const place of [...nodes.map(({ file }) => dirname(file)), dir])
+  const servers = certificatesIn(dir).filter(({ kind }) => kind === 'node' || kind === 'router');
+  for (const place of [...servers.map(({ file }) => dirname(file)), dir])
     await saveFile(join(place, 'ca.crt'), pem);
 }
 

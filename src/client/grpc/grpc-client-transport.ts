@@ -4,6 +4,8 @@ import type { RestoreCalls } from '../../core/backup/restore-calls.js';
 import type { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
+import type { LoginCalls } from '../../core/security/login-calls.js';
+import type { RoutedCaller } from '../../core/security/routed-caller.js';
 import type { SecurityCalls } from '../../core/security/security-views.js';
 import type { UserCalls } from '../../core/security/user-views.js';
 import { RedialPacer } from '../../env/redial-pacer.js';
@@ -11,11 +13,13 @@ import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
 import { grpcRestoreCalls } from '../../rpc/grpc-restore-calls.js';
 import { KnownTokens } from '../../rpc/known-tokens.js';
+import { loginCalls } from '../../rpc/login-calls.js';
 import { securityCalls } from '../../rpc/security-calls.js';
 import type { StreamEnv } from '../../rpc/stream-link.js';
 import { userCalls } from '../../rpc/user-calls.js';
 import type { SecurityOptions } from '../credentials.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from '../transport.js';
+import { actingCaller } from './acting-caller.js';
 import { ClientChannel } from './client-channel.js';
 import { ForwardingCaller } from './forwarding-caller.js';
 import { scanPage } from './scan-call.js';
@@ -69,6 +73,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   readonly restore: RestoreCalls;
   readonly security: SecurityCalls;
   readonly users: UserCalls;
+  readonly logins: LoginCalls;
   readonly #env: SystemEnv;
   readonly #connection: ClientChannel;
   readonly #session: SessionStream;
@@ -105,6 +110,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     this.restore = grpcRestoreCalls(connection);
     this.security = securityCalls(connection);
     this.users = userCalls(connection);
+    this.logins = loginCalls(connection);
     this.#env = env;
     this.#connection = connection;
     this.#tokens = tokens;
@@ -145,6 +151,16 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       new ForwardingCaller(this.#connection, node, this.#env.clock),
       this.#tokens,
     );
+  }
+
+  actingFor(caller: RoutedCaller | undefined): AdminCalls & Pick<ClientConnection, 'through'> {
+    const { clock } = this.#env;
+    const acting = actingCaller(this.#connection, caller, clock);
+    return Object.assign(new GrpcAdminCalls(acting, this.#tokens), {
+      users: userCalls(acting),
+      through: (node: string) =>
+        new GrpcAdminCalls(new ForwardingCaller(acting, node, clock), this.#tokens),
+    });
   }
 
   close(): void {

@@ -13,12 +13,16 @@ import { scanFromMessage } from '../../rpc/wire/scan-message.js';
  */
 export async function scanPage(
   connection: Connection,
-  request: ScanRequest,
+  { caller, ...request }: ScanRequest,
   timeoutMs: number,
 ): Promise<ScanResult> {
   try {
     const page = scanFromMessage(
-      await connection.unary(KvService.scan, { maxPages: 1, limit: 0, ...request }, timeoutMs),
+      await connection.unary(
+        { ...KvService.scan, caller },
+        { maxPages: 1, limit: 0, ...request },
+        timeoutMs,
+      ),
     );
     const { cursor, fromToken = 0 } = request;
     // Release 0.2.0 ignores the token, and starts at 0.

@@ -1,13 +1,11 @@
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
 import { document } from '../../cli/output/lines.js';
-import { cleanText } from '../../cli/output/show-key.js';
-import { issueTime, type Authority } from '../../cli/security/authority.js';
+import type { Authority } from '../../cli/security/authority.js';
 import { Contexts } from '../../cli/security/contexts.js';
-import { ISSUE_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
-import { certificateHost, checkedName } from '../../cli/security/names.js';
+import { ISSUE_FLAGS } from '../../cli/security/find-authority.js';
 import { issuedLines } from '../../cli/security/render-certificates.js';
-import { splitList } from '../../host/host-port.js';
+import { issueForServer } from '../../cli/security/server-certificate.js';
 import { formatAddress } from '../../stdx/address.js';
 
 /** Issues a node's certificate. */
@@ -36,28 +34,15 @@ Copy ca.crt, node.crt and node.key to the node's --tls-dir. A running node loads
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(CertNode);
-    const holder = { kind: 'node', name: checkedName('node', args.name) } as const;
-    const given = (args.host ?? []).flatMap(splitList).map(certificateHost);
-    const authority = openAuthority(flags);
     const contexts = new Contexts(process.env);
-    const before = authority.latest(holder)?.hosts ?? [];
-    const hosts = given.length > 0 ? given : before.map(certificateHost);
-    const issued = await authority.issue(
-      { ...holder, hosts, lifetimeMs: flags.lifetime, nowMs: await issueTime() },
-      flags.out,
-    );
+    const { authority, issued, hosts, notes } = await issueForServer('node', args, flags);
     await learnHost(contexts, authority, hosts);
     await this.print({
       cluster: issued.cluster,
       result: issued,
       text: () => document(issuedLines(issued)),
     });
-    for (const warning of authority.warnings) await this.note(cleanText(warning));
-    const dropped = before.filter((host) => !issued.hosts.includes(host));
-    if (dropped.length > 0) await this.note(`it no longer covers ${dropped.join(', ')}`);
-    if (hosts.length === 0)
-      await this.note("no host was given, so only clients on the node's machine will accept it");
-    if (flags.out === undefined) await this.note("copy the three files to the node's --tls-dir");
+    for (const note of notes) await this.note(note);
   }
 }
 

@@ -14,22 +14,23 @@ const BEFORE = {
   start: ['no rotation is in progress; the first step is "start"'],
   switch: [
     'step 1 of 3 is done: ca.crt holds the old and the new authority',
-    'next: install ca.crt on every node and client, then take the step "switch"',
+    'next: install ca.crt on nodes, routers and clients, then take the step "switch"',
   ],
   finish: [
     'step 2 of 3 is done: the new authority has issued every certificate again',
-    'next: install nodes/NAME/* on each node and users/NAME.* on each client;',
+    'next: install nodes/NAME/* on each node, routers/NAME/* on each router',
+    '      and users/NAME.* on each client;',
     '      when nothing uses the old authority, take the step "finish"',
   ],
 };
 const FINISHED = [
   'step 3 of 3 is done: ca.crt holds only the new authority',
-  'next: install ca.crt on every node and client, and back up the new ca.key',
+  'next: install ca.crt on every node, router and client, and back up the new ca.key',
 ];
 
 const CONFIRMATIONS = {
-  switch: 'Does every node and client have the ca.crt with both authorities',
-  finish: 'Does every node and client use its new certificate',
+  switch: 'Does every node, router and client have the ca.crt with both authorities',
+  finish: 'Does every node, router and client use its new certificate',
 };
 
 /** Replaces a cluster's authority in three steps. */
@@ -38,7 +39,7 @@ export default class CertRotate extends BaseCommand {
 
   static override readonly description = `Each step changes only local files. Install them before you take the next step. Without a step, shows the progress.
 
-start: adds a new authority to ca.crt. Install ca.crt on every node and client.
+start: adds a new authority to ca.crt. Install ca.crt on every node, router and client.
 
 switch: issues every certificate again, from the new authority. Install them.
 

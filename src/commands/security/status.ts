@@ -7,7 +7,7 @@ import { SECURITY_ALERTS, securitySummary } from '../../core/security/security-s
 export default class SecurityStatus extends ClientCommand {
   static override readonly summary = 'show the stage, certificates and anonymous clients';
 
-  static override readonly description = `CLIENTS and ANONYMOUS count open connections, including this command's. Stage required refuses the anonymous ones. Remove an old authority from ca.crt once it has no nodes and no connections.`;
+  static override readonly description = `CLIENTS and ANONYMOUS count open connections, including this command's. ANONYMOUS also counts the clients of routers. Stage required refuses the anonymous ones. Remove an old authority from ca.crt once it has no nodes and no connections.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

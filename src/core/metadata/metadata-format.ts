@@ -45,6 +45,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
  */
 export function formatOf(change: MetadataChange): number {
   if (change.kind === 'init' && change.initialNodes !== undefined) return 7;
+  if (change.kind === 'revoke-certs' && change.holder === 'router') return 7;
   if ('duringPlan' in change && change.duringPlan !== undefined) return 7;
   if (change.kind === 'init' && change.stage !== undefined) return 6;
   if (change.kind === 'create-namespace' && change.namespace.mode !== 'lww') return 5;

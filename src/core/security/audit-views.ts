@@ -15,6 +15,8 @@ export interface AuditRecord {
   /** Absent for an anonymous client, and for what the cluster does by itself. */
   readonly user?: string | undefined;
   readonly address?: string | undefined;
+  /** The name in the certificate of the router that the client used, if it used one. */
+  readonly router?: string | undefined;
   /** Such as `namespace.create`, `login` or `data.put`. */
   readonly action: string;
   readonly target?: string | undefined;

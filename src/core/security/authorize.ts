@@ -1,7 +1,7 @@
 import { KvError } from '../errors.js';
 import { isName } from '../metadata/names.js';
 import type { Caller } from './caller.js';
-import { ACTION_BITS, type Action } from './rights.js';
+import { ACTION_BITS, permits, ROUTED_BITS, type Action } from './rights.js';
 import type { Role } from './security-state.js';
 
 /** The permission that a request needs. */
@@ -13,7 +13,9 @@ export interface Need {
   readonly owner?: string | undefined;
 }
 
-const ACTION_TERMS: Readonly<Record<Action, readonly [verb: string, role: Role]>> = {
+export type UserAction = Exclude<Action, 'report' | 'route'>;
+
+const ACTION_TERMS: Readonly<Record<UserAction, readonly [verb: string, role: Role]>> = {
   describe: ['view', 'reader'],
   'view-cluster': ['view', 'reader'],
   read: ['read from', 'reader'],
@@ -28,16 +30,22 @@ const ACTION_TERMS: Readonly<Record<Action, readonly [verb: string, role: Role]>
  * permission checks go through here. Without a namespace, the role must cover all of them.
  */
 export function authorize(caller: Caller, action: Action, namespace?: string): KvError | undefined {
-  const { everywhere, byNamespace, refusal } = caller.rights();
-  const bit = ACTION_BITS[action];
-  if ((everywhere & bit) !== 0) return undefined;
-  if (namespace !== undefined && ((byNamespace.get(namespace) ?? 0) & bit) !== 0) return undefined;
-  return refusal ?? missingRole(caller, action, namespace);
+  const rights = caller.rights();
+  if (permits(rights, action, namespace)) return undefined;
+  if (!caller.isAccepted() && rights.refusal !== undefined) return rights.refusal;
+  if (action === 'report' || action === 'route')
+    return new KvError('KV_FORBIDDEN', "this request needs a router's certificate", {
+      hints: ['kv help cert router'],
+    });
+  if (caller.router !== undefined && (ACTION_BITS[action] & ROUTED_BITS) === 0)
+    return new KvError('KV_FORBIDDEN', 'a router can only view, read and write: connect to a node');
+  return rights.refusal ?? missingRole(caller, action, namespace);
 }
 
 /** Like `authorize`, for the result of an access rule. */
 export function authorizeNeed(caller: Caller, need: Need): KvError | undefined {
-  const isOwner = caller.auth === 'password' && caller.user === need.owner;
+  const isOwner =
+    caller.auth === 'password' && caller.user === need.owner && caller.router === undefined;
   return authorize(caller, isOwner ? 'view-cluster' : need.action, need.namespace);
 }
 
@@ -49,7 +57,12 @@ export function userChangeNeed({
   return { action: 'change-security', owner: action === 'set-password' ? name : undefined };
 }
 
-function missingRole({ user }: Caller, action: Action, namespace: string | undefined): KvError {
+/** Builds the refusal of a caller who is accepted, but lacks the role for an action. */
+export function missingRole(
+  { user }: Caller,
+  action: UserAction,
+  namespace: string | undefined,
+): KvError {
   if (user === undefined)
     return new KvError(
       'KV_FORBIDDEN',

@@ -2,7 +2,14 @@ import { unreachable } from '../../stdx/unreachable.js';
 import { KvError } from '../errors.js';
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
 import { isRevoked } from './certificate-times.js';
-import { certsSinceOf, securityOf, stageOf, type Role, type User } from './security-state.js';
+import {
+  certsSinceOf,
+  securityOf,
+  stageOf,
+  type HolderKind,
+  type Role,
+  type User,
+} from './security-state.js';
 import { TLS_REQUIRED_MESSAGE } from './tls-required.js';
 
 /** The kinds of request, with one bit each. */
@@ -17,24 +24,33 @@ export const ACTION_BITS = {
   administer: 32,
   /** For admins over TLS, at every stage. */
   'change-security': 64,
+  /** Send a router's report. For routers, and for anonymous callers as long as the cluster accepts them. */
+  report: 128,
+  /** Send requests for other callers, and have their logins checked. Only for routers. */
+  route: 256,
 } as const;
 
 export type Action = keyof typeof ACTION_BITS;
 
 const ANY_USER = ACTION_BITS.describe | ACTION_BITS['view-cluster'];
-const EVERYTHING = Object.values<number>(ACTION_BITS).reduce((all, bit) => all | bit);
+const ROUTER_ONLY = ACTION_BITS.report | ACTION_BITS.route;
+/** The actions of an admin. */
+export const ADMIN_BITS =
+  Object.values<number>(ACTION_BITS).reduce((all, bit) => all | bit) & ~ROUTER_ONLY;
+/** The most that a caller may do through a router, so that a router's key cannot change the cluster. */
+export const ROUTED_BITS = ANY_USER | ACTION_BITS.read | ACTION_BITS.write;
 
 const ROLE_BITS: Readonly<Record<Role, number>> = {
   reader: ACTION_BITS.read,
   writer: ACTION_BITS.read | ACTION_BITS.write,
   operator: ACTION_BITS['change-cluster'],
-  admin: EVERYTHING,
+  admin: ADMIN_BITS,
 };
 
 /** The subject of a certificate that a trusted authority has signed. */
-interface Subject {
+export interface Subject {
   readonly cluster: string;
-  readonly kind: 'node' | 'user';
+  readonly kind: HolderKind;
   readonly name: string;
   /** The start of its validity. */
   readonly issuedMs: number;
@@ -50,16 +66,28 @@ export interface VerifiedLogin {
   readonly salt?: string | undefined;
 }
 
-/** What a caller has proved. It may stop being enough at any epoch. */
-export type Proof =
+/** What a client proves on its own connection, and a router can pass on. */
+export type RoutedProof =
   | { readonly kind: 'none'; readonly tls: boolean }
   | { readonly kind: 'certificate'; readonly subject: Subject }
   /** `salt` identifies the password that was verified. */
-  | { readonly kind: 'password'; readonly user: string; readonly salt: string }
+  | { readonly kind: 'password'; readonly user: string; readonly salt: string };
+
+/** What a caller has proved. It may stop being enough at any epoch. */
+export type Proof =
+  | RoutedProof
+  /** A router vouches for its client. */
+  | { readonly kind: 'routed'; readonly router: Subject; readonly client: RoutedProof }
   /** A peer vouches for the user. Older releases do not say how the user logged in. */
   | { readonly kind: 'peer'; readonly user: string; readonly login?: VerifiedLogin | undefined }
   /** A login failed. `user` is only set for a user who exists. */
-  | { readonly kind: 'failed'; readonly user?: string | undefined; readonly error: KvError };
+  | {
+      readonly kind: 'failed';
+      readonly user?: string | undefined;
+      /** The router at which the client tried to log in. */
+      readonly router?: Subject | undefined;
+      readonly error: KvError;
+    };
 
 /** A caller's permitted actions at one epoch, as sums of `ACTION_BITS`. */
 export interface Rights {
@@ -71,14 +99,14 @@ export interface Rights {
 }
 
 const NOWHERE: Rights['byNamespace'] = new Map();
-const OPEN = only(EVERYTHING & ~ACTION_BITS['change-security']);
+const OPEN = uniformRights((ADMIN_BITS & ~ACTION_BITS['change-security']) | ACTION_BITS.report);
 
 /** Returns the rights that a proof gives at one epoch. */
 export function rightsOf(proof: Proof, metadata: ClusterMetadata | undefined): Rights {
-  if (proof.kind === 'failed') return only(0, proof.error);
+  if (proof.kind === 'failed') return uniformRights(0, proof.error);
   // A node without metadata serves nothing, and its handlers say what it is waiting for.
   if (metadata === undefined)
-    return only(OPEN.everywhere, new KvError('KV_NOT_READY', 'the node is starting'));
+    return uniformRights(OPEN.everywhere, new KvError('KV_NOT_READY', 'the node is starting'));
   switch (proof.kind) {
     case 'none':
       if (stageOf(metadata) !== 'required') return OPEN;
@@ -92,6 +120,8 @@ export function rightsOf(proof: Proof, metadata: ClusterMetadata | undefined): R
         return ofUser(proof.user, metadata);
       return refused(`the password of user ${user.name} has changed: log in with the new one`);
     }
+    case 'routed':
+      return ofRouted(proof, metadata);
     case 'peer':
       return ofForwarded(proof, metadata);
     default:
@@ -99,8 +129,26 @@ export function rightsOf(proof: Proof, metadata: ClusterMetadata | undefined): R
   }
 }
 
+/** Whether rights include an action. Without a namespace, they must cover all of them. */
+export function permits(rights: Rights, action: Action, namespace?: string): boolean {
+  const bit = ACTION_BITS[action];
+  if ((rights.everywhere & bit) !== 0) return true;
+  return namespace !== undefined && ((rights.byNamespace.get(namespace) ?? 0) & bit) !== 0;
+}
+
 export function findUser(metadata: ClusterMetadata, name: string): User | undefined {
   return securityOf(metadata).users.find((user) => user.name === name);
+}
+
+function ofRouted(
+  { router, client }: Extract<Proof, { kind: 'routed' }>,
+  metadata: ClusterMetadata,
+): Rights {
+  const own = ofCertificate(router, metadata);
+  if ((own.everywhere & ACTION_BITS.route) === 0) return uniformRights(0, own.refusal);
+  const { everywhere, byNamespace, refusal } = rightsOf(client, metadata);
+  const capped = [...byNamespace].map(([name, bits]) => [name, bits & ROUTED_BITS] as const);
+  return { everywhere: everywhere & ROUTED_BITS, byNamespace: new Map(capped), refusal };
 }
 
 /** Checks a forwarded login again if this node knows more than the one that accepted it. */
@@ -127,11 +175,12 @@ function ofCertificate(subject: Subject, metadata: ClusterMetadata): Rights {
     );
   if (isRevoked(issuedMs, certsSinceOf(metadata, kind, name)))
     return refused(`the certificate of ${kind} ${name} is revoked: a new one must be issued`, [
-      kind === 'user' ? 'kv help cert user' : 'kv help cert node',
+      `kv help cert ${kind}`,
     ]);
   if (kind === 'user') return ofUser(name, metadata);
-  const message = "a node's certificate is not a login: use a user's certificate or password";
-  return only(ACTION_BITS.describe, new KvError('KV_FORBIDDEN', message));
+  const message = `a ${kind}'s certificate is not a login: use a user's certificate or password`;
+  const own = ACTION_BITS.describe | (kind === 'router' ? ROUTER_ONLY : 0);
+  return uniformRights(own, new KvError('KV_FORBIDDEN', message));
 }
 
 function ofUser(name: string, metadata: ClusterMetadata): Rights {
@@ -150,10 +199,11 @@ function ofUser(name: string, metadata: ClusterMetadata): Rights {
   return { everywhere, byNamespace, refusal: undefined };
 }
 
-function only(everywhere: number, refusal?: KvError): Rights {
+/** Returns rights that are the same in every namespace. */
+export function uniformRights(everywhere: number, refusal?: KvError): Rights {
   return { everywhere, byNamespace: NOWHERE, refusal };
 }
 
 function refused(message: string, hints: readonly string[] = []): Rights {
-  return only(0, new KvError('KV_FORBIDDEN', message, { hints }));
+  return uniformRights(0, new KvError('KV_FORBIDDEN', message, { hints }));
 }

@@ -35,6 +35,7 @@ export function changeSecurity(state: ClusterMetadata, change: SecurityChange): 
     case 'revoke-certs': {
       const nodes = state.members.map(({ name }) => name);
       if (change.holder === 'user') userNamed(security, change.name);
+      else if (change.holder === 'router') checkRouter(security, change.name);
       else if (!nodes.includes(change.name)) throw unknownNode(change.name, nodes);
       return revoke(security, change);
     }
@@ -103,13 +104,23 @@ function checkRoom({ users, revocations }: SecurityState, name: string): void {
     );
 }
 
+/** Routers are not members, so any name can be revoked. */
+function checkRouter({ revocations: { router = [] } }: SecurityState, name: string): void {
+  if (!isName(name)) throw new KvError('KV_USAGE', `a router name must have ${NAME_RULE}`);
+  if (router.length >= MAX_ITEMS && !router.some((one) => one.name === name))
+    throw new KvError(
+      'KV_USAGE',
+      `the cluster has revoked ${MAX_ITEMS} router names: rotate the authority instead`,
+    );
+}
+
 function revoke(
   security: SecurityState,
   { holder, name, certsSince }: Omit<ChangeOf<'revoke-certs'>, 'kind'>,
 ): SecurityState {
   // A proposer with a slow clock must not make revoked certificates valid again.
   const latest = Math.max(certsSince, certsSinceOf({ security }, holder, name));
-  const others = security.revocations[holder].filter((one) => one.name !== name);
+  const others = (security.revocations[holder] ?? []).filter((one) => one.name !== name);
   const revoked = [...others, { name, certsSince: latest }];
   return { ...security, revocations: { ...security.revocations, [holder]: revoked } };
 }

@@ -6,11 +6,13 @@ import {
   listOf,
   objectOf,
   oneOf,
+  optional,
   orUndefined,
   text,
   type Read,
 } from '../metadata/json-reader.js';
 import {
+  HOLDER_KINDS,
   ROLES,
   SECURITY_STAGES,
   USER_EDITS,
@@ -51,7 +53,11 @@ const readRevocations = listOf(objectOf(REVOCATION));
 export const readSecurity: Read<SecurityState> = objectOf({
   stage: oneOf(SECURITY_STAGES),
   users: listOf(readUser),
-  revocations: objectOf({ node: readRevocations, user: readRevocations }),
+  revocations: objectOf({
+    node: readRevocations,
+    user: readRevocations,
+    router: optional(readRevocations),
+  }),
   audit: orUndefined(readAudit),
 });
 
@@ -61,7 +67,7 @@ export const SECURITY_CHANGES = {
   'set-audit': { audit: readAudit },
   'put-user': { edit: oneOf(USER_EDITS), user: readUser },
   'delete-user': REVOCATION,
-  'revoke-certs': { holder: oneOf(['node', 'user']), ...REVOCATION },
+  'revoke-certs': { holder: oneOf(HOLDER_KINDS), ...REVOCATION },
 };
 
 export const SECURITY_KINDS = kindsOf(SECURITY_CHANGES);

@@ -32,8 +32,13 @@ export interface User {
   readonly recovered?: { readonly node: string; readonly atMs: number } | undefined;
 }
 
-/** The kind of name in a certificate. */
-type Holder = 'node' | 'user';
+/** The kinds of name in a certificate. */
+export const HOLDER_KINDS = ['node', 'router', 'user'] as const;
+export type HolderKind = (typeof HOLDER_KINDS)[number];
+
+export function isHolderKind(kind: unknown): kind is HolderKind {
+  return HOLDER_KINDS.some((one) => one === kind);
+}
 
 /** Certificates issued for this name up to `certsSince`, in Unix ms, are refused. */
 interface Revocation {
@@ -55,7 +60,12 @@ export interface SecurityState {
   /** Always includes the built-in admin. */
   readonly users: readonly User[];
   /** A revocation outlives its user or node, because a new one may take the name. */
-  readonly revocations: Readonly<Record<Holder, readonly Revocation[]>>;
+  readonly revocations: {
+    readonly node: readonly Revocation[];
+    readonly user: readonly Revocation[];
+    /** Absent until the first one, because older releases cannot read the field. */
+    readonly router?: readonly Revocation[] | undefined;
+  };
   readonly audit?: AuditSetting | undefined;
 }
 
@@ -83,7 +93,7 @@ export type SecurityChange =
   | { readonly kind: 'set-audit'; readonly audit: AuditSetting }
   | { readonly kind: 'put-user'; readonly edit: (typeof USER_EDITS)[number]; readonly user: User }
   | ({ readonly kind: 'delete-user' } & Revocation)
-  | ({ readonly kind: 'revoke-certs'; readonly holder: Holder } & Revocation);
+  | ({ readonly kind: 'revoke-certs'; readonly holder: HolderKind } & Revocation);
 
 /** The built-in user, who cannot be deleted, disabled or demoted. */
 export const ADMIN_USER = 'admin';
@@ -107,6 +117,8 @@ export function stageOf(metadata: Metadata): SecurityStage {
 }
 
 /** Returns the time up to which a name's certificates are revoked, or 0 if none are. */
-export function certsSinceOf(metadata: Metadata, holder: Holder, name: string): number {
-  return securityOf(metadata).revocations[holder].find((one) => one.name === name)?.certsSince ?? 0;
+export function certsSinceOf(metadata: Metadata, holder: HolderKind, name: string): number {
+  return (
+    securityOf(metadata).revocations[holder]?.find((one) => one.name === name)?.certsSince ?? 0
+  );
 }

@@ -2,7 +2,12 @@ import { compareNames } from '../../stdx/compare-names.js';
 import { namesText } from '../../stdx/wording.js';
 import type { NodeView } from '../views/node-views.js';
 import type { AlertView } from '../views/status-views.js';
-import type { AnonymousClient, AuthorityReport, SecurityReport } from './security-views.js';
+import type {
+  AnonymousClient,
+  AuthorityReport,
+  RouterCertificate,
+  SecurityReport,
+} from './security-views.js';
 
 /** At severity `warn`, these alerts give notice while every connection still works. */
 export const SECURITY_ALERTS: readonly string[] = [
@@ -36,6 +41,7 @@ export interface SecuritySummary {
   readonly authorities: readonly AuthorityUse[];
   readonly anonymousConnections: number;
   readonly anonymousClients: readonly AnonymousClient[];
+  readonly routers: readonly RouterCertificate[];
 }
 
 export function securitySummary(nodes: readonly NodeView[]): SecuritySummary {
@@ -46,6 +52,7 @@ export function securitySummary(nodes: readonly NodeView[]): SecuritySummary {
     authorities: authorityUses(reports),
     anonymousConnections: reports.reduce((sum, report) => sum + report.anonymousConnections, 0),
     anonymousClients: mergeClients(reports.flatMap((report) => report.anonymousClients)),
+    routers: mergeRouters(reports.flatMap((report) => report.routers)),
   };
 }
 
@@ -76,6 +83,18 @@ export function mergeClients(clients: readonly AnonymousClient[]): AnonymousClie
   }
   return [...merged.values()].sort(
     (a, b) => b.connections - a.connections || compareNames(a.host, b.host),
+  );
+}
+
+/** Adds up the workers that use each certificate, the first to expire first. */
+export function mergeRouters(routers: readonly RouterCertificate[]): RouterCertificate[] {
+  const merged = new Map<string, RouterCertificate>();
+  for (const router of routers) {
+    const key = `${router.name} ${router.authority} ${router.expiresAtMs}`;
+    merged.set(key, { ...router, workers: router.workers + (merged.get(key)?.workers ?? 0) });
+  }
+  return [...merged.values()].sort(
+    (a, b) => a.expiresAtMs - b.expiresAtMs || compareNames(a.name, b.name),
   );
 }
 

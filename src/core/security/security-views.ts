@@ -17,6 +17,15 @@ export interface AnonymousClient {
   readonly connections: number;
 }
 
+/** The routers with one certificate that have just had their logins rechecked by a node. */
+export interface RouterCertificate {
+  readonly name: string;
+  /** The fingerprint of its authority. */
+  readonly authority: string;
+  readonly expiresAtMs: number;
+  readonly workers: number;
+}
+
 /** A node's certificates and inbound connections. */
 export interface TlsReport {
   readonly directory: string;
@@ -33,6 +42,8 @@ export interface TlsReport {
   readonly anonymousClients: readonly AnonymousClient[];
   /** Names of the peers that are connected without TLS. */
   readonly plainPeers: readonly string[];
+  /** The anonymous clients of these routers count as the node's own. */
+  readonly routers: readonly RouterCertificate[];
 }
 
 /** The security part of a node's report. */
@@ -56,7 +67,7 @@ export interface StageChanged {
   readonly skipped: readonly string[];
 }
 
-/** A request to revoke the certificates of a node name. */
+/** A request to revoke the certificates of a node or router name. */
 export interface RevokeRequest {
   readonly name: string;
   /** The caller's Unix time, which may be ahead of the cluster's. */
@@ -72,6 +83,8 @@ export interface SecurityCalls {
     timeoutMs: number,
     nowMs?: RevokeRequest['nowMs'],
   ): Promise<{ readonly epoch: number }>;
+  /** Refuses all certificates issued so far for a router name. */
+  revokeRouter: SecurityCalls['revokeNode'];
 }
 
 /** The outcome of one node's test of its peer connections. */

@@ -3,6 +3,7 @@ import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 import { KvError } from '../../core/errors.js';
 import { BACKDATE_MS } from '../../core/security/certificate-times.js';
+import type { HolderKind } from '../../core/security/security-state.js';
 
 /** A certificate and its private key, both as PEM text. */
 export interface KeyPair {
@@ -18,13 +19,13 @@ interface Validity {
 
 /** Whom a certificate names. */
 export interface CertificateRequest extends Validity {
-  readonly kind: 'node' | 'user';
+  readonly kind: HolderKind;
   readonly name: string;
   /** Default: the authority's organisation. */
   readonly cluster?: string | undefined;
   /** The latest expiry, for an authority whose root expires before it. */
   readonly endMs?: number | undefined;
-  /** A node's host names and IP addresses. Loopback is always added. */
+  /** A node's or router's host names and IP addresses. Loopback is always added. */
   readonly hosts?: readonly string[] | undefined;
 }
 

@@ -28,6 +28,7 @@ export function adminFacade(parts: AdminFacadeParts): Omit<ClientFacade, 'execut
     users: () => running().admin.users,
     scan: async (request, ms) => await running().scan(request, ms),
     security: () => running().security,
+    checkRouterSupport: async () => await running().security.checkRouterSupport(),
     forward: async (name, call, ms) => {
       if (call.method === PART_METHOD)
         throw new KvError('KV_FORBIDDEN', 'only a node may send the steps of a backup');

@@ -52,7 +52,7 @@ const POLL_MS = 200;
 /** An error travels in a gRPC trailer, which has to stay small. */
 const PROBLEMS_LISTED = 12;
 
-/** Changes the security stage once the cluster is ready for it, and revokes node certificates. */
+/** Changes the security stage once the cluster is ready for it, and revokes certificates. */
 export class SecurityAdmin {
   readonly #parts: SecurityAdminParts;
 
@@ -96,17 +96,39 @@ export class SecurityAdmin {
   }
 
   /** Refuses all certificates issued so far for a node name. @throws KvError as `setStage` does */
-  async revokeNode(
-    { name, nowMs }: RevokeRequest,
+  revokeNode(
+    request: RevokeRequest,
+    remainingMs: number,
+    by?: Requester,
+  ): Promise<{ epoch: number }> {
+    return this.#revoke({ ...request, holder: 'node' }, remainingMs, by);
+  }
+
+  /** Like `revokeNode`, for a router name. */
+  revokeRouter(
+    request: RevokeRequest,
+    remainingMs: number,
+    by?: Requester,
+  ): Promise<{ epoch: number }> {
+    return this.#revoke({ ...request, holder: 'router' }, remainingMs, by);
+  }
+
+  async #revoke(
+    { holder, name, nowMs }: RevokeRequest & { readonly holder: 'node' | 'router' },
     remainingMs: number,
     by?: Requester,
   ): Promise<{ epoch: number }> {
     const decide = ({ metadata }: ClusterView): MetadataChange => {
       const certsSince = revokedUpTo(clusterWallMs(this.#parts, metadata), nowMs);
-      return { kind: 'revoke-certs', holder: 'node', name, certsSince };
+      return { kind: 'revoke-certs', holder, name, certsSince };
     };
     const view = await this.#parts.metadata.change(decide, remainingMs, by);
     return { epoch: view.metadata.epoch };
+  }
+
+  /** Older nodes refuse a router's certificate, and cannot revoke it. @throws KvError KV_PLAN_REFUSED */
+  async checkRouterSupport(): Promise<void> {
+    await refuseUnreadable(this.#parts, joinedView(this.#parts.metadata).metadata, 'routers');
   }
 
   /** Reads this node's certificate files, then dials each of the other nodes over TLS. */

@@ -1,12 +1,15 @@
 import {
   authorityUses,
+  mergeRouters,
   openNotice,
   someOf,
   type AuthorityUse,
   type NamedSecurity,
 } from '../../core/security/security-summary.js';
+import type { RouterCertificate } from '../../core/security/security-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
+import { shellQuote } from '../../stdx/shell-words.js';
 
 const DAY_MS = 86_400_000;
 const CERTIFICATE_NOTICE_MS = 30 * DAY_MS;
@@ -24,6 +27,9 @@ export function securityAlerts(
   const alerts = [
     ...reports.flatMap((report) => nodeAlerts(report, atMs)),
     ...authorityUses(reports).flatMap((use) => authorityAlerts(use, reports, atMs)),
+    ...mergeRouters(reports.flatMap(({ routers }) => routers)).flatMap((one) =>
+      routerAlerts(one, atMs),
+    ),
   ];
   const open = openNotice(cluster, reports);
   return open === undefined ? alerts : [...alerts, open];
@@ -43,6 +49,15 @@ function nodeAlerts({ name, certificate, loadError }: NamedSecurity, atMs: numbe
     alerts.push(expiring(name, message, leftMs));
   }
   return alerts;
+}
+
+function routerAlerts({ name, expiresAtMs }: RouterCertificate, atMs: number): AlertView[] {
+  const leftMs = expiresAtMs - atMs;
+  if (leftMs > CERTIFICATE_NOTICE_MS) return [];
+  const message = `the certificate of router ${name} ${expiryText(leftMs)}: renew it`;
+  return [
+    { ...expiring(undefined, message, leftMs), hints: [`kv cert router ${shellQuote(name)}`] },
+  ];
 }
 
 function authorityAlerts(

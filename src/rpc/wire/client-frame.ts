@@ -1,4 +1,5 @@
 import { payloadBytes, type ClientRequest } from '../../core/operations.js';
+import type { ClaimedCaller } from '../../core/security/routed-caller.js';
 import type { Version } from '../../core/version/version.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
@@ -18,6 +19,8 @@ export interface ClientOp {
   readonly id: number;
   remainingMs: number;
   readonly request: ClientRequest;
+  /** Set by the decoder if the sender claims to be a router. `request.caller` is never decoded. */
+  readonly claim?: ClaimedCaller | undefined;
 }
 
 /** A decoded client message. */
@@ -38,7 +41,9 @@ const PART_BYTES = 64;
 
 /** Returns an upper bound on the bytes that `writeClientOp` appends. */
 export function clientOpBytes(request: ClientRequest): number {
-  const words = 3 * (request.namespace.length + request.level.length);
+  const { caller } = request;
+  const callerLength = caller === undefined ? 0 : caller.key.length + caller.address.length;
+  const words = 3 * (request.namespace.length + request.level.length + callerLength);
   const bytes = FIXED_BYTES + words + payloadBytes(request);
   if (request.kind === 'snapshot') return bytes + PART_BYTES * request.keys.length;
   if (request.kind !== 'transact') return bytes;
@@ -75,6 +80,10 @@ export function writeClientOp(writer: ProtoWriter, op: ClientOp): void {
     if (request.version !== undefined) writer.version(10, request.version);
     writer.bytesAlways(13, encodeTransaction(request));
   }
+  if (request.caller !== undefined) {
+    writer.string(16, request.caller.key);
+    writer.string(17, request.caller.address);
+  }
   writer.end(start);
 }
 
@@ -110,6 +119,8 @@ interface OpFields {
   version: Version | undefined;
   context: Uint8Array | undefined;
   transaction: Uint8Array | undefined;
+  callerProof: string;
+  callerAddress: string;
   expiresAtMs: number | undefined;
   neverExpires: boolean;
   snapshot: Uint8Array;
@@ -131,6 +142,8 @@ function readOp(reader: ProtoReader): ClientOp {
     version: undefined,
     context: undefined,
     transaction: undefined,
+    callerProof: '',
+    callerAddress: '',
     expiresAtMs: undefined,
     neverExpires: false,
     snapshot: EMPTY,
@@ -138,7 +151,9 @@ function readOp(reader: ProtoReader): ClientOp {
     etag: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readOpField(reader, tag, fields);
-  return { id: fields.id, remainingMs: fields.remainingMs, request: requestOf(fields) };
+  const { id, remainingMs, callerProof: key, callerAddress: address } = fields;
+  const claim = key === '' ? undefined : { key, address };
+  return { id, remainingMs, request: requestOf(fields), claim };
 }
 
 function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
@@ -193,6 +208,12 @@ function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
       return;
     case 122:
       fields.etag = reader.bytes();
+      return;
+    case 130:
+      fields.callerProof = reader.string();
+      return;
+    case 138:
+      fields.callerAddress = reader.string();
       return;
     default:
       reader.skip(tag);

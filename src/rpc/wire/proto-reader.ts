@@ -8,7 +8,7 @@ const U32 = 0x1_0000_0000;
 /** Multipliers for varint bytes beyond 28 bits, where shifts would overflow. */
 const PLACES = [0x1000_0000, 0x8_0000_0000, 0x400_0000_0000, 0x2_0000_0000_0000];
 
-const INTERNED_LENGTH = 32;
+const INTERNED_LENGTH = 64;
 const INTERNED_SLOTS = 256;
 /**
  * A cache of recurring short strings: levels, namespaces and node names. A hash collision replaces

@@ -9,6 +9,7 @@ import { AdminService } from '../../../src/generated/kv/v1/admin.js';
 import { AccessGate } from '../../../src/node/io/grpc/access-gate.js';
 import { ACCESS_RULES } from '../../../src/node/io/grpc/access-rules.js';
 import { GrpcListener } from '../../../src/node/io/grpc/grpc-listener.js';
+import { Authenticator } from '../../../src/node/security/io/authenticator.js';
 import { Passwords } from '../../../src/node/security/io/passwords.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 import {
@@ -29,9 +30,10 @@ const ORDERS_WRITERS = [...WRITERS, 'orders-writer'];
 const ORDERS_READERS = [...READERS, 'orders-writer', 'orders-reader'];
 const USERS = [...ORDERS_READERS, 'operator', 'orders-operator', 'guest'];
 const ANONYMOUS = ['plain', 'nobody'];
-const EVERYONE = [...USERS, 'node', 'disabled', 'unknown', ...ANONYMOUS];
+const EVERYONE = [...USERS, 'node', 'router', 'disabled', 'unknown', ...ANONYMOUS];
 /** Unlike `ADMINS`, never includes anonymous callers. */
 const ADMINS_AT_EVERY_STAGE = ['admin'];
+const ONLY_ROUTERS = ['router'];
 
 const ORDERS = { namespace: 'orders' };
 
@@ -39,7 +41,7 @@ const ORDERS = { namespace: 'orders' };
 type Row = readonly [method: string, allowed: readonly string[], fields?: object];
 
 const ROWS: readonly Row[] = [
-  ['Kv/Session', USERS],
+  ['Kv/Session', [...USERS, 'router']],
   ...['Kv/Get', 'Kv/Exists', 'Kv/Scan', 'Admin/Owners'].flatMap((method): Row[] => [
     [method, READERS],
     [method, ORDERS_READERS, ORDERS],
@@ -48,7 +50,7 @@ const ROWS: readonly Row[] = [
     [method, WRITERS, { transaction: {} }],
     [method, ORDERS_WRITERS, { transaction: {}, ...ORDERS }],
   ]),
-  ['Admin/Describe', [...USERS, 'node']],
+  ['Admin/Describe', [...USERS, 'node', 'router']],
   ...['Status', 'Ring', 'Gossip', 'Node', 'Events', 'Tick', 'Watch', 'Storage'].map(
     (method): Row => [`Admin/${method}`, USERS],
   ),
@@ -77,6 +79,10 @@ const ROWS: readonly Row[] = [
   ['Admin/ChangeAudit', ADMINS_AT_EVERY_STAGE, { keys: 'plain' }],
   ['Security/SetStage', ADMINS_AT_EVERY_STAGE],
   ['Security/RevokeNode', ADMINS_AT_EVERY_STAGE],
+  ['Security/RevokeRouter', ADMINS_AT_EVERY_STAGE],
+  ['Logins/CheckLogin', ONLY_ROUTERS],
+  ['Logins/RecheckLogins', ONLY_ROUTERS, { proofs: ['tls'] }],
+  ['Logins/RecheckLogins', ['router']],
   ['Restore/MarkRestore', ADMINS],
   ['Restore/ChangeRestore', ADMINS],
   ['Restore/LoadRecords', ADMINS],
@@ -128,6 +134,7 @@ describe('the access rules', () => {
       clients.set(name, port.dial(await port.authority.user(name)));
     // A node may have the name of a user.
     clients.set('node', port.dial(await port.authority.node('admin')));
+    clients.set('router', port.dial(await port.authority.router('admin')));
     clients.set('plain', port.dial('plain')).set('nobody', port.dial({}));
   });
 
@@ -151,7 +158,8 @@ describe('the access rules', () => {
   it('stop a node that serves a method without a rule', () => {
     const env = { ...realEnv(), metadata: () => undefined, observer: undefined };
     const listener = new GrpcListener('client', env);
-    new AccessGate({ ...env, listener, passwords: new Passwords(env) });
+    const authenticator = new Authenticator({ ...env, passwords: new Passwords(env) });
+    new AccessGate({ ...env, listener, authenticator });
     const unlisted = { ...AdminService.status, path: '/kv.v1.Admin/Unlisted' };
     expect(() => listener.server.addService({ unlisted }, {})).toThrow('needs an access rule');
     listener.close();
@@ -163,7 +171,7 @@ describe('the access rules', () => {
 
   it.for(FORWARDED)('open a forwarded %s to %j, on both nodes', async (row) => {
     const inner = { method: row[0].slice('Admin/'.length), request: callOf(row).request };
-    const allowed = new Set(row[1].filter((name) => name !== 'node'));
+    const allowed = new Set(row[1].filter((name) => name !== 'node' && name !== 'router'));
     const forward = callOf(['Admin/Forward', [], { node: 'n2', ...inner }]);
     expect(await admitted(forward)).toEqual(allowed);
     for (const user of [...USERS, 'disabled']) {
@@ -179,7 +187,8 @@ describe('the access rules', () => {
     async (stage) => {
       port.apply({ kind: 'set-stage', stage });
       for (const row of ROWS) {
-        const expected = new Set(row[1] === ADMINS_AT_EVERY_STAGE ? [] : ANONYMOUS);
+        const isClosed = row[1] === ADMINS_AT_EVERY_STAGE || row[1] === ONLY_ROUTERS;
+        const expected = new Set(isClosed ? [] : ANONYMOUS);
         expect(await admitted(callOf(row), ANONYMOUS), row[0]).toEqual(expected);
       }
     },

@@ -217,7 +217,7 @@ class SimTls implements NodeTls {
     const plain = this.#inbound().filter(({ certificate }) => certificate === undefined);
     return {
       ...{ directory: 'tls', authorities: [], loadError: '', exposed: [] },
-      ...{ clientConnections: 0, anonymousConnections: 0, anonymousClients: [] },
+      ...{ clientConnections: 0, anonymousConnections: 0, anonymousClients: [], routers: [] },
       plainPeers: plain.map(({ from }) => from.machine.name),
     };
   }

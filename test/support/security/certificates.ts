@@ -17,6 +17,7 @@ type Options = Partial<Pick<CertificateRequest, 'hosts' | 'nowMs' | 'lifetimeMs'
 export interface TestAuthority {
   readonly ca: string;
   node(name: string, options?: Options): Promise<TlsFiles>;
+  router(name: string, options?: Options): Promise<TlsFiles>;
   user(name: string, options?: Options): Promise<TlsFiles>;
 }
 
@@ -32,7 +33,12 @@ export async function testAuthority(cluster = 'kv'): Promise<TestAuthority> {
     ca: authority.cert,
     ...(await issueCertificate(authority, { kind, name, nowMs: Date.now(), ...options })),
   });
-  return { ca: authority.cert, node: issuer('node'), user: issuer('user') };
+  return {
+    ca: authority.cert,
+    node: issuer('node'),
+    router: issuer('router'),
+    user: issuer('user'),
+  };
 }
 
 /** Writes `ca.crt`, `NAME.crt` and `NAME.key`, and returns the directory. */

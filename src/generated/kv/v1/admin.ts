@@ -458,6 +458,8 @@ export interface SecurityReport {
   readonly anonymousClients: readonly SecurityReport_AnonymousClient[];
   /** Names of the peers that are connected without TLS. */
   readonly plainPeers: readonly string[];
+  /** The routers whose logins this node rechecks. Their anonymous clients are counted above. */
+  readonly routers: readonly SecurityReport_RouterCertificate[];
 }
 
 export interface SecurityReport_Certificate {
@@ -479,6 +481,14 @@ export interface SecurityReport_AnonymousClient {
   readonly host: string;
   readonly tls: boolean;
   readonly connections: number;
+}
+
+export interface SecurityReport_RouterCertificate {
+  readonly name: string;
+  /** The fingerprint of its authority. */
+  readonly authority: string;
+  readonly expiresAtMs: number;
+  readonly workers: number;
 }
 
 /** One node's progress in a plan. */
@@ -4551,6 +4561,7 @@ function createBaseSecurityReport(): SecurityReport {
     anonymousConnections: 0,
     anonymousClients: [],
     plainPeers: [],
+    routers: [],
   };
 }
 
@@ -4585,6 +4596,9 @@ export const SecurityReport: MessageFns<SecurityReport> = {
     }
     for (const v of message.plainPeers) {
       writer.uint32(82).string(v!);
+    }
+    for (const v of message.routers) {
+      SecurityReport_RouterCertificate.encode(v!, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -4680,6 +4694,14 @@ export const SecurityReport: MessageFns<SecurityReport> = {
             }
 
             message.plainPeers.push(reader.string());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.routers.push(SecurityReport_RouterCertificate.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -4884,6 +4906,85 @@ export const SecurityReport_AnonymousClient: MessageFns<SecurityReport_Anonymous
             }
 
             message.connections = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSecurityReport_RouterCertificate(): SecurityReport_RouterCertificate {
+  return { name: "", authority: "", expiresAtMs: 0, workers: 0 };
+}
+
+export const SecurityReport_RouterCertificate: MessageFns<SecurityReport_RouterCertificate> = {
+  encode(message: SecurityReport_RouterCertificate, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.authority !== "") {
+      writer.uint32(18).string(message.authority);
+    }
+    if (message.expiresAtMs !== 0) {
+      writer.uint32(25).double(message.expiresAtMs);
+    }
+    if (message.workers !== 0) {
+      writer.uint32(32).uint32(message.workers);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SecurityReport_RouterCertificate {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSecurityReport_RouterCertificate() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.authority = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.expiresAtMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.workers = reader.uint32();
             continue;
           }
         }

@@ -70,6 +70,8 @@ export interface AuditRecord {
   /** How many occurrences the record stands for, if it merges any. */
   readonly count?: number | undefined;
   readonly epoch: number;
+  /** The name in the certificate of the router that the client used, if it used one. */
+  readonly router?: string | undefined;
 }
 
 /** Absent fields stay as they are, so an empty request only reads the setting. */
@@ -333,6 +335,7 @@ function createBaseAuditRecord(): AuditRecord {
     code: undefined,
     count: undefined,
     epoch: 0,
+    router: undefined,
   };
 }
 
@@ -370,6 +373,9 @@ export const AuditRecord: MessageFns<AuditRecord> = {
     }
     if (message.epoch !== 0) {
       writer.uint32(88).uint64(message.epoch);
+    }
+    if (message.router !== undefined) {
+      writer.uint32(98).string(message.router);
     }
     return writer;
   },
@@ -473,6 +479,14 @@ export const AuditRecord: MessageFns<AuditRecord> = {
             }
 
             message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.router = reader.string();
             continue;
           }
         }

@@ -349,6 +349,9 @@ export interface Op {
   readonly transaction?:
     | Transaction
     | undefined;
+  /** Only from a router: the proof and the address of its client. See logins.proto. */
+  readonly callerProof: string;
+  readonly callerAddress: string;
   /** As in Write. Not in siblings mode. */
   readonly expiresAtMs?: number | undefined;
   readonly neverExpires?: boolean | undefined;
@@ -2158,6 +2161,8 @@ function createBaseOp(): Op {
     version: new Uint8Array(0),
     context: undefined,
     transaction: undefined,
+    callerProof: "",
+    callerAddress: "",
     expiresAtMs: undefined,
     neverExpires: undefined,
     snapshot: undefined,
@@ -2203,6 +2208,12 @@ export const Op: MessageFns<Op> = {
     }
     if (message.transaction !== undefined) {
       Transaction.encode(message.transaction, writer.uint32(106).fork()).join();
+    }
+    if (message.callerProof !== "") {
+      writer.uint32(130).string(message.callerProof);
+    }
+    if (message.callerAddress !== "") {
+      writer.uint32(138).string(message.callerAddress);
     }
     if (message.expiresAtMs !== undefined) {
       writer.uint32(144).uint64(message.expiresAtMs);
@@ -2329,6 +2340,22 @@ export const Op: MessageFns<Op> = {
             }
 
             message.transaction = Transaction.decode(reader, reader.uint32());
+            continue;
+          }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.callerProof = reader.string();
+            continue;
+          }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.callerAddress = reader.string();
             continue;
           }
           case 18: {

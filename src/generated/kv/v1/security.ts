@@ -51,6 +51,16 @@ export interface RevokeNodeResponse {
   readonly epoch: number;
 }
 
+export interface RevokeRouterRequest {
+  readonly name: string;
+  /** As in RevokeNodeRequest. */
+  readonly nowMs?: number | undefined;
+}
+
+export interface RevokeRouterResponse {
+  readonly epoch: number;
+}
+
 function createBaseSetStageRequest(): SetStageRequest {
   return { stage: "", skipDown: false, dryRun: false };
 }
@@ -279,8 +289,111 @@ export const RevokeNodeResponse: MessageFns<RevokeNodeResponse> = {
   },
 };
 
+function createBaseRevokeRouterRequest(): RevokeRouterRequest {
+  return { name: "", nowMs: undefined };
+}
+
+export const RevokeRouterRequest: MessageFns<RevokeRouterRequest> = {
+  encode(message: RevokeRouterRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.nowMs !== undefined) {
+      writer.uint32(16).uint64(message.nowMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RevokeRouterRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRevokeRouterRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.nowMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRevokeRouterResponse(): RevokeRouterResponse {
+  return { epoch: 0 };
+}
+
+export const RevokeRouterResponse: MessageFns<RevokeRouterResponse> = {
+  encode(message: RevokeRouterResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.epoch !== 0) {
+      writer.uint32(8).uint64(message.epoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RevokeRouterResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRevokeRouterResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /**
- * Changes how the cluster uses TLS. Both methods need TLS and the admin role.
+ * Changes how the cluster uses TLS. All methods need TLS and the admin role.
  * Admin.Status reports the current state, in NodeReport.security.
  */
 export type SecurityService = typeof SecurityService;
@@ -305,6 +418,17 @@ export const SecurityService = {
     responseSerialize: (value: RevokeNodeResponse): Buffer => Buffer.from(RevokeNodeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RevokeNodeResponse => RevokeNodeResponse.decode(value),
   },
+  /** Refuses all certificates issued so far for a router name. */
+  revokeRouter: {
+    path: "/kv.v1.Security/RevokeRouter" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RevokeRouterRequest): Buffer => Buffer.from(RevokeRouterRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RevokeRouterRequest => RevokeRouterRequest.decode(value),
+    responseSerialize: (value: RevokeRouterResponse): Buffer =>
+      Buffer.from(RevokeRouterResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): RevokeRouterResponse => RevokeRouterResponse.decode(value),
+  },
 } as const;
 
 export interface SecurityServer extends UntypedServiceImplementation {
@@ -312,6 +436,8 @@ export interface SecurityServer extends UntypedServiceImplementation {
   setStage: handleUnaryCall<SetStageRequest, SetStageResponse>;
   /** Refuses all certificates issued so far for a node name. */
   revokeNode: handleUnaryCall<RevokeNodeRequest, RevokeNodeResponse>;
+  /** Refuses all certificates issued so far for a router name. */
+  revokeRouter: handleUnaryCall<RevokeRouterRequest, RevokeRouterResponse>;
 }
 
 export interface SecurityClient extends Client {
@@ -346,6 +472,22 @@ export interface SecurityClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RevokeNodeResponse) => void,
+  ): ClientUnaryCall;
+  /** Refuses all certificates issued so far for a router name. */
+  revokeRouter(
+    request: RevokeRouterRequest,
+    callback: (error: ServiceError | null, response: RevokeRouterResponse) => void,
+  ): ClientUnaryCall;
+  revokeRouter(
+    request: RevokeRouterRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: RevokeRouterResponse) => void,
+  ): ClientUnaryCall;
+  revokeRouter(
+    request: RevokeRouterRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: RevokeRouterResponse) => void,
   ): ClientUnaryCall;
 }
 

@@ -10,10 +10,11 @@ import type { Clock } from '../../../env/clock.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
 import type { ForwardRequest, ForwardResponse } from '../../../generated/kv/v1/admin.js';
 import type { Rule } from '../../../rpc/access-rule.js';
+import { claimIn } from '../../../rpc/caller-header.js';
 import { assert } from '../../../stdx/assert.js';
 import { AdmittedCalls, type Admitted } from '../../security/io/admitted-calls.js';
-import { Authenticator } from '../../security/io/authenticator.js';
-import type { Passwords } from '../../security/io/passwords.js';
+import type { CallerSource } from '../../security/io/authenticator.js';
+import { RoutedCallers } from '../../security/io/routed-callers.js';
 import type { Inbound } from '../../security/io/tls-inbound.js';
 import { ACCESS_RULES, needOf } from './access-rules.js';
 import type { CallObserver, ObservedCall } from './call-observer.js';
@@ -28,7 +29,7 @@ interface GateParts {
   readonly metrics: Metrics;
   readonly metadata: MetadataSource;
   readonly notStarted?: (() => KvError | undefined) | undefined;
-  readonly passwords: Passwords;
+  readonly authenticator: CallerSource;
   readonly observer: CallObserver | undefined;
 }
 
@@ -59,7 +60,6 @@ interface Arrival {
  */
 export class AccessGate {
   readonly #parts: GateParts;
-  readonly #authenticator: Authenticator;
   readonly #callers = new WeakMap<Call, AdmittedCaller>();
   readonly #refusals: Readonly<Record<'login' | 'role', Counter>>;
   readonly admitted: AdmittedCalls;
@@ -67,11 +67,10 @@ export class AccessGate {
   constructor(parts: GateParts) {
     const { listener, clock, metrics } = parts;
     this.#parts = parts;
-    this.#authenticator = new Authenticator(parts);
     this.admitted = new AdmittedCalls({
       clock,
       connections: () => listener.connections(),
-      hasExpired: (connection) => this.#authenticator.hasExpired(connection),
+      hasExpired: (connection) => parts.authenticator.hasExpired(connection),
     });
     const counter = (reason: string): Counter =>
       metrics.counter({
@@ -92,6 +91,11 @@ export class AccessGate {
     const caller = this.#callers.get(call);
     assert(caller !== undefined, 'a call passes the gate before its handler runs');
     return caller;
+  }
+
+  /** Returns the callers for whom `sender` sends requests. They have rights only if it is a router. */
+  routedBy(sender: Caller): RoutedCallers {
+    return new RoutedCallers(sender, this.#parts.metadata);
   }
 
   /** Checks a peer's call against this node's rules, and returns its caller. @throws KvError */
@@ -150,14 +154,16 @@ export class AccessGate {
         return;
       }
       const [header] = call.metadata.get('authorization');
-      const found = this.#authenticator.identify(connection, header?.toString());
+      const found = this.#parts.authenticator.identify(connection, header?.toString());
       if (found instanceof Caller) this.#decide(arrival, connection, found);
       else void found.then((caller) => this.#decide(arrival, connection, caller));
     };
   }
 
-  #decide(arrival: Arrival, connection: Inbound, caller: Caller): void {
+  #decide(arrival: Arrival, connection: Inbound, sender: Caller): void {
     try {
+      const claim = claimIn(arrival.call.metadata);
+      const caller = claim === undefined ? sender : this.routedBy(sender).callerOf(claim);
       const requested = requestedBy(caller, arrival);
       const refusal = authorizeNeed(caller, requested.need);
       if (refusal !== undefined) {
@@ -168,7 +174,7 @@ export class AccessGate {
       // The client may have left during the password check, and the handler would never learn it.
       if (arrival.call.cancelled) return;
       this.#callers.set(arrival.call, admittedCaller(caller, requested.need));
-      const admitted = this.admitted.admit(connection, caller);
+      const admitted = this.admitted.admit(connection, sender);
       if (arrival.respond === undefined) this.#stream(arrival, requested, admitted);
       else this.#unary(arrival, requested, admitted);
     } catch (error) {
@@ -176,8 +182,10 @@ export class AccessGate {
     }
   }
 
-  #stream(arrival: Arrival, requested: RequestedCall, { caller, streams }: Admitted): void {
+  #stream(arrival: Arrival, requested: RequestedCall, admitted: Admitted): void {
     const { call, rule, handler } = arrival;
+    const { caller } = this.callerOf(call);
+    const { streams } = admitted;
     const review = (): void => {
       const refusal = authorizeNeed(caller, requested.need);
       // A session refuses each new operation, and must still reply to earlier ones.
@@ -185,7 +193,7 @@ export class AccessGate {
       streams.delete(stream);
       fail(arrival, refusal);
     };
-    const stream = { caller, review };
+    const stream = { caller: admitted.caller, review };
     streams.add(stream);
     call.once('close', () => streams.delete(stream));
     if (rule !== 'per-operation') void this.#parts.observer?.call(observed(caller, requested));
@@ -197,7 +205,7 @@ export class AccessGate {
     requested: RequestedCall,
     admitted: Admitted,
   ): void {
-    const { caller } = admitted;
+    const { caller } = this.callerOf(call);
     const observer = rule === 'per-operation' ? undefined : this.#parts.observer;
     handler(call, (error, response) => {
       const onResponse = (): void => {
@@ -220,6 +228,9 @@ export class AccessGate {
 
 /** @throws KvError KV_USAGE for a malformed forwarded call */
 function requestedBy(caller: Caller, { method, rule, call: { request } }: Arrival): RequestedCall {
+  // A router has no right to data of its own: each of its operations names a caller.
+  if (rule === 'per-operation' && caller.asRouter() !== undefined)
+    return { method, request, need: { action: 'route' } };
   if (rule !== 'forwarded' || authorize(caller, 'view-cluster') !== undefined)
     return { method, request, need: needOf(rule, request) };
   // Only `Forward` has this rule.

@@ -1,6 +1,7 @@
 import { userChangeNeed, type Need } from '../../../core/security/authorize.js';
 import { AdminService } from '../../../generated/kv/v1/admin.js';
 import { KvService } from '../../../generated/kv/v1/kv.js';
+import { LoginsService } from '../../../generated/kv/v1/logins.js';
 import { RestoreService } from '../../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../../generated/kv/v1/security.js';
 import { UsersService } from '../../../generated/kv/v1/users.js';
@@ -35,7 +36,15 @@ export const ACCESS_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ...ADMIN_METHODS.map(({ definition, access }) => [definition.path, access] as const),
   [AdminService.watch.path, 'view-cluster'],
   [AdminService.forward.path, 'forwarded'],
-  ...rulesOf(SecurityService, { setStage: 'change-security', revokeNode: 'change-security' }),
+  ...rulesOf(SecurityService, {
+    setStage: 'change-security',
+    revokeNode: 'change-security',
+    revokeRouter: 'change-security',
+  }),
+  ...rulesOf(LoginsService, {
+    checkLogin: 'route',
+    recheckLogins: ({ proofs }) => ({ action: proofs.length === 0 ? 'report' : 'route' }),
+  }),
   // Loaded records bypass conditions and Paxos, so the right to write is not enough.
   ...rulesOf(RestoreService, {
     markRestore: 'administer',

@@ -128,6 +128,9 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
     dryRun ? undefined : auditedAction('stage', stage, skipDown ? 'skip-down' : undefined),
   ),
   describer(SecurityService.revokeNode, 'security', ({ name }) => auditedAction('revoke', name)),
+  describer(SecurityService.revokeRouter, 'security', ({ name }) =>
+    auditedAction('revoke', 'router', name),
+  ),
   describer(RestoreService.markRestore, 'restore', ({ step, backup, namespaces }) =>
     auditedAction(step, backup, option('namespaces', namespaces.join())),
   ),
@@ -155,6 +158,8 @@ const MAY_CHANGE: Readonly<Record<Action, boolean>> = {
   'change-cluster': true,
   administer: true,
   'change-security': true,
+  report: false,
+  route: false,
 };
 
 /** Names a call without looking at its request: `namespace`, `data.put`, `call.Status`. */

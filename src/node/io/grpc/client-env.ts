@@ -10,7 +10,7 @@ export interface ClientServiceEnv {
   readonly listener: GrpcListener;
   readonly clock: Clock;
   readonly facade: ClientFacade;
-  readonly gate: Pick<AccessGate, 'refused' | 'admitForwarded'>;
+  readonly gate: Pick<AccessGate, 'refused' | 'admitForwarded' | 'routedBy'>;
   readonly observer: CallObserver | undefined;
   /** Returns the caller, who has already passed the method's access rule. */
   readonly identify: (call: Call) => AdmittedCaller;

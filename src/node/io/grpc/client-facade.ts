@@ -23,7 +23,7 @@ export interface ClientFacade {
     done: (result: ClientResult | KvError) => void,
   ): void;
   /** Returns one page of a scan. @throws KvError */
-  readonly scan: (request: ScanRequest, remainingMs: number) => Promise<ScanResult>;
+  readonly scan: (request: ScanRequest, remainingMs: number, caller: Caller) => Promise<ScanResult>;
   /** This node's cluster id; empty until it belongs to a cluster. */
   readonly clusterId: () => string;
   /** The server side of the client library's admin calls. */
@@ -32,6 +32,8 @@ export interface ClientFacade {
   readonly users?: () => UserAdmin;
   /** Serves kv.v1.Security. @throws KvError while the node is starting */
   readonly security?: () => SecurityAdmin;
+  /** Checks that every member accepts routers' certificates. @throws KvError KV_PLAN_REFUSED */
+  readonly checkRouterSupport?: () => Promise<void>;
   /** Forwards a call to the node with this name or id. @throws KvError if the call was not sent */
   readonly forward: (node: string, call: AdminCall, remainingMs: number) => Promise<Forwarded>;
 }

@@ -1,6 +1,7 @@
 import type { KvError } from '../../../core/errors.js';
 import type { MetadataSource } from '../../../core/security/caller.js';
 import type { Clock } from '../../../env/clock.js';
+import { Authenticator } from '../../security/io/authenticator.js';
 import { Passwords } from '../../security/io/passwords.js';
 import type { Inbound } from '../../security/io/tls-inbound.js';
 import type { HandleAdminCall } from '../../services.js';
@@ -12,6 +13,7 @@ import type { ClientFacade } from './client-facade.js';
 import { GrpcListener, type ListenAddress, type ListenerEnv } from './grpc-listener.js';
 import { addHealthService } from './health-service.js';
 import { addKvService, type Sessions } from './kv-service.js';
+import { addLoginsService } from './logins-service.js';
 import { addReflectionService } from './reflection-service.js';
 import { addRestoreService } from './restore-service.js';
 import { addSecurityService } from './security-service.js';
@@ -47,7 +49,8 @@ export class GrpcClientServer {
     const listener = new GrpcListener('client', env);
     const { clock, facade, observer, metadata = () => undefined } = env;
     const passwords = new Passwords(env);
-    const gate = new AccessGate({ ...env, listener, metadata, passwords, observer });
+    const authenticator = new Authenticator({ clock, metadata, passwords });
+    const gate = new AccessGate({ ...env, listener, metadata, authenticator, observer });
     const identify: ClientServiceEnv['identify'] = (call) => gate.callerOf(call);
     const services: ClientServiceEnv = { listener, clock, facade, gate, observer, identify };
     this.#gate = gate;
@@ -59,6 +62,7 @@ export class GrpcClientServer {
     if (facade.security !== undefined) addSecurityService(services, facade.security);
     addRestoreService(services);
     addUsersService(services, passwords);
+    addLoginsService(services, { authenticator, metadata });
     this.setServing = addHealthService(listener.server);
     addReflectionService(listener.server);
     env.metrics.gaugeFrom(

@@ -40,18 +40,23 @@ export function scanHandler(
 }
 
 async function sendPages(
-  { facade, clock }: ClientServiceEnv,
+  { facade, clock, identify }: ClientServiceEnv,
   call: ScanCall,
   ended: AbortSignal,
 ): Promise<void> {
   const { request } = call;
+  const { caller } = identify(call);
   const namespace = request.namespace || DEFAULT_NAMESPACE.name;
   let { cursor } = request;
   let keysLeft = request.limit || Infinity;
   for (let pagesLeft = request.maxPages || Infinity; pagesLeft > 0 && keysLeft > 0; pagesLeft--) {
     const pageSize = Math.min(keysLeft, request.pageSize || SCAN_LIMITS.pageEntries);
     const remainingMs = remainingOf(call, clock.wallMs()) * WORK_SHARE;
-    const page = await facade.scan({ ...request, namespace, cursor, pageSize }, remainingMs);
+    const page = await facade.scan(
+      { ...request, namespace, cursor, pageSize },
+      remainingMs,
+      caller,
+    );
     await send(call, scanToMessage(page), ended);
     if (page.cursor === '' || ended.aborted) return;
     cursor = page.cursor;

@@ -4,6 +4,7 @@ import { SECURITY_STAGES } from '../../../core/security/security-state.js';
 import {
   SecurityService,
   type RevokeNodeRequest,
+  type RevokeRouterRequest,
   type SetStageRequest,
 } from '../../../generated/kv/v1/security.js';
 import type { SecurityAdmin } from '../../security/security-admin.js';
@@ -22,6 +23,10 @@ export function addSecurityService(env: ClientServiceEnv, admin: () => SecurityA
     revokeNode: unary(env, async ({ name, nowMs }: RevokeNodeRequest, ms, by) => {
       if (!isName(name)) throw new KvError('KV_USAGE', 'that is not a valid node name');
       return await admin().revokeNode({ name, nowMs }, ms, by);
+    }),
+    revokeRouter: unary(env, async ({ name, nowMs }: RevokeRouterRequest, ms, by) => {
+      if (!isName(name)) throw new KvError('KV_USAGE', 'that is not a valid router name');
+      return await admin().revokeRouter({ name, nowMs }, ms, by);
     }),
   });
 }

@@ -13,6 +13,7 @@ import {
   type ClientOp,
 } from '../../../rpc/wire/client-frame.js';
 import { opResultBytes, writeOpResult, type OpResult } from '../../../rpc/wire/server-frame.js';
+import type { RoutedCallers } from '../../security/io/routed-callers.js';
 import { remainingFrom } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
 import { executeAuthorized } from './execute-authorized.js';
@@ -36,6 +37,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   readonly ended: () => void;
   readonly #env: ClientServiceEnv;
   readonly #caller: Caller;
+  readonly #routed: RoutedCallers;
   readonly #stream: ServingStream<ClientOp, OpResult>;
   readonly #window: SessionWindow;
   readonly #chunks = new ChunkAssembly();
@@ -47,6 +49,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     this.#env = env;
     this.ended = ended;
     this.#caller = env.identify(call).caller;
+    this.#routed = env.gate.routedBy(this.#caller);
     this.#window = new SessionWindow(call, env.clock);
     this.#stream = new ServingStream(call, this, env);
     // Send the headers immediately, so the client knows that it has reached a node.
@@ -99,8 +102,13 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     };
   }
 
-  serve({ id, request }: ClientOp, remainingMs: number, done: (respond: OpResult) => void): void {
-    const context = { caller: this.#caller, remainingMs };
+  serve(
+    { id, request, claim }: ClientOp,
+    remainingMs: number,
+    done: (respond: OpResult) => void,
+  ): void {
+    const caller = claim === undefined ? this.#caller : this.#routed.callerOf(claim);
+    const context = { caller, remainingMs };
     executeAuthorized(this.#env, { request, context }, (result) => {
       done({ id, result });
     });

@@ -27,7 +27,7 @@ function problemOf(inbound: Inbound, metadata: MetadataSource): string | undefin
   if (certificateError !== undefined) return certificateError.message;
   if (subject === undefined)
     return "/metrics needs HTTPS and a user's certificate, unless the node runs with --metrics-access open";
-  if (new Caller({ kind: 'certificate', subject }, address, metadata).isAccepted())
-    return undefined;
+  const caller = new Caller({ kind: 'certificate', subject }, address, metadata);
+  if (caller.isAccepted() && subject.kind !== 'router') return undefined;
   return 'the certificate is revoked, or is not for an enabled user of this cluster';
 }

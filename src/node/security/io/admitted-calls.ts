@@ -9,6 +9,7 @@ const EXPIRY_CHECK_MS = 60_000;
 
 /** An open stream. */
 interface Stream {
+  /** The connection's own caller. A router's connection outlives the logins of its clients. */
   readonly caller: Caller;
   /** Fails the stream if its caller has lost the right to it. */
   readonly review: () => void;

@@ -29,9 +29,22 @@ export function keyLabel(key: Uint8Array, { keys, secret }: Omit<AuditSetting, '
 
 /** Formats a record as one line of JSON that is safe to print on a terminal. */
 export function formatLine({ atMs, epoch, fact }: DatedFact, node: string): string {
-  const { user, address, action, target, key, outcome, code, count } = fact;
+  const { user, address, router, action, target, key, outcome, code, count } = fact;
   const time = new Date(atMs).toISOString();
-  const record = { time, node, user, address, action, target, key, outcome, code, count, epoch };
+  const record = {
+    time,
+    node,
+    user,
+    address,
+    router,
+    action,
+    target,
+    key,
+    outcome,
+    code,
+    count,
+    epoch,
+  };
   return `${inertJson(JSON.stringify(record))}\n`;
 }
 
@@ -50,9 +63,9 @@ function isRecord(parsed: unknown): parsed is AuditRecord {
   if (typeof parsed !== 'object' || parsed === null) return false;
   const fields: Partial<Record<keyof AuditRecord, unknown>> = parsed;
   const { time, node, action, outcome, epoch, count = 1 } = fields;
-  const { user = '', address = '', target = '', key = '', code = '' } = fields;
+  const { user = '', address = '', router = '', target = '', key = '', code = '' } = fields;
   return (
-    [node, action, outcome, user, address, target, key, code].every(
+    [node, action, outcome, user, address, router, target, key, code].every(
       (one) => typeof one === 'string',
     ) &&
     [epoch, count].every((one) => Number.isSafeInteger(one) && Number(one) >= 0) &&

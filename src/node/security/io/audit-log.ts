@@ -111,7 +111,7 @@ export class AuditLog implements CallObserver, AuditSink {
   }
 
   operation(
-    { user, address }: Caller,
+    { user, address, router }: Caller,
     request: ClientRequest,
     result: ClientResult | KvError,
   ): void {
@@ -124,6 +124,7 @@ export class AuditLog implements CallObserver, AuditSink {
       this.#add(this.#data, {
         user,
         address,
+        router,
         action: `data.${kind}`,
         target,
         key: keyLabel(key, setting),
@@ -163,6 +164,7 @@ export class AuditLog implements CallObserver, AuditSink {
     return {
       user: caller.user,
       address: caller.address,
+      router: caller.router,
       action: callName(call),
       target: call.action === 'login' ? undefined : this.#known(call.namespace),
       outcome: outcomeOf(error),

@@ -23,8 +23,8 @@ export class Repeats {
   /** @param host the address without its port, which changes at every reconnection */
   add(fact: AuditFact, host: string | undefined): void {
     this.#timer ??= this.#clock.after(WINDOW_MS, () => this.endWindow());
-    const { user, action, target, outcome, code } = fact;
-    const kind = JSON.stringify([user, host, action, target, outcome, code]);
+    const { user, router, action, target, outcome, code } = fact;
+    const kind = JSON.stringify([user, host, router, action, target, outcome, code]);
     const seen = this.#seen.get(kind) ?? this.#seen.get(outcome);
     if (seen !== undefined) {
       seen.repeats += 1;

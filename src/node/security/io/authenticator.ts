@@ -5,6 +5,7 @@ import { findUser, type Proof } from '../../../core/security/rights.js';
 import { stageOf } from '../../../core/security/security-state.js';
 import { TLS_REQUIRED_MESSAGE } from '../../../core/security/tls-required.js';
 import type { Clock } from '../../../env/clock.js';
+import type { Credentials } from '../../../env/login.js';
 import type { Passwords } from './passwords.js';
 import type { Inbound } from './tls-inbound.js';
 
@@ -17,7 +18,15 @@ interface AuthenticatorParts {
 }
 
 /** Finds out who is calling, from a password or else from the connection's certificate. */
-export class Authenticator {
+export interface CallerSource {
+  /** Returns the caller, given the call's `authorization` header. A failed login has no rights. */
+  identify(connection: Inbound, header: string | undefined): Caller | Promise<Caller>;
+  /** Whether the connection's certificate has expired since its handshake. */
+  hasExpired(connection: Inbound): boolean;
+}
+
+/** Checks the logins of a node's clients against its metadata. */
+export class Authenticator implements CallerSource {
   readonly #parts: AuthenticatorParts;
   readonly #ofConnection = new WeakMap<Inbound, Caller>();
   readonly #lastLogin = new WeakMap<Inbound, { header: string; caller: Caller }>();
@@ -26,12 +35,9 @@ export class Authenticator {
     this.#parts = parts;
   }
 
-  /**
-   * Returns the caller, given the call's `authorization` header. A failed login gives a caller
-   * without rights. Only a connection's first use of a password is asynchronous.
-   */
+  /** Only a connection's first use of a password is asynchronous. */
   identify(connection: Inbound, header: string | undefined): Caller | Promise<Caller> {
-    if (header === undefined || !BASIC.test(header)) return this.#withoutPassword(connection);
+    if (!hasPassword(header)) return this.#withoutPassword(connection);
     if (!connection.tls) {
       // In a cluster without security, the header may be meant for a proxy.
       if (stageOf(this.#parts.metadata()) === 'off') return this.#withoutPassword(connection);
@@ -42,7 +48,6 @@ export class Authenticator {
     return this.#logIn(connection, header);
   }
 
-  /** Whether the connection's certificate has expired since its handshake. */
   hasExpired({ certificate }: Inbound): boolean {
     return certificate !== undefined && certificate.expiresMs < this.#parts.clock.wallMs();
   }
@@ -59,7 +64,8 @@ export class Authenticator {
   }
 
   async #logIn(connection: Inbound, header: string): Promise<Caller> {
-    const caller = this.#callerAt(connection, await this.#verify(connection.host, header));
+    const proof = await this.verify(credentialsIn(header), connection.host);
+    const caller = this.#callerAt(connection, proof);
     if (caller.isAccepted()) {
       connection.auth = 'password';
       this.#lastLogin.set(connection, { header, caller });
@@ -67,18 +73,20 @@ export class Authenticator {
     return caller;
   }
 
-  async #verify(host: string, header: string): Promise<Proof> {
+  /** Checks a password that came from `host`, under the limits on logins. */
+  async verify(
+    { user: name, password }: Credentials,
+    host: string,
+  ): Promise<Extract<Proof, { kind: 'password' | 'failed' }>> {
     const metadata = this.#parts.metadata();
     if (metadata === undefined)
       return { kind: 'failed', error: new KvError('KV_NOT_READY', 'the node is starting') };
-    const text = Buffer.from(header.replace(BASIC, ''), 'base64').toString();
-    const name = text.slice(0, Math.max(0, text.indexOf(':')));
     const wrong = 'wrong user name or password';
     if (!isName(name)) return failed(wrong);
     // An unknown name may be a password typed in the wrong place, so it is never passed on.
     const { name: user, password: stored } = findUser(metadata, name) ?? {};
     try {
-      const login = { user: name, password: text.slice(name.length + 1), host };
+      const login = { user: name, password, host };
       const matches = await this.#parts.passwords.verify(login, stored);
       if (!matches || stored === undefined) return failed(wrong, user);
       return { kind: 'password', user: name, salt: stored.salt };
@@ -92,6 +100,17 @@ export class Authenticator {
   }
 }
 
+/** Whether an `authorization` header holds a user name and a password. */
+export function hasPassword(header: string | undefined): header is string {
+  return header !== undefined && BASIC.test(header);
+}
+
+export function credentialsIn(header: string): Credentials {
+  const text = Buffer.from(header.replace(BASIC, ''), 'base64').toString();
+  const user = text.slice(0, Math.max(0, text.indexOf(':')));
+  return { user, password: text.slice(user.length + 1) };
+}
+
 function proofOf({ certificate, certificateError, tls }: Inbound): Proof {
   if (certificate !== undefined) return { kind: 'certificate', subject: certificate };
   if (certificateError !== undefined) return badCertificate(certificateError.message);
@@ -103,6 +122,6 @@ function badCertificate(problem: string): Proof {
   return failed(message);
 }
 
-function failed(message: string, user?: string): Proof {
+function failed(message: string, user?: string): Extract<Proof, { kind: 'failed' }> {
   return { kind: 'failed', user, error: new KvError('KV_FORBIDDEN', message) };
 }

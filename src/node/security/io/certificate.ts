@@ -1,9 +1,10 @@
 import type { PeerCertificate } from 'node:tls';
+import { isHolderKind, type HolderKind } from '../../../core/security/security-state.js';
 
 /** Who holds a certificate, from its subject `O=cluster, OU=kind, CN=name`. */
 export interface Holder {
   readonly cluster: string;
-  readonly kind: 'node' | 'user';
+  readonly kind: HolderKind;
   readonly name: string;
   readonly issuedMs: number;
   readonly expiresMs: number;
@@ -27,7 +28,7 @@ export function holderOf(certificate: PeerCertificate): Holder | undefined {
   // A repeated field is an array, and an empty subject is absent.
   const { O: cluster, OU: kind, CN: name }: Record<string, unknown> = { ...certificate.subject };
   if (typeof cluster !== 'string' || typeof name !== 'string') return undefined;
-  if (kind !== 'node' && kind !== 'user') return undefined;
+  if (!isHolderKind(kind)) return undefined;
   const issuedMs = Date.parse(certificate.valid_from);
   return { cluster, kind, name, issuedMs, expiresMs: Date.parse(certificate.valid_to) };
 }
@@ -46,7 +47,7 @@ function problemOf(code: string, certificate: PeerCertificate): string {
     case 'CERT_NOT_YET_VALID':
       return `is valid from ${timeOf(certificate.valid_from)}, which the node's clock has not reached`;
     case 'BAD_SUBJECT':
-      return 'does not have the subject O=CLUSTER, OU=node or user, CN=NAME';
+      return 'does not have the subject O=CLUSTER, OU=node, router or user, CN=NAME';
     case 'INVALID_PURPOSE':
       return 'is not valid for client authentication';
     default:

@@ -1,5 +1,5 @@
 import { isIPv4 } from 'node:net';
-import { mergeClients } from '../../../core/security/security-summary.js';
+import { mergeClients, mergeRouters } from '../../../core/security/security-summary.js';
 import type { TlsReport } from '../../../core/security/security-views.js';
 import type { Timer } from '../../../env/clock.js';
 import type { NodeEnv } from '../../../env/env.js';
@@ -10,6 +10,7 @@ import { formatAddress } from '../../../stdx/address.js';
 import { assert } from '../../../stdx/assert.js';
 import type { EventSink } from '../../services.js';
 import { PeerGate } from './peer-gate.js';
+import { routersOn } from './router-sightings.js';
 import type { TlsFiles, TlsSource } from './tls-acceptor.js';
 import { TlsDirectory, type TlsDirectoryParts } from './tls-directory.js';
 import type { Inbound } from './tls-inbound.js';
@@ -135,7 +136,11 @@ export class PortSecurity implements NodeTls {
     const clients = client.connections();
     const all = [...clients, ...peers.connections(), ...http.connections()];
     const anonymous = clients.filter(({ auth }) => auth === 'none');
-    const hosts = mergeClients(anonymous.map(({ host, tls }) => ({ host, tls, connections: 1 })));
+    const routed = routersOn(clients, this.#env.clock.monotonicMs());
+    const hosts = mergeClients([
+      ...anonymous.map(({ host, tls }) => ({ host, tls, connections: 1 })),
+      ...routed.anonymousClients,
+    ]);
     return {
       directory: this.directory.path,
       certificate: files && { authority: files.own.authority, expiresAtMs: files.own.expiresMs },
@@ -146,9 +151,10 @@ export class PortSecurity implements NodeTls {
       loadError: this.directory.loadError(),
       exposed: bound.filter(({ host }) => !isLoopback(host)).map(formatAddress),
       clientConnections: clients.length,
-      anonymousConnections: anonymous.length,
+      anonymousConnections: hosts.reduce((sum, { connections }) => sum + connections, 0),
       anonymousClients: hosts.slice(0, MAX_LISTED),
       plainPeers: this.gate.plainPeers(peers.connections()).slice(0, MAX_LISTED),
+      routers: mergeRouters(routed.routers).slice(0, MAX_LISTED),
     };
   }
 

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { Duplex, PassThrough } from 'node:stream';
 import { connect, createServer, type TLSSocket } from 'node:tls';
+import type { HolderKind } from '../../../core/security/security-state.js';
 import type { TlsFiles } from './tls-acceptor.js';
 
 const HANDSHAKE_MS = 30_000;
@@ -11,7 +12,7 @@ const HANDSHAKE_MS = 30_000;
  */
 export async function trialHandshake(
   files: TlsFiles,
-  kind: 'node' | 'user',
+  kind: HolderKind,
 ): Promise<string | undefined> {
   const options = { minVersion: 'TLSv1.3', rejectUnauthorized: false, ...files } as const;
   const server = createServer({ requestCert: true, ...options });
@@ -26,7 +27,7 @@ export async function trialHandshake(
   server.emit('connection', Duplex.from({ readable: up, writable: down }));
   // Neither end holds anything of the system, so neither needs to be closed.
   const [[accepted]] = await ends;
-  const verifiers = kind === 'node' ? [accepted, client] : [accepted];
+  const verifiers = kind === 'user' ? [accepted] : [accepted, client];
   const rejection = verifiers.find(({ authorized }) => !authorized)?.authorizationError;
   return rejection === undefined ? undefined : String(rejection);
 }

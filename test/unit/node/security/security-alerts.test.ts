@@ -15,7 +15,13 @@ const DAY_MS = 86_400_000;
 const tick = fakeTick({ nodes: 3, second: 0 });
 const OPEN: NamedSecurity = {
   ...{ name: 'n1', stage: 'off', directory: '/tls', loadError: '', authorities: [] },
-  ...{ exposed: ['0.0.0.0:7400'], plainPeers: [], clientConnections: 2, anonymousConnections: 2 },
+  ...{
+    exposed: ['0.0.0.0:7400'],
+    plainPeers: [],
+    routers: [],
+    clientConnections: 2,
+    anonymousConnections: 2,
+  },
   anonymousClients: [{ host: '192.0.2.7', tls: false, connections: 2 }],
 };
 

@@ -1,0 +1,77 @@
+import { KvError } from '../../../core/errors.js';
+import { authorize } from '../../../core/security/authorize.js';
+import { Caller, type MetadataSource } from '../../../core/security/caller.js';
+import { RECHECK_PROOFS_MAX, type LoginRequest } from '../../../core/security/login-calls.js';
+import { proofText } from '../../../core/security/routed-caller.js';
+import { securityOf } from '../../../core/security/security-state.js';
+import { LoginsService, type LoginsServer } from '../../../generated/kv/v1/logins.js';
+import { VIEW } from '../../../rpc/access-rule.js';
+import { rightsToMessage } from '../../../rpc/login-calls.js';
+import type { Authenticator } from '../../security/io/authenticator.js';
+import { noteRouter } from '../../security/io/router-sightings.js';
+import type { ClientServiceEnv } from './client-env.js';
+import { unary } from './unary-handler.js';
+
+interface LoginsParts {
+  readonly authenticator: Authenticator;
+  readonly metadata: MetadataSource;
+}
+
+const ADDRESS = /^(\S{1,72}):\d{1,5}$/;
+
+/** Serves kv.v1.Logins on the listener. */
+export function addLoginsService(env: ClientServiceEnv, parts: LoginsParts): void {
+  const { gate, facade, listener, clock } = env;
+  const epoch = (): number => parts.metadata()?.epoch ?? 0;
+  const recheck: LoginsServer['recheckLogins'] = unary(env, async ({ proofs }, _ms, { caller }) => {
+    if (proofs.length > RECHECK_PROOFS_MAX)
+      throw new KvError('KV_USAGE', `a recheck can have ${RECHECK_PROOFS_MAX} proofs`);
+    const isRouter = caller.asRouter() !== undefined;
+    if (isRouter) await facade.checkRouterSupport?.();
+    // A router that was revoked during the wait must not take its refusal for its clients'.
+    const refusal = authorize(caller, 'report');
+    if (refusal !== undefined) throw refusal;
+    const clients = gate.routedBy(caller);
+    const rights = proofs.map((key) => clients.callerOf({ key, address: '' }).rights());
+    const { stage, audit } = securityOf(parts.metadata());
+    const auditsData = (audit?.data ?? 'off') !== 'off';
+    return { epoch: epoch(), stage, auditsData, rights: rights.map(rightsToMessage) };
+  });
+  listener.server.addService(LoginsService, {
+    checkLogin: unary(env, async (request, _ms, by) => {
+      const { proof, caller } = await logIn(env, parts, { request, sender: by.caller });
+      const refusal = authorize(caller, VIEW.action);
+      if (refusal !== undefined)
+        gate.refused(caller, { method: 'CheckLogin', need: VIEW }, refusal);
+      return { epoch: epoch(), proof, rights: rightsToMessage(caller.rights()) };
+    }),
+    recheckLogins: (call, respond) => {
+      const connection = listener.connectionOf(call);
+      if (connection !== undefined)
+        noteRouter(connection, call.request.anonymousClients, clock.monotonicMs());
+      recheck(call, respond);
+    },
+  } satisfies LoginsServer);
+}
+
+/** @throws KvError KV_USAGE */
+async function logIn(
+  { gate }: ClientServiceEnv,
+  { authenticator, metadata }: LoginsParts,
+  { request, sender }: { readonly request: LoginRequest; readonly sender: Caller },
+): Promise<{ readonly proof: string; readonly caller: Caller }> {
+  const { address } = request;
+  const host = ADDRESS.exec(address)?.[1];
+  if (host === undefined) throw new KvError('KV_USAGE', "a client's address must be HOST:PORT");
+  let { proof } = request;
+  if (proof === '') {
+    const verified = await authenticator.verify(request, host);
+    if (verified.kind === 'failed')
+      return {
+        proof,
+        caller: new Caller({ ...verified, router: sender.asRouter() }, address, metadata),
+      };
+    proof = proofText(verified);
+  }
+  return { proof, caller: gate.routedBy(sender).callerOf({ key: proof, address }) };
+}

@@ -1,0 +1,46 @@
+import type { AnonymousClient, RouterCertificate } from '../../../core/security/security-views.js';
+import type { Inbound } from './tls-inbound.js';
+
+/** A router's worker rechecks its logins every second, with one node at a time. */
+const FORGET_MS = 3_000;
+const HOSTS_MAX = 32;
+const HOST_LENGTH_MAX = 72;
+
+interface Sighting {
+  readonly atMs: number;
+  readonly anonymousClients: readonly AnonymousClient[];
+}
+
+const SIGHTINGS = new WeakMap<Inbound, Sighting>();
+
+/** Keeps what a router says about its clients, for the node's security report. */
+export function noteRouter(
+  connection: Inbound,
+  clients: readonly AnonymousClient[],
+  atMs: number,
+): void {
+  if (connection.certificate?.kind !== 'router') return;
+  const anonymousClients = clients
+    .slice(0, HOSTS_MAX)
+    .filter(({ host }) => host.length <= HOST_LENGTH_MAX);
+  SIGHTINGS.set(connection, { atMs, anonymousClients });
+}
+
+/** Lists the routers that use these connections to recheck logins, and their anonymous clients. */
+export function routersOn(
+  connections: readonly Inbound[],
+  nowMs: number,
+): { readonly routers: RouterCertificate[]; readonly anonymousClients: AnonymousClient[] } {
+  const routers: RouterCertificate[] = [];
+  const anonymousClients: AnonymousClient[] = [];
+  for (const connection of connections) {
+    const { certificate } = connection;
+    const sighting = SIGHTINGS.get(connection);
+    if (certificate === undefined || sighting === undefined || nowMs - sighting.atMs > FORGET_MS)
+      continue;
+    const { name, authority, expiresMs: expiresAtMs } = certificate;
+    routers.push({ name, authority, expiresAtMs, workers: 1 });
+    anonymousClients.push(...sighting.anonymousClients);
+  }
+  return { routers, anonymousClients };
+}
