@@ -255,6 +255,7 @@ export abstract class BaseCommand extends Command {
       condition,
       trace,
       unsafeRetry,
+      retryAfterMs: error.retryAfterMs,
       cause: error,
     });
   }

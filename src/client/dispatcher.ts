@@ -8,6 +8,7 @@ import { formatAddress } from '../stdx/address.js';
 import { readU32be } from '../stdx/bytes.js';
 import { ClusterPin } from './cluster-pin.js';
 import { Connections } from './connections.js';
+import { LimitGates } from './limit-gates.js';
 import { NodeCalls } from './node-calls.js';
 import { NodeRanking } from './node-ranking.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
@@ -51,6 +52,7 @@ export class Dispatcher {
     const shut = (): void => {
       persistence.close();
       this.context.window.close(clientClosed());
+      this.context.gates?.close();
       this.context.stalls.close();
       this.#connections.close();
       this.cache.clear();
@@ -90,8 +92,9 @@ export class Dispatcher {
       budget: new RetryBudget(),
       hedgeBudget: options.hedge === false ? undefined : new RetryBudget(LIMITS.clientHedgeBurst),
       stalls: new StallDetector(options.clock, this.#connections),
-      stats: { hedges: 0, hedgesWon: 0 },
+      stats: { hedges: 0, hedgesWon: 0, rateLimited: 0 },
       window: new OperationWindow(options.clock),
+      gates: new LimitGates(options.clock),
       persistence,
       sources: this.#sources(),
       refresh: () => {

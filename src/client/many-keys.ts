@@ -34,6 +34,8 @@ export class KvManyError<T = unknown> extends KvError {
         : 'unknown',
       replicas: error.replicas,
       hints: error.hints,
+      retryAfterMs: error.retryAfterMs,
+      limitScope: error.limitScope,
       cause: error,
     });
     this.name = 'KvManyError';

@@ -17,6 +17,7 @@ import type { Random } from '../env/random.js';
 import { formatAddress } from '../stdx/address.js';
 import { formatDuration } from '../stdx/duration.js';
 import { onAbort } from '../stdx/on-abort.js';
+import type { LimitGate, LimitGates } from './limit-gates.js';
 import { mergeErrors } from './merge-errors.js';
 import { clientClosed } from './open-calls.js';
 import { WindowPlace, type OperationWindow, type Sendable } from './operation-window.js';
@@ -39,6 +40,8 @@ export interface OperationStats {
   hedges: number;
   /** Those of them that succeeded on the second node first. */
   hedgesWon: number;
+  /** Attempts that a rate limit refused. */
+  rateLimited: number;
 }
 
 /** State shared by all operations of a client. */
@@ -51,6 +54,8 @@ export interface OperationContext {
   readonly stalls: StallDetector;
   readonly stats: OperationStats;
   readonly window: OperationWindow;
+  /** Undefined if a rate limit's refusal goes back to the caller at once. */
+  readonly gates: LimitGates | undefined;
   readonly persistence: Persistence;
   readonly sources: RouteSources;
   /** Called after a failure that refreshing the ring might avoid. */
@@ -83,6 +88,8 @@ const DELAY_MS = 25;
 const UNTIL_ALLOWED: BackoffPolicy = { atOnce: 0, maxMs: 400 };
 /** Maximum attempts per operation that may have cost a node work, regardless of the time left. */
 const ATTEMPTS_MAX = 16;
+/** An operation stops waiting for a rate limit at most this long before its deadline. */
+const LAST_ATTEMPT_MS = 500;
 
 /**
  * Runs one operation to completion once the window has room. Each attempt goes to a different node,
@@ -142,6 +149,8 @@ class Operation implements Sendable, AttemptOwner {
   #hedgeError: KvError | undefined;
   #timer: Timer | undefined;
   #stopListening: (() => void) | undefined;
+  /** Set while the operation waits for a rate limit. */
+  #withdraw: (() => void) | undefined;
   #isOver = false;
 
   constructor(
@@ -228,6 +237,7 @@ class Operation implements Sendable, AttemptOwner {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#timer?.cancel();
+    this.#withdraw?.();
     this.#stopListening?.();
     this.#done(result);
     this.#context.window.leave(this.#place);
@@ -245,14 +255,40 @@ class Operation implements Sendable, AttemptOwner {
     }
     this.#attempts += 1;
     this.#tried.push(connection);
-    this.#send(this.#watch(connection));
+    const gate = this.#context.gates?.find(connection, this.#request);
+    if (gate === undefined || !this.#hold(gate, connection, false))
+      this.#send(this.#watch(connection));
+  }
+
+  /** Waits at the gate, outside the window. Returns false if that would take too long. */
+  #hold(gate: LimitGate, connection: ClientConnection, wasRefused: boolean): boolean {
+    this.#withdraw = gate.hold({
+      request: this.#request,
+      // An attempt without time would turn a certain refusal into an unknown outcome.
+      untilMs: this.#deadlineMs - Math.min(this.#call.timeoutMs / 4, LAST_ATTEMPT_MS),
+      wasRefused,
+      onEnd: (end) => {
+        this.#withdraw = undefined;
+        if (end instanceof KvError) {
+          this.#giveUp(end);
+          return;
+        }
+        // As in `begin`: the old version would lose to the writes made meanwhile.
+        if (isWrite(this.#request) && this.#unknown === undefined)
+          this.#request = stamped(this.#request, this.#context.issue());
+        if (end === 'passed') this.#send(this.#watch(connection), gate);
+        else this.#attempt();
+      },
+    });
+    if (this.#withdraw !== undefined) this.#context.window.leave(this.#place);
+    return this.#withdraw !== undefined;
   }
 
   #watch(connection: ClientConnection): Attempt {
     return this.#context.stalls.watch(connection, this.#request, this);
   }
 
-  #send(attempt: Attempt): void {
+  #send(attempt: Attempt, gate?: LimitGate): void {
     const { connection, health, request, sentMs } = attempt;
     const { clock, stalls, window } = this.#context;
     const leftMs = this.#deadlineMs - sentMs;
@@ -268,10 +304,12 @@ class Operation implements Sendable, AttemptOwner {
       } else {
         health.stalled(sentMs);
       }
-      if (this.#isOver) return;
-      this.#inFlight -= 1;
-      if (result instanceof KvError) this.#onError(attempt, result);
-      else this.#onSuccess(attempt, result, nowMs);
+      if (!this.#isOver) {
+        this.#inFlight -= 1;
+        if (result instanceof KvError) this.#onError(attempt, result);
+        else this.#onSuccess(attempt, result, nowMs);
+      }
+      gate?.onReply(result);
     });
   }
 
@@ -317,6 +355,7 @@ class Operation implements Sendable, AttemptOwner {
     if (code === 'KV_NOT_READY' || code === 'KV_STORE_FAILED') health.declined(clock.monotonicMs());
     if (code === 'KV_UNREACHABLE') (this.#unreached ??= new Map()).set(connection, error);
     if (code === 'KV_UNREACHABLE' || code === 'KV_EPOCH_CHANGED') refresh();
+    if (code === 'KV_RATE_LIMITED') this.#context.stats.rateLimited += 1;
     if (code === 'KV_OVERLOADED') window.overloaded(this.#place);
   }
 
@@ -337,9 +376,14 @@ class Operation implements Sendable, AttemptOwner {
 
   /**
    * Restamps a superseded write above the newer version and resends it to the same node, or fails
-   * with the reason it cannot. Leaves other errors to the retry policy.
+   * with the reason it cannot. Holds back an operation that a rate limit refused. Leaves other errors to the retry policy.
    */
   #continueAfter({ connection, request }: Attempt, error: KvError): void {
+    const { gates, isClosed } = this.#context;
+    if (error.code === 'KV_RATE_LIMITED' && gates !== undefined && !isClosed()) {
+      if (!this.#hold(gates.pause(connection, request, error), connection, true)) this.#giveUp(error);
+      return;
+    }
     const newer = this.#newerVersionIn(error);
     if (newer === undefined || !isWrite(request)) {
       this.#failed(error);

@@ -25,4 +25,4 @@ export type { ConditionInput, TransactionInput, WriteInput } from './transaction
 export type { TransactionScope } from './transaction.js';
 export type { Endpoint } from './transport.js';
 export { ERRORS, KvError, isErrorCode } from '../core/errors.js';
-export type { ErrorCode, FailedCondition, Outcome, ReplicaReport } from '../core/errors.js';
+export type { ErrorCode, FailedCondition, LimitScope, Outcome, ReplicaReport } from '../core/errors.js';

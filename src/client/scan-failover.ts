@@ -62,7 +62,15 @@ export async function fetchPage(
       if (leftMs() <= 0) break;
       // Leave time for another node, if there is one.
       const ms = Math.min(leftMs(), routes.length > 1 ? totalMs / 2 : totalMs, LONGEST_ATTEMPT_MS);
-      const page = await cancellable(() => attempt(source, { node, request, ms }), signal);
+      const send = () => cancellable(() => attempt(source, { node, request, ms: Math.min(ms, leftMs()) }), signal);
+      let page = await send();
+      // Another node would admit it, and so multiply the limit.
+      while (page instanceof KvError && page.code === 'KV_RATE_LIMITED') {
+        const waitMs = Math.max(1, page.retryAfterMs ?? 0);
+        if (leftMs() < waitMs + SHORTEST_ATTEMPT_MS) throw page;
+        await pause(clock, waitMs, signal ?? new AbortController().signal);
+        page = await send();
+      }
       if (!(page instanceof KvError)) return page;
       if (!mayPass(page) && !OF_ONE_NODE.includes(page.code)) throw page;
       // An attempt that the deadline cut short says less than the one before it.

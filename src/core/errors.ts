@@ -6,6 +6,9 @@ import type { TraceView } from './views/trace-views.js';
 /** Whether the operation took effect, as far as the responder knows. */
 export type Outcome = 'applied' | 'not_applied' | 'unknown';
 
+/** What a rate limit counts: all operations in a namespace, or the writes to one key or hash tag. */
+export type LimitScope = 'namespace' | 'key';
+
 /** The fixed properties of an error code. */
 export interface ErrorRow {
   /** Exit status of the CLI. Follows sysexits.h where that defines one. */
@@ -359,6 +362,7 @@ export interface KvErrorOptions {
   readonly condition?: FailedCondition | undefined;
   readonly trace?: TraceView | undefined;
   readonly retryAfterMs?: number | undefined;
+  readonly limitScope?: LimitScope | undefined;
   /** Advice that replaces the code's, when repeating the request could apply it twice. */
   readonly unsafeRetry?: string | undefined;
   readonly cause?: unknown;
@@ -381,6 +385,8 @@ export class KvError extends Error {
   declare readonly trace: TraceView | undefined;
   /** For KV_RATE_LIMITED: how long to wait before the next attempt. */
   declare readonly retryAfterMs: number | undefined;
+  /** For KV_RATE_LIMITED: which of the namespace's limits was reached. */
+  declare readonly limitScope: LimitScope | undefined;
   /** If set, `row.retryable` is false whatever the code, and this says what to do instead. */
   declare readonly unsafeRetry: string | undefined;
 
@@ -396,6 +402,7 @@ export class KvError extends Error {
     if (options.condition !== undefined) this.condition = options.condition;
     if (options.trace !== undefined) this.trace = options.trace;
     if (options.retryAfterMs !== undefined) this.retryAfterMs = options.retryAfterMs;
+    if (options.limitScope !== undefined) this.limitScope = options.limitScope;
     if (options.unsafeRetry !== undefined) this.unsafeRetry = options.unsafeRetry;
     if (this.replicas.length > 0) abridge(this, 'replicas');
     if (this.condition !== undefined) abridge(this, 'condition');

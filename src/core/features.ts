@@ -14,6 +14,7 @@ export const FEATURES = {
   routers: { format: 7, title: "routers' certificates" },
   restoreShares: { format: 7, title: 'restore workers' },
   redis: { format: 7, title: 'the Redis protocol' },
+  limits: { format: 7, title: 'rate limits' },
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -758,11 +758,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"condition","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.FailedCondition","oneofIndex":0,"jsonName":"condition","proto3Optional":true},
             {"name":"trace","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Trace","oneofIndex":1,"jsonName":"trace","proto3Optional":true},
             {"name":"retry_after_ms","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":2,"jsonName":"retryAfterMs","proto3Optional":true},
+            {"name":"limit_scope","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":3,"jsonName":"limitScope","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_condition"},
             {"name":"_trace"},
             {"name":"_retry_after_ms"},
+            {"name":"_limit_scope"},
           ],
         },
         {
@@ -2055,6 +2057,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"default_level","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"defaultLevel"},
             {"name":"home","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"home","proto3Optional":true},
             {"name":"restore","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.NamespaceRestore","jsonName":"restore"},
+            {"name":"limit","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":2,"jsonName":"limit","proto3Optional":true},
+            {"name":"key_limit","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":3,"jsonName":"keyLimit","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -2077,6 +2081,15 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           oneofDecl: [
             {"name":"_default_ttl_ms"},
             {"name":"_home"},
+            {"name":"_limit"},
+            {"name":"_key_limit"},
+          ],
+        },
+        {
+          name: "RateLimit",
+          field: [
+            {"name":"count","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"count"},
+            {"name":"period_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"periodMs"},
           ],
         },
         {
@@ -2097,6 +2110,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"default_ttl_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"defaultTtlMs","proto3Optional":true},
             {"name":"default_level","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"defaultLevel"},
             {"name":"home","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"home","proto3Optional":true},
+            {"name":"limit","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":2,"jsonName":"limit","proto3Optional":true},
+            {"name":"key_limit","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":3,"jsonName":"keyLimit","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -2111,6 +2126,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           oneofDecl: [
             {"name":"_default_ttl_ms"},
             {"name":"_home"},
+            {"name":"_limit"},
+            {"name":"_key_limit"},
           ],
         },
         {

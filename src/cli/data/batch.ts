@@ -14,6 +14,7 @@ import { openBatch, type BatchSource } from './batch-source.js';
 import { clusterClock } from './cluster-clock.js';
 import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
+import { outlastLimit } from './outlast-limit.js';
 import { Pipeline, type Settled, type Task } from './pipeline.js';
 import {
   decodeBytes,
@@ -86,9 +87,9 @@ export class Batch {
 
   /** @throws KvError or Interrupted if it stops early. Lines without a result were not sent. */
   async run(input: Input): Promise<BatchEnd> {
-    const pipeline = new Pipeline<LineResult>({
+    const pipeline: Pipeline<LineResult> = new Pipeline<LineResult>({
       atOnce: AT_ONCE[this.#job.kind],
-      prepare: (row) => this.#prepare(row),
+      prepare: (row) => this.#prepare(row, pipeline.halted),
       report: (settled) => this.#env.write(settled.map((one) => this.#lineOf(one)).join('')),
     });
     const reason = await pipeline.run(this.#rows(input), this.#env.signal);
@@ -106,7 +107,7 @@ export class Batch {
     yield* this.#source.rows;
   }
 
-  #prepare(row: Row): Task<LineResult> {
+  #prepare(row: Row, halted: AbortSignal): Task<LineResult> {
     assert(this.#source !== undefined, 'a row comes from an open source');
     const fields = this.#source.fieldsOf(row);
     const key = recordKey(fields, this.#job.encoding);
@@ -116,9 +117,9 @@ export class Batch {
       lane: fingerprintOf(key),
       run: (signal) => {
         const options = { signal, ...this.#job.options };
-        return this.#job.kind === 'get'
+        return outlastLimit(halted, () => this.#job.kind === 'get'
           ? this.#get(key, options)
-          : this.#change(key, fields, options);
+          : this.#change(key, fields, options));
       },
     };
   }

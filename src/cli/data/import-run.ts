@@ -12,6 +12,7 @@ import { clusterClock } from './cluster-clock.js';
 import { fileError, RowError, unlessMissing } from './file-errors.js';
 import { ImportJournal, noCounts, type ImportCounts } from './import-journal.js';
 import type { ImportSource } from './import-source.js';
+import { outlastLimit } from './outlast-limit.js';
 import { Pipeline, type Settled, type Task } from './pipeline.js';
 import type { KeyRecord, RecordValue } from './records.js';
 import type { Row } from './rows.js';
@@ -203,13 +204,17 @@ class ImportRun {
     const { key, values } = record;
     const outcome = outcomeOf(record, repeats, nowMs());
     if (outcome === 'expired') return outcome;
-    const read = hasSiblings ? await client.exists(key, { namespace, level, signal }) : undefined;
+    const { halted } = this.#pipeline;
+    const options = { namespace, level, signal };
+    const read = hasSiblings ? await outlastLimit(halted, () => client.exists(key, options)) : undefined;
     let stored = 0;
     try {
       for (const { value, expiresAtMs, ttlMs: ownMs = this.#options.ttlMs } of values) {
+        await outlastLimit(halted, async () => {
         const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - nowMs();
         if (ttlMs === undefined || ttlMs > 0)
-          await client.put(key, value, { namespace, level, signal, ttlMs, context: read?.context });
+          await client.put(key, value, { ttlMs, context: read?.context, ...options });
+        });
         stored += 1;
       }
     } catch (error) {

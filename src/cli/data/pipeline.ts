@@ -47,6 +47,7 @@ export class Pipeline<T> {
   readonly #stages: Stages<T>;
   readonly #lanes = new Map<number, Promise<Settled<T>>>();
   readonly #cancel = new AbortController();
+  readonly #halted = new AbortController();
   #groups = 0;
   #characters = 0;
   #reported = Promise.resolve();
@@ -59,6 +60,11 @@ export class Pipeline<T> {
 
   constructor(stages: Stages<T>) {
     this.#stages = stages;
+  }
+
+  /** Aborts when the run ends early, for any reason. Rows then stop waiting for a rate limit. */
+  get halted(): AbortSignal {
+    return this.#halted.signal;
   }
 
   /** Resolves when every started row is reported. Returns the reason if the run ended early. */
@@ -139,6 +145,7 @@ export class Pipeline<T> {
 
   #halt(reason: Error): void {
     this.#stop ??= reason;
+    this.#halted.abort();
     this.#abandon?.();
   }
 }

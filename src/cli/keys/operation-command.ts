@@ -179,6 +179,7 @@ export function settledError(
     outcome: isPartlyWritten ? 'unknown' : error.outcome,
     replicas: error.replicas,
     hints: error.hints,
+    retryAfterMs: error.retryAfterMs,
     cause: first.error,
   });
 }

@@ -61,6 +61,7 @@ export function operationError(error: KvError, operation: Operation): KvError {
     hints: retryFlag === undefined ? hintsFor(error, operation) : [...error.hints, retryFlag],
     condition: error.condition,
     trace: error.trace,
+    retryAfterMs: error.retryAfterMs,
     unsafeRetry: retryFlag && `Repeat the command only with ${retryFlag}.`,
     cause: error,
   });

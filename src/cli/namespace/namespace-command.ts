@@ -27,11 +27,11 @@ export abstract class NamespaceCommand extends TopologyCommand {
         node.changeNamespace(wanted, ms),
       );
     } catch (cause) {
-      // Older nodes have no code for this; they reject the action that carries the mode.
-      const isOlder =
-        cause instanceof KvError &&
-        cause.code === 'KV_USAGE' &&
-        /"create-(?:serial|siblings)"/.test(cause.message);
+      // Older nodes have no code for this; they reject the action that carries the mode or limits.
+      const refusal = cause instanceof KvError && cause.code === 'KV_USAGE' ? cause.message : '';
+      if (/action "[a-z-]+-with-limits"/.test(refusal))
+        throw waitsForUpgrade([described.name], 'limits');
+      const isOlder = /"create-(?:serial|siblings)"/.test(refusal);
       throw isOlder ? waitsForUpgrade([described.name], 'modes') : cause;
     }
   }

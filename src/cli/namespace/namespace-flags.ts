@@ -4,8 +4,10 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
 import { isName } from '../../core/metadata/names.js';
+import { parseRateLimit, RATE_COUNT_MAX, type RateLimit } from '../../core/rate-limit.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import { parseDuration } from '../../stdx/duration.js';
+import { quoted } from '../../stdx/nearest.js';
 
 /** Selects the namespace of a command's keys. */
 export const NAMESPACE_FLAG = {
@@ -42,6 +44,31 @@ export const defaultTtlFlag = Flags.custom<number>({
     );
   },
 });
+
+const limitFlag = Flags.custom<RateLimit | 'off'>({
+  helpValue: 'RATE|off',
+  parse: async (text, _context, { name }) => parseLimitFlag(name, text),
+});
+
+/** A namespace's rate limits. */
+export const LIMIT_FLAGS = {
+  limit: limitFlag({ summary: 'operations that each node admits, such as 2000/s, 100/m or 5/h' }),
+  'key-limit': limitFlag({
+    summary: 'writes to one key or hash tag that each node admits, such as 500/s',
+  }),
+};
+
+/** @throws KvError KV_USAGE */
+export function parseLimitFlag(name: string, text: string): RateLimit | 'off' {
+  const limit = text === 'off' ? text : parseRateLimit(text);
+  if (limit !== undefined) return limit;
+  const problem = /^0+(?:\/[smh])?$/.test(text)
+    ? 'would refuse everything: use at least 1/h, or off for no limit'
+    : parseRateLimit(`${text}/s`) === undefined
+      ? `is not a rate: use a whole number from 1 to ${RATE_COUNT_MAX} and /s, /m or /h, such as 2000/s, or off`
+      : `has no unit: use ${text}/s, ${text}/m or ${text}/h`;
+  throw new KvError('KV_USAGE', `--${name}: ${quoted(text)} ${problem}`);
+}
 
 /** `3`, or `dc1=3,dc2=2`. */
 type ReplicationChoice = number | Readonly<Record<string, number>>;

@@ -1,4 +1,5 @@
 import { restoreText, unfinishedRestore } from '../../core/backup/restore-state.js';
+import { formatRateLimit, hasLimits } from '../../core/rate-limit.js';
 import type {
   ModeView,
   NamespaceChanged,
@@ -23,7 +24,8 @@ export function renderNamespaces({ namespaces }: SizedNamespaces, options: Rende
       cleanText(`the restore of ${one.name} is ${restoreText(restore)}`),
     );
   });
-  const table = renderTable(COLUMNS, namespaces, options);
+  const columns = namespaces.some(hasLimits) ? [...COLUMNS, ...LIMIT_COLUMNS] : COLUMNS;
+  const table = renderTable(columns, namespaces, options);
   return document(notes.length === 0 ? table : [...table, '', ...notes]);
 }
 
@@ -39,9 +41,15 @@ const COLUMNS: readonly Column<SizedNamespace>[] = [
   { title: 'SIZE', align: 'right', cell: sizeText },
 ];
 
+/** Shown once any namespace has a limit. */
+const LIMIT_COLUMNS: readonly Column<SizedNamespace>[] = [
+  { title: 'LIMIT', align: 'right', cell: ({ limit }) => formatRateLimit(limit) },
+  { title: 'KEY-LIMIT', align: 'right', cell: ({ keyLimit }) => formatRateLimit(keyLimit) },
+];
+
 /** Renders a namespace's properties, one per line. */
 export function renderNamespace(namespace: SizedNamespace, options: RenderOptions): string {
-  const { name, copies, defaultLevel, id, restore } = namespace;
+  const { name, copies, defaultLevel, id, restore, limit, keyLimit } = namespace;
   return document([
     options.paint('bold', cleanText(name)),
     `  replication  ${replicationText(namespace)}`,
@@ -50,6 +58,8 @@ export function renderNamespace(namespace: SizedNamespace, options: RenderOption
     `  consistency  ${defaultLevel}`,
     `  mode         ${modeText(namespace)}`,
     `  id           ${id}`,
+    ...(limit === undefined ? [] : [`  limit        ${formatRateLimit(limit)} per node`]),
+    ...(keyLimit === undefined ? [] : [`  key limit    ${formatRateLimit(keyLimit)} per node`]),
     ...(restore === undefined ? [] : [`  restore      ${cleanText(restoreText(restore))}`]),
     ...(namespace.keys === undefined
       ? []

@@ -82,6 +82,7 @@ export function errorEnvelope(command: string, { error, exit }: Failure, nowMs: 
       code: error.code,
       exit,
       retryable: error.row.retryable,
+      retryAfterMs: error.retryAfterMs,
       message: error.message,
       outcome: error.outcome,
       condition: error.condition && conditionItem(error.condition),

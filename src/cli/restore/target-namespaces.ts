@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { Namespace, NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
 import { checkNamespaceName, DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
+import { limitsText } from '../../core/rate-limit.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceChange, NamespaceView } from '../../core/views/namespace-views.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -70,7 +71,7 @@ export function planTarget(
 }
 
 function hasDefaultsOf(a: NamespaceSpec, b: NamespaceSpec): boolean {
-  return a.defaultLevel === b.defaultLevel && a.defaultTtlMs === b.defaultTtlMs;
+  return a.defaultLevel === b.defaultLevel && a.defaultTtlMs === b.defaultTtlMs && limitsText(a) === limitsText(b);
 }
 
 function changeOf(
@@ -78,10 +79,10 @@ function changeOf(
   spec: NamespaceSpec,
 ): NamespaceChange | undefined {
   if (existing === undefined) return { action: 'create', namespace: spec };
-  const { name, defaultTtlMs, defaultLevel } = spec;
+  const { name, defaultTtlMs, defaultLevel, limit, keyLimit } = spec;
   return hasDefaultsOf(existing, spec)
     ? undefined
-    : { action: 'alter', name, defaultTtlMs, defaultLevel };
+    : { action: 'alter', name, defaultTtlMs, defaultLevel, limit, keyLimit };
 }
 
 /** Checks the data centres of a new namespace. A sole data centre may take the place of another. */
@@ -104,7 +105,7 @@ function placed(
 
 /** Drops a home or a default level that the replicas cannot provide. */
 function fitted(spec: NamespaceSpec, described: DescribeView): NamespaceSpec {
-  const { name, mode, replication, defaultTtlMs } = spec;
+  const { name, mode, replication, defaultTtlMs, limit, keyLimit } = spec;
   const counts = replicationNow(spec, described);
   const dcs = Object.keys(counts);
   const keepsHome = spec.home === undefined || dcs.includes(spec.home);
@@ -115,7 +116,7 @@ function fitted(spec: NamespaceSpec, described: DescribeView): NamespaceSpec {
   let { defaultLevel } = spec;
   if (defaultLevel === 'local-serial' && home === undefined) defaultLevel = 'serial';
   if (replicas < (LEVEL_REPLICAS.get(defaultLevel) ?? 0)) defaultLevel = 'all';
-  return { name, mode, home, replication, defaultTtlMs, defaultLevel };
+  return { name, mode, home, replication, defaultTtlMs, defaultLevel, limit, keyLimit };
 }
 
 function differences(
@@ -134,6 +135,7 @@ function differences(
     ['home', spec.home ?? 'none'],
     ['default level', spec.defaultLevel],
     ['default TTL', spec.defaultTtlMs === undefined ? 'none' : formatDuration(spec.defaultTtlMs)],
+    ['limit', limitsText(spec)],
   ];
   const before = settingsOf(wanted);
   return settingsOf(actual).flatMap(([setting, value], at) =>

@@ -55,7 +55,7 @@ export function decideRetry(error: KvError, attempts: number): RetryDecision {
       // The same version would be superseded again. `runOperation` decides whether to restamp.
       return GIVE_UP;
     case 'KV_RATE_LIMITED':
-      // Another node would admit it, and so multiply the limit.
+      // Another node would admit it, and so multiply the limit. `runOperation` may hold it back.
       return GIVE_UP;
     case 'KV_USAGE':
     case 'KV_KEY_INVALID':

@@ -7,6 +7,7 @@ import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
 import {
   DEFAULT_LEVEL_FLAG,
   defaultTtlFlag,
+  LIMIT_FLAGS,
   replicationFlag,
   replicationIn,
   replicationNow,
@@ -21,16 +22,19 @@ import { countIn, dcsIn } from '../../core/rebalance/link-need.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 
+/** The flags of changes that move no data. */
+const SETTING_FLAGS = ['default-ttl', 'no-default-ttl', 'default-consistency', 'limit', 'key-limit'];
+
 /** Flags for the plan that a replication change requires. */
 const REPLICATION_FLAGS = {
   replication: replicationFlag({
     summary: 'replicas per data centre; starts a plan that moves data',
-    exclusive: ['default-ttl', 'no-default-ttl', 'default-consistency'],
+    exclusive: SETTING_FLAGS,
   }),
   home: Flags.string({
     helpValue: 'DC',
     summary: 'serial mode: the data centre whose majority decides; starts a plan',
-    exclusive: ['default-ttl', 'no-default-ttl', 'default-consistency'],
+    exclusive: SETTING_FLAGS,
   }),
   'local-level': Flags.boolean({
     helpGroup: 'DATA CENTRE',
@@ -45,11 +49,13 @@ const REPLICATION_FLAGS = {
 
 type ReplicationFlags = ConnectionFlags & Interfaces.InferredFlags<typeof REPLICATION_FLAGS>;
 
-/** Changes the defaults or the replication of a namespace. */
+/** Changes the defaults, the limits or the replication of a namespace. */
 export default class NamespaceAlter extends NamespaceCommand {
-  static override readonly summary = "change a namespace's defaults or replication";
+  static override readonly summary = "change a namespace's defaults, limits or replication";
 
   static override readonly description = `Existing values keep the TTL they were written with.
+
+Each node applies the limits by itself, and refuses the excess with KV_RATE_LIMITED. The client library waits and sends it again.
 
 Changing replication or the home moves data. Like \`kv cluster commit\`, the command shows the plan, asks for confirmation, then starts and watches it. Ctrl-C detaches.
 
@@ -58,6 +64,7 @@ If the default level would begin to need the link between data centres, add --lo
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> sessions --default-ttl 30m',
     '<%= config.bin %> <%= command.id %> sessions --no-default-ttl --default-consistency one',
+    '<%= config.bin %> <%= command.id %> carts --key-limit 500/s --limit off',
     '<%= config.bin %> <%= command.id %> orders --replication dc1=3 --dry-run',
     '<%= config.bin %> <%= command.id %> accounts --home dc2',
     '<%= config.bin %> <%= command.id %> carts --replication dc1=3,dc2=3 --local-level',
@@ -74,6 +81,7 @@ If the default level would begin to need the link between data centres, add --lo
     }),
     'no-default-ttl': Flags.boolean({ summary: 'never expire values written without --ttl' }),
     ...DEFAULT_LEVEL_FLAG,
+    ...LIMIT_FLAGS,
     ...REPLICATION_FLAGS,
   };
 
@@ -90,7 +98,8 @@ If the default level would begin to need the link between data centres, add --lo
       throw new KvError('KV_USAGE', `--${planFlag} needs --replication or --home`);
     const defaultTtlMs = flags['no-default-ttl'] ? 'none' : flags['default-ttl'];
     const defaultLevel = flags['default-consistency'];
-    if (defaultTtlMs === undefined && defaultLevel === undefined)
+    const { limit, 'key-limit': keyLimit } = flags;
+    if ((defaultTtlMs ?? defaultLevel ?? limit ?? keyLimit) === undefined)
       throw new KvError('KV_USAGE', 'no changes were specified', {
         hints: ['kv help namespace alter'],
       });
@@ -100,6 +109,8 @@ If the default level would begin to need the link between data centres, add --lo
         name: args.name,
         defaultTtlMs,
         defaultLevel,
+        limit,
+        keyLimit,
       })),
     );
     await this.printChanged(changed, 'altered');

@@ -3,6 +3,7 @@ import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
 import {
   DEFAULT_LEVEL_FLAG,
   defaultTtlFlag,
+  LIMIT_FLAGS,
   replicationFlag,
   replicationIn,
 } from '../../cli/namespace/namespace-flags.js';
@@ -13,7 +14,7 @@ import { defaultLevelOf, parseMode } from '../../core/mode-rules.js';
 export default class NamespaceCreate extends NamespaceCommand {
   static override readonly summary = 'create a namespace: a set of keys with its own replication';
 
-  static override readonly description = `You can use the namespace immediately with -n NAME. The same key has a separate value in each namespace. To change replication or defaults later, use \`kv namespace alter\`.
+  static override readonly description = `You can use the namespace immediately with -n NAME. The same key has a separate value in each namespace. To change replication, defaults or limits later, use \`kv namespace alter\`.
 
 The mode cannot be changed later. With lww, the last write wins. With serial, every operation is linearizable, and you can use conditions, counters and transactions. With siblings, concurrent writes are all kept until you merge them.`;
 
@@ -22,6 +23,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
     '<%= config.bin %> <%= command.id %> accounts --mode serial',
     '<%= config.bin %> <%= command.id %> carts --mode siblings',
     '<%= config.bin %> <%= command.id %> sessions --replication 2 --default-ttl 1h',
+    '<%= config.bin %> <%= command.id %> imports --limit 2000/s',
     '<%= config.bin %> <%= command.id %> audit --replication dc1=3,dc2=2 --default-consistency each-quorum',
   ];
 
@@ -45,6 +47,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
       summary: 'time to live for values written without --ttl [default: no expiry]',
     }),
     ...DEFAULT_LEVEL_FLAG,
+    ...LIMIT_FLAGS,
   };
 
   async run(): Promise<void> {
@@ -63,6 +66,8 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
           replication: choice === undefined ? undefined : replicationIn(choice, described),
           defaultTtlMs: flags['default-ttl'],
           defaultLevel: flags['default-consistency'] ?? defaultLevelOf(mode),
+          limit: flags.limit === 'off' ? undefined : flags.limit,
+          keyLimit: flags['key-limit'] === 'off' ? undefined : flags['key-limit'],
         },
       })),
     );

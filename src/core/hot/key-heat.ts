@@ -32,6 +32,8 @@ export class KeyHeat {
   tag: KeyHeat | undefined;
   /** The counts of the running window. */
   counts = noCounts();
+  /** The bytes of its operations that the coordinator is running. A tag counts those of its keys. */
+  admittedBytes = 0;
   #last = noCounts();
   #rareKeys: KeyHeat | undefined;
 

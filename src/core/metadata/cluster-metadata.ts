@@ -1,3 +1,4 @@
+import type { NamespaceLimits } from '../rate-limit.js';
 import type { BackupChange, ScheduleState } from '../backup/schedule.js';
 import type { PlannedChange, PlanStep, TopologyPlan } from '../rebalance/topology-plan.js';
 import type {
@@ -55,7 +56,7 @@ export const NAMESPACE_MODES = ['lww', 'serial', 'siblings'] as const;
 export type NamespaceMode = (typeof NAMESPACE_MODES)[number];
 
 /** The requested configuration of a namespace. */
-export interface NamespaceSpec {
+export interface NamespaceSpec extends NamespaceLimits {
   readonly name: string;
   readonly mode: NamespaceMode;
   /** `serial` only: the data centre whose majority decides. If absent, all replicas vote. */
@@ -169,7 +170,7 @@ export type MetadataChange =
   | { readonly kind: 'await-nodes'; readonly count: number }
   | { readonly kind: 'open' }
   | { readonly kind: 'create-namespace'; readonly namespace: NamespaceSpec }
-  /** Replaces all defaults. */
+  /** Replaces all defaults and limits. */
   | ({ readonly kind: 'alter-namespace'; readonly id: number } & NamespaceDefaults)
   | { readonly kind: 'drop-namespace'; readonly id: number }
   | {
@@ -257,7 +258,7 @@ export type ChangeOf<K extends MetadataChange['kind']> = Extract<MetadataChange,
 export type PlanEnd = 'done' | 'cancelled';
 
 /** The namespace settings that can be altered without moving data. */
-export type NamespaceDefaults = Pick<NamespaceSpec, 'defaultTtlMs' | 'defaultLevel'>;
+export type NamespaceDefaults = Pick<NamespaceSpec, 'defaultTtlMs' | 'defaultLevel' | 'limit' | 'keyLimit'>;
 
 /** One decided step of the log: entry N+1 applies to state N only. */
 export interface MetadataEntry {

@@ -115,7 +115,9 @@ const readSettings: Read<ClusterSettings> = objectOf({
   graceMs: count,
 });
 
-const NAMESPACE_DEFAULTS = { defaultTtlMs: orUndefined(count), defaultLevel: text };
+const readRateLimit = objectOf({ count, periodMs: count });
+
+const NAMESPACE_DEFAULTS = { defaultTtlMs: orUndefined(count), defaultLevel: text, limit: optional(readRateLimit), keyLimit: optional(readRateLimit) };
 
 const NAMESPACE_SPEC = {
   name: text,

@@ -1,3 +1,4 @@
+import { hasLimits } from '../rate-limit.js';
 import type { ClusterMetadata, MetadataChange, MetadataEntry } from './cluster-metadata.js';
 
 const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
@@ -47,6 +48,8 @@ export function formatOf(change: MetadataChange): number {
   if (change.kind === 'init' && change.initialNodes !== undefined) return 7;
   if (change.kind === 'revoke-certs' && change.holder === 'router') return 7;
   if ('duringPlan' in change && change.duringPlan !== undefined) return 7;
+  if (change.kind === 'create-namespace' && hasLimits(change.namespace)) return 7;
+  if (change.kind === 'alter-namespace' && hasLimits(change)) return 7;
   if (change.kind === 'init' && change.stage !== undefined) return 6;
   if (change.kind === 'create-namespace' && change.namespace.mode !== 'lww') return 5;
   if (change.kind === 'stage-replication' && change.home !== undefined) return 5;

@@ -3,6 +3,7 @@ import { namesText } from '../../stdx/wording.js';
 import { KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import { levelRefusal } from '../mode-rules.js';
+import { checkLimits } from '../rate-limit.js';
 import type {
   ChangeOf,
   ClusterMetadata,
@@ -80,15 +81,15 @@ export function createNamespace(state: ClusterMetadata, spec: NamespaceSpec): Cl
 }
 
 /**
- * Changes a namespace's defaults without affecting existing records.
+ * Changes a namespace's defaults and limits without affecting existing records.
  * @throws KvError as `createNamespace` does
  */
 export function alterNamespace(
   state: ClusterMetadata,
-  { id, defaultTtlMs, defaultLevel }: NamespaceDefaults & Pick<Namespace, 'id'>,
+  { id, defaultTtlMs, defaultLevel, limit, keyLimit }: NamespaceDefaults & Pick<Namespace, 'id'>,
 ): ClusterMetadata {
   const before = namespaceWithId(state, id);
-  const after: Namespace = { ...before, defaultTtlMs, defaultLevel };
+  const after: Namespace = { ...before, defaultTtlMs, defaultLevel, limit, keyLimit };
   checkDefaults(after);
   checkLevel(state, after);
   return { ...state, namespaces: state.namespaces.map((one) => (one === before ? after : one)) };
@@ -124,6 +125,7 @@ export function namespaceWithId({ namespaces }: ClusterMetadata, id: number): Na
 
 function checkDefaults(spec: NamespaceSpec): void {
   const { defaultTtlMs, defaultLevel } = spec;
+  checkLimits(spec);
   const refusal = levelRefusal(spec, defaultLevel);
   if (refusal !== undefined) throw refusal;
   if (defaultLevel === 'any')

@@ -3,6 +3,7 @@ import type {
   NamespaceRestore,
   NamespaceSpec,
 } from '../metadata/cluster-metadata.js';
+import type { RateLimit } from '../rate-limit.js';
 
 /** A namespace with its actual replica counts. */
 export interface NamespaceView extends NamespaceSpec {
@@ -31,6 +32,8 @@ export type NamespaceChange =
       /** `none`: values do not expire unless the put sets a TTL. */
       readonly defaultTtlMs: NamespaceDefaults['defaultTtlMs'] | 'none';
       readonly defaultLevel: string | undefined;
+      readonly limit?: RateLimit | 'off' | undefined;
+      readonly keyLimit?: RateLimit | 'off' | undefined;
     }
   | { readonly action: 'drop'; readonly name: string };
 

@@ -92,11 +92,14 @@ function entryOf(change: NamespaceChange, before: Namespace | undefined): Metada
   assert(before !== undefined, 'the namespace was looked up');
   if (change.action === 'drop') return { kind: 'drop-namespace', id: before.id };
   const { defaultTtlMs = before.defaultTtlMs, defaultLevel = before.defaultLevel } = change;
+  const { limit = before.limit, keyLimit = before.keyLimit } = change;
   return {
     kind: 'alter-namespace',
     id: before.id,
     defaultTtlMs: defaultTtlMs === 'none' ? undefined : defaultTtlMs,
     defaultLevel,
+    limit: limit === 'off' ? undefined : limit,
+    keyLimit: keyLimit === 'off' ? undefined : keyLimit,
   };
 }
 

@@ -19,6 +19,8 @@ import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
 import { assert } from '../../stdx/assert.js';
 import type { ByteBudget } from '../admission/byte-budget.js';
+import { holderOf, OperationAdmission } from '../admission/operation-admission.js';
+import { RateLimiter } from '../admission/rate-limiter.js';
 import { notJoined } from '../joined-view.js';
 import type {
   HintSink,
@@ -109,6 +111,7 @@ export class Coordinator {
   readonly #context: OperationContext;
   readonly #metrics: CoordinatorMetrics;
   readonly #admission: RequestValidator;
+  readonly #room: OperationAdmission;
   readonly #missed: HintedHandoff;
   readonly #reads: OperationStats;
   readonly #writes: OperationStats;
@@ -120,6 +123,8 @@ export class Coordinator {
     const { clock, buggify, hlc, expiry, metadata } = parts;
     this.#metrics = new CoordinatorMetrics(parts.metrics, metadata);
     this.#admission = new RequestValidator(parts);
+    const limiter = new RateLimiter(parts.metrics, metadata);
+    this.#room = new OperationAdmission(parts.budget, limiter);
     this.#reads = new OperationStats(clock);
     this.#writes = new OperationStats(clock);
     const timers = new OperationTimers(clock, LIMITS.timerStepMs);
@@ -136,6 +141,7 @@ export class Coordinator {
       hedging: new Hedging(clock, router, parts.metrics),
       timers,
       metrics: this.#metrics,
+      limiter,
       plans: () => this.#currentPlans(),
       reportCorrupt: (copy) => {
         healer.report(copy);
@@ -193,12 +199,14 @@ export class Coordinator {
     }
     running.heat = this.#sketch.count(running);
     const sizeBytes = sizeOfRequest(request);
-    if (!this.#parts.budget.admit(sizeBytes)) {
-      this.#end(running, this.#parts.budget.overloaded('this node'));
+    const excess = this.#room.admit(running, namespace, sizeBytes);
+    if (excess !== undefined) {
+      this.#end(running, excess);
       return;
     }
+    const holder = holderOf(running.heat);
     const release = (result: ClientResult | KvError): void => {
-      this.#parts.budget.release(sizeBytes);
+      this.#room.release(holder, sizeBytes);
       this.#end(running, result);
     };
     this.#dispatch(running, namespace, release);

@@ -2,6 +2,7 @@ import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
+import type { RateLimiter } from '../admission/rate-limiter.js';
 import type { HlcService, MetadataService } from '../services.js';
 import type { ExpiryClock } from '../store/expiry-clock.js';
 import type { CoordinatorMetrics } from './coordinator-metrics.js';
@@ -34,6 +35,7 @@ export interface OperationContext {
   readonly hedging: Hedging;
   readonly timers: OperationTimers;
   readonly metrics: CoordinatorMetrics;
+  readonly limiter: RateLimiter;
   /** Replica plans for the latest epoch; undefined until the node joins a cluster. */
   readonly plans: () => ReplicaPlanCache | undefined;
   /** Starts healing a corrupt record in the background. */

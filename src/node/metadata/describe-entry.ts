@@ -1,3 +1,4 @@
+import { hasLimits, limitsText } from '../../core/rate-limit.js';
 import { restoreText } from '../../core/backup/restore-state.js';
 import { describeBackupChange } from '../../core/backup/schedule.js';
 import { LIMITS } from '../../core/limits.js';
@@ -42,7 +43,7 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
     case 'create-namespace':
       return `namespace ${change.namespace.name} is created`;
     case 'alter-namespace':
-      return `namespace ${namespaceOf(change.id)} has new defaults`;
+      return `namespace ${namespaceOf(change.id)} has new defaults${hasLimits(change) ? ` and limits: ${limitsText(change)}` : ''}`;
     case 'drop-namespace':
       return `namespace ${change.id} is dropped`;
     case 'set-restore':

@@ -83,6 +83,8 @@ export class ScanCoordinator {
     const startMs = clock.monotonicMs();
     try {
       const scan = this.#admit(request);
+      const limited = context.limiter.admit(scan.namespace, undefined, startMs);
+      if (limited !== undefined) throw limited;
       // A short range of one hash tag is itself live traffic, so first pages are not paced.
       if (!scan.isFirst && this.#restUntilMs > startMs)
         await pause(clock, Math.min(this.#restUntilMs - startMs, remainingMs / 4), stopping);

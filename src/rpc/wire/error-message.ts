@@ -9,6 +9,8 @@ const TO_WIRE = {
   unknown: WireOutcome.OUTCOME_UNKNOWN,
 } as const satisfies Record<Outcome, WireOutcome>;
 
+const LIMIT_SCOPES = ['namespace', 'key'] as const;
+
 /** An error keeps the last steps of its trace, because many clients limit a trailer to 8 KiB. */
 const TRACE_STEPS = 32;
 
@@ -29,6 +31,7 @@ export function errorToMessage(error: KvError): ErrorMessage {
     condition: condition && { ...condition, version: versionToBytes(condition.version) },
     trace: trace && { ...trace, steps: trace.steps.slice(-TRACE_STEPS) },
     retryAfterMs: error.retryAfterMs,
+    limitScope: error.limitScope,
   };
 }
 
@@ -50,6 +53,7 @@ export function errorFromMessage(message: ErrorMessage): KvError {
     },
     trace: message.trace && traceFromMessage(message.trace),
     retryAfterMs: message.retryAfterMs,
+    limitScope: LIMIT_SCOPES.find((scope) => scope === message.limitScope),
   };
   if (isErrorCode(message.code)) return new KvError(message.code, message.message, options);
   return new KvError('KV_INTERNAL', `${message.code}: ${message.message}`, options);

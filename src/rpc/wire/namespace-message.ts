@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
 import { defaultLevelOf } from '../../core/mode-rules.js';
+import { hasLimits, type RateLimit } from '../../core/rate-limit.js';
 import type {
   NamespaceChange,
   NamespaceChanged,
@@ -15,6 +16,10 @@ import type {
 } from '../../generated/kv/v1/admin.js';
 import { required } from './required.js';
 import { wordOf } from './words.js';
+
+/** Makes an older node refuse an action, instead of ignoring its limits. */
+export const WITH_LIMITS = '-with-limits';
+const OFF = { count: 0, periodMs: 0 };
 
 const modeOf = wordOf(...NAMESPACE_MODES);
 
@@ -68,6 +73,14 @@ function namespaceFromMessage(message: Namespace): NamespaceView {
 
 /** Builds a `ChangeNamespace` request. */
 export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest {
+  const message = withoutLimits(change);
+  const limits = change.action === 'create' ? change.namespace : change;
+  if (!('limit' in limits || 'keyLimit' in limits) || !hasLimits(limits)) return message;
+  const [limit, keyLimit] = [limits.limit, limits.keyLimit].map((one) => (one === 'off' ? OFF : one));
+  return { ...message, action: message.action + WITH_LIMITS, limit, keyLimit };
+}
+
+function withoutLimits(change: NamespaceChange): ChangeNamespaceRequest {
   const { action } = change;
   switch (action) {
     case 'create': {
@@ -99,7 +112,8 @@ export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest
 
 /** Parses a `ChangeNamespace` request. @throws KvError KV_USAGE for an unknown action */
 export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceChange {
-  const { action, name, home, replication, defaultTtlMs, defaultLevel } = message;
+  const { name, home, replication, defaultTtlMs, defaultLevel, limit, keyLimit } = message;
+  const action = message.action.replace(WITH_LIMITS, '');
   switch (action) {
     case 'create':
     case 'create-serial':
@@ -113,6 +127,8 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
         replication: isRequested ? replication : undefined,
         defaultTtlMs,
         defaultLevel: defaultLevel === '' ? defaultLevelOf(mode) : defaultLevel,
+        limit,
+        keyLimit,
       } as const;
       return { action: 'create', namespace };
     }
@@ -122,6 +138,8 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
         name,
         defaultTtlMs: defaultTtlMs === 0 ? 'none' : defaultTtlMs,
         defaultLevel: defaultLevel === '' ? undefined : defaultLevel,
+        limit: isOff(limit) ? 'off' : limit,
+        keyLimit: isOff(keyLimit) ? 'off' : keyLimit,
       };
     case 'drop':
       return { action, name };
@@ -131,4 +149,9 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
         `unknown namespace action ${JSON.stringify(action)}: use create, alter, drop, create-serial, create-siblings`,
       );
   }
+}
+
+/** Whether a limit of a `ChangeNamespace` request removes the limit. */
+export function isOff(limit: RateLimit | undefined): boolean {
+  return limit?.count === 0 && limit.periodMs === 0;
 }

@@ -1182,7 +1182,15 @@ export interface Namespace {
     | string
     | undefined;
   /** The latest restore into the namespace; absent if there was none. */
-  readonly restore: NamespaceRestore | undefined;
+  readonly restore:
+    | NamespaceRestore
+    | undefined;
+  /** On all operations; absent if it is off. */
+  readonly limit?:
+    | RateLimit
+    | undefined;
+  /** On the writes to one key or hash tag; absent if it is off. */
+  readonly keyLimit?: RateLimit | undefined;
 }
 
 export interface Namespace_ReplicationEntry {
@@ -1193,6 +1201,13 @@ export interface Namespace_ReplicationEntry {
 export interface Namespace_CopiesEntry {
   readonly key: string;
   readonly value: number;
+}
+
+/** At most `count` operations in each period, on one node. */
+export interface RateLimit {
+  readonly count: number;
+  /** 1000, 60000 or 3600000. */
+  readonly periodMs: number;
 }
 
 export interface NamespaceRestore {
@@ -1208,7 +1223,8 @@ export interface NamespaceRestore {
 export interface ChangeNamespaceRequest {
   /**
    * One of: create, create-serial, create-siblings, alter, drop. The mode is part of the action so
-   * that an older node refuses it instead of creating an lww namespace.
+   * that an older node refuses it instead of creating an lww namespace. For the same reason,
+   * add the suffix `-with-limits` if `limit` or `key_limit` is present.
    */
   readonly action: string;
   readonly name: string;
@@ -1224,7 +1240,12 @@ export interface ChangeNamespaceRequest {
   /** Empty means quorum (serial in serial mode) for create and unchanged for alter. */
   readonly defaultLevel: string;
   /** Serial mode: the data centre whose majority decides. */
-  readonly home?: string | undefined;
+  readonly home?:
+    | string
+    | undefined;
+  /** Absent means off for create and unchanged for alter. For alter, an empty message means off. */
+  readonly limit?: RateLimit | undefined;
+  readonly keyLimit?: RateLimit | undefined;
 }
 
 export interface ChangeNamespaceRequest_ReplicationEntry {
@@ -10757,6 +10778,8 @@ function createBaseNamespace(): Namespace {
     defaultLevel: "",
     home: undefined,
     restore: undefined,
+    limit: undefined,
+    keyLimit: undefined,
   };
 }
 
@@ -10788,6 +10811,12 @@ export const Namespace: MessageFns<Namespace> = {
     }
     if (message.restore !== undefined) {
       NamespaceRestore.encode(message.restore, writer.uint32(74).fork()).join();
+    }
+    if (message.limit !== undefined) {
+      RateLimit.encode(message.limit, writer.uint32(82).fork()).join();
+    }
+    if (message.keyLimit !== undefined) {
+      RateLimit.encode(message.keyLimit, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -10881,6 +10910,22 @@ export const Namespace: MessageFns<Namespace> = {
             }
 
             message.restore = NamespaceRestore.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.limit = RateLimit.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.keyLimit = RateLimit.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -11010,6 +11055,63 @@ export const Namespace_CopiesEntry: MessageFns<Namespace_CopiesEntry> = {
   },
 };
 
+function createBaseRateLimit(): RateLimit {
+  return { count: 0, periodMs: 0 };
+}
+
+export const RateLimit: MessageFns<RateLimit> = {
+  encode(message: RateLimit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.count !== 0) {
+      writer.uint32(8).uint32(message.count);
+    }
+    if (message.periodMs !== 0) {
+      writer.uint32(16).uint32(message.periodMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RateLimit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRateLimit() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.count = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.periodMs = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseNamespaceRestore(): NamespaceRestore {
   return { backup: "", version: "", workers: 0, missing: [] };
 }
@@ -11104,7 +11206,16 @@ export const NamespaceRestore: MessageFns<NamespaceRestore> = {
 };
 
 function createBaseChangeNamespaceRequest(): ChangeNamespaceRequest {
-  return { action: "", name: "", replication: {}, defaultTtlMs: undefined, defaultLevel: "", home: undefined };
+  return {
+    action: "",
+    name: "",
+    replication: {},
+    defaultTtlMs: undefined,
+    defaultLevel: "",
+    home: undefined,
+    limit: undefined,
+    keyLimit: undefined,
+  };
 }
 
 export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
@@ -11126,6 +11237,12 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
     }
     if (message.home !== undefined) {
       writer.uint32(50).string(message.home);
+    }
+    if (message.limit !== undefined) {
+      RateLimit.encode(message.limit, writer.uint32(58).fork()).join();
+    }
+    if (message.keyLimit !== undefined) {
+      RateLimit.encode(message.keyLimit, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -11192,6 +11309,22 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
             }
 
             message.home = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.limit = RateLimit.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.keyLimit = RateLimit.decode(reader, reader.uint32());
             continue;
           }
         }

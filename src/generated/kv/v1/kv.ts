@@ -414,7 +414,11 @@ export interface Error {
     | Trace
     | undefined;
   /** For KV_RATE_LIMITED: how long to wait before the next attempt. */
-  readonly retryAfterMs?: number | undefined;
+  readonly retryAfterMs?:
+    | number
+    | undefined;
+  /** For KV_RATE_LIMITED, the limit that was reached. One of: namespace, key. */
+  readonly limitScope?: string | undefined;
 }
 
 /** The first condition that did not hold, and the state of its key. */
@@ -2699,6 +2703,7 @@ function createBaseError(): Error {
     condition: undefined,
     trace: undefined,
     retryAfterMs: undefined,
+    limitScope: undefined,
   };
 }
 
@@ -2733,6 +2738,9 @@ export const Error: MessageFns<Error> = {
     }
     if (message.retryAfterMs !== undefined) {
       writer.uint32(80).uint32(message.retryAfterMs);
+    }
+    if (message.limitScope !== undefined) {
+      writer.uint32(90).string(message.limitScope);
     }
     return writer;
   },
@@ -2828,6 +2836,14 @@ export const Error: MessageFns<Error> = {
             }
 
             message.retryAfterMs = reader.uint32();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.limitScope = reader.string();
             continue;
           }
         }

@@ -1,9 +1,11 @@
+import { formatRateLimit, type RateLimit } from '../../../core/rate-limit.js';
 import type { Action } from '../../../core/security/rights.js';
 import { AdminService, type ChangeTopologyRequest } from '../../../generated/kv/v1/admin.js';
 import type { BackupRequest } from '../../../generated/kv/v1/backup.js';
 import { RestoreService } from '../../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../../generated/kv/v1/security.js';
 import { UsersService } from '../../../generated/kv/v1/users.js';
+import { isOff, WITH_LIMITS } from '../../../rpc/wire/namespace-message.js';
 import type { ObservedCall } from './call-observer.js';
 import { methodName } from './forwarded-call.js';
 
@@ -36,6 +38,10 @@ function auditedAction(verb: string, ...target: AuditedAction['target']): Audite
 /** Formats an option, unless it has protobuf's value for "not given". */
 function option(name: string, value: string | number | undefined): string | undefined {
   return value === undefined || value === '' ? undefined : `${name}=${value}`;
+}
+
+function rate(name: string, limit: RateLimit | undefined): string | undefined {
+  return option(name, limit && formatRateLimit(isOff(limit) ? undefined : limit));
 }
 
 function replicas(replication: Readonly<Record<string, number>>): string | undefined {
@@ -95,11 +101,13 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
   describer(AdminService.changeTopology, 'cluster', topologyAction),
   describer(AdminService.changeNamespace, 'namespace', (change) =>
     auditedAction(
-      change.action,
+      change.action.replace(WITH_LIMITS, ''),
       change.name,
       replicas(change.replication),
       option('ttl-ms', change.defaultTtlMs),
       option('level', change.defaultLevel),
+      rate('limit', change.limit),
+      rate('key-limit', change.keyLimit),
     ),
   ),
   describer(AdminService.drain, 'node', ({ drained }) =>

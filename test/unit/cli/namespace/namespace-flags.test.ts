@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
+  parseLimitFlag,
   parseReplication,
   replicationIn,
   replicationNow,
@@ -49,5 +50,21 @@ describe('the --replication value', () => {
     const described = { ...DESCRIBE, nodes: [{ ...node, dc: 'a' }], replicationFactor: 3 };
     expect(replicationNow({ replication: undefined }, described)).toEqual({ a: 3 });
     expect(replicationNow({ replication: { a: 2 } }, described)).toEqual({ a: 2 });
+  });
+});
+
+describe('a limit', () => {
+  it('is a rate with a unit, or off', () => {
+    expect(parseLimitFlag('limit', '100/m')).toEqual({ count: 100, periodMs: 60_000 });
+    expect(parseLimitFlag('limit', 'off')).toBe('off');
+  });
+
+  it.each([
+    ['2000', 'use 2000/s'],
+    ['0', 'off for no limit'],
+    ['0/s', 'off for no limit'],
+    ...['', '-5/s', '1.5/s', '5/d', '1000000001/s'].map((text) => [text, 'such as 2000/s']),
+  ])('of %j is refused with the advice %j', (text, advice) => {
+    expect(() => parseLimitFlag('limit', text)).toThrow(advice);
   });
 });

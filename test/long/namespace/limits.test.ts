@@ -1,0 +1,123 @@
+import { beforeAll, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
+import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
+import type { ClientResult } from '../../../src/core/operations.js';
+import type { NamespaceChange } from '../../../src/core/views/namespace-views.js';
+import { changeFromMessage, changeToMessage } from '../../../src/rpc/wire/namespace-message.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { olderNodes } from '../../support/cluster/older-node.js';
+
+const perSecond = (count: number) => ({ count, periodMs: 1000 });
+const HOURLY = { count: 1, periodMs: 3_600_000 };
+const ALTER = { action: 'alter', defaultTtlMs: undefined, defaultLevel: undefined } as const;
+
+let cluster: BootedCluster;
+beforeAll(async () => {
+  cluster = await BootedCluster.of(3, 39);
+});
+
+function change(what: NamespaceChange, target = cluster) {
+  const received = changeFromMessage(changeToMessage(what));
+  return target.at('n1').node.admin.namespaces.change(received, 5_000);
+}
+
+async function create(name: string, spec: Partial<NamespaceSpec>): Promise<void> {
+  const { id: _id, ...defaults } = DEFAULT_NAMESPACE;
+  await cluster.run(change({ action: 'create', namespace: { ...defaults, name, ...spec } }));
+}
+
+it('a client slows down to the limit of each node, with few refusals and no failure', async () => {
+  await create('imports', { limit: perSecond(200) });
+  const { client } = cluster.client('importer');
+  const endMs = cluster.scheduler.nowMs() + 1_500;
+  let written = 0;
+  const writers = Array.from({ length: 90 }, async (_, i) => {
+    while (cluster.scheduler.nowMs() < endMs) {
+      await client.put(`k${i}`, 'v', { namespace: 'imports' });
+      if (cluster.scheduler.nowMs() < endMs) written += 1;
+    }
+  });
+  await cluster.run(Promise.all(writers));
+  expect(Math.abs(written - 900)).toBeLessThanOrEqual(90);
+  expect(client.stats().rateLimited).toBeLessThan(written / 2);
+  expect(cluster.at('n1').metrics.series('kv_limited_operations_total')).toMatchObject({
+    'imports namespace': expect.any(Number) as number,
+  });
+});
+
+it('each page of a scan counts once, and waits for its turn', async () => {
+  await create('pages', {});
+  const { client } = cluster.client('scanner');
+  const options = { namespace: 'pages' };
+  await cluster.run(
+    client.putMany(
+      [1, 2, 3, 4].map((i) => [`{t}${i}`, 'v']),
+      options,
+    ),
+  );
+  await cluster.run(change({ ...ALTER, name: 'pages', limit: perSecond(1) }));
+  const startMs = cluster.scheduler.nowMs();
+  expect(await cluster.run(client.scan({ pageSize: 1, ...options }).count())).toBe(4);
+  expect(cluster.scheduler.nowMs() - startMs).toBeGreaterThan(2_500);
+});
+
+it('a limit stays through other changes, until it is turned off', async () => {
+  await create('carts', { keyLimit: HOURLY });
+  await cluster.run(change({ ...ALTER, name: 'carts', defaultTtlMs: 60_000 }));
+  const put = { kind: 'put', key: 'k', namespace: 'carts' } as const;
+  await cluster.execute('n1', put);
+  expect(await cluster.failure(cluster.execute('n1', put))).toMatchObject({
+    code: 'KV_RATE_LIMITED',
+    outcome: 'not_applied',
+  });
+  await cluster.execute('n1', { ...put, kind: 'get' });
+  await cluster.run(change({ ...ALTER, name: 'carts', keyLimit: 'off' }));
+  await cluster.execute('n1', put);
+});
+
+it('a serial operation is not counted again by the node that it is forwarded to', async () => {
+  await create('accounts', {
+    mode: 'serial',
+    defaultLevel: 'serial',
+    replication: { dc1: 1 },
+    limit: HOURLY,
+  });
+  const put = { kind: 'put', key: 'k', namespace: 'accounts', level: '' } as const;
+  for (const name of ['n1', 'n2', 'n3']) await cluster.execute(name, put);
+});
+
+it('a limit of zero is refused', async () => {
+  const zero = change({ ...ALTER, name: 'default', limit: perSecond(0) });
+  expect((await cluster.failure(zero)).code).toBe('KV_USAGE');
+});
+
+it('a limit waits until every node supports it', async () => {
+  const mixed = await BootedCluster.of(2, 39, (one) => {
+    one.observer = olderNodes(new Map([['n2', { wireMin: 1, wireMax: 4, format: 6 }]]));
+  });
+  const limit = change({ ...ALTER, name: 'default', limit: HOURLY }, mixed);
+  expect((await mixed.failure(limit)).code).toBe('KV_PLAN_REFUSED');
+});
+
+it('a hot hash tag holds an eighth of the queue, and other keys pass', async () => {
+  const value = new Uint8Array(1024 * 1024);
+  const put = (key: string): Promise<string> =>
+    new Promise((resolve) => {
+      const request = { namespace: 'default', level: 'one', trace: false, version: undefined };
+      const done = (end: ClientResult | KvError): void => {
+        resolve(end instanceof KvError ? end.code : 'ok');
+      };
+      cluster
+        .at('n1')
+        .node.execute({ kind: 'put', key: utf8Encode(key), value, ttlMs: undefined, ...request }, 2_000, done);
+    });
+  const keys = [...Array.from({ length: 8 }, (_, i) => `{hot}${i}`), 'cold'];
+  const fits = LIMITS.clientQueueBytes / 8 / value.length - 1;
+  expect(await cluster.run(Promise.all(keys.map(put)))).toEqual(
+    keys.map((key, i) => (i < fits || key === 'cold' ? 'ok' : 'KV_OVERLOADED')),
+  );
+  expect(await cluster.run(put('{hot}again'))).toBe('ok');
+});
