@@ -6,8 +6,8 @@ import {
   resultValueBytes,
   type ClientRequest,
   type ClientResult,
-  type WriteRequest,
 } from '../core/operations.js';
+import { isStoredRefusal, stamped } from '../core/retried-write.js';
 import type { RetryBudget } from '../core/retry-budget.js';
 import { HandshakeError } from '../core/security/handshake-error.js';
 import { formatVersion, type Version } from '../core/version/version.js';
@@ -75,13 +75,6 @@ export interface OperationCall {
   readonly start: number;
   readonly signal: AbortSignal | undefined;
 }
-
-/** Refusals that a retry stores under its id, which rules out all earlier attempts. */
-const FINAL: ReadonlySet<string> = new Set([
-  'KV_CONDITION_FAILED',
-  'KV_NOT_A_COUNTER',
-  'KV_COUNTER_OVERFLOW',
-]);
 
 const DELAY_MS = 25;
 /** Backoff while waiting for the retry budget. */
@@ -523,18 +516,6 @@ class Operation implements Sendable, AttemptOwner {
 }
 
 /**
- * Copies the write with a new version. Lists each field, because object spread is slow on this hot
- * path.
- */
-function stamped(request: WriteRequest, version: Version): WriteRequest {
-  if (request.kind === 'transact' || request.context !== undefined) return { ...request, version };
-  const { namespace, key, level, trace } = request;
-  if (request.kind === 'delete') return { kind: 'delete', namespace, key, level, trace, version };
-  const { value, ttlMs, expiresAtMs } = request;
-  return { kind: 'put', namespace, key, value, ttlMs, expiresAtMs, level, trace, version };
-}
-
-/**
  * Whether the result shows a responsive node. Even a timeout reported by the node does not count: a
  * node that slow should not be tried first.
  */
@@ -550,12 +531,6 @@ function withoutOwnRepeat(result: ClientResult): ClientResult {
   const isOwn =
     result.kind === 'written' && result.repeated === true && result.idExpiresAtMs === undefined;
   return isOwn ? { ...result, repeated: false } : result;
-}
-
-/** Whether the error is a refusal that the partition has stored, so that no attempt can apply. */
-function isStoredRefusal(request: ClientRequest, { code }: KvError): boolean {
-  if (request.kind !== 'transact' || !FINAL.has(code)) return false;
-  return request.isRetry === true || request.id !== undefined;
 }
 
 /** Prepends the client's own steps to the coordinator's trace. */

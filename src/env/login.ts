@@ -13,7 +13,7 @@ export interface Credentials {
 export interface Login {
   /** Undefined for an anonymous caller. */
   readonly user: string | undefined;
-  /** Equal for logins that have the same rights and audit lines, so that they may share work. */
+  /** Equal for logins that have the same rights and audit lines, so that they may share work. It changes when the audit setting does. */
   readonly identity: string;
   /** Aborts when the login is no longer accepted, for example after a revocation. */
   readonly ended: AbortSignal;
@@ -28,7 +28,7 @@ export interface Login {
   ): void;
   /** Returns one page of a scan. @throws KvError */
   scan(request: ScanRequest, remainingMs: number): Promise<ScanResult>;
-  /** Returns the error that an operation would get for a missing role, without running it. */
+  /** Returns the error that an operation would get for a missing role, and audits the refusal. */
   refusal(action: 'read' | 'write', namespace: string): KvError | undefined;
   /** Returns the mode of a namespace as far as it is known here, without waiting. */
   modeOf(namespace: string): NamespaceMode | undefined;

@@ -182,6 +182,11 @@ export class KvNode {
     return this.#services.metadata;
   }
 
+  /** Learns the metadata that a majority of the voters has applied. @throws KvError */
+  syncWithVoters(remainingMs: number): Promise<void> {
+    return this.#services.metadata.syncWithVoters(remainingMs);
+  }
+
   /**
    * Whether the node has read a peer's clock since startup, or has no peers. Until then it issues
    * no timestamps.

@@ -41,6 +41,7 @@ const COLUMNS: readonly Column<DevNode>[] = [
   { title: 'CLIENTS', cell: (node) => node.listen },
   { title: 'PEERS', cell: (node) => node.peer },
   { title: 'HTTP', cell: (node) => node.http },
+  { title: 'REDIS', cell: (node) => node.redis ?? '-' },
 ];
 
 function roleOf({ state }: DevNode): 'ok' | 'warn' | 'bad' {

@@ -11,6 +11,8 @@ export interface DevNode {
   readonly listen: string;
   readonly peer: string;
   readonly http: string;
+  /** Absent if an older release runs the cluster. */
+  readonly redis?: string | undefined;
 }
 
 /** The state that the supervisor publishes in `state.json` and over its socket. */

@@ -6,14 +6,17 @@ import { nodePaths, type NodePaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
 import type { DevNode, DevNodeState } from './dev-state.js';
 import { endOfLog, failedStart } from './failed-start.js';
-import type { NodePorts } from './ports.js';
+import type { NodePorts, RedisPorts } from './ports.js';
 
 const READY_MS = 30_000;
+const REDIS_PORT_ATTEMPTS = 8;
 
 export interface NodeProcessOptions {
   readonly dir: string;
   readonly name: string;
   readonly ports: NodePorts;
+  /** The port for Redis clients, and the source of another if a process takes it. */
+  readonly redis: { readonly port: number; readonly others: RedisPorts };
   /** The launcher that starts `kv`. */
   readonly binary: string;
   /** Called on every state change. */
@@ -28,6 +31,8 @@ export class NodeProcess {
   readonly name: string;
   readonly #options: NodeProcessOptions;
   readonly #paths: NodePaths;
+  #redisAddress: string;
+  #isWanted = false;
   #child: ChildProcess | undefined;
   #state: DevNodeState = 'stopped';
   #exited: Promise<void> = Promise.resolve();
@@ -35,6 +40,7 @@ export class NodeProcess {
   constructor(options: NodeProcessOptions) {
     this.name = options.name;
     this.#options = options;
+    this.#redisAddress = `127.0.0.1:${options.redis.port}`;
     this.#paths = nodePaths(options.dir, options.name);
   }
 
@@ -47,6 +53,7 @@ export class NodeProcess {
       listen: `127.0.0.1:${ports.client}`,
       peer: `127.0.0.1:${ports.peer}`,
       http: `127.0.0.1:${ports.http}`,
+      redis: this.#redisAddress,
     };
   }
 
@@ -75,15 +82,24 @@ export class NodeProcess {
   async start(extra: readonly string[]): Promise<void> {
     if (this.#child !== undefined) return;
     mkdirSync(dirname(this.#paths.logFile), { recursive: true });
-    rmSync(this.#paths.readyFile, { force: true });
-    const from = endOfLog(this.#paths.logFile);
-    this.#spawn(extra);
-    await this.#ready(from);
+    this.#isWanted = true;
+    for (let attempt = 1; ; attempt++) {
+      rmSync(this.#paths.readyFile, { force: true });
+      const from = endOfLog(this.#paths.logFile);
+      this.#spawn(extra);
+      try {
+        await this.#ready(from);
+        break;
+      } catch (error) {
+        if (attempt === REDIS_PORT_ATTEMPTS || !(await this.#movedRedisPort(error))) throw error;
+      }
+    }
     this.#enter('running');
   }
 
   /** Drains the node, and kills it after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
+    this.#isWanted = false;
     const child = this.#child;
     if (child === undefined) return;
     // A paused process handles no signals until it resumes.
@@ -115,6 +131,14 @@ export class NodeProcess {
     this.#enter('running');
   }
 
+  /** No peer knows the Redis port, so a node may take another. Returns whether to start again. */
+  async #movedRedisPort(error: unknown): Promise<boolean> {
+    const isInUse = error instanceof KvError && error.code === 'KV_ADDRESS_IN_USE';
+    if (!isInUse || !error.message.includes(`${this.#redisAddress} `)) return false;
+    this.#redisAddress = `127.0.0.1:${await this.#options.redis.others.take()}`;
+    return this.#isWanted && this.#child === undefined;
+  }
+
   #spawn(extra: readonly string[]): void {
     const { name, ports, binary } = this.#options;
     const log = openSync(this.#paths.logFile, 'a');
@@ -126,6 +150,7 @@ export class NodeProcess {
         ...['node', 'start', '--name', name, '--data-dir', this.#paths.dataDir],
         ...['--listen', at(ports.client), '--peer-listen', at(ports.peer)],
         ...['--http-listen', at(ports.http), '--ready-file', this.#paths.readyFile],
+        ...['--redis-listen', this.#redisAddress],
         // Treat each node as a separate host, or all replicas would share one.
         ...['--host', name, '--log-format', 'json', ...extra],
         // A development cluster can grow without operator approval.

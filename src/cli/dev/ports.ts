@@ -1,6 +1,8 @@
 import { createServer } from 'node:net';
 import { KvError } from '../../core/errors.js';
 
+const LAST_REDIS_PORT = 7_000;
+
 /** A node's three loopback ports. */
 export interface NodePorts {
   readonly client: number;
@@ -18,6 +20,20 @@ export async function freePorts(wanted: NodePorts): Promise<NodePorts> {
   if ((await busyPorts(wanted)).length === 0) return wanted;
   const [client, peer, http] = await anyPorts(3);
   return { client: client ?? 0, peer: peer ?? 0, http: http ?? 0 };
+}
+
+/** Hands out the ports for Redis clients: 6379, where they look by default, then the next free ones. */
+export class RedisPorts {
+  #next = 6379;
+
+  async take(): Promise<number> {
+    while (this.#next < LAST_REDIS_PORT) {
+      const port = this.#next++;
+      if (await isFree(port)) return port;
+    }
+    const [port = 0] = await anyPorts(1);
+    return port;
+  }
 }
 
 /** Returns the ports that are in use. */

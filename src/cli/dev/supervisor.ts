@@ -19,7 +19,7 @@ import {
 import { devHint } from './dev-hint.js';
 import { readDevState, writeDevState, type DevState } from './dev-state.js';
 import { NodeProcess } from './node-process.js';
-import { freePorts, recordedPorts, samePorts, defaultPorts } from './ports.js';
+import { freePorts, recordedPorts, RedisPorts, samePorts, defaultPorts } from './ports.js';
 
 const DEFAULT_NODES = 3;
 const STOP_MS = 12_000;
@@ -66,6 +66,7 @@ export interface SupervisorOptions {
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #paths: DevPaths;
+  readonly #redisPorts = new RedisPorts();
   #nodes: readonly NodeProcess[] = [];
   #claim: Claim | undefined;
   readonly #abort = new AbortController();
@@ -206,7 +207,8 @@ export class Supervisor {
       const ports = hasIdentity(dir, name)
         ? await samePorts(name, wanted)
         : await freePorts(wanted);
-      nodes.push(new NodeProcess({ dir, name, binary, changed, ports }));
+      const redis = { port: await this.#redisPorts.take(), others: this.#redisPorts };
+      nodes.push(new NodeProcess({ dir, name, binary, changed, ports, redis }));
     }
     this.#nodes = [...this.#nodes, ...nodes];
     await this.#certify(names);

@@ -32,7 +32,7 @@ interface DevRequest {
 export default class Dev extends DevCommand {
   static override readonly summary = 'run a local three-node cluster until Ctrl-C';
 
-  static override readonly description = `Starts node processes on loopback, waits until they agree on the ring, and opens the dashboard. Without a terminal, it prints the status and runs until it receives a signal. Data is kept for the next run. In another terminal, try \`kv status\`, \`kv put\`, \`kv dev kill n2\` and \`kv dev start n2\`.
+  static override readonly description = `Starts node processes on loopback, waits until they agree on the ring, and opens the dashboard. Without a terminal, it prints the status and runs until it receives a signal. Data is kept for the next run. In another terminal, try \`kv status\`, \`kv put\`, \`kv dev kill n2\` and \`kv dev start n2\`. Each node also serves Redis clients, on port 6379 or the next free one; \`kv dev status\` lists the ports.
 
 If the local cluster is already running, this command opens its dashboard and leaves it running when you quit. Without a terminal, it prints the status and exits.`;
 
@@ -94,7 +94,9 @@ If the local cluster is already running, this command opens its dashboard and le
     await this.note(`starting a local cluster in ${wanted.dir}`);
     try {
       await supervisor.start();
-      if (!signal.aborted) await this.#show(supervisor, wanted.dashboard, signal);
+      if (signal.aborted) return;
+      await this.#noteRedis(supervisor.state());
+      await this.#show(supervisor, wanted.dashboard, signal);
     } catch (error) {
       // Ctrl-C during startup is expected to make the start fail.
       if (!signal.aborted) throw error;
@@ -111,6 +113,7 @@ If the local cluster is already running, this command opens its dashboard and le
       state = await callSupervisor(devPaths(dir).socket, { op: 'grow', nodes: count }, signal);
     }
     if (state === undefined || signal.aborted) return;
+    await this.#noteRedis(state);
     if (await this.#wantsDashboard(wanted.dashboard)) {
       await this.#dashboard(state, { signal, stopsCluster: false });
       await this.note('the local cluster is still running');
@@ -119,6 +122,11 @@ If the local cluster is already running, this command opens its dashboard and le
     }
     await this.#printStatus(state);
     await this.#adviseStop(dir);
+  }
+
+  async #noteRedis({ nodes }: DevState): Promise<void> {
+    const addresses = nodes.flatMap(({ redis }) => redis ?? []);
+    if (addresses.length > 0) await this.note(`Redis clients connect to ${addresses.join(', ')}`);
   }
 
   /** Points to the help for stopping the cluster, so that pasting the advice is harmless. */

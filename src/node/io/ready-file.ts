@@ -16,11 +16,20 @@ export interface ReadyFacts {
   readonly listen: string;
   readonly peer: string;
   readonly http: string;
+  /** Only with `--redis-listen`. */
+  readonly redis?: string | undefined;
   readonly dataDir: string;
 }
 
+/** Other nodes do not learn the Redis address. */
+type BoundAddresses = NodeAddresses & { readonly redis: HostPort | undefined };
+
 /** Collects the ready file's contents for the node in this process. */
-export function readyFacts(config: NodeConfig, addresses: NodeAddresses, node: KvNode): ReadyFacts {
+export function readyFacts(
+  config: NodeConfig,
+  addresses: BoundAddresses,
+  node: KvNode,
+): ReadyFacts {
   const at = (listen: HostPort, port: number): string => formatAddress({ host: listen.host, port });
   return {
     name: node.name,
@@ -30,6 +39,7 @@ export function readyFacts(config: NodeConfig, addresses: NodeAddresses, node: K
     listen: at(config.listen, addresses.clientPort),
     peer: at(config.peerListen, addresses.peerPort),
     http: at(config.httpListen, addresses.httpPort),
+    redis: addresses.redis && formatAddress(addresses.redis),
     dataDir: config.dataDir,
   };
 }

@@ -19,6 +19,7 @@ import { auditCalls } from '../security/io/audit-calls.js';
 import { AuditLog } from '../security/io/audit-log.js';
 import { PortSecurity } from '../security/io/port-security.js';
 import { keepMetadataPrivate } from '../security/io/private-metadata.js';
+import type { Inbound } from '../security/io/tls-inbound.js';
 import { serveRecoveries } from '../security/io/user-recovery.js';
 import { LogDisk } from '../store/log/log-disk.js';
 import { adminFacade } from './admin-facade.js';
@@ -39,6 +40,8 @@ import { PeerFinder } from './peer-finder.js';
 import type { PinoLogger } from './process/pino-logger.js';
 import { NodeProcessFacts } from './process/process-facts.js';
 import { clearReadyFile, readyFacts, writeReadyFile, type ReadyFacts } from './ready-file.js';
+import { nodeRedisPort } from './redis/node-redis-port.js';
+import type { RedisPort } from './redis/redis-port.js';
 import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
 import { SystemClock } from './system-clock.js';
 import { SystemRandom } from './system-random.js';
@@ -71,6 +74,8 @@ interface Listeners {
   readonly client: GrpcClientServer;
   readonly peers: GrpcTransport;
   readonly http: HttpListener;
+  readonly redis: RedisPort | undefined;
+  readonly redisAddress: HostPort | undefined;
   readonly tls: PortSecurity;
   readonly audit: AuditLog;
   readonly addresses: NodeAddresses;
@@ -181,13 +186,14 @@ function serve(parts: {
   const { config, log, listeners, node, failed, finder, ballast } = parts;
   const follow = (): void => {
     listeners.client.setServing(node.readiness.refusesClients() === undefined);
+    listeners.redis?.review();
   };
   node.readiness.subscribe(follow);
   follow();
   listeners.audit.start(node.name);
   listeners.client.entered();
   node.metadata.subscribe(() => listeners.client.reviewCallers());
-  const ready = readyFacts(config, listeners.addresses, node);
+  const ready = readyFacts(config, { ...listeners.addresses, redis: listeners.redisAddress }, node);
   warnOfOpenPorts(node, listeners.tls, log);
   const name = node.metadata.current()?.metadata.clusterName;
   if (config.clusterName !== undefined && config.clusterName !== name)
@@ -197,6 +203,7 @@ function serve(parts: {
   log.info(`serving clients on ${ready.listen}, peers on ${ready.peer}, http on ${ready.http}`, {
     ...ready,
   });
+  if (ready.redis !== undefined) log.info(`serving Redis clients on ${ready.redis}`);
   if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
   const draining = new AbortController();
   keepMetadataPrivate(node.metadata, config.dataDir, log);
@@ -212,7 +219,8 @@ function serve(parts: {
     reportWaiting: (how) => reportWaiting(node, ready.listen, how),
     drain: async () => {
       draining.abort();
-      await filled;
+      // A Redis command may need several operations, and its client cannot retry them elsewhere.
+      await Promise.all([filled, listeners.redis?.drain()]);
       // Redirect clients and deliver their pending replies before closing their sessions.
       await Promise.all([node.leave(), finder.stop(), listeners.client.drain(CLIENT_DRAIN_MS)]);
       await node.drain();
@@ -225,7 +233,7 @@ function serve(parts: {
 async function openListeners(
   config: NodeConfig,
   parts: {
-    readonly base: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'metrics'>;
+    readonly base: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'metrics' | 'facts'>;
     readonly metrics: PrometheusMetrics;
     readonly node: () => KvNode | undefined;
     /** The error that clients get until the node exists. */
@@ -264,24 +272,45 @@ async function openListeners(
     gate: tls.gate,
     dcOf: (nodeId) => memberOf(metadata() ?? { members: [] }, nodeId)?.dc,
   });
+  const own = {
+    ...base,
+    ...tls.listener('redis'),
+    release: base.facts.release,
+    audit,
+    node,
+    starting,
+  };
+  const redis =
+    config.redis.listen && nodeRedisPort({ ...own, config: config.redis, gate: client.gate });
+  return await bind(config, { client, peers, redis, tls, audit }, httpFacade(config, tls, parts));
+}
+
+/** Binds all ports, or none. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
+async function bind(
+  config: NodeConfig,
+  servers: Omit<Listeners, 'http' | 'addresses' | 'redisAddress'>,
+  facade: HttpFacade,
+): Promise<Listeners> {
+  const { client, peers, redis, tls } = servers;
   let http: HttpListener | undefined;
   try {
     const clientPort = await client.listen(config.listen);
     const peerPort = await peers.listen(config.peerListen);
-    http = await listenHttp(
-      config.httpListen,
-      httpFacade(config, tls, parts),
-      tls.listener('http'),
-    );
+    http = await listenHttp(config.httpListen, facade, tls.listener('http'));
+    const { listen } = config.redis;
+    const redisAddress = listen && redis && { host: listen.host, port: await redis.listen() };
     const bound = [
       { ...config.listen, port: clientPort },
       { ...config.peerListen, port: peerPort },
+      ...(redisAddress === undefined ? [] : [redisAddress]),
     ];
-    tls.start({ client, peers, http, bound });
+    const connections = (): Inbound[] => [...client.connections(), ...(redis?.connections() ?? [])];
+    tls.start({ client: { connections }, peers, http, bound });
     const addresses = { host: config.advertise, clientPort, peerPort, httpPort: http.port };
-    return { client, peers, http, tls, audit, addresses };
+    return { ...servers, http, addresses, redisAddress };
   } catch (error) {
     client.close();
+    redis?.close();
     await peers.close();
     await http?.close();
     throw error;
@@ -327,8 +356,10 @@ function httpFacade(
   };
 }
 
-async function closeListeners({ client, peers, http, tls, audit }: Listeners): Promise<void> {
+async function closeListeners(listeners: Listeners): Promise<void> {
+  const { client, peers, http, redis, tls, audit } = listeners;
   tls.stop();
+  redis?.close();
   client.close();
   await peers.close();
   await http.close();

@@ -7,6 +7,7 @@ import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import type { Random } from '../../env/random.js';
 import type { PeerLink } from '../../env/transport.js';
+import { Deferred } from '../../stdx/deferred.js';
 import type { LivenessService, PeerDirectory } from '../services.js';
 import type { LogReplica } from './log-replica.js';
 
@@ -95,6 +96,26 @@ export class LogPuller {
     );
   }
 
+  /**
+   * Pulls from the voters, and resolves once a majority of them has replied.
+   * @throws KvError KV_NO_VOTER_MAJORITY
+   */
+  async pullFromVoters(remainingMs: number): Promise<void> {
+    const { logReplica, self } = this.#options;
+    const voters = logReplica.state()?.voters ?? [];
+    let needed = Math.floor(voters.length / 2) + 1;
+    const majority = new Deferred<void>();
+    const pulls = voters.map(async (voter) => {
+      const hasReplied = voter === self || (await this.#tryPull(voter, remainingMs));
+      if (hasReplied && --needed === 0) majority.resolve();
+    });
+    await Promise.race([majority.promise, Promise.all(pulls)]);
+    if (needed > 0)
+      throw new KvError('KV_NO_VOTER_MAJORITY', 'too few voters replied to confirm the metadata', {
+        hints: ['kv status'],
+      });
+  }
+
   stop(): void {
     this.#stopped = true;
     this.#retry?.cancel();
@@ -128,13 +149,15 @@ export class LogPuller {
     if (!this.#stopped && logReplica.awaited() > logReplica.epoch()) this.#retryLater();
   }
 
-  async #tryPull(source: NodeId, timeoutMs: number): Promise<void> {
+  /** Returns whether the peer replied. */
+  async #tryPull(source: NodeId, timeoutMs: number): Promise<boolean> {
     const { directory, log } = this.#options;
     const link = directory.linkTo(source);
-    if (link === undefined) return;
+    if (link === undefined) return false;
     try {
       await this.pullFrom(link, timeoutMs);
       this.#pulls.ok.inc();
+      return true;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#pulls.failed.inc();
@@ -143,6 +166,7 @@ export class LogPuller {
       // the log is too new.
       if (error.code === 'KV_FORMAT_UNKNOWN' && link.remote() !== undefined)
         this.#options.onFatal(error);
+      return false;
     }
   }
 

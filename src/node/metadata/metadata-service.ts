@@ -95,6 +95,11 @@ export class LogService implements MetadataService {
     await this.#puller.pullFromOthers();
   }
 
+  /** Learns what a majority of the voters has applied. @throws KvError KV_NO_VOTER_MAJORITY */
+  async syncWithVoters(remainingMs: number): Promise<void> {
+    await this.#puller.pullFromVoters(remainingMs);
+  }
+
   /** Signals that this node may now vote and propose. */
   resume(): void {
     this.#upkeep.resume();

@@ -93,8 +93,8 @@ describe('the local cluster of kv dev', () => {
     const [head = '', titles = '', n1 = ''] = stdout.split('\n');
     expect(code).toBe(0);
     expect(head).toMatch(/^local cluster in .*: process \d+, background$/);
-    expect(titles).toMatch(/^NODE +STATE +PID +CLIENTS +PEERS +HTTP$/);
-    expect(n1).toMatch(/^n1 +running +\d+ +127\.0\.0\.1:\d+ +127\.0\.0\.1:\d+ +127\.0\.0\.1:\d+$/);
+    expect(titles).toMatch(/^NODE +STATE +PID +CLIENTS +PEERS +HTTP +REDIS$/);
+    expect(n1).toMatch(/^n1 +running +\d+( +127\.0\.0\.1:\d+){4}$/);
   });
 
   it('kills and restarts a node', async () => {

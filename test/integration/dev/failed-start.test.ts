@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { callSupervisor, serveControl } from '../../../src/cli/dev/control-socket.js';
 import { nodePaths } from '../../../src/cli/dev/dev-dir.js';
 import { NodeProcess } from '../../../src/cli/dev/node-process.js';
+import { RedisPorts } from '../../../src/cli/dev/ports.js';
 import { failureOf } from '../../../src/cli/errors/exit-codes.js';
 import { errorEnvelope } from '../../../src/cli/output/envelope.js';
 import { KvError } from '../../../src/core/errors.js';
@@ -41,6 +42,7 @@ async function startThatPrints(lines: readonly string[], exit: number): Promise<
   const node = new NodeProcess({
     ...{ dir, name: 'n2', binary, changed: () => undefined },
     ports: { client: 1, peer: 2, http: 3 },
+    redis: { port: 4, others: new RedisPorts() },
   });
   return await node.start([]).catch((error: unknown) => error);
 }

@@ -4,6 +4,7 @@ import { formatDuration } from '../../../stdx/duration.js';
 import { formatSize } from '../../../stdx/size.js';
 import { readIdentity } from '../../identity/identity-file.js';
 import { LevelDisk } from '../level/level-disk.js';
+import { describeRedis } from '../redis/redis-settings.js';
 import type { RawSettings } from './gather-settings.js';
 import { nodeConfig, tlsDirOf } from './node-config.js';
 import { NODE_SETTINGS, type NodeSettingName } from './node-settings.js';
@@ -39,6 +40,7 @@ export async function describeSettings(raw: RawSettings): Promise<{
     listen: formatAddress(config.listen),
     'peer-listen': formatAddress(config.peerListen),
     'http-listen': formatAddress(config.httpListen),
+    ...describeRedis(config.redis),
     advertise: config.advertise,
     'tls-dir': resolve(tlsDirOf(config)),
     'metrics-access': config.metricsAccess,

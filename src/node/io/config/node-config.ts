@@ -7,6 +7,7 @@ import { isStrictName } from '../../../core/metadata/names.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { isWildcard, parsePort, type HostPort } from '../../../host/host-port.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
+import { redisConfig, type RedisConfig } from '../redis/redis-settings.js';
 import type { RawSettings } from './gather-settings.js';
 import type { NodeSettingName } from './node-settings.js';
 import { type LogLevel, type SettingValue } from './setting-values.js';
@@ -29,6 +30,7 @@ export interface NodeConfig {
   readonly listen: HostPort;
   readonly peerListen: HostPort;
   readonly httpListen: HostPort;
+  readonly redis: RedisConfig;
   /** The host that peers and clients use to reach this node. */
   readonly advertise: string;
   /** If undefined, the node looks in its data directory; see `tlsDirOf`. */
@@ -75,6 +77,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     listen,
     peerListen: raw['peer-listen']?.value ?? offset(listen, PEER_OFFSET, 'peer-listen'),
     httpListen: httpListenOf(raw),
+    redis: redisConfig(raw),
     advertise: raw.advertise?.value ?? defaultAdvertise(listen),
     tlsDir: raw['tls-dir']?.value,
     metricsAccess: raw['metrics-access']?.value ?? 'auto',

@@ -1,3 +1,5 @@
+import { REDIS_SETTINGS } from '../redis/redis-settings.js';
+
 /** A node setting, available as the flag `--NAME`, the variable `KV_NODE_NAME` and a TOML key. */
 interface NodeSetting {
   readonly name: string;
@@ -71,6 +73,7 @@ export const NODE_SETTINGS = [
     fallback: 'port + 2000',
     help: '/metrics, /livez and /readyz',
   },
+  ...REDIS_SETTINGS,
   {
     name: 'advertise',
     value: 'text',

@@ -6,6 +6,7 @@ import { isWildcard, parseAddress, splitList, type HostPort } from '../../../hos
 import { parsePath } from '../../../host/paths.js';
 import { formatDuration, parseDuration } from '../../../stdx/duration.js';
 import { formatSize, parseSize } from '../../../stdx/size.js';
+import { REDIS_PARSERS } from '../redis/redis-settings.js';
 import type { NodeSettingName } from './node-settings.js';
 
 const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
@@ -93,6 +94,8 @@ const PARSERS = {
   listen: parseAddress,
   'peer-listen': parseAddress,
   'http-listen': parseAddress,
+  ...REDIS_PARSERS,
+  'redis-strict': parseBoolean,
   advertise: parseHost,
   'tls-dir': parsePath,
   'metrics-access': oneOf(['auto', 'open', 'certificate'] as const),

@@ -7,9 +7,10 @@ import { Caller, type MetadataSource } from '../../../core/security/caller.js';
 import { admittedCaller, type AdmittedCaller } from '../../../core/security/requester.js';
 import type { Proof } from '../../../core/security/rights.js';
 import type { Clock } from '../../../env/clock.js';
+import type { Credentials } from '../../../env/login.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
 import type { ForwardRequest, ForwardResponse } from '../../../generated/kv/v1/admin.js';
-import type { Rule } from '../../../rpc/access-rule.js';
+import { VIEW, type Rule } from '../../../rpc/access-rule.js';
 import { claimIn } from '../../../rpc/caller-header.js';
 import { assert } from '../../../stdx/assert.js';
 import { AdmittedCalls, type Admitted } from '../../security/io/admitted-calls.js';
@@ -111,6 +112,18 @@ export class AccessGate {
     const refusal = authorizeNeed(caller, need);
     if (refusal !== undefined) throw refusal;
     return admittedCaller(caller, need);
+  }
+
+  /** Logs in a connection of another protocol, with the same checks and limits. @throws KvError */
+  async logIn(connection: Inbound, credentials: Credentials | undefined): Promise<Caller> {
+    // A colon would move the rest of the name into the password.
+    const pair = credentials && `${credentials.user.replaceAll(':', ' ')}:${credentials.password}`;
+    const header = pair && `Basic ${Buffer.from(pair).toString('base64')}`;
+    const caller = await this.#parts.authenticator.identify(connection, header);
+    const refusal = authorizeNeed(caller, VIEW);
+    if (refusal === undefined) return caller;
+    this.refused(caller, { method: 'WhoAmI', need: VIEW }, refusal);
+    throw refusal;
   }
 
   /** Counts and reports a refusal. */

@@ -76,6 +76,11 @@ export class GrpcClientServer {
     return this.#listener.listen(address);
   }
 
+  /** Checks the logins of the Redis port too. */
+  get gate(): AccessGate {
+    return this.#gate;
+  }
+
   /** Returns the open connections. */
   connections(): Inbound[] {
     return this.#listener.connections();

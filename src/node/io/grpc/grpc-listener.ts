@@ -116,17 +116,7 @@ export class GrpcListener {
       this.#acceptor.accept(socket);
     });
     this.#listening = listening;
-    return new Promise((resolve, reject) => {
-      listening.once('error', (error: NodeJS.ErrnoException) => {
-        reject(listenError(address, error));
-      });
-      listening.listen(address.port, address.host, () => {
-        const bound = listening.address();
-        if (bound === null || typeof bound === 'string')
-          reject(new KvError('KV_INTERNAL', 'the TCP server has no port'));
-        else resolve(bound.port);
-      });
-    });
+    return listenOn(listening, address);
   }
 
   /** Counts an invalid frame and closes the call's connection, including its other calls. */
@@ -161,6 +151,21 @@ export class GrpcListener {
     this.badFrames.inc();
     this.#log.warn('closed a connection that sent an invalid frame', { peer, why });
   }
+}
+
+/** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
+export function listenOn(listening: NetServer, address: ListenAddress): Promise<number> {
+  return new Promise((resolve, reject) => {
+    listening.once('error', (error: NodeJS.ErrnoException) => {
+      reject(listenError(address, error));
+    });
+    listening.listen(address.port, address.host, () => {
+      const bound = listening.address();
+      if (bound === null || typeof bound === 'string')
+        reject(new KvError('KV_INTERNAL', 'the TCP server has no port'));
+      else resolve(bound.port);
+    });
+  });
 }
 
 function listenError({ host, port }: ListenAddress, error: NodeJS.ErrnoException): KvError {

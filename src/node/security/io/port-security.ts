@@ -28,10 +28,11 @@ interface Port {
 
 /** A node's listeners and the addresses that they are bound to. */
 export interface Ports {
+  /** Includes the connections of Redis clients. */
   readonly client: Port;
   readonly peers: Port & Pick<NodeTls, 'link'>;
   readonly http: Port;
-  /** The client and peer addresses. The HTTP port gives no access to the data. */
+  /** The client, peer and Redis addresses. The HTTP port gives no access to the data. */
   readonly bound: readonly HostPort[];
 }
 
@@ -41,7 +42,7 @@ const RELOAD_MS = 10_000;
 /** Bounds the size of a report. */
 const MAX_LISTED = 32;
 
-/** TLS on a node's three ports: its files, their reload, and the connections that rely on them. */
+/** TLS on a node's ports: its files, their reload, and the connections that rely on them. */
 export class PortSecurity implements NodeTls {
   readonly directory: TlsDirectory;
   readonly refusals: Refusals;
@@ -84,8 +85,9 @@ export class PortSecurity implements NodeTls {
     readonly tls: TlsSource;
     readonly handshakeFailed: (host: string, why: string) => void;
   } {
+    const isForClients = name === 'client' || name === 'redis';
     return {
-      tls: name === 'client' ? { current: () => this.#filesForClient() } : this.directory,
+      tls: isForClients ? { current: () => this.#filesForClient() } : this.directory,
       handshakeFailed: (host, why) => this.refusals.add(name, host, `no TLS 1.3 handshake: ${why}`),
     };
   }

@@ -18,14 +18,16 @@ export interface TlsSource {
 
 export interface AcceptorParts {
   readonly tls: TlsSource | undefined;
-  /** The protocol to offer with ALPN. */
-  readonly protocol: 'h2' | 'http/1.1';
+  /** The protocol to offer with ALPN, if there is a name for it. */
+  readonly protocol: 'h2' | 'http/1.1' | undefined;
   /** Takes a plain socket, or a TLS socket after its handshake. */
   readonly serve: (socket: Socket, inbound: Inbound) => void;
   /** Called with OpenSSL's reason when a handshake fails. */
   readonly failed: (host: string, why: string) => void;
   /** How long the first byte and the handshake may take together. */
   readonly openingMs?: number;
+  /** Sets no deadline for the first byte, because connection pools may send nothing for long. */
+  readonly allowsIdle?: boolean;
 }
 
 /** Every TLS connection starts with this record type. No HTTP request does. */
@@ -69,8 +71,12 @@ export class Acceptor {
       this.#serve(socket);
       return;
     }
-    accepted.deadline = setTimeout(() => socket.destroy(), this.#parts.openingMs ?? OPENING_MS);
+    const startDeadline = (): void => {
+      accepted.deadline ??= setTimeout(() => socket.destroy(), this.#parts.openingMs ?? OPENING_MS);
+    };
+    if (this.#parts.allowsIdle !== true) startDeadline();
     socket.once('readable', () => {
+      startDeadline();
       this.#route(socket);
     });
   }
@@ -127,7 +133,7 @@ export class Acceptor {
       cert: files.cert,
       key: files.key,
       minVersion: 'TLSv1.3',
-      ALPNProtocols: [this.#parts.protocol],
+      ALPNProtocols: this.#parts.protocol && [this.#parts.protocol],
       // Each port decides what a bad certificate means, so that clients can get a coded error.
       requestCert: true,
       rejectUnauthorized: false,

@@ -3,7 +3,7 @@ import type { NodeEnv } from '../../../env/env.js';
 import type { Counter } from '../../../env/metrics.js';
 import type { EventSink } from '../../services.js';
 
-type Listener = 'client' | 'peer' | 'http';
+type Listener = 'client' | 'peer' | 'http' | 'redis';
 
 /** A refusal is reported again after it has not occurred for this long. */
 const QUIET_MS = 10 * 60_000;
@@ -28,7 +28,12 @@ export class Refusals {
         help: 'Failed TLS handshakes, and peers or scrapes without an acceptable certificate.',
         labels: { listener },
       });
-    this.#counters = { client: counter('client'), peer: counter('peer'), http: counter('http') };
+    this.#counters = {
+      client: counter('client'),
+      peer: counter('peer'),
+      http: counter('http'),
+      redis: counter('redis'),
+    };
   }
 
   /** Records that this node refused a connection. */

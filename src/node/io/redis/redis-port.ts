@@ -1,0 +1,105 @@
+import { createServer, type Server } from 'node:net';
+import type { Timer } from '../../../env/clock.js';
+import type { LogIn } from '../../../env/login.js';
+import type { Connection } from '../../../redis/connection.js';
+import { serveSocket } from '../../../redis/io/serve-socket.js';
+import { LISTENER_LIMITS } from '../../../redis/listener-limits.js';
+import { RedisServer, type RedisServerParts } from '../../../redis/redis-server.js';
+import { assert } from '../../../stdx/assert.js';
+import { Acceptor } from '../../security/io/tls-acceptor.js';
+import type { Inbound } from '../../security/io/tls-inbound.js';
+import { listenOn, type ListenerEnv } from '../grpc/grpc-listener.js';
+import type { RedisConfig } from './redis-settings.js';
+
+export interface RedisPortParts
+  extends Omit<RedisServerParts, 'settings'>, Pick<ListenerEnv, 'tls' | 'handshakeFailed'> {
+  /** Its `listen` must be set. */
+  readonly config: RedisConfig;
+  /** Returns the way in which one connection logs in. */
+  readonly logIn: (inbound: Inbound) => LogIn;
+}
+
+/** Connections above the limit that are open long enough to be told so. */
+const REFUSED_MAX = 256;
+const EXPIRY_CHECK_MS = 60_000;
+/** Finds clients that have vanished. The default of most systems is two hours. */
+const KEEPALIVE_MS = 60_000;
+
+/** The Redis port of a node or router. It serves plain and TLS connections. */
+export class RedisPort {
+  readonly #parts: RedisPortParts;
+  readonly #server: RedisServer;
+  readonly #acceptor: Acceptor;
+  readonly #listening: Server;
+  readonly #served = new WeakMap<Inbound, Connection>();
+  #expiryCheck: Timer | undefined;
+
+  constructor(parts: RedisPortParts) {
+    this.#parts = parts;
+    this.#server = new RedisServer({ ...parts, settings: parts.config });
+    this.#acceptor = new Acceptor({
+      tls: parts.tls,
+      protocol: undefined,
+      allowsIdle: true,
+      serve: (socket, inbound) => {
+        this.#served.set(inbound, serveSocket(this.#server, socket, parts.logIn(inbound)));
+      },
+      failed: (host, why) => parts.handshakeFailed?.(host, why),
+    });
+    this.#listening = createServer(
+      { noDelay: true, allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS },
+      (socket) => this.#acceptor.accept(socket),
+    );
+    this.#listening.maxConnections = LISTENER_LIMITS.connections + REFUSED_MAX;
+  }
+
+  /** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
+  async listen(): Promise<number> {
+    const { listen } = this.#parts.config;
+    assert(listen !== undefined, 'a Redis port has an address');
+    const port = await listenOn(this.#listening, listen);
+    this.#watchExpiry();
+    return port;
+  }
+
+  /** Returns the open connections. Their `end` lets the running commands finish. */
+  connections(): Inbound[] {
+    return this.#acceptor.connections().map((inbound) => ({
+      ...inbound,
+      end: () => this.#served.get(inbound)?.drain('login_ended'),
+    }));
+  }
+
+  stats(): ReturnType<RedisServer['stats']> {
+    return this.#server.stats();
+  }
+
+  /** Call it when `refusal` may have changed. */
+  review(): void {
+    this.#server.review();
+  }
+
+  /** Stops accepting connections, answers the commands that have arrived, and closes. */
+  async drain(): Promise<void> {
+    this.#listening.close();
+    await this.#server.drain();
+    this.close();
+  }
+
+  /** Closes all connections at once. */
+  close(): void {
+    this.#expiryCheck?.cancel();
+    this.#listening.close();
+    this.#server.close();
+    this.#acceptor.close();
+  }
+
+  #watchExpiry(): void {
+    const { clock } = this.#parts;
+    this.#expiryCheck = clock.after(EXPIRY_CHECK_MS, () => {
+      for (const inbound of this.connections())
+        if ((inbound.certificate?.expiresMs ?? Infinity) < clock.wallMs()) inbound.end();
+      this.#watchExpiry();
+    });
+  }
+}

@@ -1,0 +1,191 @@
+import { asKvError, expected, KvError } from '../../core/errors.js';
+import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
+import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import { RetryBudget } from '../../core/retry-budget.js';
+import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
+import { authorize, authorizeNeed, type Need } from '../../core/security/authorize.js';
+import type { Caller } from '../../core/security/caller.js';
+import { admittedCaller } from '../../core/security/requester.js';
+import { Hlc } from '../../core/version/hlc.js';
+import type { Login } from '../../env/login.js';
+import type { Random } from '../../env/random.js';
+import { readU32be } from '../../stdx/bytes.js';
+import { FirstNamespaces, type FirstNamespacesParts } from './first-namespaces.js';
+import { LocalOperation, retryDelayMs, type LocalContext } from './local-operation.js';
+
+/** Receives what the audit log and the metrics of the client port record. */
+export interface LoginObserver {
+  /** `method` is the client port's method that does the same, such as `Put`. */
+  refused(
+    caller: Caller,
+    call: { readonly method: string; readonly need: Need },
+    error: KvError,
+  ): void;
+  watchesData(): boolean;
+  operation(caller: Caller, request: ClientRequest, result: ClientResult | KvError): void;
+  scanned(caller: Caller, namespace: string): void;
+  created(caller: Caller, namespace: string, error: KvError | undefined): void;
+}
+
+export interface NodeLoginsParts extends FirstNamespacesParts {
+  readonly random: Random;
+  /** A `KvNode` fits. */
+  readonly node: FirstNamespacesParts['node'] &
+    LocalContext['node'] & { scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> };
+  readonly observer?: LoginObserver | undefined;
+}
+
+interface Shared extends NodeLoginsParts {
+  readonly context: LocalContext;
+  readonly namespaces: FirstNamespaces;
+  readonly open: Set<NodeLogin>;
+}
+
+const CREATE: Need = { action: 'change-cluster' };
+
+/** Gives callers inside this process access to the data, with the checks of the client port. */
+export class NodeLogins {
+  readonly #shared: Shared;
+
+  constructor(parts: NodeLoginsParts) {
+    const { clock, random, node } = parts;
+    const hlc = new Hlc({ ms: 0, logical: 0 });
+    const writer = random.bytes(8);
+    const [writerHi, writerLo] = [readU32be(writer, 0), readU32be(writer, 4)];
+    const context: LocalContext = {
+      clock,
+      random,
+      node,
+      budget: new RetryBudget(),
+      issue: () => {
+        const { ms, logical } = hlc.issue(clock.wallMs());
+        return { ms, logical, writerHi, writerLo };
+      },
+      observe: (version) => hlc.observe(version),
+    };
+    const open = new Set<NodeLogin>();
+    this.#shared = { context, open, namespaces: new FirstNamespaces(parts), ...parts };
+    node.metadata.subscribe(() => {
+      for (const login of open) login.review();
+    });
+  }
+
+  /** Returns a login for a caller who is accepted. */
+  open(caller: Caller): Login {
+    const login = new NodeLogin(this.#shared, caller);
+    this.#shared.open.add(login);
+    return login;
+  }
+}
+
+class NodeLogin implements Login {
+  readonly user: string | undefined;
+  readonly #shared: Shared;
+  readonly #caller: Caller;
+  readonly #ending = new AbortController();
+  readonly #byRights: string;
+  readonly #byAddress: string;
+
+  constructor(shared: Shared, caller: Caller) {
+    const { salt = '', issuedMs = '' } = caller.login() ?? {};
+    this.user = caller.user;
+    this.#shared = shared;
+    this.#caller = caller;
+    this.#byRights = `${caller.user ?? ''} ${salt} ${issuedMs}`;
+    this.#byAddress = `${this.#byRights} ${caller.address}`;
+  }
+
+  /** The audit log names the connection of each operation that it records. */
+  get identity(): string {
+    return this.#shared.observer?.watchesData() === true ? this.#byAddress : this.#byRights;
+  }
+
+  get ended(): AbortSignal {
+    return this.#ending.signal;
+  }
+
+  execute(
+    request: ClientRequest,
+    remainingMs: number,
+    done: (result: ClientResult | KvError) => void,
+  ): void {
+    const { context, observer } = this.#shared;
+    const refusal = this.refusal(isWrite(request) ? 'write' : 'read', request.namespace);
+    if (refusal !== undefined) {
+      done(refusal);
+      return;
+    }
+    const observed: typeof done =
+      observer?.watchesData() === true
+        ? (result) => {
+            observer.operation(this.#caller, request, result);
+            done(result);
+          }
+        : done;
+    new LocalOperation(context, request, observed).start(remainingMs);
+  }
+
+  async scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
+    const { clock, context, node, observer } = this.#shared;
+    const refusal = this.#refusalOf('Scan', 'read', request.namespace);
+    if (refusal !== undefined) throw refusal;
+    if (request.cursor === '') observer?.scanned(this.#caller, request.namespace);
+    const deadlineMs = clock.monotonicMs() + remainingMs;
+    for (let retries = 0; ; retries++) {
+      try {
+        return await node.scan(request, deadlineMs - clock.monotonicMs());
+      } catch (error) {
+        const delayMs = retryDelayMs(context, expected(error), { retries, deadlineMs });
+        if (delayMs === undefined) throw error;
+        await new Promise<void>((resolve) => clock.after(delayMs, resolve));
+      }
+    }
+  }
+
+  refusal(action: 'read' | 'write', namespace: string): KvError | undefined {
+    return this.#refusalOf(action === 'read' ? 'Get' : 'Put', action, namespace);
+  }
+
+  modeOf(namespace: string): NamespaceMode | undefined {
+    return this.#shared.namespaces.modeOf(namespace);
+  }
+
+  async openNamespace(
+    name: string,
+    { create }: { readonly create: boolean },
+  ): Promise<NamespaceMode | undefined> {
+    const { namespaces, observer } = this.#shared;
+    const caller = this.#caller;
+    const mayCreate = create && authorizeNeed(caller, CREATE) === undefined;
+    if (this.modeOf(name) !== undefined) return this.modeOf(name);
+    if (!mayCreate) await namespaces.sync();
+    else
+      await namespaces.create(name, admittedCaller(caller, CREATE), (end) => {
+        end.then(
+          () => observer?.created(caller, name, undefined),
+          (error: unknown) => observer?.created(caller, name, asKvError(error)),
+        );
+      });
+    const mode = this.modeOf(name);
+    if (mode !== undefined || !create) return mode;
+    const why = mayCreate ? 'could not be created in time' : 'only an operator may create it';
+    throw new KvError('KV_NAMESPACE_UNKNOWN', `namespace ${name} does not exist, and ${why}`, {
+      hints: [`kv namespace create ${name} --mode serial`],
+    });
+  }
+
+  close(): void {
+    this.#shared.open.delete(this);
+  }
+
+  review(): void {
+    if (!this.#caller.isAccepted()) this.#ending.abort();
+  }
+
+  #refusalOf(method: string, action: 'read' | 'write', namespace: string): KvError | undefined {
+    const error = authorize(this.#caller, action, namespace);
+    if (error !== undefined)
+      this.#shared.observer?.refused(this.#caller, { method, need: { action, namespace } }, error);
+    return error;
+  }
+}

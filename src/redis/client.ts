@@ -1,0 +1,91 @@
+import type { KvError } from '../core/errors.js';
+import type { Credentials, LogIn, Login } from '../env/login.js';
+import { assert } from '../stdx/assert.js';
+import { onAbort } from '../stdx/on-abort.js';
+import type { DataSession } from './data/data-session.js';
+import { failureReply } from './data/failure-reply.js';
+import type { Protocol } from './reply-writer.js';
+import { errorReply, type Reply } from './reply.js';
+
+export interface ClientParts {
+  readonly id: number;
+  /** The `host:port` of both ends. */
+  readonly address: string;
+  readonly localAddress: string;
+  /** Monotonic. */
+  readonly openedMs: number;
+  readonly session: DataSession;
+  readonly logIn: LogIn;
+  /** Called when the login is no longer accepted. */
+  readonly lockedOut: () => void;
+}
+
+/** Refusals that Redis's own text already states. */
+const PLAIN_REFUSAL = /requires a login|^wrong user name or password/;
+
+/** The state of one connection that commands read and change. */
+export class Client {
+  readonly parts: ClientParts;
+  protocol: Protocol = 2;
+  database = 0;
+  name = '';
+  libraryName = '';
+  libraryVersion = '';
+  lastCommand = 'NULL';
+  lastCommandMs: number;
+  /** Once set, the connection starts no more commands, and a long one stops early. */
+  isClosing = false;
+  #login: Login | undefined;
+  #stopWatching: (() => void) | undefined;
+
+  constructor(parts: ClientParts) {
+    this.parts = parts;
+    this.lastCommandMs = parts.openedMs;
+  }
+
+  get hasLogin(): boolean {
+    return this.#login !== undefined;
+  }
+
+  get login(): Login {
+    assert(this.#login !== undefined, 'the connection logs in before it runs this command');
+    return this.#login;
+  }
+
+  /** The name that Redis clients see. */
+  get user(): string {
+    return this.#login?.user ?? 'default';
+  }
+
+  /**
+   * Logs in, unless `accepts` rejects the new login. After a failure, the earlier login stays. No
+   * other command may be running.
+   * @throws KvError
+   */
+  async logIn(credentials?: Credentials, accepts?: (login: Login) => boolean): Promise<boolean> {
+    const login = await this.parts.logIn(credentials);
+    if (accepts?.(login) === false) {
+      login.close();
+      return false;
+    }
+    this.logOut();
+    this.#login = login;
+    if (login.ended.aborted) this.parts.lockedOut();
+    else this.#stopWatching = onAbort(login.ended, this.parts.lockedOut);
+    return true;
+  }
+
+  logOut(): void {
+    this.#stopWatching?.();
+    this.#login?.close();
+    this.#stopWatching = undefined;
+    this.#login = undefined;
+  }
+}
+
+/** Returns the reply to a failed login: Redis's text for a refusal, with any reason that it lacks. */
+export function loginFailure(error: KvError, refusalText: string): Reply {
+  if (error.code !== 'KV_FORBIDDEN') return failureReply(error);
+  const isPlain = PLAIN_REFUSAL.test(error.message);
+  return errorReply(isPlain ? refusalText : `${refusalText} (${error.message})`);
+}

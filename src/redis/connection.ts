@@ -1,0 +1,420 @@
+import { asKvError, KvError } from '../core/errors.js';
+import type { Timer } from '../env/clock.js';
+import type { Logger } from '../env/log.js';
+import type { LogIn } from '../env/login.js';
+import { FifoQueue } from '../stdx/fifo-queue.js';
+import { formatSize } from '../stdx/size.js';
+import { Client, loginFailure } from './client.js';
+import type { DataCommands } from './data/data-commands.js';
+import { failureReply } from './data/failure-reply.js';
+import { LISTENER_LIMITS } from './listener-limits.js';
+import { ReplyWriter } from './reply-writer.js';
+import { errorReply, isErrorReply, type ErrorReply, type Reply } from './reply.js';
+import { RequestParser, type ParsedCommand, type ParseProblem } from './request-parser.js';
+import { resolve, type CommandLookup } from './server/command-lookup.js';
+import { wordOf, type Command } from './server/listener-command.js';
+import type { CloseReason, ListenerMetrics } from './server/listener-metrics.js';
+import type { Listener } from './server/listener.js';
+
+/** What a connection needs from its socket. No method may call the connection before it returns. */
+export interface RedisSocket {
+  /** The `host:port` of both ends. */
+  readonly address: string;
+  readonly localAddress: string;
+  /** Calls `sent` once the network has taken the bytes. There is one write at a time. */
+  write(bytes: Uint8Array, sent: () => void): void;
+  /** Stops or resumes the calls of `Connection.receive`. */
+  setReading(isReading: boolean): void;
+  /** Closes so that the client still gets what was written. */
+  end(): void;
+  destroy(): void;
+}
+
+/** What all connections of a listener share. */
+export interface ConnectionContext {
+  readonly listener: Listener;
+  readonly commands: CommandLookup;
+  readonly data: DataCommands;
+  readonly metrics: ListenerMetrics;
+  readonly log: Logger;
+  /** Returns the reason why this listener takes no new clients, if there is one. */
+  readonly refusal: () => KvError | undefined;
+  /** Calls `run` once, after the input that has arrived on all sockets is handled. */
+  readonly later: (run: () => void) => void;
+  readonly forget: (connection: Connection) => void;
+}
+
+/** A command whose reply has not been encoded. */
+interface Slot {
+  readonly sizeBytes: number;
+  readonly startMs: number;
+  reply: Reply | undefined;
+}
+
+const NO_LOGIN = 'NOAUTH Authentication required.';
+const NOT_IN_MULTI = errorReply('ERR Command not allowed inside a transaction');
+const OVERSIZED = {
+  argument: tooLarge('an argument', LISTENER_LIMITS.argumentBytes),
+  command: tooLarge('the command', LISTENER_LIMITS.unfinishedBytes),
+};
+/** A connection with less than this unsent is not the cause of a full listener. */
+const FEW_UNSENT_BYTES = 16 * 1024;
+const FIRST_REPLY_BYTES = 1024 * 1024;
+const COMMANDS_AT_ONCE_MIN = 16;
+const STALL_CHECK_MS = 1_000;
+
+/** How long a draining connection may still start the commands that it has received. */
+export const DRAIN_STARTS_MS = 1_000;
+
+/**
+ * One client's connection. It starts commands in their order and without waiting, except at
+ * barriers, and replies in that order.
+ *
+ * Every command that starts gets a reply before the connection closes, because clients send a
+ * command again after a close, and it might apply twice.
+ */
+export class Connection {
+  readonly #context: ConnectionContext;
+  readonly #socket: RedisSocket;
+  readonly #client: Client;
+  readonly #parser = new RequestParser();
+  readonly #writer = new ReplyWriter();
+  readonly #slots = new FifoQueue<Slot>();
+  #slotBytes = 0;
+  /** The size of recent replies. It limits how many commands run at once, to bound their memory. */
+  #replyBytes = FIRST_REPLY_BYTES;
+  /** A barrier that waits for the earlier replies. */
+  #held: ParsedCommand | undefined;
+  #isInBarrier = false;
+  /** The login's identity when the running commands started. */
+  #identity: string | undefined;
+  #writingBytes = 0;
+  #isReading = true;
+  #hasInputEnded = false;
+  #isScheduled = false;
+  #isOpen = true;
+  #drainTimer: Timer | undefined;
+  #stallTimer: Timer | undefined;
+  #stalledMs = 0;
+
+  constructor(context: ConnectionContext, socket: RedisSocket, logIn: LogIn) {
+    const { listener, data } = context;
+    this.#context = context;
+    this.#socket = socket;
+    this.#client = new Client({
+      id: ++listener.counts.connections,
+      address: socket.address,
+      localAddress: socket.localAddress,
+      openedMs: listener.clock.monotonicMs(),
+      session: data.openSession(),
+      logIn,
+      lockedOut: () => this.drain('login_ended'),
+    });
+    listener.clients.add(this.#client);
+  }
+
+  /** Takes input, which must not change afterwards. */
+  receive(chunk: Uint8Array): void {
+    if (this.#hasInputEnded || this.#client.isClosing) return;
+    this.#parser.push(chunk);
+    this.#startCommands();
+    this.#schedule();
+  }
+
+  /** The client will send no more, but may still read. It gets all its replies. */
+  endInput(): void {
+    this.#hasInputEnded = true;
+    this.#schedule();
+  }
+
+  /** Stops reading, answers the commands that have started or start soon, and closes. */
+  drain(reason: CloseReason): void {
+    if (this.#drainTimer !== undefined || this.#client.isClosing) return;
+    this.#context.metrics.closed(reason);
+    this.#drainTimer = this.#context.listener.clock.after(DRAIN_STARTS_MS, () => {
+      this.#client.isClosing = true;
+      this.#schedule();
+    });
+    this.endInput();
+  }
+
+  /** Sends an error after the replies of the commands that have started, and closes. */
+  closeWith(reply: Reply, reason: CloseReason): void {
+    this.#context.metrics.closed(reason);
+    this.#client.isClosing = true;
+    this.#finish(this.#addSlot(0), reply);
+  }
+
+  /** Closes at once. Also call it when the socket has closed. */
+  destroy(): void {
+    this.#socket.destroy();
+    this.#release();
+    this.#context.forget(this);
+  }
+
+  get #unsentBytes(): number {
+    return this.#writer.sizeBytes + this.#writingBytes;
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#context.later(this.#turn);
+  }
+
+  /** Runs at most once in a turn of the event loop, so that its replies share one write. */
+  readonly #turn = (): void => {
+    this.#isScheduled = false;
+    if (this.#isOpen) {
+      this.#startCommands();
+      this.#write();
+      this.#watchStall();
+    }
+    if (!this.#client.isClosing || this.#slots.size > 0 || this.#isInBarrier) return;
+    this.#client.logOut();
+    if (!this.#isOpen || this.#unsentBytes > 0) return;
+    this.#release();
+    this.#socket.end();
+  };
+
+  #startCommands(): void {
+    const client = this.#client;
+    for (let started = 0; !client.isClosing && this.#hasRoom(); started++) {
+      if (started === LISTENER_LIMITS.unfinishedCommands) {
+        // Other connections get their turn.
+        this.#schedule();
+        break;
+      }
+      const parsed = this.#held ?? this.#parser.next(client.hasLogin);
+      this.#held = undefined;
+      if (parsed === undefined) {
+        client.isClosing = this.#hasInputEnded;
+        break;
+      }
+      if (parsed.kind === 'command') this.#start(parsed);
+      else this.#stopAt(parsed);
+    }
+    // Input is discarded while closing, so that a client which is still writing gets to its reads.
+    const isReading = client.isClosing || !this.#parser.hasInput();
+    if (isReading !== this.#isReading) this.#socket.setReading((this.#isReading = isReading));
+  }
+
+  #hasRoom(): boolean {
+    const running = this.#slots.size;
+    if (this.#isInBarrier || this.#isBackedUp()) return false;
+    if (this.#held !== undefined) return running === 0;
+    if (running >= LISTENER_LIMITS.unfinishedCommands) return false;
+    if (this.#slotBytes >= LISTENER_LIMITS.unfinishedBytes) return false;
+    return (
+      running < COMMANDS_AT_ONCE_MIN || running * this.#replyBytes < LISTENER_LIMITS.unsentBytes
+    );
+  }
+
+  #isBackedUp(): boolean {
+    const isListenerFull = this.#context.metrics.unsentBytes >= LISTENER_LIMITS.listenerUnsentBytes;
+    return this.#unsentBytes >= (isListenerFull ? FEW_UNSENT_BYTES : LISTENER_LIMITS.unsentBytes);
+  }
+
+  /** Starts a command, or holds it if it is a barrier and earlier ones are running. */
+  #start(parsed: ParsedCommand): void {
+    const { commands, metrics } = this.#context;
+    const client = this.#client;
+    const named = commands.named(parsed.args[0]);
+    if (named === undefined && this.#closesOnHttp(parsed)) return;
+    const refusal = client.hasLogin ? undefined : this.#context.refusal();
+    if (refusal !== undefined) {
+      this.closeWith(failureReply(refusal), 'not_ready');
+      return;
+    }
+    const command = parsed.oversized ? OVERSIZED[parsed.oversized] : resolve(named, parsed.args);
+    const isBarrier = !isErrorReply(command) && this.#isBarrier(command, parsed);
+    if (isBarrier && this.#slots.size > 0) {
+      this.#held = parsed;
+      return;
+    }
+    metrics.received(named?.name);
+    const slot = this.#addSlot(parsed.sizeBytes);
+    client.lastCommandMs = slot.startMs;
+    if (isErrorReply(command)) {
+      this.#refuse(slot, command);
+      return;
+    }
+    client.lastCommand = command.name;
+    this.#isInBarrier = isBarrier;
+    if (client.hasLogin || command.flags.includes('no_auth')) this.#run(command, parsed, slot);
+    else
+      client.logIn().then(
+        () => this.#run(command, parsed, slot),
+        (error: unknown) => this.#refuse(slot, loginFailure(asKvError(error), NO_LOGIN)),
+      );
+  }
+
+  #isBarrier(command: Command, { args }: ParsedCommand): boolean {
+    const client = this.#client;
+    if (!client.hasLogin || this.#context.listener.settings.isStrict) return true;
+    if ('run' in command) return command.isBarrier === true;
+    // A partition's commands keep their order only within one identity.
+    return (
+      client.login.identity !== this.#identity || client.parts.session.isBarrier(command, args)
+    );
+  }
+
+  #run(command: Command, { args }: ParsedCommand, slot: Slot): void {
+    const { listener } = this.#context;
+    const client = this.#client;
+    const { session } = client.parts;
+    const done = (reply: Reply): void => this.#finish(slot, reply);
+    try {
+      if (!('run' in command)) {
+        const { login, database } = client;
+        this.#identity = login.identity;
+        session.run(
+          { spec: command, args, login, namespace: listener.namespaces[database]! },
+          done,
+        );
+      } else if (session.queued === undefined || command.inMulti === 'runs') {
+        const reply = command.run({ args, client, listener });
+        if (reply instanceof Promise)
+          reply.then(done, (error: unknown) => done(this.#failure(error)));
+        else done(reply);
+      } else if (command.inMulti === 'refused') this.#refuse(slot, NOT_IN_MULTI);
+      else done(session.queue(() => command.run({ args, client, listener })));
+    } catch (error) {
+      this.#refuse(slot, this.#failure(error));
+    }
+  }
+
+  /** Even a bug gets a reply. Its outcome is unknown. */
+  #failure(error: unknown): Reply {
+    if (error instanceof KvError) return failureReply(error);
+    this.#context.log.error('a Redis command failed', { error });
+    const { code, message } = asKvError(error);
+    return failureReply(new KvError(code, message, { outcome: 'unknown' }));
+  }
+
+  #refuse(slot: Slot, reply: Reply): void {
+    this.#client.parts.session.noteRefusal();
+    this.#finish(slot, reply);
+  }
+
+  /** A web page can make a browser post to this port, and the body would run as inline commands. */
+  #closesOnHttp({ args }: ParsedCommand): boolean {
+    const word = wordOf(args[0]);
+    if (word !== 'post' && word !== 'host:') return false;
+    this.#context.metrics.closed('protocol');
+    this.#client.isClosing = true;
+    return true;
+  }
+
+  #stopAt({ kind, problem }: ParseProblem): void {
+    const protocolError = errorReply(`ERR Protocol error: ${problem}`);
+    if (kind === 'malformed') {
+      this.closeWith(protocolError, 'protocol');
+      return;
+    }
+    // Logins are lazy, so that a client which starts with AUTH is never audited as refused.
+    this.#isInBarrier = true;
+    void this.#client
+      .logIn()
+      .catch((thrown: unknown) => {
+        const error = asKvError(thrown);
+        if (error.code === 'KV_FORBIDDEN') this.closeWith(protocolError, 'protocol');
+        else this.closeWith(failureReply(error), 'not_ready');
+      })
+      .then(() => {
+        this.#isInBarrier = false;
+        this.#schedule();
+      });
+  }
+
+  #addSlot(sizeBytes: number): Slot {
+    const startMs = this.#context.listener.clock.monotonicMs();
+    const slot = { sizeBytes, startMs, reply: undefined };
+    this.#slots.push(slot);
+    this.#slotBytes += sizeBytes;
+    return slot;
+  }
+
+  /** Records a result, and encodes the replies that are now in order. It starts no command. */
+  #finish(slot: Slot, reply: Reply): void {
+    if (slot.reply !== undefined) return;
+    const { listener, metrics } = this.#context;
+    slot.reply = reply;
+    metrics.finished(listener.clock.monotonicMs() - slot.startMs);
+    if (isErrorReply(reply)) metrics.failed(reply);
+    for (let first = this.#slots.peek(); first?.reply !== undefined; first = this.#slots.peek()) {
+      this.#slots.shift();
+      this.#slotBytes -= first.sizeBytes;
+      if (this.#isOpen) this.#encode(first.reply);
+    }
+    if (this.#slots.size === 0) this.#isInBarrier = false;
+    this.#schedule();
+  }
+
+  #encode(reply: Reply): void {
+    const before = this.#writer.sizeBytes;
+    this.#writer.add(reply, this.#client.protocol);
+    const bytes = this.#writer.sizeBytes - before;
+    this.#context.metrics.unsentBytes += bytes;
+    this.#replyBytes = Math.max(bytes, this.#replyBytes * 0.875);
+  }
+
+  #write(): void {
+    const piece = this.#writingBytes > 0 ? undefined : this.#writer.take();
+    if (piece === undefined) return;
+    this.#writingBytes = piece.length;
+    this.#socket.write(piece, this.#sent);
+  }
+
+  readonly #sent = (): void => {
+    if (!this.#isOpen) return;
+    this.#context.metrics.unsentBytes -= this.#writingBytes;
+    this.#writingBytes = 0;
+    this.#stalledMs = 0;
+    const isWaiting = this.#held !== undefined || this.#parser.hasInput() || this.#hasInputEnded;
+    if (isWaiting || this.#client.isClosing) this.#schedule();
+    this.#write();
+  };
+
+  /** Closes a connection that has waited too long for nothing but its client to read. */
+  #watchStall(): void {
+    if (this.#stallTimer !== undefined) return;
+    if (!this.#isBackedUp() && !(this.#client.isClosing && this.#unsentBytes > 0)) {
+      this.#stalledMs = 0;
+      return;
+    }
+    // The turn also notices when other connections have made room in the listener.
+    this.#stallTimer = this.#context.listener.clock.after(STALL_CHECK_MS, () => {
+      this.#stallTimer = undefined;
+      this.#stalledMs += STALL_CHECK_MS;
+      if (this.#stalledMs < LISTENER_LIMITS.stallMs) {
+        this.#schedule();
+        return;
+      }
+      const { log, metrics } = this.#context;
+      metrics.closed('stalled');
+      log.warn('closed a Redis connection that does not read its replies', {
+        client: this.#socket.address,
+        unsentBytes: this.#unsentBytes,
+      });
+      this.destroy();
+    });
+  }
+
+  /** Commands that are running still finish, and the login is closed after them. */
+  #release(): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    this.#client.isClosing = true;
+    this.#drainTimer?.cancel();
+    this.#stallTimer?.cancel();
+    this.#context.metrics.unsentBytes -= this.#unsentBytes;
+    this.#context.listener.clients.delete(this.#client);
+    this.#schedule();
+  }
+}
+
+function tooLarge(what: string, maxBytes: number): ErrorReply {
+  const message = `${what} is larger than ${formatSize(maxBytes)}`;
+  return errorReply(`ERR KV_VALUE_TOO_LARGE not applied: ${message}`);
+}

@@ -1,0 +1,134 @@
+import { KvError } from '../core/errors.js';
+import type { Clock } from '../env/clock.js';
+import type { Logger } from '../env/log.js';
+import type { LogIn } from '../env/login.js';
+import type { Metrics } from '../env/metrics.js';
+import type { Random } from '../env/random.js';
+import { within } from '../env/within.js';
+import { toHex } from '../stdx/bytes.js';
+import { Deferred } from '../stdx/deferred.js';
+import { LruCache } from '../stdx/lru-cache.js';
+import {
+  Connection,
+  DRAIN_STARTS_MS,
+  type ConnectionContext,
+  type RedisSocket,
+} from './connection.js';
+import { DataCommands, type DataOptions } from './data/data-commands.js';
+import { LISTENER_LIMITS } from './listener-limits.js';
+import { errorReply } from './reply.js';
+import { CommandLookup } from './server/command-lookup.js';
+import type { ListenerCommand } from './server/listener-command.js';
+import { ListenerMetrics } from './server/listener-metrics.js';
+import type { Listener, RedisSettings } from './server/listener.js';
+
+export interface RedisServerParts extends Pick<DataOptions, 'prepareScript'> {
+  readonly settings: RedisSettings;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly metrics: Metrics;
+  /** The version of kv, for INFO. */
+  readonly release: string;
+  /** Returns the reason why the node or router takes no clients now. */
+  readonly refusal?: (() => KvError | undefined) | undefined;
+  /** Further commands without keys. */
+  readonly commands?: readonly ListenerCommand[] | undefined;
+}
+
+const REMEMBERED_CURSORS = { maxEntries: 4_096 };
+/** The time that a draining client has to read its last replies. */
+const LAST_READS_MS = 2_000;
+
+/** Serves the Redis protocol on the sockets of one listener. */
+export class RedisServer {
+  readonly #context: ConnectionContext;
+  /** They stay here until their sockets have closed. */
+  readonly #connections = new Set<Connection>();
+  #waiting: (() => void)[] = [];
+  #drained: Deferred<void> | undefined;
+
+  constructor(parts: RedisServerParts) {
+    const { settings, clock, random, release } = parts;
+    const listener: Listener = {
+      settings,
+      clock,
+      random,
+      release,
+      runId: toHex(random.bytes(20)),
+      startedMs: clock.monotonicMs(),
+      counts: { connections: 0, rejectedConnections: 0, commands: 0, errors: 0 },
+      namespaces: Array.from({ length: LISTENER_LIMITS.databases }, (_, database) =>
+        database === 0 ? settings.namespace : `${settings.namespace}-${database}`,
+      ),
+      clients: new Set(),
+      cursors: new LruCache(REMEMBERED_CURSORS),
+    };
+    this.#context = {
+      listener,
+      log: parts.log.child('redis'),
+      commands: new CommandLookup(parts.commands ?? []),
+      data: new DataCommands({ ...parts, ...settings }),
+      metrics: new ListenerMetrics(parts.metrics, listener),
+      refusal: () => (this.#drained === undefined ? parts.refusal?.() : stopping()),
+      later: (run) => this.#later(run),
+      forget: (connection) => {
+        this.#connections.delete(connection);
+        if (this.#connections.size === 0) this.#drained?.resolve();
+      },
+    };
+  }
+
+  /** The caller passes the socket's input to the connection, and destroys it when the socket closes. */
+  accept(socket: RedisSocket, logIn: LogIn): Connection {
+    const connection = new Connection(this.#context, socket, logIn);
+    this.#connections.add(connection);
+    if (this.#context.listener.clients.size > LISTENER_LIMITS.connections)
+      connection.closeWith(errorReply('ERR max number of clients reached'), 'limit');
+    return connection;
+  }
+
+  /** Returns the open connections, and the commands since the start. */
+  stats(): { readonly connections: number; readonly commands: number } {
+    const { clients, counts } = this.#context.listener;
+    return { connections: clients.size, commands: counts.commands };
+  }
+
+  /** Call it when `refusal` may have changed. A Redis client moves on only if its connection closes. */
+  review(): void {
+    if (this.#context.refusal() === undefined) return;
+    for (const connection of this.#connections) connection.drain('not_ready');
+  }
+
+  /** Answers the commands that have arrived, and resolves once all connections are closed. */
+  async drain(): Promise<void> {
+    const { clock, settings } = this.#context.listener;
+    this.#drained ??= new Deferred();
+    this.review();
+    const graceMs = DRAIN_STARTS_MS + settings.timeoutMs + LAST_READS_MS;
+    if (this.#connections.size > 0) await within(clock, graceMs, this.#drained.promise);
+    this.close();
+  }
+
+  /** Closes all connections at once. */
+  close(): void {
+    for (const connection of this.#connections) connection.destroy();
+  }
+
+  #later(run: () => void): void {
+    if (this.#waiting.push(run) > 1) return;
+    const { clock } = this.#context.listener;
+    if (clock.afterReads === undefined) clock.after(0, this.#runWaiting);
+    else clock.afterReads(this.#runWaiting);
+  }
+
+  readonly #runWaiting = (): void => {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const run of waiting) run();
+  };
+}
+
+function stopping(): KvError {
+  return new KvError('KV_NOT_READY', 'the listener is draining and will stop soon');
+}

@@ -1,0 +1,125 @@
+import { expected, KvError } from '../../core/errors.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { failureReply } from '../data/failure-reply.js';
+import { compileGlob } from '../glob.js';
+import { LISTENER_LIMITS } from '../listener-limits.js';
+import { errorReply, isErrorReply, OK, type Reply } from '../reply.js';
+import { KeyPages } from './key-pages.js';
+import {
+  SYNTAX_ERROR,
+  wordOf,
+  type Call,
+  type Database,
+  type ListenerCommand,
+} from './listener-command.js';
+import { scan } from './scan-command.js';
+
+const COUNTED_KEYS = 10_000;
+/** Covers the encoding of a key in a reply, and its array. */
+const KEY_OVERHEAD_BYTES = 48;
+const RANDOM_AMONG = 16;
+const DELETES_AT_ONCE = 64;
+
+const whole = { isBarrier: true, inMulti: 'refused' } as const;
+const reads = { flags: ['readonly', 'noscript'], ...whole } as const;
+const writes = { group: 'server', flags: ['write', 'noscript'], ...whole } as const;
+
+/** The commands on a whole database. They read it page by page, so none is atomic. */
+export const DATABASE_COMMANDS: readonly ListenerCommand[] = [
+  { name: 'scan', arity: -2, group: 'generic', run: scan, ...reads },
+  { name: 'keys', arity: 2, group: 'generic', run: listKeys, ...reads },
+  { name: 'randomkey', arity: 1, group: 'generic', run: randomKey, ...reads },
+  { name: 'dbsize', arity: 1, group: 'server', run: countKeys, ...reads },
+  { name: 'flushdb', arity: -1, run: (call) => flush(call, 'selected'), ...writes },
+  { name: 'flushall', arity: -1, run: (call) => flush(call, 'all'), ...writes },
+];
+
+async function listKeys(call: Call): Promise<Reply> {
+  const glob = compileGlob(call.args[1]!);
+  if (isErrorReply(glob)) return glob;
+  const keys: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const { entries } of (await KeyPages.open(call, 'read')).all({ prefix: glob.prefix }))
+    for (const { key } of entries) {
+      if (!glob.matches(key)) continue;
+      keys.push(key);
+      bytes += key.length + KEY_OVERHEAD_BYTES;
+      if (bytes > LISTENER_LIMITS.unsentBytes)
+        return errorReply(`ERR over ${keys.length - 1} keys match, too many for KEYS: use SCAN`);
+    }
+  return keys;
+}
+
+async function randomKey(call: Call): Promise<Reply> {
+  const { random } = call.listener;
+  const pages = await KeyPages.open(call, 'read');
+  for (const fromToken of [random.nextU32(), undefined])
+    for await (const { entries } of pages.all({ fromToken, pageSize: RANDOM_AMONG }))
+      if (entries.length > 0) return entries[random.nextU32() % entries.length]!.key;
+  return null;
+}
+
+/** Estimates a large database from the share of the ring that its first keys fill. */
+async function countKeys(call: Call): Promise<Reply> {
+  let count = 0;
+  let last = { token: -1, keys: 0 };
+  for await (const { entries, progress } of (await KeyPages.open(call, 'read')).all()) {
+    count += entries.length;
+    for (const { key } of entries) {
+      const token = tokenOf(key);
+      last = { token, keys: token === last.token ? last.keys + 1 : 1 };
+    }
+    // A large hash tag tends to be where the count stops, and says nothing about the rest.
+    if (count > COUNTED_KEYS)
+      return last.keys + (progress > 0 ? Math.round((count - last.keys) / progress) : 0);
+  }
+  return count;
+}
+
+/** Deletes key by key, because dropping the namespace would lose its grants and settings. */
+async function flush(call: Call, which: 'selected' | 'all'): Promise<Reply> {
+  const { args, client, listener } = call;
+  if (args.length > 2 || (args.length === 2 && !['sync', 'async'].includes(wordOf(args[1]))))
+    return SYNTAX_ERROR;
+  const others = which === 'all' ? listener.namespaces : [];
+  const modes = await Promise.all(
+    others.map((name) => client.login.openNamespace(name, { create: false })),
+  );
+  const existing = others.filter((_, i) => modes[i] !== undefined);
+  const names = new Set([listener.namespaces[client.database]!, ...existing]);
+  // All roles are checked before the first delete.
+  const databases = await Promise.all([...names].map((name) => KeyPages.open(call, 'write', name)));
+  let deleted = 0;
+  try {
+    for (const pages of databases)
+      for await (const { entries } of pages.all())
+        for (let at = 0; at < entries.length; at += DELETES_AT_ONCE) {
+          const keys = entries.slice(at, at + DELETES_AT_ONCE).map(({ key }) => key);
+          const ends = await Promise.all(keys.map((key) => remove(call, pages.database, key)));
+          const errors = ends.filter((end) => end !== undefined);
+          deleted += keys.length - errors.length;
+          const worst = errors.find(({ outcome }) => outcome !== 'not_applied') ?? errors[0];
+          if (worst !== undefined) throw worst;
+        }
+    return OK;
+  } catch (thrown) {
+    const error = expected(thrown);
+    if (deleted === 0) return failureReply(error);
+    return errorReply(
+      `ERR ${error.code} partly applied: deleted ${deleted} keys, then ${error.message}`,
+    );
+  }
+}
+
+function remove(
+  { listener }: Call,
+  { login, namespace }: Database,
+  key: Uint8Array,
+): Promise<KvError | undefined> {
+  const request = { namespace, key, level: '', trace: false, version: undefined };
+  return new Promise((resolve) => {
+    login.execute({ kind: 'delete', ...request }, listener.settings.timeoutMs, (result) => {
+      resolve(result instanceof KvError ? result : undefined);
+    });
+  });
+}

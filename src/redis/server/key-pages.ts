@@ -1,0 +1,63 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
+import type { Call, Database } from './listener-command.js';
+
+const NOTHING = new Uint8Array(0);
+const NO_KEYS: Page = { entries: [], cursor: '', progress: 1 };
+
+export type Page = Pick<ScanResult, 'entries' | 'cursor' | 'progress'>;
+
+/** Where a scan starts, and what it reads. */
+export type PageOptions = Partial<
+  Pick<ScanRequest, 'prefix' | 'cursor' | 'fromToken' | 'keysOnly' | 'pageSize'>
+>;
+
+/** Reads the keys of one database, a page at a time. Each page has the whole timeout. */
+export class KeyPages {
+  readonly database: Database;
+  readonly #call: Call;
+  readonly #exists: boolean;
+
+  private constructor(call: Call, database: Database, exists: boolean) {
+    this.#call = call;
+    this.database = database;
+    this.#exists = exists;
+  }
+
+  /** A missing namespace has no keys. @throws KvError without the role, and in siblings mode */
+  static async open(call: Call, action: 'read' | 'write', namespace?: string): Promise<KeyPages> {
+    const { login, database } = call.client;
+    const name = namespace ?? call.listener.namespaces[database]!;
+    const refusal = login.refusal(action, name);
+    if (refusal !== undefined) throw refusal;
+    const mode = await login.openNamespace(name, { create: false });
+    if (mode === 'siblings')
+      throw new KvError(
+        'KV_WRONG_MODE',
+        `namespace ${name} is in siblings mode, which Redis clients cannot use`,
+      );
+    return new KeyPages(call, { login, namespace: name }, mode !== undefined);
+  }
+
+  /** @throws KvError */
+  async read(options: PageOptions): Promise<Page> {
+    const { client, listener } = this.#call;
+    const { login, namespace } = this.database;
+    if (client.isClosing) throw new KvError('KV_NOT_READY', 'the connection is closing');
+    if (!this.#exists || (options.prefix?.length ?? 0) > LIMITS.keyBytes) return NO_KEYS;
+    const filter = { prefix: NOTHING, tag: NOTHING, from: NOTHING, to: NOTHING };
+    const request = { namespace, level: '', keysOnly: true, pageSize: 0, cursor: '', ...filter };
+    return await login.scan({ ...request, ...options }, listener.settings.timeoutMs);
+  }
+
+  /** Yields the pages up to the end of the ring. @throws KvError */
+  async *all(options: PageOptions = {}): AsyncGenerator<Page> {
+    let page = await this.read(options);
+    yield page;
+    while (page.cursor !== '') {
+      page = await this.read({ ...options, fromToken: undefined, cursor: page.cursor });
+      yield page;
+    }
+  }
+}

@@ -1,0 +1,43 @@
+import type { Clock } from '../../env/clock.js';
+import type { Random } from '../../env/random.js';
+import type { LruCache } from '../../stdx/lru-cache.js';
+import type { Client } from '../client.js';
+
+/** The version that clients are told. Later ones make some of them send commands that kv lacks. */
+export const REDIS_VERSION = '7.2.4';
+
+/** The `--redis-` settings that do not concern the socket. */
+export interface RedisSettings {
+  /** The namespace of database 0, and the stem of the others. */
+  readonly namespace: string;
+  /** The time that a command has from its turn. */
+  readonly timeoutMs: number;
+  /** Runs each connection's commands one at a time, and refuses to split a write. */
+  readonly isStrict: boolean;
+}
+
+/** What a listener has done since it started. */
+export interface ListenerCounts {
+  connections: number;
+  rejectedConnections: number;
+  commands: number;
+  errors: number;
+}
+
+/** What the commands of one listener share. */
+export interface Listener {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly settings: RedisSettings;
+  readonly release: string;
+  readonly runId: string;
+  /** Monotonic. */
+  readonly startedMs: number;
+  readonly counts: ListenerCounts;
+  /** The namespace of each database. */
+  readonly namespaces: readonly string[];
+  /** The open connections. */
+  readonly clients: Set<Client>;
+  /** The kv cursors of scans that stopped inside one token. */
+  readonly cursors: LruCache<string, string>;
+}

@@ -1,0 +1,97 @@
+import { utf8Encode } from '../../stdx/bytes.js';
+import { compileGlob } from '../glob.js';
+import { LISTENER_LIMITS } from '../listener-limits.js';
+import { errorReply, isErrorReply, type Reply } from '../reply.js';
+import { container, wordOf, type Call, type ListenerCommand } from './listener-command.js';
+import { REDIS_VERSION } from './listener.js';
+
+const group = 'server';
+const EVERY_SECTION = ['default', 'all', 'everything'];
+const PATTERNS_MAX = 128;
+const NO_CLUSTER = errorReply('ERR This instance has cluster support disabled');
+
+/** Every write is synced, and nothing is evicted. */
+const CONFIG = {
+  databases: String(LISTENER_LIMITS.databases),
+  save: '',
+  appendonly: 'yes',
+  timeout: '0',
+  maxmemory: '0',
+  'maxmemory-policy': 'noeviction',
+};
+
+export const SERVER_COMMANDS: readonly ListenerCommand[] = [
+  { name: 'info', arity: -1, group, flags: [], run: info },
+  { name: 'time', arity: 1, group, flags: ['fast'], run: time },
+  { name: 'role', arity: 1, group, flags: ['fast'], run: () => [utf8Encode('master'), 0, []] },
+  { name: 'cluster', arity: -2, group: 'cluster', flags: [], run: () => NO_CLUSTER },
+  container({ name: 'config', group }, [{ name: 'get', arity: -3, run: getConfig }]),
+];
+
+function time({ listener }: Call): Reply {
+  const nowMs = listener.clock.wallMs();
+  return [Math.floor(nowMs / 1000), (nowMs % 1000) * 1000].map((part) => utf8Encode(String(part)));
+}
+
+function getConfig({ args }: Call): Reply {
+  if (args.length > 2 + PATTERNS_MAX)
+    return errorReply(`ERR CONFIG GET takes at most ${PATTERNS_MAX} patterns`);
+  const globs = args.slice(2).map((pattern) => compileGlob(utf8Encode(wordOf(pattern))));
+  const items = Object.entries(CONFIG)
+    .map(([name, value]) => [utf8Encode(name), utf8Encode(value)] as const)
+    .filter(([name]) => globs.some((glob) => !isErrorReply(glob) && glob.matches(name)));
+  return { kind: 'map', items: items.flat() };
+}
+
+function info(call: Call): Reply {
+  const wanted = new Set(call.args.slice(1).map(wordOf));
+  const wantsAll = wanted.size === 0 || EVERY_SECTION.some((word) => wanted.has(word));
+  const sections = Object.entries(sectionsOf(call))
+    .filter(([title]) => wantsAll || wanted.has(title.toLowerCase()))
+    .map(([title, fields]) => {
+      const lines = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
+      return `# ${title}\r\n${lines.join('')}`;
+    });
+  return { kind: 'verbatim', text: sections.join('\r\n') };
+}
+
+/** Clients send INFO when they connect, so it reads no data. Keyspace is therefore empty. */
+function sectionsOf({ client, listener }: Call): Record<string, Record<string, string | number>> {
+  const { clock, counts, settings } = listener;
+  const { localAddress } = client.parts;
+  const uptimeSeconds = Math.floor((clock.monotonicMs() - listener.startedMs) / 1000);
+  const namespace = listener.namespaces[client.database]!;
+  return {
+    Server: {
+      redis_version: REDIS_VERSION,
+      redis_mode: 'standalone',
+      arch_bits: 64,
+      run_id: listener.runId,
+      tcp_port: localAddress.slice(localAddress.lastIndexOf(':') + 1),
+      server_time_usec: clock.wallMs() * 1000,
+      uptime_in_seconds: uptimeSeconds,
+      uptime_in_days: Math.floor(uptimeSeconds / 86_400),
+      kv_version: listener.release,
+      kv_namespace: namespace,
+      kv_namespace_mode: client.login.modeOf(namespace) ?? 'none',
+      kv_strict: Number(settings.isStrict),
+    },
+    Clients: {
+      connected_clients: listener.clients.size,
+      maxclients: LISTENER_LIMITS.connections,
+      blocked_clients: 0,
+    },
+    Memory: { maxmemory: CONFIG.maxmemory, maxmemory_policy: CONFIG['maxmemory-policy'] },
+    Persistence: { loading: 0, async_loading: 0, rdb_bgsave_in_progress: 0, aof_enabled: 1 },
+    Stats: {
+      total_connections_received: counts.connections,
+      total_commands_processed: counts.commands,
+      rejected_connections: counts.rejectedConnections,
+      evicted_keys: 0,
+      total_error_replies: counts.errors,
+    },
+    Replication: { role: 'master', connected_slaves: 0 },
+    Cluster: { cluster_enabled: 0 },
+    Keyspace: {},
+  };
+}
