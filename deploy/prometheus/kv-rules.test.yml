@@ -332,6 +332,8 @@ tests:
         values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_REPAIR_LATE", severity="warn"}'
         values: 1x89 stale
+      - series: 'kv_alerts{instance="n1", code="KV_HOT_KEY", severity="warn"}'
+        values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_SCRUB_LATE", severity="warn"}'
         values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_BACKUP_FAILED", severity="warn"}'
@@ -364,6 +366,7 @@ tests:
           - { labels: '{alertname="KvHintsNotDelivered", code="KV_HINTS_PAUSED"}', value: 1 }
           - { labels: '{alertname="KvHintsNotDelivered", code="KV_REPAIR_MARKED"}', value: 1 }
           - { labels: '{alertname="KvRepairLate", code="KV_REPAIR_LATE"}', value: 1 }
+          - { labels: '{alertname="KvHotKey", code="KV_HOT_KEY"}', value: 1 }
           - { labels: '{alertname="KvScrubLate", code="KV_SCRUB_LATE"}', value: 1 }
           - { labels: '{alertname="KvBackupFailing", code="KV_BACKUP_FAILED"}', value: 1 }
           - { labels: '{alertname="KvBackupFailing", code="KV_BACKUP_OVERDUE"}', value: 1 }

@@ -298,6 +298,15 @@ groups:
           description: *any
           runbook_url: docs/incidents.md#the-scrub-is-late
 
+      - alert: KvHotKey
+        expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_HOT_KEY"})
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A key is hot in {{ $labels.cluster }}
+          description: *any
+          runbook_url: docs/incidents.md#a-key-is-hot
+
       - alert: KvBackupFailing
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code=~"KV_BACKUP_FAILED|KV_BACKUP_OVERDUE"})
         for: 30m

@@ -1,5 +1,6 @@
 import type { BackupResult, BackupCall } from './backup/backup-views.js';
 import type { RestoreCalls } from './backup/restore-calls.js';
+import type { HotQuery, HotView } from './hot/hot-views.js';
 import type { TopologyChangeRequest, TopologyView } from './rebalance/topology-views.js';
 import type { RepairResult, RepairCall } from './repair/repair-views.js';
 import type {
@@ -18,6 +19,7 @@ import type { HintsAction, HintsDone } from './views/hint-views.js';
 import type { NamespaceChange, NamespaceChanged, NamespacesView } from './views/namespace-views.js';
 import type { DrainView, NodeDetailView } from './views/node-views.js';
 import type { OwnersQuery, OwnersView, RingView } from './views/ring-views.js';
+import type { RouterReport, RouterReported } from './views/router-views.js';
 import type { StatusQuery, StatusView } from './views/status-views.js';
 import type {
   StorageJobRequest,
@@ -68,6 +70,10 @@ export interface AdminCalls {
   audit?(query: AuditQuery, timeoutMs: number): Promise<AuditPage>;
   /** Sets which data operations the cluster audits, and returns the setting. */
   changeAudit?(change: AuditChange, timeoutMs: number): Promise<AuditSettingView>;
+  /** Returns the busiest keys. Over gRPC, those that the caller may not read are hidden. */
+  hot(query: HotQuery, timeoutMs: number): Promise<HotView>;
+  /** Adds a router to the status for a minute, and tells it the epoch. */
+  reportRouter(report: RouterReport, timeoutMs: number): Promise<RouterReported>;
   /** Only on a direct gRPC connection. */
   readonly security?: SecurityCalls;
   /** Yields ticks until `signal` aborts. Throws if the stream breaks. */

@@ -100,6 +100,10 @@ export const ALERTS = {
       "A node's check of all records for corruption has overrun its --scrub-interval by a quarter.",
     next: 'Keep the node running; if it does not catch up, check its disk and load, or raise --scrub-interval.',
   },
+  KV_HOT_KEY: {
+    means: 'One key or hash tag has had 2,000 operations a second for 10 seconds.',
+    next: "Find the key and watch its replicas' latency; cache its reads, or spread or limit its writes.",
+  },
   KV_REPAIR_LATE: {
     means:
       'A range is overdue for a repair across all its owners: by default, after a day and a half.',

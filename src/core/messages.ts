@@ -1,4 +1,5 @@
 import type { ErrorCode } from './errors.js';
+import type { HotCountsQuery, HotPeriod } from './hot/hot-counts.js';
 import type { KvError } from './errors.js';
 import type {
   ClusterMetadata,
@@ -15,6 +16,7 @@ import { proposalBytes, type SerialReply, type SerialRequest } from './serial/se
 import type { Stamp, Version } from './version/version.js';
 import type { LinkFailureView } from './views/link-failures.js';
 import type { NodeReport } from './views/node-views.js';
+import type { RememberedRouter } from './views/router-views.js';
 
 /**
  * The supported wire versions, sent in every hello.
@@ -22,7 +24,7 @@ import type { NodeReport } from './views/node-views.js';
  * - 2 adds metadata log recovery and reports the log's history.
  * - 3 adds range scans.
  * - 4 adds forwarded admin calls.
- * - 5 adds writes that a replica forwards within its data centre.
+ * - 5 adds writes that a replica forwards within its data centre, and the counts of hot keys.
  *
  * A node only receives requests that its versions support. Fields that older nodes ignore are sent
  * to all.
@@ -271,6 +273,8 @@ export type MetaRequest =
   | { readonly kind: 'report'; readonly brief?: BriefRequest | undefined }
   /** Asks the receiver to dial these nodes over TLS. Requires the `security` feature. */
   | { readonly kind: 'tls-check'; readonly nodeIds: readonly NodeId[] }
+  /** Asks for the counts of the receiver's busiest keys. Requires `HOT_COUNTS_SINCE`. */
+  | { readonly kind: 'hot-counts'; readonly query: HotCountsQuery }
   /** A forwarded admin call. Requires wire version `ADMIN_CALLS_SINCE`. */
   | { readonly kind: 'admin'; readonly call: AdminCall };
 
@@ -304,6 +308,9 @@ export interface AdminCall {
 /** The first wire version that supports `admin`. */
 export const ADMIN_CALLS_SINCE = 4;
 
+/** The first wire version that supports `hot-counts`. */
+export const HOT_COUNTS_SINCE = 5;
+
 export type MetaReply =
   | { readonly kind: 'promised'; readonly accepted: AcceptedEntry | undefined }
   | { readonly kind: 'accepted' }
@@ -326,7 +333,10 @@ export type MetaReply =
       readonly liveness?: Uint8Array | undefined;
       /** Absent from older nodes. */
       readonly brokenLinks?: readonly ReportedLinks[] | undefined;
+      /** Absent if no router has recently reported to the node. */
+      readonly routers?: readonly RememberedRouter[] | undefined;
     }
+  | { readonly kind: 'hot-counts'; readonly periods: readonly HotPeriod[] }
   | ({ readonly kind: 'tls-checked' } & TlsCheck)
   | { readonly kind: 'admin'; readonly response: Uint8Array }
   | { readonly kind: 'ok' };

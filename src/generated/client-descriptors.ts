@@ -439,6 +439,71 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
       syntax: "proto3",
     },
     {
+      name: "kv/v1/hot.proto",
+      package: "kv.v1",
+      messageType: [
+        {
+          name: "HotRequest",
+          field: [
+            {"name":"since_ms","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"sinceMs","proto3Optional":true},
+            {"name":"namespace","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"namespace","proto3Optional":true},
+            {"name":"limit","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":2,"jsonName":"limit","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_since_ms"},
+            {"name":"_namespace"},
+            {"name":"_limit"},
+          ],
+        },
+        {
+          name: "HotResponse",
+          field: [
+            {"name":"viewed_from","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"viewedFrom"},
+            {"name":"at_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"atMs"},
+            {"name":"keys","number":3,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.HotKey","jsonName":"keys"},
+            {"name":"nodes","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"nodes"},
+            {"name":"uncounted","number":5,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.UncountedNode","jsonName":"uncounted"},
+          ],
+        },
+        {
+          name: "HotKey",
+          field: [
+            {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"key","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":0,"jsonName":"key","proto3Optional":true},
+            {"name":"is_tag","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"isTag"},
+            {"name":"reads_per_second","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"readsPerSecond"},
+            {"name":"writes_per_second","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"writesPerSecond"},
+            {"name":"limited_per_second","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"limitedPerSecond"},
+            {"name":"load_per_second","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"loadPerSecond"},
+            {"name":"share","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"share"},
+            {"name":"replicas","number":9,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"replicas"},
+            {"name":"peak_at_ms","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":1,"jsonName":"peakAtMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_key"},
+            {"name":"_peak_at_ms"},
+          ],
+        },
+        {
+          name: "UncountedNode",
+          field: [
+            {"name":"node","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"node"},
+            {"name":"cause","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"cause"},
+          ],
+        },
+        {
+          name: "HotKeyReport",
+          field: [
+            {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"is_tag","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"isTag"},
+            {"name":"operations_per_second","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"operationsPerSecond"},
+            {"name":"load_per_second","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"loadPerSecond"},
+          ],
+        },
+      ],
+      syntax: "proto3",
+    },
+    {
       name: "kv/v1/kv.proto",
       package: "kv.v1",
       messageType: [
@@ -924,6 +989,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
       dependency: [
         "kv/v1/audit.proto",
         "kv/v1/backup.proto",
+        "kv/v1/hot.proto",
         "kv/v1/kv.proto",
       ],
       messageType: [
@@ -1086,12 +1152,68 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"backup","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ScheduledBackups","oneofIndex":2,"jsonName":"backup","proto3Optional":true},
             {"name":"initial_nodes","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":3,"jsonName":"initialNodes","proto3Optional":true},
             {"name":"levels","number":30,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Levels","jsonName":"levels"},
+            {"name":"routers","number":31,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Routers","oneofIndex":4,"jsonName":"routers","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_plan"},
             {"name":"_usage"},
             {"name":"_backup"},
             {"name":"_initial_nodes"},
+            {"name":"_routers"},
+          ],
+        },
+        {
+          name: "Routers",
+          field: [
+            {"name":"up","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"up"},
+            {"name":"draining","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"draining"},
+            {"name":"silent","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"silent"},
+            {"name":"rows","number":4,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.RouterRow","jsonName":"rows"},
+          ],
+        },
+        {
+          name: "RouterRow",
+          field: [
+            {"name":"state","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"state"},
+            {"name":"node","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"node"},
+            {"name":"age_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"ageMs"},
+            {"name":"report","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RouterReport","jsonName":"report"},
+          ],
+        },
+        {
+          name: "RouterReport",
+          field: [
+            {"name":"router_id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"routerId"},
+            {"name":"name","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
+            {"name":"address","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"address"},
+            {"name":"release","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"release"},
+            {"name":"state","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"state"},
+            {"name":"uptime_ms","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"uptimeMs"},
+            {"name":"workers","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"workers"},
+            {"name":"clients","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"clients"},
+            {"name":"reads","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.OperationRate","jsonName":"reads"},
+            {"name":"writes","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.OperationRate","jsonName":"writes"},
+            {"name":"cache_hits_per_second","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"cacheHitsPerSecond"},
+            {"name":"cache_misses_per_second","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"cacheMissesPerSecond"},
+            {"name":"redis","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":0,"jsonName":"redis","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_redis"},
+          ],
+        },
+        {
+          name: "ReportRouterResponse",
+          field: [
+            {"name":"cluster_id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"clusterId"},
+            {"name":"epoch","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+          ],
+        },
+        {
+          name: "RedisReport",
+          field: [
+            {"name":"address","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"address"},
+            {"name":"connections","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"connections"},
+            {"name":"commands_per_second","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"commandsPerSecond"},
           ],
         },
         {
@@ -1257,6 +1379,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"pinned","number":46,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PinnedSpace","jsonName":"pinned"},
             {"name":"scrub_age_ms","number":60,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":17,"jsonName":"scrubAgeMs","proto3Optional":true},
             {"name":"scrub_overdue_ms","number":61,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":18,"jsonName":"scrubOverdueMs","proto3Optional":true},
+            {"name":"redis","number":71,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":19,"jsonName":"redis","proto3Optional":true},
+            {"name":"hot_key","number":72,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HotKeyReport","oneofIndex":20,"jsonName":"hotKey","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
@@ -1278,6 +1402,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_disk_reserve_bytes"},
             {"name":"_scrub_age_ms"},
             {"name":"_scrub_overdue_ms"},
+            {"name":"_redis"},
+            {"name":"_hot_key"},
           ],
         },
         {
@@ -2442,6 +2568,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"Backup","inputType":".kv.v1.BackupRequest","outputType":".kv.v1.BackupResponse"},
             {"name":"Audit","inputType":".kv.v1.AuditRequest","outputType":".kv.v1.AuditResponse"},
             {"name":"ChangeAudit","inputType":".kv.v1.ChangeAuditRequest","outputType":".kv.v1.ChangeAuditResponse"},
+            {"name":"Hot","inputType":".kv.v1.HotRequest","outputType":".kv.v1.HotResponse"},
+            {"name":"ReportRouter","inputType":".kv.v1.RouterReport","outputType":".kv.v1.ReportRouterResponse"},
             {"name":"Watch","inputType":".kv.v1.WatchRequest","outputType":".kv.v1.WatchTick","serverStreaming":true},
             {"name":"Tick","inputType":".kv.v1.TickRequest","outputType":".kv.v1.TickResponse"},
             {"name":"Forward","inputType":".kv.v1.ForwardRequest","outputType":".kv.v1.ForwardResponse"},

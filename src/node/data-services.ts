@@ -4,6 +4,7 @@ import type { ByteBudget } from './admission/byte-budget.js';
 import { RestoreService } from './backup/restore-service.js';
 import { Coordinator } from './coordinator/coordinator.js';
 import { HintService, type HintServiceParts } from './hints/hint-service.js';
+import { HotKeys } from './hot/hot-keys.js';
 import type { NodeResources } from './node-resources.js';
 import type { Recovery } from './repair/recovery.js';
 import { Replica } from './replica/replica-service.js';
@@ -27,6 +28,7 @@ export interface DataServices {
   readonly replica: Replica;
   readonly writeForwarder: WriteForwarder;
   readonly coordinator: Coordinator;
+  readonly hot: HotKeys;
   readonly hints: HintService;
   readonly serial: SerialServices;
   readonly restore: RestoreService;
@@ -52,8 +54,10 @@ export function wireData(
     nowMs,
     isReadElsewhere,
   });
+  const hot = new HotKeys(parts);
   const coordinator: Coordinator = new Coordinator({
     ...parts,
+    sketch: hot.history.sketch,
     replica,
     hints: lazyHintSink(() => hints),
     serial: () => serial.coordinator,
@@ -78,7 +82,7 @@ export function wireData(
   });
   const restore = new RestoreService({ ...parts, coordinator });
   const writeForwarder = new WriteForwarder(parts);
-  return { replica, writeForwarder, coordinator, restore, hints, serial, heal };
+  return { replica, writeForwarder, coordinator, hot, restore, hints, serial, heal };
 }
 
 /** Binds the hint service lazily, because it and the coordinator depend on each other. */

@@ -11,6 +11,7 @@ import type {
 import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../env/transport.js';
 import { formatAddress } from '../stdx/address.js';
+import type { HotKeys } from './hot/hot-keys.js';
 import type { Departure } from './identity/departure.js';
 import type { OtherClusters } from './identity/other-clusters.js';
 import type { PeerAdmission } from './identity/peer-admission.js';
@@ -30,6 +31,7 @@ export interface DispatchParts {
   readonly readiness: Readiness;
   readonly events: EventSink;
   readonly report: (brief: BriefRequest | undefined) => MetaReply;
+  readonly hot: Pick<HotKeys, 'history'>;
   readonly security: Pick<SecurityAdmin, 'check'>;
   readonly handleAdmin: HandleAdminCall;
   /** Validates each peer's hello and requests. */
@@ -75,6 +77,8 @@ export class Dispatch implements PeerHandler {
     const refusal = this.#parts.admission.admitRequest(from, request.kind, history);
     if (refusal !== undefined) throw refusal;
     if (request.kind === 'report') return this.#parts.report(request.brief);
+    if (request.kind === 'hot-counts')
+      return { kind: 'hot-counts', periods: this.#parts.hot.history.select(request.query) };
     if (request.kind === 'tls-check')
       return { kind: 'tls-checked', ...(await this.#parts.security.check(request.nodeIds)) };
     if (request.kind === 'admin')

@@ -1,4 +1,5 @@
 import type { NodeAddresses, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
+import type { RedisReport } from '../core/views/node-views.js';
 import type { BackupFiles } from '../env/backup-files.js';
 import type { NodeEnv } from '../env/env.js';
 import type { MeasurePinnedFiles } from '../env/pinned-files.js';
@@ -40,6 +41,8 @@ export interface NodeOptions {
   readonly countsKeys?: boolean | undefined;
   /** Returns the number of open client sessions. */
   readonly clientStreams?: (() => number) | undefined;
+  /** Describes the listener for Redis clients, if there is one. */
+  readonly redis?: (() => RedisReport | undefined) | undefined;
   /** Handles admin calls forwarded by other nodes. If absent, such calls are refused. */
   readonly handleAdmin?: HandleAdminCall | undefined;
 }

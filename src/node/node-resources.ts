@@ -1,5 +1,6 @@
 import type { KvError } from '../core/errors.js';
 import type { SecurityReport } from '../core/security/security-views.js';
+import type { RedisReport } from '../core/views/node-views.js';
 import type { BackupFiles } from '../env/backup-files.js';
 import type { NodeEnv } from '../env/env.js';
 import type { MeasurePinnedFiles } from '../env/pinned-files.js';
@@ -29,6 +30,7 @@ export interface NodeResources {
   /** Returns an empty string until the node has joined its cluster. */
   readonly clusterId: () => string;
   readonly clientStreams: () => number;
+  readonly redis?: (() => RedisReport | undefined) | undefined;
   readonly securityReport: () => SecurityReport | undefined;
   readonly handleAdmin: HandleAdminCall;
   readonly disk: DiskReserve;

@@ -5,6 +5,7 @@ import { AdminService } from './admin/admin-service.js';
 import { reportReply } from './admin/brief-report.js';
 import { HealthMetrics } from './admin/health-metrics.js';
 import { reporter } from './admin/node-report.js';
+import { RouterTable } from './admin/router-table.js';
 import { AdmittedReplica } from './admission/admitted-replica.js';
 import { ByteBudget } from './admission/byte-budget.js';
 import { ClientLoadMonitor } from './admission/client-load-monitor.js';
@@ -63,11 +64,12 @@ function repairingOf({
 
 /** Returns what the admin service shows of a node's data. */
 function inspectingOf(
-  { hints, coordinator }: DataServices,
+  { hints, coordinator, hot }: DataServices,
   store: NodeResources['store'],
-): Pick<ConstructorParameters<typeof AdminService>[0], 'hints' | 'inspect' | 'storage'> {
+): Pick<ConstructorParameters<typeof AdminService>[0], 'hints' | 'hot' | 'inspect' | 'storage'> {
   return {
     hints,
+    hot,
     inspect: (key, namespace) =>
       coordinator.inspect(key, { namespace, remainingMs: LIMITS.requestMs }),
     storage: () => propertiesOf(store),
@@ -84,13 +86,14 @@ export function wireServices(resources: NodeResources): NodeServices {
   const parts = { ...env, ownId: nodeId, name, metadata, hlc, expiry, store, readiness, ...shared };
   const recovery = (): RepairServices['recovery'] => repair.recovery;
   const data = wireData(resources, { ...parts, recovery, peerMemory: peerMemory.memory }, budget);
-  const { replica, coordinator, hints, serial, heal } = data;
+  const { replica, coordinator, hints, serial, heal, hot } = data;
   const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
   const common = { ...parts, ...resources, serial, recovery, heal, clients: () => watch.load() };
   const scans = new ScanReplica(common);
   const repair = wireRepair({ ...common, ...repairingOf(data), ...boot, scans });
   const report = reporter({
     ...common,
+    hot,
     nodeId,
     boot: boot.boot,
     hints,
@@ -110,11 +113,11 @@ export function wireServices(resources: NodeResources): NodeServices {
     clear: (namespace, runs, signal) => keeping.clearing.clear(namespace, runs, signal),
     report,
   });
+  const reporting = { ...parts, report, routers: new RouterTable(env.clock) };
   const admin = new AdminService({
-    ...parts,
+    ...reporting,
     topology: topology.admin,
     upkeep: keeping.admin,
-    report,
     repairs: repair.jobs,
     ...inspectingOf(data, store),
   });
@@ -123,7 +126,7 @@ export function wireServices(resources: NodeResources): NodeServices {
     ...common,
     ...cluster,
     ...data,
-    report: (brief) => reportReply({ ...parts, report }, brief),
+    report: (brief) => reportReply(reporting, brief),
     replica: new AdmittedReplica(replica, budget),
     repair: repair.replica,
     onRefused: end,

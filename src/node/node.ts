@@ -75,6 +75,7 @@ export class KvNode {
       env: options.env,
       clusterId: () => this.#clusterId,
       clientStreams: options.clientStreams ?? ((): number => 0),
+      redis: options.redis,
       securityReport: () => this.#peerSecurity.report(),
       handleAdmin: async (call, remainingMs) =>
         call.method === PART_METHOD

@@ -1,7 +1,9 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
 import type { AdminCalls, ServedAdminCalls } from '../core/admin-calls.js';
+import { hideKeys } from '../core/hot/hot-views.js';
 import { LIMITS } from '../core/limits.js';
-import type { Requester } from '../core/security/requester.js';
+import { authorize } from '../core/security/authorize.js';
+import type { AdmittedCaller } from '../core/security/requester.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
 import { operating, reading, VIEW, type Rule } from './access-rule.js';
 import { withoutKnownTokens } from './known-tokens.js';
@@ -21,6 +23,7 @@ import {
   repairCallFromMessage,
   repairCallToMessage,
 } from './wire/repair-job-message.js';
+import { routerReportFromMessage } from './wire/report-message.js';
 import { ownersFromMessage, ringFromMessage } from './wire/ring-message.js';
 import {
   eventFromMessage,
@@ -46,7 +49,7 @@ import { choiceOf } from './wire/words.js';
 export interface ServeContext {
   readonly admin: ServedAdminCalls;
   readonly ms: number;
-  readonly by: Requester;
+  readonly by: AdmittedCaller;
 }
 
 /** The part of a row that the gRPC server uses, for direct and forwarded calls. */
@@ -86,6 +89,7 @@ type Rows = {
 };
 
 const hintsActionOf = choiceOf('hints action', ['pause', 'resume', 'replay', 'purge']);
+const routerStateOf = choiceOf('router state', ['up', 'draining']);
 
 /** One row for each unary method of kv.v1.Admin. A call runs `request`, `serve`, then `result`. */
 const ROWS: Rows = {
@@ -235,6 +239,27 @@ const ROWS: Rows = {
     request: (call, ms) => [call, ms],
     serve: (request, { admin, ms, by }) => admin.backup(backupCallFromMessage(request), ms, by),
     result: backupResultFromMessage,
+  },
+  hot: {
+    access: 'view-cluster',
+    repeatable: true,
+    request: (query, ms) => [query, ms],
+    serve: async (query, { admin, ms, by }) =>
+      hideKeys(
+        await admin.hot(query, ms),
+        (namespace) => authorize(by.caller, 'read', namespace) !== undefined,
+      ),
+    result: (view) => view,
+  },
+  reportRouter: {
+    access: 'report',
+    repeatable: true,
+    request: (report, ms) => [report, ms],
+    serve: (report, { admin, ms }) => {
+      const state = routerStateOf(report.state);
+      return admin.reportRouter(routerReportFromMessage({ ...report, state }), ms);
+    },
+    result: (reported) => reported,
   },
   audit: {
     access: 'administer',

@@ -9,4 +9,16 @@ export const HOT_LIMITS = {
   trackedCount: 8,
   /** From this rate on one coordinator, a key is hot. */
   hotPerSecond: 200,
+  /** The rates of `kv hot` and of the alert are averages over this time. */
+  periodMs: 10_000,
+  /** `kv hot` lists keys from this rate, which a key reaches by being hot for one second. */
+  listedPerSecond: 20,
+  /** From this rate over all nodes, a key raises `KV_HOT_KEY`. */
+  alertPerSecond: 2_000,
+  /** How far back a node remembers its busiest keys, and how many for each period. */
+  historyMs: 3_600_000,
+  historyKeys: 32,
+  /** The rows of `kv hot`. */
+  defaultRows: 20,
+  maxRows: 100,
 } as const;

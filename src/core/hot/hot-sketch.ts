@@ -16,7 +16,7 @@ export interface CountedOperation {
   readonly isForwarded: boolean;
 }
 
-/** A window as it ends. The heats' `counts` are those of the window only during the call. */
+/** A window as it ends; the first is empty. The heats' `counts` are those of the window only during the call. */
 export interface SketchWindow {
   readonly startMs: number;
   /** All operations from clients, on any key. */
@@ -68,13 +68,12 @@ export class HotSketch {
   advance(nowMs: number): void {
     if (nowMs < this.#endMs) return;
     const { windowMs } = HOT_LIMITS;
-    if (this.#onWindow !== undefined && this.#endMs > -Infinity)
-      this.#onWindow({
-        startMs: this.#endMs - windowMs,
-        operations: this.#operations,
-        keys: this.#keys.heats(),
-        tags: this.#tags.heats(),
-      });
+    this.#onWindow?.({
+      startMs: this.#endMs - windowMs,
+      operations: this.#operations,
+      keys: this.#keys.heats(),
+      tags: this.#tags.heats(),
+    });
     for (const frequent of [this.#keys, this.#tags]) {
       if (nowMs < this.#endMs + windowMs) frequent.endWindow();
       else frequent.clear();
@@ -83,20 +82,20 @@ export class HotSketch {
     this.#endMs = (Math.floor(nowMs / windowMs) + 1) * windowMs;
   }
 
-  #add({ request, token }: CountedOperation, load: number): KeyHeat | undefined {
+  #add({ request, token, isForwarded }: CountedOperation, load: number): KeyHeat | undefined {
     if (!hasHashTag(request.key)) {
       const untagged = this.#keys.add(request, token, load);
-      if (untagged !== undefined) untagged.counts.load += load;
+      untagged?.addLoad(load, isForwarded);
       return untagged;
     }
     // A key is never more frequent than its tag, so the keys of a rare tag need no hash.
     const tag = this.#tags.add(request, token, load);
     if (tag === undefined) return undefined;
-    tag.counts.load += load;
+    tag.addLoad(load, isForwarded);
     const heat = this.#keys.add(request, murmur3_x86_32(request.key, 0), load);
     if (heat === undefined) return tag.rareKeys;
     heat.tag = tag;
-    heat.counts.load += load;
+    heat.addLoad(load, isForwarded);
     return heat;
   }
 }

@@ -12,11 +12,21 @@ export interface HeatCounts {
   limited: number;
   /** One for each operation of any of these kinds, and one more for each 16 KiB. */
   load: number;
+  /** The part of the load that was forwarded. */
+  forwardedLoad: number;
 }
 
 /** Returns counts of zero. */
 export function noCounts(): HeatCounts {
-  return { reads: 0, writes: 0, forwardedReads: 0, forwardedWrites: 0, limited: 0, load: 0 };
+  return {
+    reads: 0,
+    writes: 0,
+    forwardedReads: 0,
+    forwardedWrites: 0,
+    limited: 0,
+    load: 0,
+    forwardedLoad: 0,
+  };
 }
 
 /**
@@ -57,6 +67,11 @@ export class KeyHeat {
     this.#rareKeys ??= new KeyHeat(this.namespace, new Uint8Array(0));
     this.#rareKeys.tag = this;
     return this.#rareKeys;
+  }
+
+  addLoad(load: number, isForwarded: boolean): void {
+    this.counts.load += load;
+    if (isForwarded) this.counts.forwardedLoad += load;
   }
 
   /** Counts an operation that a limit refused, for the key and its hash tag. */

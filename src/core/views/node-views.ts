@@ -1,3 +1,4 @@
+import type { HotKeyReport } from '../hot/hot-views.js';
 import type { MembershipState } from '../metadata/cluster-metadata.js';
 import type { PlanReport } from '../rebalance/plan-views.js';
 import type { RepairReport } from '../repair/repair-views.js';
@@ -48,6 +49,14 @@ export interface OperationView {
   readonly perSecond: number;
   readonly p50Ms?: number | undefined;
   readonly p99Ms?: number | undefined;
+}
+
+/** The listener for Redis clients of a node or router. */
+export interface RedisReport {
+  readonly address: string;
+  readonly connections: number;
+  /** Over the last 5 seconds. */
+  readonly commandsPerSecond: number;
 }
 
 /** Whether a node is drained, and the bytes of client requests still in flight. */
@@ -134,6 +143,10 @@ export interface NodeReport extends RepairReport {
   readonly planWaitsFor?: string | undefined;
   /** Time since the plan last made progress. 0 unless this node is the driver. */
   readonly planStalledMs?: number | undefined;
+  /** Absent unless the node listens for Redis clients. */
+  readonly redis?: RedisReport | undefined;
+  /** Present while a key that is busy on this node raises `KV_HOT_KEY`. */
+  readonly hotKey?: HotKeyReport | undefined;
 }
 
 /** The hints that a brief report does not list. */

@@ -3,6 +3,7 @@ import type { PlannedChangeView, PlanView } from '../rebalance/topology-views.js
 import type { LevelsView } from './level-views.js';
 import type { BrokenLinks } from './link-failures.js';
 import type { NodeView, OperationView } from './node-views.js';
+import type { RoutersView } from './router-views.js';
 import type { UsageView } from './usage-views.js';
 
 export type Health = 'HEALTHY' | 'DEGRADED' | 'CRITICAL' | 'UNKNOWN';
@@ -99,4 +100,6 @@ export interface StatusView {
   readonly streamBytesPerSecond: number;
   /** Absent if no backups are scheduled. */
   readonly backup?: ScheduleView | undefined;
+  /** Absent unless a router has reported within the last minute. */
+  readonly routers?: RoutersView | undefined;
 }

@@ -109,7 +109,7 @@ export class AdminForwarder {
 }
 
 /** Probes a peer to obtain its hello. @throws KvError if the peer is unreachable */
-async function helloOf(link: PeerLink): Promise<Hello> {
+export async function helloOf(link: PeerLink): Promise<Hello> {
   await link.control({ kind: 'probe' }, GOSSIP_LIMITS.probeMs);
   const hello = link.remote();
   if (hello !== undefined) return hello;

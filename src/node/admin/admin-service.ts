@@ -18,6 +18,7 @@ import type { HintReport, HintsAction, HintsDone } from '../../core/views/hint-v
 import { modeView } from '../../core/views/namespace-views.js';
 import type { DrainView, NodeDetailView, NodeReport } from '../../core/views/node-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../../core/views/ring-views.js';
+import type { RouterReport, RouterReported } from '../../core/views/router-views.js';
 import type { StatusQuery, StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
@@ -25,6 +26,7 @@ import { inBatches, nextTurn } from '../../env/incremental.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { Inspection } from '../coordinator/inspect.js';
+import type { HotKeys } from '../hot/hot-keys.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
 import { joinedView } from '../joined-view.js';
 import type { TopologyAdmin } from '../rebalance/topology-admin.js';
@@ -41,6 +43,7 @@ import type { NodeReadiness } from './node-readiness.js';
 import { ownersView } from './owners-view.js';
 import { rangesView } from './ranges-view.js';
 import { allRanges, ringView } from './ring-view.js';
+import type { RouterTable } from './router-table.js';
 import { prepareShares, sharesOf } from './shares.js';
 import { nodeView, statusView } from './status-view.js';
 import type { StorageAdmin } from './storage-admin.js';
@@ -72,6 +75,9 @@ export interface AdminServiceParts {
   readonly repairs: RepairJobs;
   /** Admin operations that change the ring. */
   readonly topology: TopologyAdmin;
+  readonly hot: HotKeys;
+  /** The routers that report to this node. */
+  readonly routers: RouterTable;
   /** Statistics of the local store. */
   readonly storage: () => Promise<NodeDetailView['storage']>;
 }
@@ -104,6 +110,18 @@ export class AdminService {
   /** Admin operations on the local store. */
   get upkeep(): StorageAdmin {
     return this.#parts.upkeep;
+  }
+
+  /** The busiest keys of the cluster. */
+  get hot(): HotKeys {
+    return this.#parts.hot;
+  }
+
+  /** Remembers a router's report. @throws KvError KV_NOT_READY, KV_USAGE */
+  reportRouter(report: RouterReport): RouterReported {
+    const { clusterId, epoch } = this.#view().metadata;
+    this.#parts.routers.note(report);
+    return { clusterId, epoch };
   }
 
   /**

@@ -22,6 +22,7 @@ import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { Steps } from '../../stdx/steps.js';
 import { backupAlerts } from '../backup/schedule-status.js';
+import { hotKeyAlerts } from '../hot/hot-key-alerts.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { securityAlerts } from '../security/security-alerts.js';
@@ -47,6 +48,7 @@ export function* alertsOf(
   const alerts = [
     ...first,
     ...clusterAlerts(context, nodes),
+    ...hotKeyAlerts(reportsOf(context)),
     ...backupAlerts(context.view.metadata, context.atMs),
     ...restoreAlerts(context.view.metadata),
     ...recoveredUserAlerts(context),

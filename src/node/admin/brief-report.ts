@@ -7,6 +7,7 @@ import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import type { LivenessService, MetadataService } from '../services.js';
+import type { RouterTable } from './router-table.js';
 
 export type ReportReply = Extract<MetaReply, { readonly kind: 'report' }>;
 
@@ -15,6 +16,7 @@ export interface ReportReplyParts {
   readonly liveness: Pick<LivenessService, 'stateOf' | 'linkFailure'>;
   /** Builds this node's report, with the liveness of these nodes or of all. */
   readonly report: (listed?: readonly NodeId[]) => NodeReport;
+  readonly routers?: Pick<RouterTable, 'recent'> | undefined;
 }
 
 /**
@@ -23,8 +25,10 @@ export interface ReportReplyParts {
  */
 export function reportReply(parts: ReportReplyParts, brief: BriefRequest | undefined): ReportReply {
   const members = parts.metadata.current()?.metadata.members;
+  const routers = parts.routers?.recent() ?? [];
+  const common = { kind: 'report', ...(routers.length > 0 && { routers }) } as const;
   if (brief === undefined || members === undefined)
-    return { kind: 'report', report: parts.report(), brokenLinks: linksOf(parts, members ?? []) };
+    return { ...common, report: parts.report(), brokenLinks: linksOf(parts, members ?? []) };
   const states = members.map(({ nodeId, state }) =>
     state === 'removed' ? 'up' : parts.liveness.stateOf(nodeId),
   );
@@ -36,7 +40,7 @@ export function reportReply(parts: ReportReplyParts, brief: BriefRequest | undef
   const listed = isSameList ? notUp.slice(0, VIEW_LIMITS.briefPeersNotUp) : notUp;
   const report = parts.report([...new Set([...brief.about, ...listed])]);
   return {
-    kind: 'report',
+    ...common,
     report: withFewHints(report, brief.about),
     liveness: isSameList ? packLiveness(states) : undefined,
     brokenLinks: linksOf(parts, members).map((links) =>

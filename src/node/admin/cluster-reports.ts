@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import type { BriefRequest, ReportedLinks } from '../../core/messages.js';
+import type { BriefRequest } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { RequestError, LivenessState, NodeReport } from '../../core/views/node-views.js';
 import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
@@ -20,7 +20,8 @@ import {
 export type ReportResult = (
   | { readonly report: NodeReport; readonly error: undefined }
   | { readonly report: undefined; readonly error: RequestError }
-) & { readonly brokenLinks?: readonly ReportedLinks[] | undefined };
+) &
+  Pick<ReportReply, 'brokenLinks' | 'routers'>;
 
 export type ReportResults = ReadonlyMap<NodeId, ReportResult>;
 
@@ -188,8 +189,9 @@ function resultOf(
   round: ReportRound,
 ): ReportResult & { readonly error: undefined } {
   const { members, brief, views } = round;
-  const { report } = reply;
-  if (brief === undefined) return { report, error: undefined, brokenLinks: reply.brokenLinks };
+  const { report, routers } = reply;
+  if (brief === undefined)
+    return { report, error: undefined, brokenLinks: reply.brokenLinks, routers };
   const viewOf = (packed: Uint8Array): ReadonlyMap<NodeId, LivenessState> => {
     const key = byteText(packed);
     const view = views.get(key) ?? unpack(packed, members);
@@ -200,7 +202,12 @@ function resultOf(
   const brokenLinks = reply.brokenLinks?.map(({ members: packed, ...links }) =>
     packed === undefined ? links : { ...links, nodeIds: [...viewOf(packed).keys()] },
   );
-  return { report: { notUp, ...briefReport(report, brief.about) }, error: undefined, brokenLinks };
+  return {
+    report: { notUp, ...briefReport(report, brief.about) },
+    error: undefined,
+    brokenLinks,
+    routers,
+  };
 }
 
 /** A complete report omits the nodes that it does not know, and a brief one those that are up. */

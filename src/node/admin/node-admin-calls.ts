@@ -33,6 +33,8 @@ export function nodeAdminCalls(on: OnNode, clock: Clock): NodeAdminCalls {
     changeTopology: (change, ms, by) =>
       on(ms, ({ admin }) => admin.topology.change(change, ms, by)),
     drain: (drained, ms) => on(ms, async ({ admin }) => admin.drain(drained)),
+    hot: (query, ms) => on(ms, ({ admin }) => admin.hot.view(query)),
+    reportRouter: (report, ms) => on(ms, async ({ admin }) => admin.reportRouter(report)),
     backup: (call, ms, by) => on(ms, async ({ backups }) => await backups.call(call, ms, by)),
     restore: {
       mark: (mark, ms) => on(ms, ({ restore }) => restore.mark(mark, ms)),

@@ -47,6 +47,8 @@ export interface ReportParts {
   readonly securityReport: () => NodeReport['security'];
   readonly audit?: AuditSink | undefined;
   readonly clientStreams: () => number;
+  readonly redis?: (() => NodeReport['redis']) | undefined;
+  readonly hot: { report(): NodeReport['hotKey'] };
   readonly pinned: () => NodeReport['pinned'];
   /** The last measured free space, and the error if the disk is too full for writes. */
   readonly disk: {
@@ -106,6 +108,8 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       planReport: plan.report,
       planWaitsFor: plan.waitsFor,
       planStalledMs: plan.stalledMs,
+      redis: parts.redis?.(),
+      hotKey: parts.hot.report(),
       ...parts.repairs(),
       ...(hasSiblings ? { keysWithSiblings: store.keysWithSiblings() } : {}),
     };

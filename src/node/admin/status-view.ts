@@ -23,6 +23,7 @@ import {
 } from './context.js';
 import { levelsView } from './levels-view.js';
 import { lostVoters } from './reach-alerts.js';
+import { routersView } from './routers-view.js';
 import { sharesOf, type Shares } from './shares.js';
 import { clusterUsage } from './usage-view.js';
 
@@ -58,6 +59,7 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
     nodes,
     alerts,
     backup: scheduleView(metadata, context.atMs),
+    routers: routersView(context.results),
     ...plannedViews(metadata, {
       stateOf: context.stateOf,
       reportOf: (nodeId) => context.results.get(nodeId)?.report,
@@ -110,6 +112,8 @@ function isInformational({ code, severity }: AlertView): boolean {
   if (SECURITY_ALERTS.includes(code)) return severity === 'warn';
   // A failed backup is retried, and degrades health only once it is overdue.
   if (code === 'KV_BACKUP_FAILED') return true;
+  // The traffic is the application's choice, and every replica is available.
+  if (code === 'KV_HOT_KEY') return true;
   // Writes still work, and the disk may stay this way for good.
   if (code === 'KV_DISK_PINNED' || code === 'KV_DISK_LOW') return true;
   return (

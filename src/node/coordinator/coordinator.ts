@@ -4,7 +4,8 @@ import type { KeyHeat } from '../../core/hot/key-heat.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import {
-  isWrite, withEtag,
+  isWrite,
+  withEtag,
   resultValueBytes,
   type ClientRequest,
   type ClientResult,
@@ -75,6 +76,8 @@ export interface CoordinatorParts {
   readonly hints: HintSink;
   /** Limits the bytes of client requests in flight on this node. */
   readonly budget: ByteBudget;
+  /** Counts operations by key. The node's own also keeps their history. */
+  readonly sketch?: HotSketch | undefined;
   /** Coordinates serial namespaces. It is created later, from this coordinator's `context`. */
   readonly serial?: (() => SerialCoordinator) | undefined;
 }
@@ -115,11 +118,12 @@ export class Coordinator {
   readonly #missed: HintedHandoff;
   readonly #reads: OperationStats;
   readonly #writes: OperationStats;
-  readonly #sketch = new HotSketch();
+  readonly #sketch: HotSketch;
   #plans: ReplicaPlanCache | undefined;
 
   constructor(parts: CoordinatorParts) {
     this.#parts = parts;
+    this.#sketch = parts.sketch ?? new HotSketch();
     const { clock, buggify, hlc, expiry, metadata } = parts;
     this.#metrics = new CoordinatorMetrics(parts.metrics, metadata);
     this.#admission = new RequestValidator(parts);

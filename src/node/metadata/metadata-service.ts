@@ -50,7 +50,10 @@ export interface LogServiceOptions {
 }
 
 /** The meta requests that this service handles. Reports and admin calls are handled elsewhere. */
-export type LogRequest = Exclude<MetaRequest, { kind: 'report' | 'admin' | 'tls-check' }>;
+export type LogRequest = Exclude<
+  MetaRequest,
+  { kind: 'report' | 'admin' | 'tls-check' | 'hot-counts' }
+>;
 
 type JoinMessage = Extract<MetaRequest, { kind: 'join' }>;
 

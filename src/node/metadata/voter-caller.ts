@@ -93,6 +93,7 @@ function toVoterReply(reply: MetaReply): VoterReply {
     case 'report':
     case 'admin':
     case 'tls-checked':
+    case 'hot-counts':
     case 'ok':
       return { kind: 'silent', reason: `sent an unexpected reply: ${reply.kind}` };
   }

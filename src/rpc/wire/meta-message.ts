@@ -16,7 +16,7 @@ import type {
 } from '../../generated/kv/peer/v1/peer.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
-import { reportFromMessage } from './report-message.js';
+import { reportFromMessage, routerReportFromMessage } from './report-message.js';
 import { required } from './required.js';
 
 /** Builds the body of a MetaRequest. */
@@ -45,6 +45,8 @@ export function metaRequestBody(request: MetaRequest): NonNullable<RequestMessag
       return { $case: 'admin', value: request.call };
     case 'tls-check':
       return { $case: 'tlsCheck', value: request };
+    case 'hot-counts':
+      return { $case: 'hotCounts', value: request.query };
     default:
       return unreachable(request);
   }
@@ -96,6 +98,8 @@ export function metaRequestOf(body: RequestMessage['body']): MetaRequest {
     }
     case 'report':
       return { kind: 'report', ...(body.value.brief && { brief: body.value.brief }) };
+    case 'hotCounts':
+      return { kind: 'hot-counts', query: body.value };
     case 'tlsCheck':
       return { kind: 'tls-check', ...body.value };
     case 'admin':
@@ -126,8 +130,12 @@ export function metaReplyBody(reply: MetaReply): NonNullable<ResponseMessage['bo
     }
     case 'joined':
       return { $case: 'joined', value: reply };
-    case 'report':
-      return { $case: 'report', value: { ...reply, brokenLinks: reply.brokenLinks ?? [] } };
+    case 'report': {
+      const { brokenLinks = [], routers = [] } = reply;
+      return { $case: 'report', value: { ...reply, brokenLinks, routers } };
+    }
+    case 'hot-counts':
+      return { $case: 'hotCounts', value: reply };
     case 'admin':
       return { $case: 'admin', value: reply };
     case 'tls-checked':
@@ -168,13 +176,20 @@ export function metaReplyOf(body: MetaReplyBody): MetaReply {
     case 'report': {
       const { report, liveness, brokenLinks } = body.value;
       const parsed = reportFromMessage(required(report));
+      const routers = body.value.routers.map((one) => ({
+        report: routerReportFromMessage(required(one.report)),
+        ageMs: one.ageMs,
+      }));
       return {
         kind: 'report',
         report: parsed,
         ...(liveness && { liveness }),
         ...(brokenLinks.length > 0 && { brokenLinks }),
+        ...(routers.length > 0 && { routers }),
       };
     }
+    case 'hotCounts':
+      return { kind: 'hot-counts', periods: body.value.periods };
     case 'admin':
       return { kind: 'admin', response: body.value.response };
     case 'tlsChecked':

@@ -5,10 +5,12 @@ import type {
   OperationView,
   PeerLivenessView,
 } from '../../core/views/node-views.js';
+import type { RouterReport } from '../../core/views/router-views.js';
 import type {
   NodeReport as ReportMessage,
   NodeRow,
   OperationRate,
+  RouterReport as RouterMessage,
   Sighting,
 } from '../../generated/kv/v1/admin.js';
 import { wordOf } from './words.js';
@@ -20,6 +22,7 @@ export const livenessOf = wordOf('up', 'suspect', 'down');
 export const membershipOf = wordOf('joining', 'normal', 'leaving', 'removed');
 export const shownStateOf = wordOf('up', 'suspect', 'down', 'joining', 'leaving', 'removed');
 
+const routerStateOf = wordOf('up', 'draining');
 const hintStateOf = wordOf('waiting', 'replaying', 'paused');
 
 const NO_OPERATIONS: OperationView = { perSecond: 0, p50Ms: undefined, p99Ms: undefined };
@@ -56,5 +59,15 @@ export function nodeFromMessage(message: NodeRow): NodeView {
     liveness: livenessOf(message.liveness),
     membership: membershipOf(message.membership),
     report: message.report && reportFromMessage(message.report),
+  };
+}
+
+/** Parses a router's own report. @throws BadFrame for an unknown state */
+export function routerReportFromMessage(message: RouterMessage): RouterReport {
+  return {
+    ...message,
+    state: routerStateOf(message.state),
+    reads: operationsFromMessage(message.reads),
+    writes: operationsFromMessage(message.writes),
   };
 }

@@ -3,13 +3,19 @@ import type { NodeDetailView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import type { Event, NodeResponse, StatusResponse } from '../../generated/kv/v1/admin.js';
 import { scheduleFromMessage } from './backup-message.js';
-import { livenessOf, nodeFromMessage, operationsFromMessage } from './report-message.js';
+import {
+  livenessOf,
+  nodeFromMessage,
+  operationsFromMessage,
+  routerReportFromMessage,
+} from './report-message.js';
 import { required } from './required.js';
 import { plannedFromMessage } from './topology-message.js';
 import { wordOf } from './words.js';
 
 const healthOf = wordOf('HEALTHY', 'DEGRADED', 'CRITICAL', 'UNKNOWN');
 const alertSeverityOf = wordOf('warn', 'bad');
+const routerStateOf = wordOf('up', 'draining', 'silent');
 const eventSeverityOf = wordOf('info', 'warn', 'bad');
 const eventKindOf = wordOf(
   'gossip',
@@ -38,6 +44,14 @@ export function statusFromMessage(message: StatusResponse): StatusView {
       severity: alertSeverityOf(alert.severity),
     })),
     backup: message.backup && scheduleFromMessage(message.backup),
+    routers: message.routers && {
+      ...message.routers,
+      rows: message.routers.rows.map((row) => ({
+        ...row,
+        state: routerStateOf(row.state),
+        report: routerReportFromMessage(required(row.report)),
+      })),
+    },
     ...plannedFromMessage(message),
   };
 }

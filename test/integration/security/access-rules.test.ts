@@ -55,6 +55,8 @@ const ROWS: readonly Row[] = [
     (method): Row => [`Admin/${method}`, USERS],
   ),
   ['Admin/Tombstones', USERS],
+  ['Admin/Hot', USERS],
+  ['Admin/ReportRouter', ['router']],
   ['Admin/Namespaces', USERS],
   ['Admin/Topology', USERS],
   ['Admin/Owners', USERS, { offline: true }],

@@ -38,7 +38,7 @@ describe('the sketch of hot keys', () => {
           for (const kind of ['keys', 'tags'] as const)
             for (const { namespace, bytes, counts } of window[kind])
               counted.set(`${kind} ${namespace} ${utf8Decode(bytes)}`, counts.reads);
-          expect(window.operations).toBe(4000);
+          expect(window.operations).toBe(exact.size === 0 ? 0 : 4000);
           expect([...counted].filter(([id, reads]) => reads > (exact.get(id) ?? 0))).toEqual([]);
           const missed = [...exact].filter(([id, reads]) => {
             const bound = (window.operations / 257 + 16) * (id.includes('{') ? 2 : 1);

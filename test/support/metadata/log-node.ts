@@ -228,7 +228,12 @@ function handlerOf(
     meta: async (from, request, remainingMs) => {
       const refusal = admission.admitRequest(from, request.kind);
       if (refusal !== undefined) throw refusal;
-      if (request.kind === 'report' || request.kind === 'admin' || request.kind === 'tls-check')
+      if (
+        request.kind === 'report' ||
+        request.kind === 'admin' ||
+        request.kind === 'tls-check' ||
+        request.kind === 'hot-counts'
+      )
         throw new KvError('KV_NOT_READY', 'no reports here');
       return await service.handleMeta(from, request, remainingMs);
     },

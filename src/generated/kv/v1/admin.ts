@@ -22,6 +22,7 @@ import {
 } from "@grpc/grpc-js";
 import { AuditRequest, AuditResponse, ChangeAuditRequest, ChangeAuditResponse } from "./audit.js";
 import { BackupRequest, BackupResponse, ScheduledBackups } from "./backup.js";
+import { HotKeyReport, HotRequest, HotResponse } from "./hot.js";
 import { Error } from "./kv.js";
 
 export const protobufPackage = "kv.v1";
@@ -194,6 +195,63 @@ export interface StatusResponse {
     | undefined;
   /** The levels that the responding node can meet. Empty while it can use every replica. */
   readonly levels: readonly Levels[];
+  /** Absent unless a router has reported within the last minute. */
+  readonly routers?: Routers | undefined;
+}
+
+export interface Routers {
+  readonly up: number;
+  readonly draining: number;
+  readonly silent: number;
+  /** At most 1,024, those that are not up first. */
+  readonly rows: readonly RouterRow[];
+}
+
+export interface RouterRow {
+  /** One of: up, draining, silent. */
+  readonly state: string;
+  /** The node that received the latest report, and how long ago. */
+  readonly node: string;
+  readonly ageMs: number;
+  readonly report: RouterReport | undefined;
+}
+
+/** What a router says about itself, summed over its workers. A text has at most 300 characters. */
+export interface RouterReport {
+  /** Drawn at each start. */
+  readonly routerId: string;
+  /** The name in its certificate, which routers may share. Empty without a certificate. */
+  readonly name: string;
+  /** Its host's name or address, and its client port. */
+  readonly address: string;
+  readonly release: string;
+  /** One of: up, draining. */
+  readonly state: string;
+  readonly uptimeMs: number;
+  readonly workers: number;
+  /** Open connections of gRPC clients. */
+  readonly clients: number;
+  readonly reads: OperationRate | undefined;
+  readonly writes:
+    | OperationRate
+    | undefined;
+  /** Reads that allowed a cached value, by whether the router had one. */
+  readonly cacheHitsPerSecond: number;
+  readonly cacheMissesPerSecond: number;
+  readonly redis?: RedisReport | undefined;
+}
+
+export interface ReportRouterResponse {
+  readonly clusterId: string;
+  readonly epoch: number;
+}
+
+/** The listener for Redis clients of a node or router. */
+export interface RedisReport {
+  readonly address: string;
+  readonly connections: number;
+  /** Measured over the last 5 seconds. */
+  readonly commandsPerSecond: number;
 }
 
 /**
@@ -420,7 +478,15 @@ export interface NodeReport {
     | number
     | undefined;
   /** How long ago the current scrub should have ended. Absent unless it is late. */
-  readonly scrubOverdueMs?: number | undefined;
+  readonly scrubOverdueMs?:
+    | number
+    | undefined;
+  /** Absent unless the node listens for Redis clients. */
+  readonly redis?:
+    | RedisReport
+    | undefined;
+  /** Present while a key that is busy on this node raises KV_HOT_KEY. */
+  readonly hotKey?: HotKeyReport | undefined;
 }
 
 /** The hints that a brief report does not list. */
@@ -2579,6 +2645,7 @@ function createBaseStatusResponse(): StatusResponse {
     backup: undefined,
     initialNodes: undefined,
     levels: [],
+    routers: undefined,
   };
 }
 
@@ -2652,6 +2719,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     for (const v of message.levels) {
       Levels.encode(v!, writer.uint32(242).fork()).join();
+    }
+    if (message.routers !== undefined) {
+      Routers.encode(message.routers, writer.uint32(250).fork()).join();
     }
     return writer;
   },
@@ -2851,6 +2921,489 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.levels.push(Levels.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 31: {
+            if (tag !== 250) {
+              break;
+            }
+
+            message.routers = Routers.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRouters(): Routers {
+  return { up: 0, draining: 0, silent: 0, rows: [] };
+}
+
+export const Routers: MessageFns<Routers> = {
+  encode(message: Routers, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.up !== 0) {
+      writer.uint32(8).uint32(message.up);
+    }
+    if (message.draining !== 0) {
+      writer.uint32(16).uint32(message.draining);
+    }
+    if (message.silent !== 0) {
+      writer.uint32(24).uint32(message.silent);
+    }
+    for (const v of message.rows) {
+      RouterRow.encode(v!, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Routers {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouters() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.up = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.draining = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.silent = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.rows.push(RouterRow.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRouterRow(): RouterRow {
+  return { state: "", node: "", ageMs: 0, report: undefined };
+}
+
+export const RouterRow: MessageFns<RouterRow> = {
+  encode(message: RouterRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.state !== "") {
+      writer.uint32(10).string(message.state);
+    }
+    if (message.node !== "") {
+      writer.uint32(18).string(message.node);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(25).double(message.ageMs);
+    }
+    if (message.report !== undefined) {
+      RouterReport.encode(message.report, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RouterRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouterRow() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.state = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.node = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.ageMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.report = RouterReport.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRouterReport(): RouterReport {
+  return {
+    routerId: "",
+    name: "",
+    address: "",
+    release: "",
+    state: "",
+    uptimeMs: 0,
+    workers: 0,
+    clients: 0,
+    reads: undefined,
+    writes: undefined,
+    cacheHitsPerSecond: 0,
+    cacheMissesPerSecond: 0,
+    redis: undefined,
+  };
+}
+
+export const RouterReport: MessageFns<RouterReport> = {
+  encode(message: RouterReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.routerId !== "") {
+      writer.uint32(10).string(message.routerId);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.address !== "") {
+      writer.uint32(26).string(message.address);
+    }
+    if (message.release !== "") {
+      writer.uint32(34).string(message.release);
+    }
+    if (message.state !== "") {
+      writer.uint32(42).string(message.state);
+    }
+    if (message.uptimeMs !== 0) {
+      writer.uint32(49).double(message.uptimeMs);
+    }
+    if (message.workers !== 0) {
+      writer.uint32(56).uint32(message.workers);
+    }
+    if (message.clients !== 0) {
+      writer.uint32(64).uint32(message.clients);
+    }
+    if (message.reads !== undefined) {
+      OperationRate.encode(message.reads, writer.uint32(74).fork()).join();
+    }
+    if (message.writes !== undefined) {
+      OperationRate.encode(message.writes, writer.uint32(82).fork()).join();
+    }
+    if (message.cacheHitsPerSecond !== 0) {
+      writer.uint32(89).double(message.cacheHitsPerSecond);
+    }
+    if (message.cacheMissesPerSecond !== 0) {
+      writer.uint32(97).double(message.cacheMissesPerSecond);
+    }
+    if (message.redis !== undefined) {
+      RedisReport.encode(message.redis, writer.uint32(106).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RouterReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouterReport() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.routerId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.release = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.state = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.uptimeMs = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.workers = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.clients = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.reads = OperationRate.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.writes = OperationRate.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 89) {
+              break;
+            }
+
+            message.cacheHitsPerSecond = reader.double();
+            continue;
+          }
+          case 12: {
+            if (tag !== 97) {
+              break;
+            }
+
+            message.cacheMissesPerSecond = reader.double();
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.redis = RedisReport.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReportRouterResponse(): ReportRouterResponse {
+  return { clusterId: "", epoch: 0 };
+}
+
+export const ReportRouterResponse: MessageFns<ReportRouterResponse> = {
+  encode(message: ReportRouterResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.clusterId !== "") {
+      writer.uint32(10).string(message.clusterId);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(16).uint64(message.epoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReportRouterResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReportRouterResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRedisReport(): RedisReport {
+  return { address: "", connections: 0, commandsPerSecond: 0 };
+}
+
+export const RedisReport: MessageFns<RedisReport> = {
+  encode(message: RedisReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.address !== "") {
+      writer.uint32(10).string(message.address);
+    }
+    if (message.connections !== 0) {
+      writer.uint32(16).uint32(message.connections);
+    }
+    if (message.commandsPerSecond !== 0) {
+      writer.uint32(25).double(message.commandsPerSecond);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RedisReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRedisReport() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.connections = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.commandsPerSecond = reader.double();
             continue;
           }
         }
@@ -3872,6 +4425,8 @@ function createBaseNodeReport(): NodeReport {
     pinned: [],
     scrubAgeMs: undefined,
     scrubOverdueMs: undefined,
+    redis: undefined,
+    hotKey: undefined,
   };
 }
 
@@ -4017,6 +4572,12 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.scrubOverdueMs !== undefined) {
       writer.uint32(489).double(message.scrubOverdueMs);
+    }
+    if (message.redis !== undefined) {
+      RedisReport.encode(message.redis, writer.uint32(570).fork()).join();
+    }
+    if (message.hotKey !== undefined) {
+      HotKeyReport.encode(message.hotKey, writer.uint32(578).fork()).join();
     }
     return writer;
   },
@@ -4408,6 +4969,22 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.scrubOverdueMs = reader.double();
+            continue;
+          }
+          case 71: {
+            if (tag !== 570) {
+              break;
+            }
+
+            message.redis = RedisReport.decode(reader, reader.uint32());
+            continue;
+          }
+          case 72: {
+            if (tag !== 578) {
+              break;
+            }
+
+            message.hotKey = HotKeyReport.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -13821,6 +14398,27 @@ export const AdminService = {
     responseSerialize: (value: ChangeAuditResponse): Buffer => Buffer.from(ChangeAuditResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ChangeAuditResponse => ChangeAuditResponse.decode(value),
   },
+  /** Returns the busiest keys of the cluster. A key is hidden unless the caller may read it. */
+  hot: {
+    path: "/kv.v1.Admin/Hot" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: HotRequest): Buffer => Buffer.from(HotRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): HotRequest => HotRequest.decode(value),
+    responseSerialize: (value: HotResponse): Buffer => Buffer.from(HotResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): HotResponse => HotResponse.decode(value),
+  },
+  /** A router calls this on one node every second, to appear in the status and learn the epoch. */
+  reportRouter: {
+    path: "/kv.v1.Admin/ReportRouter" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RouterReport): Buffer => Buffer.from(RouterReport.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RouterReport => RouterReport.decode(value),
+    responseSerialize: (value: ReportRouterResponse): Buffer =>
+      Buffer.from(ReportRouterResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReportRouterResponse => ReportRouterResponse.decode(value),
+  },
   /**
    * Streams the full state at each interval, so a slow reader can safely miss ticks. Events are
    * never skipped.
@@ -13897,6 +14495,10 @@ export interface AdminServer extends UntypedServiceImplementation {
   audit: handleUnaryCall<AuditRequest, AuditResponse>;
   /** Sets which data operations the cluster audits, and returns the setting. */
   changeAudit: handleUnaryCall<ChangeAuditRequest, ChangeAuditResponse>;
+  /** Returns the busiest keys of the cluster. A key is hidden unless the caller may read it. */
+  hot: handleUnaryCall<HotRequest, HotResponse>;
+  /** A router calls this on one node every second, to appear in the status and learn the epoch. */
+  reportRouter: handleUnaryCall<RouterReport, ReportRouterResponse>;
   /**
    * Streams the full state at each interval, so a slow reader can safely miss ticks. Events are
    * never skipped.
@@ -14222,6 +14824,35 @@ export interface AdminClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ChangeAuditResponse) => void,
+  ): ClientUnaryCall;
+  /** Returns the busiest keys of the cluster. A key is hidden unless the caller may read it. */
+  hot(request: HotRequest, callback: (error: ServiceError | null, response: HotResponse) => void): ClientUnaryCall;
+  hot(
+    request: HotRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: HotResponse) => void,
+  ): ClientUnaryCall;
+  hot(
+    request: HotRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: HotResponse) => void,
+  ): ClientUnaryCall;
+  /** A router calls this on one node every second, to appear in the status and learn the epoch. */
+  reportRouter(
+    request: RouterReport,
+    callback: (error: ServiceError | null, response: ReportRouterResponse) => void,
+  ): ClientUnaryCall;
+  reportRouter(
+    request: RouterReport,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReportRouterResponse) => void,
+  ): ClientUnaryCall;
+  reportRouter(
+    request: RouterReport,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReportRouterResponse) => void,
   ): ClientUnaryCall;
   /**
    * Streams the full state at each interval, so a slow reader can safely miss ticks. Events are

@@ -20,7 +20,7 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { NodeReport } from "../../v1/admin.js";
+import { NodeReport, RouterReport } from "../../v1/admin.js";
 import { Chunk, Error } from "../../v1/kv.js";
 
 export const protobufPackage = "kv.peer.v1";
@@ -325,6 +325,9 @@ export interface MetaRequest {
     | //
     /** Requires metadata format 6 or later in the receiver's hello. */
     { readonly $case: "tlsCheck"; readonly value: TlsCheck }
+    | //
+    /** Requires wire version 5 or later. */
+    { readonly $case: "hotCounts"; readonly value: HotCountsRequest }
     | undefined;
 }
 
@@ -345,6 +348,7 @@ export interface MetaResponse {
     | { readonly $case: "ok"; readonly value: Ok }
     | { readonly $case: "admin"; readonly value: AdminAnswer }
     | { readonly $case: "tlsChecked"; readonly value: TlsChecked }
+    | { readonly $case: "hotCounts"; readonly value: HotCounts }
     | undefined;
 }
 
@@ -499,6 +503,45 @@ export interface Report {
     | undefined;
   /** Absent before release 0.3.0. */
   readonly brokenLinks: readonly ReportedLinks[];
+  readonly routers: readonly RememberedRouter[];
+}
+
+/** The latest report that a node received from a router. */
+export interface RememberedRouter {
+  readonly report: RouterReport | undefined;
+  readonly ageMs: number;
+}
+
+/** Asks for the operations that the receiver coordinated for its busiest keys. */
+export interface HotCountsRequest {
+  /** Asks for each key's busiest period within this time, instead of the last 10 seconds. */
+  readonly sinceMs?: number | undefined;
+  readonly namespace?: number | undefined;
+  readonly limit: number;
+  /** If not empty, asks for exactly these periods and keys instead. Their counts are ignored. */
+  readonly wanted: readonly HotPeriod[];
+}
+
+export interface HotCounts {
+  readonly periods: readonly HotPeriod[];
+}
+
+export interface HotPeriod {
+  /** The Unix time at which its 10 seconds began, or 0 for the last 10 seconds. */
+  readonly startMs: number;
+  /** On any key. */
+  readonly operations: number;
+  readonly keys: readonly HotCount[];
+}
+
+export interface HotCount {
+  readonly namespace: number;
+  readonly key: Uint8Array;
+  readonly isTag: boolean;
+  readonly reads: number;
+  readonly writes: number;
+  readonly limited: number;
+  readonly load: number;
 }
 
 /** The peers that a node cannot dial for one cause. The first fields are as in kv.v1.LinkFailure. */
@@ -2569,6 +2612,9 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "tlsCheck":
         TlsCheck.encode(message.body.value, writer.uint32(82).fork()).join();
         break;
+      case "hotCounts":
+        HotCountsRequest.encode(message.body.value, writer.uint32(90).fork()).join();
+        break;
     }
     return writer;
   },
@@ -2666,6 +2712,14 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "tlsCheck", value: TlsCheck.decode(reader, reader.uint32()) };
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.body = { $case: "hotCounts", value: HotCountsRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2724,6 +2778,9 @@ export const MetaResponse: MessageFns<MetaResponse> = {
         break;
       case "tlsChecked":
         TlsChecked.encode(message.body.value, writer.uint32(106).fork()).join();
+        break;
+      case "hotCounts":
+        HotCounts.encode(message.body.value, writer.uint32(114).fork()).join();
         break;
     }
     return writer;
@@ -2844,6 +2901,14 @@ export const MetaResponse: MessageFns<MetaResponse> = {
             }
 
             message.body = { $case: "tlsChecked", value: TlsChecked.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.body = { $case: "hotCounts", value: HotCounts.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -4068,7 +4133,7 @@ export const Joined: MessageFns<Joined> = {
 };
 
 function createBaseReport(): Report {
-  return { report: undefined, liveness: undefined, brokenLinks: [] };
+  return { report: undefined, liveness: undefined, brokenLinks: [], routers: [] };
 }
 
 export const Report: MessageFns<Report> = {
@@ -4081,6 +4146,9 @@ export const Report: MessageFns<Report> = {
     }
     for (const v of message.brokenLinks) {
       ReportedLinks.encode(v!, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.routers) {
+      RememberedRouter.encode(v!, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -4120,6 +4188,376 @@ export const Report: MessageFns<Report> = {
             }
 
             message.brokenLinks.push(ReportedLinks.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.routers.push(RememberedRouter.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRememberedRouter(): RememberedRouter {
+  return { report: undefined, ageMs: 0 };
+}
+
+export const RememberedRouter: MessageFns<RememberedRouter> = {
+  encode(message: RememberedRouter, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.report !== undefined) {
+      RouterReport.encode(message.report, writer.uint32(10).fork()).join();
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(17).double(message.ageMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RememberedRouter {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRememberedRouter() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.report = RouterReport.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.ageMs = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHotCountsRequest(): HotCountsRequest {
+  return { sinceMs: undefined, namespace: undefined, limit: 0, wanted: [] };
+}
+
+export const HotCountsRequest: MessageFns<HotCountsRequest> = {
+  encode(message: HotCountsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sinceMs !== undefined) {
+      writer.uint32(9).double(message.sinceMs);
+    }
+    if (message.namespace !== undefined) {
+      writer.uint32(16).uint32(message.namespace);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(24).uint32(message.limit);
+    }
+    for (const v of message.wanted) {
+      HotPeriod.encode(v!, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HotCountsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHotCountsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.sinceMs = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.namespace = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.wanted.push(HotPeriod.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHotCounts(): HotCounts {
+  return { periods: [] };
+}
+
+export const HotCounts: MessageFns<HotCounts> = {
+  encode(message: HotCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.periods) {
+      HotPeriod.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HotCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHotCounts() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.periods.push(HotPeriod.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHotPeriod(): HotPeriod {
+  return { startMs: 0, operations: 0, keys: [] };
+}
+
+export const HotPeriod: MessageFns<HotPeriod> = {
+  encode(message: HotPeriod, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.startMs !== 0) {
+      writer.uint32(9).double(message.startMs);
+    }
+    if (message.operations !== 0) {
+      writer.uint32(17).double(message.operations);
+    }
+    for (const v of message.keys) {
+      HotCount.encode(v!, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HotPeriod {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHotPeriod() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.startMs = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.operations = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.keys.push(HotCount.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHotCount(): HotCount {
+  return { namespace: 0, key: new Uint8Array(0), isTag: false, reads: 0, writes: 0, limited: 0, load: 0 };
+}
+
+export const HotCount: MessageFns<HotCount> = {
+  encode(message: HotCount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== 0) {
+      writer.uint32(8).uint32(message.namespace);
+    }
+    if (message.key.length !== 0) {
+      writer.uint32(18).bytes(message.key);
+    }
+    if (message.isTag !== false) {
+      writer.uint32(24).bool(message.isTag);
+    }
+    if (message.reads !== 0) {
+      writer.uint32(33).double(message.reads);
+    }
+    if (message.writes !== 0) {
+      writer.uint32(41).double(message.writes);
+    }
+    if (message.limited !== 0) {
+      writer.uint32(49).double(message.limited);
+    }
+    if (message.load !== 0) {
+      writer.uint32(57).double(message.load);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HotCount {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHotCount() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.namespace = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isTag = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.reads = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.writes = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.limited = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 57) {
+              break;
+            }
+
+            message.load = reader.double();
             continue;
           }
         }

@@ -1,0 +1,79 @@
+import { formatDuration } from '../../stdx/duration.js';
+import { KvError } from '../errors.js';
+import { HOT_LIMITS } from './hot-limits.js';
+
+/** Which of the busiest keys to return. */
+export interface HotQuery {
+  /** Returns each key's busiest 10 seconds within this time, instead of the last 10 seconds. */
+  readonly sinceMs?: number | undefined;
+  /** Default: all namespaces. */
+  readonly namespace?: string | undefined;
+  /** Default: 20. */
+  readonly limit?: number | undefined;
+}
+
+/** One row of `kv hot`. Its rates are lower bounds, summed over the nodes that coordinate. */
+export interface HotKeyView {
+  readonly namespace: string;
+  /** Undefined unless the caller may read the namespace. */
+  readonly key?: Uint8Array | undefined;
+  /** The row stands for all keys with a hash tag, and `key` is the tag without its braces. */
+  readonly isTag: boolean;
+  readonly readsPerSecond: number;
+  readonly writesPerSecond: number;
+  /** How many of these a limit refused. */
+  readonly limitedPerSecond: number;
+  /** Operations, each counted once more for each 16 KiB. */
+  readonly loadPerSecond: number;
+  /** The key's fraction of all operations. */
+  readonly share: number;
+  /** Names of the nodes that store the key now. */
+  readonly replicas: readonly string[];
+  /** With `sinceMs`: when the 10 seconds began. */
+  readonly peakAtMs?: number | undefined;
+}
+
+/** A node whose operations are not included. */
+export interface UncountedNode {
+  readonly node: string;
+  /** `down`, `unreachable` or `too-old`. */
+  readonly cause: string;
+}
+
+/** The busiest keys of a cluster. */
+export interface HotView {
+  readonly viewedFrom: string;
+  readonly atMs: number;
+  /** By load, highest first. */
+  readonly keys: readonly HotKeyView[];
+  /** The number of nodes whose operations are included. */
+  readonly nodes: number;
+  readonly uncounted: readonly UncountedNode[];
+}
+
+/** A very busy key, without anything that identifies it. Its rates are those of all nodes. */
+export interface HotKeyReport {
+  readonly namespace: string;
+  readonly isTag: boolean;
+  readonly operationsPerSecond: number;
+  readonly loadPerSecond: number;
+}
+
+/** Returns the error for a query that is out of range, or undefined. */
+export function hotQueryRefusal({ sinceMs, limit }: HotQuery): KvError | undefined {
+  const { periodMs, historyMs, maxRows } = HOT_LIMITS;
+  if (limit !== undefined && !(Number.isInteger(limit) && limit >= 1 && limit <= maxRows))
+    return new KvError('KV_USAGE', `the limit must be from 1 to ${maxRows} keys`);
+  if (sinceMs === undefined || (sinceMs >= periodMs && sinceMs <= historyMs)) return undefined;
+  const range = `${formatDuration(periodMs)} to ${formatDuration(historyMs)}`;
+  return new KvError(
+    'KV_USAGE',
+    `the history of hot keys covers the last ${range}: choose a time in that range`,
+  );
+}
+
+/** Removes the keys of some namespaces, and keeps their rows. */
+export function hideKeys(view: HotView, isHidden: (namespace: string) => boolean): HotView {
+  const keys = view.keys.map((row) => (isHidden(row.namespace) ? { ...row, key: undefined } : row));
+  return { ...view, keys };
+}
