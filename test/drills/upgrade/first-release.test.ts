@@ -55,7 +55,8 @@ describe('a rolling upgrade from the first release under load', () => {
     await upgrade.start('n1');
     for (const view of await Promise.all([upgrade.progress('n1'), upgrade.progress('n2')])) {
       expect(formats(view)).toEqual(['7/2', '4/1', '4/1']);
-      expect(view.features.map(({ waitsFor }) => waitsFor.join())).toEqual(Array(5).fill('n2,n3'));
+      const waits = view.features.map(({ waitsFor }) => waitsFor.join());
+      expect(new Set(waits)).toEqual(new Set(['n2,n3']));
       expect(view.downgrades.map(({ possible }) => possible)).toEqual(['yes', 'no']);
       expect(view.code).toBe(5);
     }

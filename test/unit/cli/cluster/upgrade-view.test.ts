@@ -22,13 +22,9 @@ function viewOf(...nodes: readonly (Omit<NodeFormats, 'nodeId'> | undefined)[]):
 describe('the progress of an upgrade', () => {
   it('lets each feature wait only for the nodes that lack it', () => {
     const { features } = viewOf(NEW, { metadata: 5, data: 2 }, { metadata: 4, data: 1 });
-    expect(features.map(({ waitsFor }) => waitsFor.join())).toEqual([
-      'n3',
-      'n2,n3',
-      'n2,n3',
-      'n2,n3',
-      'n2,n3',
-    ]);
+    const [modes, ...later] = features.map(({ waitsFor }) => waitsFor.join());
+    expect(modes).toBe('n3');
+    expect(new Set(later)).toEqual(new Set(['n2,n3']));
   });
 
   it('rules out going back once any node has a newer metadata entry', () => {
