@@ -12,7 +12,12 @@ import { LimitGates } from './limit-gates.js';
 import { NodeCalls } from './node-calls.js';
 import { NodeRanking } from './node-ranking.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
-import { runOperation, type OperationCall, type OperationContext, type OperationStats } from './operation.js';
+import {
+  runOperation,
+  type OperationCall,
+  type OperationContext,
+  type OperationStats,
+} from './operation.js';
 import { OperationWindow } from './operation-window.js';
 import type { ClientOptions, ReadOptions } from './options.js';
 import { Persistence } from './persistence.js';
@@ -150,8 +155,8 @@ export class Dispatcher {
   #sendUncached(call: OperationCall, done: (result: ClientResult | KvError) => void): void {
     runOperation(this.context, call, (result) => {
       // Order this client's next write after every version it has read or written.
-      if (!(result instanceof KvError) && result.version !== undefined)
-        this.#hlc.observe(result.version);
+      const version = result instanceof KvError ? undefined : highestVersionIn(result);
+      if (version !== undefined) this.#hlc.observe(version);
       done(result);
     });
   }
@@ -212,4 +217,8 @@ export class Dispatcher {
       isNear: (connection) => ring.isNear(connection),
     };
   }
+}
+
+function highestVersionIn(result: ClientResult): Version | undefined {
+  return (result.kind === 'written' ? result.overwrittenBy : undefined) ?? result.version;
 }

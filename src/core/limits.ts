@@ -182,6 +182,20 @@ export const LIMITS = {
   timerStepMs: 1,
   /** Maximum number of times a superseded write is restamped. */
   restamps: 32,
+  /** The time between the flights of a hot key, and the longest wait for a flight to land. */
+  flightGapMs: 2,
+  flightOverdueMs: 20,
+  /** The flights that a write takes before it is sent alone. */
+  writeFlights: 8,
+  /**
+   * A key's reads per second from which a coordinator tells clients to spread them. A coordinator
+   * that is no replica goes on telling them down to the second rate.
+   */
+  spreadFromPerSecond: 2_000,
+  spreadUntilPerSecond: 200,
+  /** The last records of hot keys that a coordinator keeps, and their bytes. */
+  keptHotRecords: 256,
+  keptHotBytes: 16 * 1024 * 1024,
   /** Maximum number of times an operation is replanned after a placement change. */
   replans: 4,
   /**

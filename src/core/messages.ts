@@ -24,7 +24,8 @@ import type { RememberedRouter } from './views/router-views.js';
  * - 2 adds metadata log recovery and reports the log's history.
  * - 3 adds range scans.
  * - 4 adds forwarded admin calls.
- * - 5 adds writes that a replica forwards within its data centre, and the counts of hot keys.
+ * - 5 adds writes that a replica forwards within its data centre, the counts of hot keys, and
+ *   `reportsNew`.
  *
  * A node only receives requests that its versions support. Fields that older nodes ignore are sent
  * to all.
@@ -72,7 +73,12 @@ export interface WriteRequest {
   readonly repair: boolean;
   /** Not a live client write (a hint replay, for example), so it has lower priority. */
   readonly background?: boolean | undefined;
+  /** Asks for `isNew` in the reply. */
+  readonly reportsNew?: true | undefined;
 }
+
+/** The first wire version that honours `reportsNew`. */
+export const REPORTS_NEW_SINCE = 5;
 
 /** Asks a replica for its record, or only for the version and checksum. */
 export interface ReadRequest {
@@ -156,7 +162,8 @@ interface ReplicaTimes {
 /** A replica's reply. `stamp` is the replica's clock after merging. */
 export type DataReply =
   | SerialReply
-  | { readonly kind: 'written'; readonly stamp: Stamp }
+  /** `isNew`, on request: until this write, the replica had only older versions. */
+  | { readonly kind: 'written'; readonly stamp: Stamp; readonly isNew?: true | undefined }
   /**
    * The replica has a newer version. The write was not applied and does not count as an
    * acknowledgement.

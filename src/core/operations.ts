@@ -105,6 +105,8 @@ export type ClientResult =
       readonly ageMs?: number | undefined;
       /** With an etag: how long the value has left to live, if it expires. */
       readonly lifeMs?: number | undefined;
+      /** The key has so many reads that clients should share them, and spread them over more nodes. */
+      readonly isHot?: true | undefined;
       readonly coordinator: string;
       readonly tookMs: number;
       readonly trace: TraceView | undefined;
@@ -113,6 +115,11 @@ export type ClientResult =
       readonly kind: 'written';
       /** The acknowledged version. In `lww` it equals the requested version, if there was one. */
       readonly version: Version;
+      /**
+       * `lww` only: the write was merged with a concurrent write of a hot key. It is ordered just
+       * before that write, which has this higher version, and `acks` are those of that write.
+       */
+      readonly overwrittenBy?: Version | undefined;
       /** Names of the replicas that had acknowledged when the response was sent. */
       readonly acks: readonly string[];
       readonly coordinator: string;

@@ -652,6 +652,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"not_modified","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"notModified"},
             {"name":"age_ms","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"ageMs"},
             {"name":"life_ms","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":5,"jsonName":"lifeMs","proto3Optional":true},
+            {"name":"hot","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":6,"jsonName":"hot","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_value"},
@@ -660,6 +661,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_context"},
             {"name":"_siblings"},
             {"name":"_life_ms"},
+            {"name":"_hot"},
           ],
         },
         {
@@ -690,11 +692,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"trace","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Trace","oneofIndex":0,"jsonName":"trace","proto3Optional":true},
             {"name":"context","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":1,"jsonName":"context","proto3Optional":true},
             {"name":"serial","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SerialResult","oneofIndex":2,"jsonName":"serial","proto3Optional":true},
+            {"name":"overwritten_by","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":3,"jsonName":"overwrittenBy","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_trace"},
             {"name":"_context"},
             {"name":"_serial"},
+            {"name":"_overwritten_by"},
           ],
         },
         {
@@ -797,6 +801,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"not_modified","number":17,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"notModified"},
             {"name":"age_ms","number":18,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"ageMs"},
             {"name":"life_ms","number":19,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":8,"jsonName":"lifeMs","proto3Optional":true},
+            {"name":"overwritten_by","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":9,"jsonName":"overwrittenBy","proto3Optional":true},
+            {"name":"hot","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":10,"jsonName":"hot","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_value"},
@@ -808,6 +814,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_serial"},
             {"name":"_snapshot"},
             {"name":"_life_ms"},
+            {"name":"_overwritten_by"},
+            {"name":"_hot"},
           ],
         },
         {

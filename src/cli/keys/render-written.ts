@@ -36,8 +36,9 @@ export function renderTransaction(
   ]);
 }
 
-function receipt({ acks, tookMs, version, repeated }: WriteResult): string {
+function receipt({ acks, tookMs, version, repeated, overwrittenBy }: WriteResult): string {
   const by = acks.length === 0 ? 'only as a hint' : `by ${acks.join(' ')}`;
   const how = repeated === true ? 'earlier' : `${by} in ${formatDuration(tookMs)}`;
-  return `${how}, version ${formatVersion(version)}`;
+  const merged = overwrittenBy ? `, overwritten by ${formatVersion(overwrittenBy)}` : '';
+  return `${how}, version ${formatVersion(version)}${merged}`;
 }

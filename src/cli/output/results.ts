@@ -59,6 +59,7 @@ export function writtenItem(key: Uint8Array, encoding: KeyEncoding, result: Writ
     key: named.text,
     encoding: named.encoding,
     version: formatVersion(result.version),
+    overwrittenBy: result.overwrittenBy && formatVersion(result.overwrittenBy),
     context: result.context && toHex(result.context),
     acks: result.acks,
     coordinator: result.coordinator,

@@ -20,6 +20,12 @@ export class CoordinatorMetrics {
   readonly replans: Counter;
   readonly corruptCopies: Counter;
   readonly healedCopies: Counter;
+  readonly readFlights: Counter;
+  readonly sharedReads: Counter;
+  readonly keptRecordReads: Counter;
+  readonly spreadReplies: Counter;
+  readonly writeFlights: Counter;
+  readonly mergedWrites: Counter;
   readonly byNamespace: NamespaceOperations;
   readonly #superseded: Counter;
   readonly #metrics: Metrics;
@@ -57,6 +63,24 @@ export class CoordinatorMetrics {
     this.healedCopies = counter(
       'kv_corrupt_copies_healed_total',
       'Corrupt records that were healed.',
+    );
+    this.readFlights = counter('kv_read_flights_total', 'Flights that read a hot key.');
+    this.sharedReads = counter(
+      'kv_read_shared_total',
+      'Reads that shared the flight of another read.',
+    );
+    this.keptRecordReads = counter(
+      'kv_read_kept_record_total',
+      'Flights that needed only digests, because this node had kept the record.',
+    );
+    this.spreadReplies = counter(
+      'kv_read_spread_replies_total',
+      'Replies that told a client to spread the reads of a key.',
+    );
+    this.writeFlights = counter('kv_write_flights_total', 'Flights that wrote a hot key.');
+    this.mergedWrites = counter(
+      'kv_write_merged_total',
+      'Writes for which a flight stored a higher version in their place.',
     );
     this.#durations = new Map(KINDS.map((kind) => [kind, this.#duration(kind)]));
   }

@@ -43,13 +43,15 @@ import { HintedHandoff } from './hinted-handoff.js';
 import { inspectCopies, type Inspection } from './inspect.js';
 import type { CorruptCopy, OperationContext } from './operation-context.js';
 import { OperationTimers } from './operation-timers.js';
-import { ReadOperation, type ReadResult } from './read.js';
+import { ReadFlights } from './read-flights.js';
+import { ReadOperation, type ReadResult, type ReadTask } from './read.js';
 import { ReplicaPlanCache } from './replica-plan-cache.js';
 import { ReplicaRouter } from './replica-router.js';
 import { RequestValidator, sizeOfRequest } from './request-validation.js';
 import { neededIn } from './requirement.js';
 import { TraceRecorder } from './trace-recorder.js';
 import { WriteFanouts } from './write-fanout.js';
+import { WriteFlights } from './write-flights.js';
 import {
   WriteOperation,
   type WriteClientRequest,
@@ -118,6 +120,8 @@ export class Coordinator {
   readonly #missed: HintedHandoff;
   readonly #reads: OperationStats;
   readonly #writes: OperationStats;
+  readonly #readFlights: ReadFlights;
+  readonly #writeFlights: WriteFlights;
   readonly #sketch: HotSketch;
   #plans: ReplicaPlanCache | undefined;
 
@@ -151,6 +155,8 @@ export class Coordinator {
         healer.report(copy);
       },
     };
+    this.#readFlights = new ReadFlights(this.#context);
+    this.#writeFlights = new WriteFlights(this.#context, this.#missed);
     const healer = new CorruptHealer(this.#context, parts.log, parts.serial);
   }
 
@@ -288,6 +294,8 @@ export class Coordinator {
    * shutdown.
    */
   close(): void {
+    this.#readFlights.close();
+    this.#writeFlights.close();
     this.#missed.close();
     this.#context.timers.close();
   }
@@ -319,11 +327,9 @@ export class Coordinator {
   }
 
   #write(running: Running, request: WriteClientRequest, done: Done): void {
-    new WriteOperation(
-      this.#context,
-      this.#missed,
-      this.#writeTask(running, request, done),
-    ).start();
+    const task = this.#writeTask(running, request, done);
+    if (sharesFlights(running) && this.#writeFlights.join(task)) return;
+    new WriteOperation(this.#context, this.#missed, task).start();
   }
 
   #writeTask(running: Running, request: WriteClientRequest, done: Done): WriteTask {
@@ -341,9 +347,9 @@ export class Coordinator {
 
   #written(
     running: Running,
-    { version, acks, warnings, route, context }: WriteResult,
+    { version, acks, warnings, route, context, overwrittenBy }: WriteResult,
   ): ClientResult {
-    return {
+    const written: ClientResult = {
       kind: 'written',
       version,
       acks,
@@ -353,21 +359,34 @@ export class Coordinator {
       context,
       trace: this.#trace(running, { route, readRepair: 'none' }),
     };
+    return overwrittenBy === undefined ? written : { overwrittenBy, ...written };
   }
 
   #read(running: Running, done: Done): void {
     const { request, token, deadlineMs, trace } = running;
     const { namespace, key, level } = request;
     const wantsRecord = request.kind === 'get';
-    new ReadOperation(this.#context, {
+    const task: ReadTask = {
       parameters: { namespace, key, level, wantsRecord, exclude: [] },
       token,
       deadlineMs,
       trace,
       done: (result) => {
-        done(result instanceof KvError ? result : this.#found(running, result));
+        done(result instanceof KvError ? result : this.#marked(running, result));
       },
-    }).start();
+    };
+    if (sharesFlights(running)) this.#readFlights.join(task);
+    else new ReadOperation(this.#context, task).start();
+  }
+
+  /** Builds the result of a read, and marks it if clients should spread the key's reads. */
+  #marked(running: Running, result: ReadResult): ClientResult | KvError {
+    const read = this.#found(running, result);
+    const { heat } = running;
+    if (heat === undefined || read instanceof KvError || read.kind !== 'read') return read;
+    if (!this.#readFlights.needsSpreading(heat, result.route)) return read;
+    this.#metrics.spreadReplies.inc();
+    return { isHot: true, ...read };
   }
 
   #found(running: Running, result: ReadResult): ClientResult | KvError {
@@ -450,4 +469,9 @@ export class Coordinator {
   #tookMs({ startMs }: Running): number {
     return this.#parts.clock.monotonicMs() - startMs;
   }
+}
+
+/** A traced operation runs alone, so that its trace shows its own steps. */
+function sharesFlights({ heat, trace }: Running): boolean {
+  return heat?.isHot === true && trace === undefined;
 }

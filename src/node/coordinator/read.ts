@@ -392,11 +392,15 @@ export class ReadOperation implements Timed, Waiter {
   }
 
   #fail(): void {
+    this.#finish(this.explain(this.#remainingMs() <= 0));
+  }
+
+  /** Builds the error for a caller that stops waiting now. */
+  explain(timedOut: boolean): KvError {
     const attempt = this.#attempt;
     if (attempt === undefined) {
       const message = 'read timeout: the cluster metadata did not arrive in time';
-      this.#finish(new KvError('KV_READ_TIMEOUT', message));
-      return;
+      return new KvError('KV_READ_TIMEOUT', message);
     }
     const readRepair = this.#readRepair;
     const { route } = attempt;
@@ -404,13 +408,11 @@ export class ReadOperation implements Timed, Waiter {
       route,
       requirement: readRepair === undefined ? route.requirement : route.writeBack,
       outcomes: readRepair?.outcomes() ?? outcomesOf(this.#context, attempt),
-      timedOut: this.#remainingMs() <= 0,
+      timedOut,
     };
-    this.#finish(
-      readRepair === undefined
-        ? explainFailedRead(failed)
-        : explainFailedWriteBack(readRepair.what, failed),
-    );
+    return readRepair === undefined
+      ? explainFailedRead(failed)
+      : explainFailedWriteBack(readRepair.what, failed);
   }
 
   #finish(result: ReadResult | KvError): void {

@@ -93,6 +93,18 @@ const RANK: Readonly<Record<WriteVerdict, number>> = {
   impossible: 3,
 };
 
+/** Whether the replicas that newly stored a write meet the level on their own. */
+export function isNewlyStored(
+  { groups }: Requirement,
+  replies: readonly ({ readonly reply: DataReply } | undefined)[],
+): boolean {
+  const isNew = (replica: number): boolean => {
+    const reply = replies[replica]?.reply;
+    return reply?.kind === 'written' && reply.isNew === true;
+  };
+  return groups.every(({ members, needed }) => members.filter(isNew).length >= needed);
+}
+
 /** Maps a reply to its quorum state. Only `written` confirms. */
 export function settlementOf(reply: DataReply): 'confirmed' | 'superseded' | 'failed' {
   if (reply.kind === 'written') return 'confirmed';

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { KvError, type ReplicaReport } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
@@ -25,13 +25,13 @@ import {
   type Replied,
 } from './operation-context.js';
 import { OperationTimer, type Timed } from './operation-timers.js';
-import { provesNotApplied } from './replica-outcome.js';
+import { provesNotApplied, reportOutcomes } from './replica-outcome.js';
 import type { OwnerSet } from './replica-plan.js';
 import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
 import { explainFailedWrite, type FailedWrite } from './write-failure.js';
 import type { WriteFanout } from './write-fanout.js';
-import { settlementOf, WriteQuorum } from './write-quorum.js';
+import { isNewlyStored, settlementOf, WriteQuorum } from './write-quorum.js';
 
 /** An acknowledged write. */
 export interface WriteResult {
@@ -42,6 +42,10 @@ export interface WriteResult {
   readonly route: Route;
   /** `siblings` only: the context for the client's next write. */
   readonly context?: Uint8Array | undefined;
+  /** With `reportsNew`: enough replicas for the level had only older versions before. */
+  readonly isNew?: boolean | undefined;
+  /** The higher version that was stored in place of a merged write. */
+  readonly overwrittenBy?: Version | undefined;
 }
 
 export interface WriteTask {
@@ -50,6 +54,8 @@ export interface WriteTask {
   /** Set if `assigned` comes from a backup: the id of its namespace, which may have any mode. */
   readonly restoresInto?: number | undefined;
   readonly request: WriteClientRequest;
+  /** Asks for `isNew` in the result. */
+  readonly reportsNew?: boolean | undefined;
   /** The token of the key, if the caller knows it. */
   readonly token?: number | undefined;
   /** Monotonic time. */
@@ -128,6 +134,11 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     return true;
   }
 
+  /** Describes each replica's reply so far. */
+  reports(): readonly ReplicaReport[] {
+    return this.#attempt ? reportOutcomes(outcomesOf(this.context, this.#attempt), true) : [];
+  }
+
   #restampIfLate(attempt: WriteAttempt): void {
     const { context, trace } = this;
     const { late, isHedge, nextMs } = context.hedging.evaluate(attempt, this, trace ? [trace] : []);
@@ -171,6 +182,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
       token: this.#token,
       version,
       expiresAtMs: this.#expiresAtMs,
+      reportsNew: this.#task.reportsNew,
     });
     this.#send(this.#task.restoresInto === undefined ? attempt : asRestore(attempt));
   }
@@ -265,6 +277,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
       route,
       acks: confirmedBy(this.context, attempt),
       warnings: shortfall === undefined ? [] : [shortfall],
+      isNew: this.#task.reportsNew && isNewlyStored(route.requirement, attempt.replies),
     });
     this.#missed.follow(attempt, this.#task.deadlineMs);
   }
@@ -486,7 +499,7 @@ interface WriteAttempt extends AttemptProgress, SentWrite {
 }
 
 /** A write request with its version. */
-interface Stamped extends Pick<WriteTask, 'assigned'> {
+interface Stamped extends Pick<WriteTask, 'assigned' | 'reportsNew'> {
   readonly request: WriteClientRequest;
   readonly token: number;
   readonly version: Version;
@@ -516,6 +529,7 @@ function beginWriteAttempt(route: Route, stamped: Stamped): WriteAttempt {
       key: stamped.request.key,
       record: stamped.assigned?.encoded ?? recordOf(namespace, stamped),
       repair: false,
+      reportsNew: stamped.reportsNew === true || undefined,
     },
     sentAtMs: filled(plan.replicas.length, undefined),
     replies: filled(plan.replicas.length, undefined),

@@ -187,18 +187,23 @@ export class Replica implements ReplicaService {
       done(this.#refused({ kind: 'superseded', version: forgotten }));
       return;
     }
-    const { namespace, key, record, repair } = request;
+    const { namespace, key, record, repair, reportsNew } = request;
     const priority = request.background === true ? 'background' : 'live';
     if (priority === 'live') this.#countBytes(record);
     this.#parts.store.apply(
-      { namespace, token, key, record, repair, priority, deadlineMs },
+      { namespace, token, key, record, repair, reportsNew, priority, deadlineMs },
       (outcome) => {
         if (priority === 'background' && !repair) this.#noteHint(outcome, namespace);
         const moved = this.#movedSince(view);
         if (moved !== undefined) done(moved);
         else if (outcome.kind === 'superseded' && isSetRecord({ header: record }))
           done(SET_REFUSED);
-        else done(outcome.kind === 'written' ? this.#written(record) : this.#refused(outcome));
+        else
+          done(
+            outcome.kind === 'written'
+              ? this.#written(record, outcome.isNew)
+              : this.#refused(outcome),
+          );
       },
     );
   }
@@ -274,10 +279,11 @@ export class Replica implements ReplicaService {
    * Confirms a durable write. The clock merges the timestamp only now, after the store has verified
    * the record.
    */
-  #written(record: Uint8Array): DataReply {
+  #written(record: Uint8Array, isNew: true | undefined): DataReply {
     const { hlc } = this.#parts;
     hlc.observe(versionOfRecord(record));
-    return { kind: 'written', stamp: hlc.read() };
+    const stamp = hlc.read();
+    return isNew === true ? { kind: 'written', stamp, isNew } : { kind: 'written', stamp };
   }
 
   /** Builds the reply for a change that was not applied. */

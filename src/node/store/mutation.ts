@@ -16,6 +16,8 @@ export interface Mutation {
    * newer one counts as success.
    */
   readonly repair: boolean;
+  /** Asks for `isNew` in the outcome. */
+  readonly reportsNew?: true | undefined;
   /** A plan needs this old owner up to date before it can move the range. */
   readonly isMoving?: boolean | undefined;
   readonly priority: 'live' | 'background';
@@ -25,8 +27,8 @@ export interface Mutation {
 
 /** The outcome of a mutation. Every outcome except `overloaded` and `failed` is durable. */
 export type ApplyOutcome =
-  /** The store holds the record or, for a repair, a newer one. */
-  | { readonly kind: 'written' }
+  /** The store holds the record or, for a repair, a newer one. `isNew`: it had only older versions. */
+  | { readonly kind: 'written'; readonly isNew?: true }
   /** The store holds a newer version. Nothing was applied. */
   | { readonly kind: 'superseded'; readonly version: Version }
   /** The stored record is unreadable and may be newer. Nothing was applied. */
@@ -151,6 +153,7 @@ export interface PendingMerge extends Pending {
   readonly dataKey: Uint8Array;
   readonly record: StoredRecord;
   readonly repair: boolean;
+  readonly reportsNew?: true | undefined;
 }
 
 /** A record to replace if it is still the expected one. */

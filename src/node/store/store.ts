@@ -233,12 +233,12 @@ export class Store {
       });
     } else {
       const sizeBytes = dataKey.length + record.encoded.length + QUEUE_OVERHEAD;
-      const { repair, deadlineMs, priority } = mutation;
+      const { repair, reportsNew, deadlineMs, priority } = mutation;
       const error = this.#parts.refuses?.(record.tombstone ? 'delete' : useOf(mutation), sizeBytes);
       if (error !== undefined) done({ kind: 'failed', error });
       else
         this.#writer.enqueue(
-          { kind: 'merge', dataKey, record, repair, deadlineMs, sizeBytes, done },
+          { kind: 'merge', dataKey, record, repair, reportsNew, deadlineMs, sizeBytes, done },
           priority,
         );
     }

@@ -323,8 +323,10 @@ function isDecidedByValue(pending: PendingMerge | PendingSwap | PendingUpdate): 
 }
 
 const WRITTEN: ApplyOutcome = { kind: 'written' };
+const NEWLY_WRITTEN: ApplyOutcome = { kind: 'written', isNew: true };
 
-function merge(slot: Slot, { record, repair }: PendingMerge, watermarkMs: number): ApplyOutcome {
+function merge(slot: Slot, pending: PendingMerge, watermarkMs: number): ApplyOutcome {
+  const { record, repair, reportsNew } = pending;
   const { held } = slot;
   if (held === 'unknown-format') return { kind: 'failed', error: newerFormat() };
   // Only a repair may overwrite a corrupt record, which could be a newer acknowledged write.
@@ -342,7 +344,12 @@ function merge(slot: Slot, { record, repair }: PendingMerge, watermarkMs: number
   }
   slot.held = record;
   slot.changed = true;
-  return WRITTEN;
+  return reportsNew === true && isOlder(held, record) ? NEWLY_WRITTEN : WRITTEN;
+}
+
+/** A record can also replace another attempt at its own write, which has the same version. */
+function isOlder(held: Copy, { version }: StoredRecord): boolean {
+  return typeof held === 'object' ? compareVersions(held.version, version) < 0 : held === undefined;
 }
 
 /**

@@ -59,6 +59,8 @@ export function writeDataReply(writer: ProtoWriter, { id, reply }: NumberedReply
       writer.string(11, reply.message);
       break;
     case 'written':
+      writer.bool(14, reply.isNew === true);
+      break;
     case 'corrupt':
       break;
     default:
@@ -91,6 +93,7 @@ export function readDataReply(reader: ProtoReader): NumberedReply<DataReply> {
     message: '',
     expiresAtMs: undefined,
     expiredMs: undefined,
+    isNew: false,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
   return { id: fields.id, reply: replyOf(fields) };
@@ -110,6 +113,7 @@ interface ReplyFields {
   message: string;
   expiresAtMs: number | undefined;
   expiredMs: number | undefined;
+  isNew: boolean;
 }
 
 function readField(reader: ProtoReader, tag: number, fields: ReplyFields): void {
@@ -153,6 +157,9 @@ function readField(reader: ProtoReader, tag: number, fields: ReplyFields): void 
     case 104:
       fields.expiredMs = reader.uint();
       return;
+    case 112:
+      fields.isNew = reader.bool();
+      return;
     default:
       reader.skip(tag);
   }
@@ -162,7 +169,9 @@ function replyOf(fields: ReplyFields): DataReply {
   const kind = KINDS[fields.kind];
   switch (kind) {
     case 'written':
-      return { kind, stamp: stampOf(fields) };
+      return fields.isNew
+        ? { kind, stamp: stampOf(fields), isNew: true }
+        : { kind, stamp: stampOf(fields) };
     case 'superseded':
       return { kind, version: versionOf(fields), stamp: stampOf(fields) };
     case 'value':

@@ -52,6 +52,7 @@ export function writeDataRequest(
     if (request.expiredMs !== undefined) writer.uintAlways(10, request.expiredMs);
   }
   if (targets !== undefined) for (const target of targets) writeTarget(writer, target);
+  if (request.kind === 'write') writer.bool(12, request.reportsNew === true);
   writer.end(start);
 }
 
@@ -90,6 +91,7 @@ export function readDataRequest(reader: ProtoReader): NumberedRequest<DataReques
     skipsCache: undefined,
     expiredMs: undefined,
     targets: undefined,
+    reportsNew: false,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
   const { id, remainingMs, targets } = fields;
@@ -124,6 +126,7 @@ interface OpFields {
   skipsCache: true | undefined;
   expiredMs: number | undefined;
   targets: NumberedTarget[] | undefined;
+  reportsNew: boolean;
 }
 
 function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
@@ -162,6 +165,9 @@ function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
       if ((fields.targets ??= []).push(readTarget(reader)) > MAX_TARGETS)
         throw new BadFrame(`a request to forward to more than ${MAX_TARGETS} replicas`);
       return;
+    case 96:
+      fields.reportsNew = reader.bool();
+      return;
     default:
       reader.skip(tag);
   }
@@ -177,6 +183,8 @@ function requestOf(fields: OpFields): DataRequest {
   // The handler reads the record's version before the record is verified.
   if (isWrite && record.length < RECORD_OVERHEAD.plain)
     throw new BadFrame(`a record of ${record.length} bytes`);
+  if (kind === WRITE && fields.reportsNew)
+    return { kind: 'write', epoch, namespace, key, record, repair: false, reportsNew: true };
   if (kind === WRITE || kind === REPAIR)
     return { kind: 'write', epoch, namespace, key, record, repair: kind === REPAIR };
   if (kind === HINT)

@@ -82,6 +82,7 @@ function writeResult(writer: ProtoWriter, result: ClientResult): void {
       writer.uint(18, result.ageMs ?? 0);
       if (result.lifeMs !== undefined) writer.uintAlways(19, result.lifeMs);
     }
+    writer.bool(21, result.isHot === true);
   } else {
     writer.uint(2, WRITTEN);
     writer.version(5, result.version);
@@ -89,6 +90,7 @@ function writeResult(writer: ProtoWriter, result: ClientResult): void {
     for (const warning of result.warnings) writer.stringAlways(10, warning);
     const serial = serialToMessage(result);
     if (serial !== undefined) writer.bytesAlways(15, SerialResult.encode(serial).finish());
+    if (result.overwrittenBy !== undefined) writer.version(20, result.overwrittenBy);
   }
   if (result.context !== undefined) writer.bytesAlways(13, result.context);
   writer.string(7, result.coordinator);
@@ -136,6 +138,8 @@ interface ResultFields {
   notModified: boolean;
   ageMs: number;
   lifeMs: number | undefined;
+  overwrittenBy: Version | undefined;
+  isHot: boolean;
 }
 
 function readResult(reader: ProtoReader): OpResult {
@@ -160,9 +164,14 @@ function readResult(reader: ProtoReader): OpResult {
     notModified: false,
     ageMs: 0,
     lifeMs: undefined,
+    overwrittenBy: undefined,
+    isHot: false,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readResultField(reader, tag, fields);
-  return { id: fields.id, result: withModeFields(resultOf(fields), fields) };
+  return {
+    id: fields.id,
+    result: withFlightFields(withModeFields(resultOf(fields), fields), fields),
+  };
 }
 
 function readResultField(reader: ProtoReader, tag: number, fields: ResultFields): void {
@@ -216,11 +225,11 @@ function readResultField(reader: ProtoReader, tag: number, fields: ResultFields)
       fields.snapshot = reader.bytes();
       return;
     default:
-      readCacheField(reader, tag, fields);
+      readHotKeyField(reader, tag, fields);
   }
 }
 
-function readCacheField(reader: ProtoReader, tag: number, fields: ResultFields): void {
+function readHotKeyField(reader: ProtoReader, tag: number, fields: ResultFields): void {
   switch (tag) {
     case 130:
       fields.etag = reader.keptBytes();
@@ -234,6 +243,12 @@ function readCacheField(reader: ProtoReader, tag: number, fields: ResultFields):
     case 152:
       fields.lifeMs = reader.uint();
       return;
+    case 162:
+      fields.overwrittenBy = reader.version();
+      return;
+    case 168:
+      fields.isHot = reader.bool();
+      return;
     default:
       reader.skip(tag);
   }
@@ -246,7 +261,16 @@ function resultOf(fields: ResultFields): ClientResult | KvError {
     case READ: {
       const { found, value, expiresAtMs } = fields;
       const kind = 'read';
-      const read = { kind, found, value, version, expiresAtMs, coordinator, tookMs, trace } as const;
+      const read = {
+        kind,
+        found,
+        value,
+        version,
+        expiresAtMs,
+        coordinator,
+        tookMs,
+        trace,
+      } as const;
       if (fields.etag === undefined) return read;
       const { etag, notModified, ageMs, lifeMs } = fields;
       return { etag, notModified, ageMs, lifeMs, ...read };
@@ -278,6 +302,15 @@ function withModeFields(
   if (result.kind === 'written' && serial !== undefined)
     return generated(serial, (bytes) => withSerial(result, SerialResult.decode(bytes)));
   return result;
+}
+
+function withFlightFields(
+  result: ClientResult | KvError,
+  { overwrittenBy, isHot }: ResultFields,
+): ClientResult | KvError {
+  if (result instanceof KvError) return result;
+  if (result.kind === 'read') return isHot ? { isHot, ...result } : result;
+  return overwrittenBy === undefined ? result : { overwrittenBy, ...result };
 }
 
 const decodeTrace = (bytes: Uint8Array) => traceFromMessage(Trace.decode(bytes));

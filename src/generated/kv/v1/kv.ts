@@ -262,7 +262,11 @@ export interface ReadResponse {
   /** The age of a router's copy. 0 if the replicas were read for this request. */
   readonly ageMs: number;
   /** With an etag: how long the value has left to live, if it expires. */
-  readonly lifeMs?: number | undefined;
+  readonly lifeMs?:
+    | number
+    | undefined;
+  /** The key has so many reads that clients should share them, and spread them over more nodes. */
+  readonly hot?: boolean | undefined;
 }
 
 export interface Siblings {
@@ -289,7 +293,14 @@ export interface WriteResponse {
     | undefined;
   /** Siblings mode: the context for the next write, if this one left no other sibling. */
   readonly context?: Uint8Array | undefined;
-  readonly serial?: SerialResult | undefined;
+  readonly serial?:
+    | SerialResult
+    | undefined;
+  /**
+   * Set if the write was merged with a concurrent write of a hot key. It is ordered just before
+   * that write, which has this higher version, and `acks` are those of that write.
+   */
+  readonly overwrittenBy?: Uint8Array | undefined;
 }
 
 export interface SerialResult {
@@ -388,6 +399,8 @@ export interface OpResult {
   readonly notModified: boolean;
   readonly ageMs: number;
   readonly lifeMs?: number | undefined;
+  readonly overwrittenBy?: Uint8Array | undefined;
+  readonly hot?: boolean | undefined;
 }
 
 /** An error from docs/errors.md, with the details of this occurrence. */
@@ -1467,6 +1480,7 @@ function createBaseReadResponse(): ReadResponse {
     notModified: false,
     ageMs: 0,
     lifeMs: undefined,
+    hot: undefined,
   };
 }
 
@@ -1510,6 +1524,9 @@ export const ReadResponse: MessageFns<ReadResponse> = {
     }
     if (message.lifeMs !== undefined) {
       writer.uint32(104).uint64(message.lifeMs);
+    }
+    if (message.hot !== undefined) {
+      writer.uint32(112).bool(message.hot);
     }
     return writer;
   },
@@ -1629,6 +1646,14 @@ export const ReadResponse: MessageFns<ReadResponse> = {
             }
 
             message.lifeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.hot = reader.bool();
             continue;
           }
         }
@@ -1768,6 +1793,7 @@ function createBaseWriteResponse(): WriteResponse {
     trace: undefined,
     context: undefined,
     serial: undefined,
+    overwrittenBy: undefined,
   };
 }
 
@@ -1796,6 +1822,9 @@ export const WriteResponse: MessageFns<WriteResponse> = {
     }
     if (message.serial !== undefined) {
       SerialResult.encode(message.serial, writer.uint32(66).fork()).join();
+    }
+    if (message.overwrittenBy !== undefined) {
+      writer.uint32(74).bytes(message.overwrittenBy);
     }
     return writer;
   },
@@ -1875,6 +1904,14 @@ export const WriteResponse: MessageFns<WriteResponse> = {
             }
 
             message.serial = SerialResult.decode(reader, reader.uint32());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.overwrittenBy = reader.bytes();
             continue;
           }
         }
@@ -2437,6 +2474,8 @@ function createBaseOpResult(): OpResult {
     notModified: false,
     ageMs: 0,
     lifeMs: undefined,
+    overwrittenBy: undefined,
+    hot: undefined,
   };
 }
 
@@ -2501,6 +2540,12 @@ export const OpResult: MessageFns<OpResult> = {
     }
     if (message.lifeMs !== undefined) {
       writer.uint32(152).uint64(message.lifeMs);
+    }
+    if (message.overwrittenBy !== undefined) {
+      writer.uint32(162).bytes(message.overwrittenBy);
+    }
+    if (message.hot !== undefined) {
+      writer.uint32(168).bool(message.hot);
     }
     return writer;
   },
@@ -2676,6 +2721,22 @@ export const OpResult: MessageFns<OpResult> = {
             }
 
             message.lifeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.overwrittenBy = reader.bytes();
+            continue;
+          }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.hot = reader.bool();
             continue;
           }
         }

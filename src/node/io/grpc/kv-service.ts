@@ -141,6 +141,7 @@ function readResponse(result: ClientResult): ReadResponse {
     notModified: result.notModified ?? false,
     ageMs: result.ageMs ?? 0,
     lifeMs: result.lifeMs,
+    hot: result.isHot,
   };
 }
 
@@ -156,6 +157,7 @@ function writeResponse(result: ClientResult): WriteResponse {
     trace,
     context: result.context,
     serial: serialToMessage(result),
+    overwrittenBy: result.overwrittenBy && versionToBytes(result.overwrittenBy),
   };
 }
 

@@ -188,6 +188,8 @@ export interface DataOp {
    * replicas in its data centre. At most 18. Requires wire version 5.
    */
   readonly targets: readonly ForwardTarget[];
+  /** For a write: asks for `is_new` in the reply. Nodes below wire version 5 ignore it. */
+  readonly reportsNew?: boolean | undefined;
 }
 
 export interface ForwardTarget {
@@ -216,7 +218,11 @@ export interface DataReply {
     | number
     | undefined;
   /** For a read: the replica's expiry watermark, as Unix time in milliseconds. */
-  readonly expiredMs?: number | undefined;
+  readonly expiredMs?:
+    | number
+    | undefined;
+  /** For a write with `reports_new`: until this write, the replica had only older versions. */
+  readonly isNew?: boolean | undefined;
 }
 
 /** Has the same structure as DataFrame. */
@@ -1237,6 +1243,7 @@ function createBaseDataOp(): DataOp {
     skipsCache: undefined,
     expiredMs: undefined,
     targets: [],
+    reportsNew: undefined,
   };
 }
 
@@ -1274,6 +1281,9 @@ export const DataOp: MessageFns<DataOp> = {
     }
     for (const v of message.targets) {
       ForwardTarget.encode(v!, writer.uint32(90).fork()).join();
+    }
+    if (message.reportsNew !== undefined) {
+      writer.uint32(96).bool(message.reportsNew);
     }
     return writer;
   },
@@ -1379,6 +1389,14 @@ export const DataOp: MessageFns<DataOp> = {
             message.targets.push(ForwardTarget.decode(reader, reader.uint32()));
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.reportsNew = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1475,6 +1493,7 @@ function createBaseDataReply(): DataReply {
     message: "",
     expiresAtMs: undefined,
     expiredMs: undefined,
+    isNew: undefined,
   };
 }
 
@@ -1518,6 +1537,9 @@ export const DataReply: MessageFns<DataReply> = {
     }
     if (message.expiredMs !== undefined) {
       writer.uint32(104).uint64(message.expiredMs);
+    }
+    if (message.isNew !== undefined) {
+      writer.uint32(112).bool(message.isNew);
     }
     return writer;
   },
@@ -1637,6 +1659,14 @@ export const DataReply: MessageFns<DataReply> = {
             }
 
             message.expiredMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.isNew = reader.bool();
             continue;
           }
         }

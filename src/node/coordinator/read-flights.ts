@@ -1,0 +1,144 @@
+import { KvError } from '../../core/errors.js';
+import { Flights, type Land } from '../../core/flights.js';
+import type { KeyHeat } from '../../core/hot/key-heat.js';
+import { LIMITS } from '../../core/limits.js';
+import { digestOf } from '../../core/version/record-codec.js';
+import type { StoredRecord } from '../../core/version/record.js';
+import { LruCache } from '../../stdx/lru-cache.js';
+import { flightName, FlightPassenger, stopping } from './flight-passenger.js';
+import type { OperationContext } from './operation-context.js';
+import { ReadOperation, type ReadResult, type ReadTask } from './read.js';
+import { sameDigest } from './record-digest.js';
+import type { Route } from './route.js';
+
+/** The last record of a hot key that this node does not store. */
+interface KeptRecord {
+  readonly record: StoredRecord;
+  /** Two flights in a row found it, so the next one will probably find it too. */
+  readonly isStable: boolean;
+}
+
+interface ReadFlight {
+  readonly name: string;
+  readonly passengers: readonly Reader[];
+  readonly land: Land<Reader>;
+}
+
+class Reader extends FlightPassenger<ReadResult, ReadTask> {
+  /** Set once its flight has started. */
+  operation: ReadOperation | undefined;
+
+  onTimer(): void {
+    const message = 'read timeout: it waited for an earlier read of this hot key';
+    this.end(this.operation?.explain(true) ?? new KvError('KV_READ_TIMEOUT', message));
+  }
+}
+
+/**
+ * Answers the reads of a hot key with shared flights. A flight is an ordinary read that starts
+ * after all its passengers arrived, so it meets the level for each of them.
+ *
+ * A node that is no replica keeps the key's last record, and then requests only digests. That
+ * record never counts as a reply: it supplies the value once the replicas have agreed on its digest.
+ */
+export class ReadFlights {
+  readonly #context: OperationContext;
+  readonly #flights: Flights<Reader>;
+  readonly #kept = new LruCache<string, KeptRecord>({
+    maxEntries: LIMITS.keptHotRecords,
+    maxBytes: LIMITS.keptHotBytes,
+    sizeOf: ({ record }) => record.encoded.length,
+  });
+
+  constructor(context: OperationContext) {
+    this.#context = context;
+    this.#flights = new Flights({
+      clock: context.clock,
+      fly: (passengers, land) => {
+        this.#fly({ name: flightName(passengers[0]!.task.parameters), passengers, land });
+      },
+      abandon: (reader) => {
+        reader.end(stopping());
+      },
+    });
+  }
+
+  join(task: ReadTask): void {
+    this.#flights.join(flightName(task.parameters), new Reader(this.#context.timers, task));
+  }
+
+  /**
+   * Whether clients should spread the key's reads. A node that is no replica needs fewer for that,
+   * because it sees only a part of the reads that are already spread.
+   */
+  needsSpreading({ readsPerSecond }: KeyHeat, route: Route): boolean {
+    if (readsPerSecond >= LIMITS.spreadFromPerSecond) return true;
+    return readsPerSecond >= LIMITS.spreadUntilPerSecond && !this.#isReplica(route);
+  }
+
+  close(): void {
+    this.#flights.close();
+  }
+
+  #fly(flight: ReadFlight): void {
+    const { metrics } = this.#context;
+    metrics.readFlights.inc();
+    metrics.sharedReads.inc(flight.passengers.length - 1);
+    const wantsRecord = flight.passengers.some(({ task }) => task.parameters.wantsRecord);
+    const kept = wantsRecord ? this.#kept.get(flight.name) : undefined;
+    if (kept?.isStable === true) this.#confirm(flight, kept.record);
+    else this.#read(flight, wantsRecord, (result) => this.#keep(flight.name, result));
+  }
+
+  /** Reads only digests, and reads again in full if they show another record. */
+  #confirm(flight: ReadFlight, record: StoredRecord): void {
+    this.#read(flight, false, (result) => {
+      if (sameDigest(result.digest, digestOf(record))) {
+        this.#context.metrics.keptRecordReads.inc();
+        return { ...result, record };
+      }
+      this.#kept.delete(flight.name);
+      if (!result.found || result.record !== undefined) return result;
+      this.#read(flight, true, (full) => this.#keep(flight.name, full));
+      return undefined;
+    });
+  }
+
+  /** `complete` returns the flight's result, or undefined if it has started another read. */
+  #read(
+    { passengers, land }: ReadFlight,
+    wantsRecord: boolean,
+    complete: (result: ReadResult) => ReadResult | undefined,
+  ): void {
+    const { parameters, token } = passengers[0]!.task;
+    const operation = new ReadOperation(this.#context, {
+      parameters: { ...parameters, wantsRecord },
+      token,
+      deadlineMs: passengers.reduce((ms, { task }) => Math.max(ms, task.deadlineMs), -Infinity),
+      trace: undefined,
+      done: (read) => {
+        const result = read instanceof KvError ? read : complete(read);
+        if (result === undefined) return;
+        land();
+        for (const reader of passengers) reader.end(result);
+      },
+    });
+    for (const reader of passengers) reader.operation = operation;
+    operation.start();
+  }
+
+  /** Level `all` keeps nothing, because it must check a value on disk. */
+  #keep(name: string, result: ReadResult): ReadResult {
+    const { record, route } = result;
+    if (record === undefined || route.namespace.mode !== 'lww') return result;
+    if (route.requirement.level === 'all' || this.#isReplica(route)) return result;
+    const before = this.#kept.get(name)?.record;
+    const isStable = before !== undefined && sameDigest(digestOf(before), digestOf(record));
+    this.#kept.set(name, { record, isStable });
+    return result;
+  }
+
+  #isReplica({ plan }: Route): boolean {
+    return plan.replicas.some(({ nodeId }) => nodeId === this.#context.router.ownId);
+  }
+}

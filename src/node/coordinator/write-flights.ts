@@ -1,0 +1,222 @@
+import { KvError } from '../../core/errors.js';
+import { Flights, type Land } from '../../core/flights.js';
+import { LIMITS } from '../../core/limits.js';
+import { REPORTS_NEW_SINCE } from '../../core/messages.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
+import { assert } from '../../stdx/assert.js';
+import { flightName, FlightPassenger, stopping } from './flight-passenger.js';
+import type { HintedHandoff } from './hinted-handoff.js';
+import type { OperationContext } from './operation-context.js';
+import { findRoute } from './route.js';
+import { issue, WriteOperation, type WriteResult, type WriteTask } from './write.js';
+
+class Writer extends FlightPassenger<WriteResult, WriteTask> {
+  /** The client's version, or else the one that this node issued for the running flight. */
+  version = this.task.request.version;
+  /** A higher version that an earlier flight found on the replicas. */
+  newer: Version | undefined;
+  /** Its own KV_SUPERSEDED, if it has led a flight. Only then may a replica have stored it. */
+  superseded: KvError | undefined;
+  /** The write that is sent in its place. */
+  leader: WriteOperation | undefined;
+  flights = 0;
+
+  onTimer(): void {
+    const message = 'write timeout: it waited for another write of this hot key, and was not sent';
+    const replicas = this.leader?.reports();
+    this.end(this.superseded ?? new KvError('KV_WRITE_TIMEOUT', message, { replicas }));
+  }
+}
+
+/** A flight: the write that is sent, and those that wait for its result. */
+interface WriteFlight {
+  readonly leader: Writer;
+  readonly followers: readonly Writer[];
+  readonly land: Land<Writer>;
+}
+
+/**
+ * Merges the `lww` writes of a hot key. A flight sends only its highest version, the leader.
+ *
+ * The followers succeed if enough replicas for the level **newly stored** the leader. No such set
+ * of replicas had it or a higher version when the flight started, so it exceeds every write that
+ * was complete when a follower arrived. The followers are ordered just before it. Replicas that
+ * already had it prove nothing: the leader may be a late copy of a write that finished long ago,
+ * and a follower must not lose to that.
+ *
+ * Otherwise the followers, which were never sent, take the next flight. So does a superseded leader.
+ * A later arrival usually leads that flight with a version that is high enough. If none does, all
+ * get KV_SUPERSEDED, and their clients restamp. This node restamps only writes without a version.
+ */
+export class WriteFlights {
+  readonly #context: OperationContext;
+  readonly #missed: HintedHandoff;
+  readonly #flights: Flights<Writer>;
+
+  constructor(context: OperationContext, missed: HintedHandoff) {
+    this.#context = context;
+    this.#missed = missed;
+    this.#flights = new Flights({
+      clock: context.clock,
+      fly: (writers, land) => {
+        this.#fly(writers, land);
+      },
+      abandon: (writer) => {
+        writer.end(writer.superseded ?? stopping());
+      },
+    });
+  }
+
+  /** Returns false, and does nothing, if the write must be sent alone. */
+  join(task: WriteTask): boolean {
+    if (!this.#mayMerge(task)) return false;
+    this.#flights.join(flightName(task.request), new Writer(this.#context.timers, task));
+    return true;
+  }
+
+  close(): void {
+    this.#flights.close();
+  }
+
+  /** Neither hints nor older replicas report that they newly stored a record. */
+  #mayMerge({ request: { namespace, key, level }, token = tokenOf(key) }: WriteTask): boolean {
+    const route = findRoute(this.#context, { operation: 'write', namespace, token, level });
+    if (route instanceof KvError || route.requirement.level === 'any') return false;
+    const { router } = this.#context;
+    const reportsNew = (replica: number): boolean =>
+      route.alive[replica] !== true ||
+      router.mayKnow(route.plan.replicas[replica]!.nodeId, REPORTS_NEW_SINCE);
+    return route.requirement.groups.every(({ members }) => members.every(reportsNew));
+  }
+
+  #fly(writers: readonly Writer[], land: Land<Writer>): void {
+    let leader = writers[0]!;
+    let newer: Version | undefined;
+    for (const writer of writers) {
+      writer.flights += 1;
+      newer = higherOf(newer, writer.newer);
+      if (outranks(writer, leader)) leader = writer;
+    }
+    const { version } = leader.task.request;
+    const others = writers.filter((writer) => writer !== leader);
+    if (version === undefined) this.#send({ leader, followers: this.#stamp(others, newer), land });
+    else if (newer !== undefined && compareVersions(version, newer) < 0) {
+      land();
+      const error = supersededBy(newer);
+      for (const writer of writers) writer.end(writer.superseded ?? error);
+    } else {
+      // Another copy of the leader is not overwritten by it, and may have other bytes.
+      const copies = others.filter((writer) => hasVersion(writer, version));
+      const followers = others.filter((writer) => !hasVersion(writer, version));
+      this.#send({ leader, followers, land });
+      for (const copy of copies) this.#leave(copy);
+    }
+  }
+
+  /** Gives each follower a version, below the one that this node will issue for their leader. */
+  #stamp(followers: readonly Writer[], newer: Version | undefined): readonly Writer[] {
+    const { hlc } = this.#context;
+    if (newer !== undefined) hlc.observe(newer);
+    const stamped: Writer[] = [];
+    for (const writer of followers) {
+      const version = writer.task.request.version ?? issue(hlc);
+      if (version instanceof KvError) writer.end(version);
+      else {
+        hlc.observe(version);
+        writer.version = version;
+        stamped.push(writer);
+      }
+    }
+    return stamped;
+  }
+
+  #send(flight: WriteFlight): void {
+    const { leader, followers } = flight;
+    this.#context.metrics.writeFlights.inc();
+    // Only the operation knows the leader's outcome at its deadline.
+    leader.stopTimer();
+    const operation = new WriteOperation(this.#context, this.#missed, {
+      ...leader.task,
+      reportsNew: followers.length > 0,
+      done: (result) => {
+        if (result instanceof KvError) this.#failed(flight, result);
+        else this.#written(flight, result);
+      },
+    });
+    for (const follower of followers) follower.leader = operation;
+    operation.start();
+  }
+
+  #written({ leader, followers, land }: WriteFlight, result: WriteResult): void {
+    const { version: overwrittenBy, acks, warnings, route } = result;
+    if (result.isNew !== true) {
+      this.#flyAgain(followers, land, overwrittenBy);
+      leader.end(result);
+      return;
+    }
+    land();
+    this.#context.metrics.mergedWrites.inc(followers.length);
+    for (const follower of followers) {
+      const { version } = follower;
+      assert(version !== undefined, 'a follower has a version');
+      follower.end({ version, overwrittenBy, acks, warnings, route });
+    }
+    leader.end(result);
+  }
+
+  #failed({ leader, followers, land }: WriteFlight, error: KvError): void {
+    if (error.supersededBy !== undefined) {
+      leader.superseded = error;
+      leader.startTimer();
+      this.#flyAgain([...followers, leader], land, error.supersededBy);
+      return;
+    }
+    if (error.code === 'KV_WRITE_TIMEOUT') this.#flyAgain(followers, land, undefined);
+    else {
+      // A refusal may concern only the leader: a full disk still takes deletes.
+      land();
+      for (const follower of followers) this.#leave(follower);
+    }
+    leader.end(error);
+  }
+
+  #flyAgain(writers: readonly Writer[], land: Land<Writer>, newer: Version | undefined): void {
+    const again: Writer[] = [];
+    const spent: Writer[] = [];
+    for (const writer of writers) {
+      writer.newer = higherOf(writer.newer, newer);
+      writer.leader = undefined;
+      (writer.flights < LIMITS.writeFlights ? again : spent).push(writer);
+    }
+    land(again);
+    for (const writer of spent) this.#leave(writer);
+  }
+
+  /** Gives a write the result that it would have had without flights. */
+  #leave(writer: Writer): void {
+    if (writer.superseded !== undefined) writer.end(writer.superseded);
+    if (!writer.isWaiting(this.#context.clock.monotonicMs())) return;
+    writer.stopTimer();
+    new WriteOperation(this.#context, this.#missed, writer.task).start();
+  }
+}
+
+/** The last write without a version leads, because this node can give it the highest one. */
+function outranks({ task: later }: Writer, { task: earlier }: Writer): boolean {
+  const [a, b] = [later.request.version, earlier.request.version];
+  return a === undefined || (b !== undefined && compareVersions(a, b) > 0);
+}
+
+function hasVersion(writer: Writer, version: Version): boolean {
+  return writer.version !== undefined && compareVersions(writer.version, version) === 0;
+}
+
+function higherOf(a: Version | undefined, b: Version | undefined): Version | undefined {
+  return a === undefined || (b !== undefined && compareVersions(b, a) > 0) ? b : a;
+}
+
+function supersededBy(newer: Version): KvError {
+  const message = `superseded: a newer version ${formatVersion(newer)} exists; it was not applied`;
+  return new KvError('KV_SUPERSEDED', message, { supersededBy: newer });
+}
