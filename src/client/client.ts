@@ -250,10 +250,7 @@ export class KvClient {
    * sent until the result is iterated.
    */
   scan(options: ScanOptions = {}): Scan {
-    const { context, ring, pin, ranking, cache } = this.#dispatcher;
-    const { sources, observe, persistence } = context;
-    const parts = { options: this.#options, ring, pin, ranking, cache };
-    return new Scan({ sources, observe, persistence, ...parts }, options);
+    return new Scan(this.#dispatcher.pageSource(), options);
   }
 
   /** Returns this client's counters since its creation. */

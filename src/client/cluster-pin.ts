@@ -54,6 +54,7 @@ export class ClusterPin {
   #hasConfirmedAbsence = false;
   #warned = '';
   #movedMs = Number.NEGATIVE_INFINITY;
+  #isFixed = false;
 
   constructor(parts: ClusterPinParts) {
     const { endpoints, clusterChoice } = parts.options;
@@ -77,6 +78,12 @@ export class ClusterPin {
   get isCurrent(): boolean {
     if (!this.#hasChoice) return true;
     return this.isSettled && this.#deciding === undefined && !this.#isStale(FRESH_MS);
+  }
+
+  /** Pins a cluster for good: it is not left even if every node reports another. */
+  fix(clusterId: string): void {
+    this.#clusterId = clusterId;
+    this.#isFixed = true;
   }
 
   /** Whether a node of another cluster was last seen at this endpoint. */
@@ -117,7 +124,7 @@ export class ClusterPin {
     void this.#follow(clusterId);
     return new KvError(
       'KV_CLUSTER_MISMATCH',
-      `${address} belongs to cluster ${clusterId}, but this client uses cluster ${this.#clusterId}`,
+      `${address} belongs to cluster ${clusterId}, but this ${this.#isFixed ? 'router' : 'client'} uses cluster ${this.#clusterId}`,
     );
   }
 
@@ -294,7 +301,7 @@ export class ClusterPin {
 
   async #follow(clusterId: string): Promise<void> {
     const nowMs = this.#parts.options.clock.monotonicMs();
-    if (nowMs - this.#movedMs < RETRY_MS) return;
+    if (this.#isFixed || nowMs - this.#movedMs < RETRY_MS) return;
     this.#movedMs = nowMs;
     for (const connection of this.#parts.known())
       if ((await describe(connection, LIMITS.silentNodeProbeMs))?.clusterId !== clusterId) return;

@@ -18,6 +18,7 @@ export class Connections {
   readonly #health = new WeakMap<ClientConnection, NodeHealth>();
   /** When each unresponsive node was last probed. */
   readonly #probedMs = new WeakMap<ClientConnection, number>();
+  #second: ClientConnection | undefined;
   #closed = false;
 
   /** `admits` returns an error if operations must not go to a node of the given cluster. */
@@ -46,6 +47,19 @@ export class Connections {
     this.#byAddress.set(address, connection);
     this.#byObject.set(endpoint, connection);
     return connection;
+  }
+
+  /**
+   * Returns a connection to each endpoint, or two to a single one. A load balancer usually leads
+   * them to different routers.
+   */
+  atLeastTwo(endpoints: readonly Endpoint[]): readonly ClientConnection[] {
+    const all = [...new Set(endpoints.map((endpoint) => this.to(endpoint)))];
+    const [first] = all;
+    if (first === undefined || all.length > 1) return all;
+    const address = formatAddress(first.endpoint);
+    this.#second ??= this.#transport.connect(first.endpoint, (id) => this.#admits(address, id));
+    return [first, this.#second];
   }
 
   /** Returns the health tracker for a connection. */
@@ -102,6 +116,7 @@ export class Connections {
   close(): void {
     this.#closed = true;
     this.retain([]);
+    this.#second?.close();
   }
 
   /**

@@ -19,13 +19,16 @@ import {
   type OperationStats,
 } from './operation.js';
 import { OperationWindow } from './operation-window.js';
+import { OperationWindow, type SendWindow } from './operation-window.js';
 import type { ClientOptions, ReadOptions } from './options.js';
 import { Persistence } from './persistence.js';
 import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
 import { ReadCache, type CacheStats } from './read-cache.js';
 import { requestRefusal } from './requests.js';
 import { RingCopy } from './ring-copy.js';
+import type { PageSource } from './scan-failover.js';
 import { StallDetector } from './stall-detector.js';
+import type { ClientConnection } from './transport.js';
 
 /** A client's counters. */
 export interface ClientStats extends OperationStats, CacheStats {}
@@ -47,10 +50,12 @@ export class Dispatcher {
   readonly #hlc = new Hlc({ ms: 0, logical: 0 });
   readonly #writerHi: number;
   readonly #writerLo: number;
+  #routers: readonly ClientConnection[] | undefined;
   #operations = 0;
   #epoch: number | undefined;
 
-  constructor(options: ClientOptions) {
+  /** A router passes its own window, which also makes its operations follow a router's rules. */
+  constructor(options: ClientOptions, routerWindow?: SendWindow) {
     this.#options = options;
     this.timeoutMs = options.timeoutMs ?? LIMITS.clientTotalMs;
     const persistence = new Persistence(options);
@@ -98,8 +103,9 @@ export class Dispatcher {
       hedgeBudget: options.hedge === false ? undefined : new RetryBudget(LIMITS.clientHedgeBurst),
       stalls: new StallDetector(options.clock, this.#connections),
       stats: { hedges: 0, hedgesWon: 0, rateLimited: 0 },
-      window: new OperationWindow(options.clock),
-      gates: new LimitGates(options.clock),
+      window: routerWindow ?? new OperationWindow(options.clock),
+      relays: routerWindow !== undefined,
+      gates: routerWindow === undefined ? new LimitGates(options.clock) : undefined,
       persistence,
       sources: this.#sources(),
       refresh: () => {
@@ -148,6 +154,13 @@ export class Dispatcher {
     this.cache.send(call, done);
   }
 
+  /** Returns the parts that a scan uses. */
+  pageSource(): PageSource {
+    const { ring, pin, ranking, cache } = this;
+    const { sources, observe, persistence } = this.context;
+    return { options: this.#options, sources, observe, persistence, ring, pin, ranking, cache };
+  }
+
   stats(): ClientStats {
     return { ...this.context.stats, ...this.cache.stats() };
   }
@@ -186,11 +199,12 @@ export class Dispatcher {
           this.timeoutMs,
         ),
       connections: () => allRoutes(ANYWHERE, this.context.sources),
-      taken: ({ nodes, epoch }) => {
+      taken: ({ nodes, epoch, isFromRouter }) => {
         if (this.calls.isClosed) return;
         // A namespace may be gone, or a caller may have lost a role.
         if (epoch !== (this.#epoch ?? epoch)) this.cache.clear();
         this.#epoch = epoch;
+        this.#routers = isFromRouter ? this.#connections.atLeastTwo(endpoints) : undefined;
         this.nodes.learn(
           nodes.map(({ nodeId, endpoint }) => ({ nodeId, address: formatAddress(endpoint) })),
         );
@@ -203,12 +217,16 @@ export class Dispatcher {
   #sources(): RouteSources {
     const { routing } = this.#options;
     const [ring, pin] = [this.ring, this.pin];
+    const routers = (): RouteSources['routers'] => this.#routers;
     return {
       get endpoints() {
         return pin.endpoints;
       },
       get map() {
         return routing === 'any' ? undefined : ring.map;
+      },
+      get routers() {
+        return routers();
       },
       connections: this.#connections,
       get dc() {

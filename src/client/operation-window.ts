@@ -57,6 +57,12 @@ export class WindowPlace {
   }
 }
 
+/** Decides when operations are sent. */
+export type SendWindow = Pick<
+  OperationWindow,
+  'enter' | 'leave' | 'hasReply' | 'recordReply' | 'overloaded' | 'close'
+>;
+
 /** Limits on a client's queue. */
 export interface QueueBounds {
   readonly operations: number;

@@ -20,7 +20,7 @@ import { onAbort } from '../stdx/on-abort.js';
 import type { LimitGate, LimitGates } from './limit-gates.js';
 import { mergeErrors } from './merge-errors.js';
 import { clientClosed } from './open-calls.js';
-import { WindowPlace, type OperationWindow, type Sendable } from './operation-window.js';
+import { WindowPlace, type Sendable, type SendWindow } from './operation-window.js';
 import type { Persistence } from './persistence.js';
 import { mayHedge } from './policies/hedge-policy.js';
 import { decideRetry, type BackoffPolicy } from './policies/retry-policy.js';
@@ -53,7 +53,9 @@ export interface OperationContext {
   readonly hedgeBudget: RetryBudget | undefined;
   readonly stalls: StallDetector;
   readonly stats: OperationStats;
-  readonly window: OperationWindow;
+  readonly window: SendWindow;
+  /** True in a router, whose callers retry too: it returns overload, and repeats work only once. */
+  readonly relays: boolean;
   /** Undefined if a rate limit's refusal goes back to the caller at once. */
   readonly gates: LimitGates | undefined;
   readonly persistence: Persistence;
@@ -81,6 +83,8 @@ const DELAY_MS = 25;
 const UNTIL_ALLOWED: BackoffPolicy = { atOnce: 0, maxMs: 400 };
 /** Maximum attempts per operation that may have cost a node work, regardless of the time left. */
 const ATTEMPTS_MAX = 16;
+/** The same in a router, including a hedge. */
+const RELAYED_ATTEMPTS_MAX = 2;
 /** An operation stops waiting for a rate limit at most this long before its deadline. */
 const LAST_ATTEMPT_MS = 500;
 
@@ -101,6 +105,9 @@ const LAST_ATTEMPT_MS = 500;
  * its node has abandoned the old version and will not acknowledge it. An unanswered attempt may
  * have been acknowledged, then read and deliberately overwritten, and a newer version would undo
  * that overwrite. So once any outcome is unknown, the write keeps its version.
+ *
+ * A request that already has a version comes from a router's client, and is never restamped here.
+ * That client gets KV_SUPERSEDED under the same rule: only if every attempt got a reply.
  */
 export function runOperation(
   context: OperationContext,
@@ -124,6 +131,8 @@ class Operation implements Sendable, AttemptOwner {
    * accepted.
    */
   #attempts = 0;
+  /** Failed attempts that may have cost a node work. */
+  #costly = 0;
   /** Number of backoffs so far. */
   #waits = 0;
   #restamps = 0;
@@ -180,7 +189,8 @@ class Operation implements Sendable, AttemptOwner {
     this.#deadlineMs = clock.monotonicMs() + this.#call.timeoutMs;
     // Assign the version now. An earlier one would lose to writes made while this operation was
     // queued.
-    if (isWrite(this.#request)) this.#request = stamped(this.#request, issue());
+    if (isWrite(this.#request) && this.#request.version === undefined)
+      this.#request = stamped(this.#request, issue());
     try {
       this.#attempt();
     } catch (cause) {
@@ -198,7 +208,7 @@ class Operation implements Sendable, AttemptOwner {
     const { clock, hedgeBudget, isClosed, sources, stats } = this.#context;
     const nowMs = clock.monotonicMs();
     if (this.#isOver || this.#hedge !== undefined || hedgeBudget === undefined) return false;
-    if (isClosed() || nowMs >= this.#deadlineMs) return false;
+    if (isClosed() || nowMs >= this.#deadlineMs || !this.#mayRelay(2)) return false;
     if (!mayHedge(this.#request, sources.map)) return false;
     const other = hedgeRoute(this.#request, sources, this.#call.start);
     if (other === undefined || !hedgeBudget.take(nowMs)) return true;
@@ -312,7 +322,8 @@ class Operation implements Sendable, AttemptOwner {
     hedgeBudget?.refill();
     attempt.replyTime.add(nowMs - attempt.sentMs);
     if (attempt === this.#hedge) stats.hedgesWon += 1;
-    this.#end(withSteps(withoutOwnRepeat(result), this.#steps));
+    const isOwnId = !hasVersion(this.#call.request) || this.#tried.length > 1;
+    this.#end(withSteps(isOwnId ? withoutOwnRepeat(result) : result, this.#steps));
   }
 
   #onError(attempt: Attempt, error: KvError): void {
@@ -336,6 +347,7 @@ class Operation implements Sendable, AttemptOwner {
     const { clock, observe, refresh, window } = this.#context;
     const { code, outcome } = error;
     const newer = this.#newerVersionIn(error);
+    if (newer === undefined && decideRetry(error, 0).kind !== 'wait') this.#costly += 1;
     if (newer !== undefined) {
       observe(newer);
       if (outcome !== 'not_applied') this.#leftBehind = error;
@@ -382,6 +394,10 @@ class Operation implements Sendable, AttemptOwner {
       this.#failed(error);
       return;
     }
+    if (hasVersion(this.#call.request) && this.#unknown === undefined) {
+      this.#end(this.#leftBehind ?? error);
+      return;
+    }
     const why = this.#whyNotAgain();
     if (why !== undefined) {
       this.#end(this.#giveIn(error, why));
@@ -415,7 +431,7 @@ class Operation implements Sendable, AttemptOwner {
 
   #failed(error: KvError): void {
     const decision = decideRetry(error, this.#attempts);
-    if (decision.kind === 'give-up' || this.#context.isClosed() || this.#isNoNodeRunning(error)) {
+    if (decision.kind === 'give-up' || this.#context.isClosed() || this.#isForCaller(error)) {
       this.#giveUp(error);
     } else if (decision.kind === 'wait') {
       this.#attempts -= 1;
@@ -425,6 +441,17 @@ class Operation implements Sendable, AttemptOwner {
     } else {
       this.#tryElsewhere(error);
     }
+  }
+
+  /** Whether an error that another attempt might cure goes to the caller instead. */
+  #isForCaller(error: KvError): boolean {
+    if (!this.#context.relays) return this.#isNoNodeRunning(error);
+    return error.code === 'KV_OVERLOADED' || !this.#mayRelay(1);
+  }
+
+  /** Whether a router's limit leaves room for this many attempts besides those that have failed. */
+  #mayRelay(attempts: number): boolean {
+    return !this.#context.relays || this.#costly + attempts <= RELAYED_ATTEMPTS_MAX;
   }
 
   /** Retries an attempt that may have cost nodes work. Waits if the retry budget is empty. */
@@ -513,6 +540,10 @@ class Operation implements Sendable, AttemptOwner {
     const message = `${error.message}; ${level} only uses nodes in data centre ${dc}`;
     return new KvError(error.code, message, { hints: error.hints, cause: error });
   }
+}
+
+function hasVersion(request: ClientRequest): boolean {
+  return isWrite(request) && request.version !== undefined;
 }
 
 /**

@@ -1,11 +1,10 @@
-import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { Clock } from '../env/clock.js';
 import type { Persistence } from './persistence.js';
 import { TokenMap } from './token-map.js';
-import type { ClientConnection } from './transport.js';
+import type { ClientConnection, Endpoint } from './transport.js';
 
 export interface RingCopyParts {
   readonly clock: Clock;
@@ -22,7 +21,7 @@ export interface RingCopyParts {
 
 /** The ring as one node sees it. */
 export interface NodeRingView {
-  readonly by: AdminCalls;
+  readonly by: ClientConnection;
   readonly view: DescribeView;
 }
 
@@ -41,10 +40,10 @@ const CONFIRMING_NODES = 3;
 export class RingCopy {
   readonly #parts: RingCopyParts;
   /**
-   * Data centre of each node that has replied. Keyed by connection, because an endpoint may differ
+   * Data centre of each node that has replied. Keyed by the connection's endpoint, which may differ
    * from the advertised address.
    */
-  readonly #dcs = new WeakMap<AdminCalls, string>();
+  readonly #dcs = new WeakMap<Endpoint, string>();
   #dc: string | undefined;
   #map: TokenMap | undefined;
   #fetchedMs = Number.NEGATIVE_INFINITY;
@@ -67,7 +66,10 @@ export class RingCopy {
 
   /** Whether a connection is known to lead to the client's data centre. */
   isNear(connection: ClientConnection): boolean {
-    const dc = this.#map?.dcOf(connection.endpoint) ?? this.#dcs.get(connection);
+    const dc =
+      connection.routerDc?.() ??
+      this.#map?.dcOf(connection.endpoint) ??
+      this.#dcs.get(connection.endpoint);
     return (dc ?? this.#map?.onlyDc) === this.#dc;
   }
 
@@ -137,7 +139,7 @@ export class RingCopy {
   }
 
   /** Fetches the views of other nodes, including nodes reported as down. */
-  async #others(first: AdminCalls): Promise<readonly NodeRingView[]> {
+  async #others(first: ClientConnection): Promise<readonly NodeRingView[]> {
     const others = this.#parts.connections().filter((connection) => connection !== first);
     const from = (this.#confirmations++ * CONFIRMING_NODES) % Math.max(1, others.length);
     const queried = [...others.slice(from), ...others.slice(0, from)].slice(0, CONFIRMING_NODES);
@@ -155,9 +157,9 @@ export class RingCopy {
   }
 
   #place({ by, view }: NodeRingView): void {
-    const dc = view.nodes.find(({ nodeId }) => nodeId === view.nodeId)?.dc;
+    const dc = view.routerDc ?? view.nodes.find(({ nodeId }) => nodeId === view.nodeId)?.dc;
     if (dc === undefined) return;
-    this.#dcs.set(by, dc);
+    this.#dcs.set(by.endpoint, dc);
     this.#dc ??= dc;
   }
 }

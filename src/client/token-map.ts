@@ -21,6 +21,8 @@ export interface RoutedNode {
 export class TokenMap {
   readonly epoch: number;
   readonly nodes: readonly RoutedNode[];
+  /** The ring came through a router, so the client must not dial its nodes. */
+  readonly isFromRouter: boolean;
   /** The data centre that all nodes share; undefined if there are several. */
   readonly onlyDc: string | undefined;
   /** The home data centre, if any, of each namespace in serial mode. */
@@ -45,6 +47,7 @@ export class TokenMap {
    */
   constructor(view: DescribeView, before?: TokenMap) {
     this.epoch = view.epoch;
+    this.isFromRouter = view.routerDc !== undefined;
     this.#clusterId = view.clusterId;
     const serial = view.namespaces.filter(({ mode }) => mode === 'serial');
     this.serialHomes = new Map(serial.map(({ name, home }) => [name, home]));

@@ -36,6 +36,8 @@ export interface ClientConnection extends AdminCalls {
   gathered?(): number;
   /** Returns when the node last sent anything in the session, such as part of a large value. */
   heardMs?(): number;
+  /** Returns the data centre of the router at the other end. Undefined for a node, or before dialling. */
+  routerDc?(): string | undefined;
   /** `done` is called exactly once. */
   operate(
     request: ClientRequest,

@@ -15,10 +15,11 @@ const FINAL: ReadonlySet<string> = new Set([
  */
 export function stamped(request: WriteRequest, version: Version): WriteRequest {
   if (request.kind === 'transact' || request.context !== undefined) return { ...request, version };
-  const { namespace, key, level, trace } = request;
-  if (request.kind === 'delete') return { kind: 'delete', namespace, key, level, trace, version };
+  const { namespace, key, level, trace, caller } = request;
+  if (request.kind === 'delete')
+    return { kind: 'delete', namespace, key, level, trace, version, caller };
   const { value, ttlMs, expiresAtMs } = request;
-  return { kind: 'put', namespace, key, value, ttlMs, expiresAtMs, level, trace, version };
+  return { kind: 'put', namespace, key, value, ttlMs, expiresAtMs, level, trace, version, caller };
 }
 
 /** Whether the error is a refusal that the partition has stored, so that no attempt can apply. */

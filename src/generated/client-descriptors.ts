@@ -727,6 +727,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           field: [
             {"name":"results","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.OpResult","jsonName":"results"},
             {"name":"chunk","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Chunk","oneofIndex":0,"jsonName":"chunk","proto3Optional":true},
+            {"name":"leave","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"leave"},
           ],
           oneofDecl: [
             {"name":"_chunk"},
@@ -1067,11 +1068,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"formats","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Formats","oneofIndex":0,"jsonName":"formats","proto3Optional":true},
             {"name":"at_ms","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"atMs","proto3Optional":true},
             {"name":"tokens_omitted","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":2,"jsonName":"tokensOmitted","proto3Optional":true},
+            {"name":"router_dc","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":3,"jsonName":"routerDc","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_formats"},
             {"name":"_at_ms"},
             {"name":"_tokens_omitted"},
+            {"name":"_router_dc"},
           ],
         },
         {

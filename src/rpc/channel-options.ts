@@ -44,3 +44,6 @@ export const MODES_HEADER = 'kv-modes';
 
 /** The response header with the newest metadata format that a node reads. Release 0.2.0 omits it. */
 export const FORMAT_HEADER = 'kv-format';
+
+/** The response header by which a router identifies itself. It holds the router's data centre. */
+export const ROUTER_HEADER = 'kv-router';

@@ -128,11 +128,17 @@ export class StreamLink {
   /** Closes the link permanently. */
   close(): void {
     if (this.#closed) return;
+    this.end();
+    this.#connection.discard();
+  }
+
+  /** Like `close`, but keeps the underlying connection. */
+  end(): void {
+    if (this.#closed) return;
     this.#closed = true;
     this.#drop();
     this.#state = 'broken';
     this.#lastError = this.#unreachable('the link was closed');
-    this.#connection.discard();
     this.#owner.broken(this.#lastError);
   }
 

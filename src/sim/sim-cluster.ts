@@ -20,9 +20,10 @@ import { NodeRun } from './node-run.js';
 import { LogRecorder, MetricsRecorder } from './recorders.js';
 import type { Scheduler } from './scheduler.js';
 import { SeededRandom } from './seeded-random.js';
-import { simConnection } from './sim-connection.js';
+import { simConnection, type SimTarget } from './sim-connection.js';
 import { addressesOf, clientAddressOf, peerAddressOf, type SimMachine } from './sim-machine.js';
 import { SimProcess } from './sim-process.js';
+import { SimRouters } from './sim-router.js';
 import type { Survivors } from './survivors.js';
 
 /** Duration of one disk operation on a machine, in ms. Zero means no delay. */
@@ -63,6 +64,7 @@ export class SimCluster {
   readonly scheduler: Scheduler;
   readonly network: SimNetwork;
   readonly random: SeededRandom;
+  readonly routers: SimRouters;
   /** Disk latency. Can be changed while nodes are running. */
   diskDelayMs: DiskDelay = () => 0;
   /** Decides buggify points for all nodes. */
@@ -109,6 +111,13 @@ export class SimCluster {
     this.scheduler = scheduler;
     this.random = new SeededRandom(seed);
     this.network = new SimNetwork(scheduler, this.random);
+    this.routers = new SimRouters({
+      scheduler,
+      network: this.network,
+      random: this.random,
+      endpoints: () => this.#endpoints(),
+      transport: (process, onRequest) => this.#clientTransport(process, onRequest),
+    });
   }
 
   /** Starts `count` nodes (n1, n2, ...) and waits until they all see each other. */
@@ -272,7 +281,7 @@ export class SimCluster {
     const { onRequest, ...rest } = options;
     const process = new SimProcess(name, this.scheduler);
     const client = new KvClient({
-      endpoints: [...this.#machines.keys()].slice(0, ENDPOINTS_MAX).map(clientAddressOf),
+      endpoints: this.#endpoints(),
       transport: this.#clientTransport(process, onRequest),
       clock: process,
       random: new SeededRandom(this.random.nextU32()),
@@ -280,6 +289,10 @@ export class SimCluster {
       ...rest,
     });
     return { client, process };
+  }
+
+  #endpoints(): readonly Endpoint[] {
+    return [...this.#machines.keys()].slice(0, ENDPOINTS_MAX).map(clientAddressOf);
   }
 
   async #startFormed(count: number): Promise<void> {
@@ -364,9 +377,10 @@ export class SimCluster {
     return {
       connect: (endpoint: Endpoint): ClientConnection => {
         const { network } = this;
-        const target = (): NodeRun | undefined => {
+        const router = this.routers.dial(endpoint.host);
+        const target = (): SimTarget | undefined => {
           const run = this.#runs.get(endpoint.host);
-          return run?.isUp() === true ? run : undefined;
+          return run?.isUp() === true ? run : router();
         };
         return simConnection({ endpoint, process, network, target, onRequest });
       },

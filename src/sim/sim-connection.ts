@@ -9,21 +9,22 @@ import {
 } from '../core/operations.js';
 import { nodeAdminCalls } from '../node/admin/node-admin-calls.js';
 import type { KvNode } from '../node/node.js';
+import type { Router } from '../router/router.js';
+import { assert } from '../stdx/assert.js';
 import type { SimNetwork } from './network.js';
 import type { SimProcess } from './sim-process.js';
 import { SMALL_BYTES, type Connection } from './wire.js';
 
-/** The running node behind a client connection. */
-interface SimTarget {
-  readonly process: SimProcess;
-  readonly node: KvNode;
-}
+/** The running node or router behind a client connection. */
+export type SimTarget =
+  | { readonly process: SimProcess; readonly node: KvNode }
+  | { readonly process: SimProcess; readonly router: Router };
 
 export interface SimConnectionParts {
   readonly endpoint: Endpoint;
   readonly process: SimProcess;
   readonly network: SimNetwork;
-  /** The node currently running at the endpoint. */
+  /** What currently runs at the endpoint. */
   readonly target: () => SimTarget | undefined;
   /** Called before each request is sent. */
   readonly onRequest?: ((request: ClientRequest, host: string) => void) | undefined;
@@ -44,14 +45,30 @@ interface Exchange<T> {
 /** Opens a client's connection over the simulated network: function calls with latency and loss. */
 export function simConnection(parts: SimConnectionParts): ClientConnection {
   const channel = new SimChannel(parts);
-  return {
+  const connection: ClientConnection = {
     endpoint: parts.endpoint,
     state: () => channel.state(),
     operate: (request, ms, done) => channel.operate(request, ms, done),
-    scan: (request, ms) => channel.call(ms, (node) => node.scan(request, ms)),
+    scan: (request, ms) => channel.call(ms, (target) => serverOf(target).scan(request, ms)),
+    routerDc: () => channel.routerDc,
     close: () => channel.close(),
-    ...nodeAdminCalls((ms, call) => channel.call(ms, call), parts.process),
+    ...nodeAdminCalls((ms, call) => channel.callNode(ms, call), parts.process),
+    describe: (ms) =>
+      channel.call(ms, (target) =>
+        'node' in target
+          ? new Promise((resolve) => resolve(target.node.admin.describe()))
+          : target.router.describe((node, leftMs) => node.describe(leftMs), ms),
+      ),
   };
+  channels.set(connection, channel);
+  return connection;
+}
+
+/** Lets a router pass a call on over its own connection. */
+const channels = new WeakMap<ClientConnection, SimChannel>();
+
+function serverOf(target: SimTarget): KvNode | Router {
+  return 'node' in target ? target.node : target.router;
 }
 
 /** Carries a connection's requests and responses. */
@@ -61,14 +78,19 @@ class SimChannel implements Connection {
   readonly #open = new Map<(why: string) => void, SimProcess>();
   #broken = false;
   #closed = false;
+  /** The machine that was reached last. A load balancer's address has another name. */
+  #remote: string;
+  routerDc: string | undefined;
 
   constructor(parts: SimConnectionParts) {
     this.#parts = parts;
+    this.#remote = parts.endpoint.host;
     parts.network.register(this);
   }
 
   state(): 'ready' | 'broken' {
-    return this.#broken || this.#parts.target() === undefined ? 'broken' : 'ready';
+    const target = this.#parts.target();
+    return target === undefined || (this.#broken && 'node' in target) ? 'broken' : 'ready';
   }
 
   belongsTo(process: SimProcess): boolean {
@@ -77,7 +99,7 @@ class SimChannel implements Connection {
 
   joins(one: string, other: string): boolean {
     const own = this.#parts.process.name;
-    const remote = this.#parts.endpoint.host;
+    const remote = this.#remote;
     return (own === one && remote === other) || (own === other && remote === one);
   }
 
@@ -110,7 +132,7 @@ class SimChannel implements Connection {
         bytes: SMALL_BYTES + payloadBytes(request),
         late,
         serve: (target, reply) => {
-          target.node.execute(request, remainingMs, reply);
+          serverOf(target).execute(request, remainingMs, reply);
         },
         bytesOf: (result) => SMALL_BYTES + (resultValueBytes(result) ?? 0),
       },
@@ -123,7 +145,18 @@ class SimChannel implements Connection {
     this.#parts.network.forget(this);
   }
 
-  call<T>(timeoutMs: number, call: (node: KvNode) => Promise<T>): Promise<T> {
+  callNode<T>(timeoutMs: number, call: (node: KvNode) => Promise<T>): Promise<T> {
+    return this.call(timeoutMs, (target) => {
+      if ('node' in target) return call(target.node);
+      return target.router.view((connection, leftMs) => {
+        const channel = channels.get(connection);
+        assert(channel !== undefined, 'a simulated router has simulated connections');
+        return channel.callNode(leftMs, call);
+      }, timeoutMs);
+    });
+  }
+
+  call<T>(timeoutMs: number, call: (target: SimTarget) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#exchange<T>(
         {
@@ -131,7 +164,7 @@ class SimChannel implements Connection {
           bytes: SMALL_BYTES,
           late: (why) => this.#unreachable(why),
           serve: (target, reply) => {
-            call(target.node).then(reply, (error: unknown) => {
+            call(target).then(reply, (error: unknown) => {
               // A bug must stop the run instead of looking like an error response.
               if (!(error instanceof KvError)) throw error;
               reply(error);
@@ -158,6 +191,8 @@ class SimChannel implements Connection {
       return;
     }
     this.#broken = false;
+    this.#remote = target.process.name;
+    if ('router' in target) this.routerDc = target.router.dc || undefined;
     const finish: Done<T> = (result) => {
       if (!this.#open.delete(lose)) return;
       timer.cancel();

@@ -76,7 +76,9 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   readonly logins: LoginCalls;
   readonly #env: SystemEnv;
   readonly #connection: ClientChannel;
-  readonly #session: SessionStream;
+  #session: SessionStream;
+  /** Sessions that a router has asked to leave, and that may still await replies. */
+  #leaving: readonly SessionStream[] = [];
   readonly #tokens: KnownTokens;
 
   constructor(
@@ -114,7 +116,15 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     this.#env = env;
     this.#connection = connection;
     this.#tokens = tokens;
-    this.#session = new SessionStream(this.#connection, env, { admits, group });
+    const open = (): SessionStream =>
+      new SessionStream(connection, env, { admits, group, onLeave });
+    const onLeave = (): void => {
+      this.#leaving = [...this.#leaving, this.#session].filter((session) => session.isWaiting());
+      connection.discard();
+      this.#session = open();
+      this.#session.connect();
+    };
+    this.#session = open();
   }
 
   state(): ReturnType<ClientConnection['state']> {
@@ -127,6 +137,10 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
 
   heardMs(): number {
     return this.#session.lastFrameMs;
+  }
+
+  routerDc(): string | undefined {
+    return this.#session.routerDc;
   }
 
   connect(): void {
@@ -164,7 +178,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   }
 
   close(): void {
-    this.#session.close();
+    for (const session of [this.#session, ...this.#leaving]) session.close();
     this.#connection.close();
   }
 }

@@ -9,7 +9,12 @@ import {
 } from '../../core/operations.js';
 import type { Clock } from '../../env/clock.js';
 import { KvService } from '../../generated/kv/v1/kv.js';
-import { CLUSTER_HEADER, FORMAT_HEADER, MODES_HEADER } from '../../rpc/channel-options.js';
+import {
+  CLUSTER_HEADER,
+  FORMAT_HEADER,
+  MODES_HEADER,
+  ROUTER_HEADER,
+} from '../../rpc/channel-options.js';
 import type { Connection } from '../../rpc/connection.js';
 import { FrameSender } from '../../rpc/frame-sender.js';
 import { PendingTable, type Awaited } from '../../rpc/pending-table.js';
@@ -135,7 +140,11 @@ export class SessionStream {
   #format = 0;
   readonly #linger = new Linger();
   readonly #group: SessionGroup;
+  readonly #onLeave: (() => void) | undefined;
   #chunks = new ChunkAssembly();
+  #routerDc: string | undefined;
+  /** Set once a router has sent `leave`. The session closes after its last reply. */
+  #isLeaving = false;
 
   constructor(
     connection: Connection,
@@ -143,12 +152,16 @@ export class SessionStream {
     {
       admits,
       group = { pending: 0 },
+      onLeave,
     }: {
       readonly admits?: AdmitsCluster | undefined;
       readonly group?: SessionGroup | undefined;
+      /** Called when a router sends `leave`. Further operations must use another session. */
+      readonly onLeave?: (() => void) | undefined;
     } = {},
   ) {
     this.#group = group;
+    this.#onLeave = onLeave;
     this.#clock = env.clock;
     this.#admits = admits;
     this.#pending = new PendingTable(env.clock);
@@ -177,6 +190,11 @@ export class SessionStream {
     return this.#sender.gathered();
   }
 
+  /** See ClientConnection.routerDc. */
+  get routerDc(): string | undefined {
+    return this.#routerDc;
+  }
+
   /** The last sign of activity, if the node guarantees a reply to every accepted operation. */
   get lastFrameMs(): number {
     return this.#repliesToAll ? this.#lastFrameMs : Number.NEGATIVE_INFINITY;
@@ -196,6 +214,7 @@ export class SessionStream {
     const operation = new Operation(request, time, (result) => {
       this.#group.pending -= 1;
       done(result);
+      if (this.#isLeaving) this.#closeIfIdle();
     });
     const queued = this.#sender.queuedBytes();
     const full = queued > 0 && queued + operation.bytes > LIMITS.sessionQueueBytes;
@@ -219,6 +238,11 @@ export class SessionStream {
 
   close(): void {
     this.#link.close();
+  }
+
+  /** Keeps the channel, which the next session already uses. */
+  #closeIfIdle(): void {
+    if (this.#pending.size === 0) this.#link.end();
   }
 
   /** Large messages are cheaper, but a slow link needs small ones to show progress in time. */
@@ -271,6 +295,7 @@ export class SessionStream {
         this.#repliesToAll = clusterId !== undefined;
         this.#knowsModes = headers.get(MODES_HEADER).length > 0;
         this.#format = Number(headers.get(FORMAT_HEADER)[0] ?? 0);
+        this.#routerDc = headers.get(ROUTER_HEADER)[0]?.toString() || undefined;
         const refusal = this.#admits?.(String(clusterId ?? ''));
         if (refusal !== undefined) {
           this.#link.fail(refusal);
@@ -294,6 +319,11 @@ export class SessionStream {
     this.#lastFrameMs = this.#clock.monotonicMs();
     pacer.allocated(bytes.length, this.#lastFrameMs);
     const frame = decodeServerFrame(bytes);
+    if (frame.leave === true && !this.#isLeaving && this.#onLeave !== undefined) {
+      this.#isLeaving = true;
+      this.#onLeave();
+      this.#closeIfIdle();
+    }
     this.#settle(frame.results);
     const whole = frame.chunk === undefined ? undefined : this.#chunks.add(frame.chunk);
     if (whole !== undefined) this.#settle(decodeServerFrame(whole).results);

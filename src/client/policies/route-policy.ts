@@ -20,6 +20,8 @@ export interface RoutedKey {
 export interface RouteSources {
   readonly endpoints: readonly Endpoint[];
   readonly map: TokenMap | undefined;
+  /** The only connections to use, if the endpoints lead to routers. */
+  readonly routers?: readonly ClientConnection[] | undefined;
   readonly connections: Connections;
   /** The client's preferred data centre; undefined until known. */
   readonly dc: string | undefined;
@@ -52,7 +54,9 @@ export function firstRoute(
   sources: RouteSources,
   start: number,
 ): ClientConnection | undefined {
-  const { map } = sources;
+  const { map, routers } = sources;
+  if (routers !== undefined)
+    return routerInTurn(routers, sources, start) ?? anyRouter(place, sources);
   if (map === undefined) return allRoutes(place, sources)[0];
   const replicas = map.replicasOf(place.key, place.namespace);
   return (
@@ -101,6 +105,33 @@ function gatheringRoute(
 }
 
 /**
+ * Picks a responsive router in the client's data centre: one that is about to be sent a message
+ * anyway, or else the next in round-robin order. Dials the others in the background.
+ */
+function routerInTurn(
+  routers: readonly ClientConnection[],
+  { connections, isNear }: RouteSources,
+  start: number,
+): ClientConnection | undefined {
+  let next: ClientConnection | undefined;
+  for (let i = 0; i < routers.length; i++) {
+    const router = routers[(start + i) % routers.length]!;
+    router.connect?.();
+    if (!connections.isPrompt(router) || !isNear(router)) continue;
+    const gathered = router.gathered?.() ?? 0;
+    if (gathered > 0 && gathered < GATHERED_MAX) return router;
+    next ??= router;
+  }
+  return next;
+}
+
+/** Picks a router when none in the client's data centre is prompt. */
+function anyRouter(place: RoutedKey, sources: RouteSources): ClientConnection | undefined {
+  const routes = allRoutes(place, sources);
+  return leastStalled(routes.filter(sources.isNear), sources) ?? routes[0];
+}
+
+/**
  * In a serial namespace, picks a replica in the home data centre, or else in the client's. Unless
  * the operation can share a message, that is the first live one, so that clients do not compete for
  * ballots. A node that loses a ballot forwards to the same replica.
@@ -130,8 +161,10 @@ function routesAnywhere(
   { key, namespace }: RoutedKey,
   sources: RouteSources,
 ): readonly ClientConnection[] {
-  const { map, endpoints, dc } = sources;
-  if (map === undefined) return workingFirst(endpoints, sources);
+  const { map, endpoints, dc, routers, connections, isNear } = sources;
+  if (routers !== undefined) return workingFirst([...routers.filter(isNear), ...routers], sources);
+  const dial = (endpoint: Endpoint): ClientConnection => connections.to(endpoint);
+  if (map === undefined) return workingFirst(endpoints.map(dial), sources);
   const replicas = map.replicasOf(key, namespace);
   const known = [...replicas, ...map.nodes.filter((node) => !replicas.includes(node))];
   const ranked = [
@@ -142,7 +175,7 @@ function routesAnywhere(
   const dead = endpointsOf(ranked.filter((node) => !node.alive));
   const deadAddresses = new Set(dead.map(formatAddress));
   const given = endpoints.filter((endpoint) => !deadAddresses.has(formatAddress(endpoint)));
-  return workingFirst([...living, ...given, ...dead], sources);
+  return workingFirst([...living, ...given, ...dead].map(dial), sources);
 }
 
 /**
@@ -209,10 +242,10 @@ function endpointsOf(nodes: readonly RoutedNode[]): readonly Endpoint[] {
  * Deduplicates and orders connections: ready, then not yet connected, then broken or unresponsive.
  */
 function workingFirst(
-  endpoints: readonly Endpoint[],
+  candidates: readonly ClientConnection[],
   { connections }: RouteSources,
 ): readonly ClientConnection[] {
-  const all = [...new Set(endpoints.map((endpoint) => connections.to(endpoint)))];
+  const all = [...new Set(candidates)];
   const ready = new Set(all.filter((connection) => connections.isReady(connection)));
   const others = all.filter((connection) => !ready.has(connection));
   const broken = new Set(others.filter((connection) => !connections.works(connection)));

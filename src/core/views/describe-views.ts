@@ -19,6 +19,8 @@ export interface DescribeView {
   readonly formats?: Formats | undefined;
   /** The node's time, in ms since 1970. Absent before release 0.3.0. */
   readonly atMs?: number | undefined;
+  /** Set only if a router passed this response on: the router's data centre. */
+  readonly routerDc?: string | undefined;
 }
 
 /** The formats that decide which versions of kv a node can work with. */

@@ -27,7 +27,12 @@ export interface OpResult {
 export interface ServerFrame {
   readonly results: readonly OpResult[];
   readonly chunk: Chunk | undefined;
+  /** A router asks for further operations on a new connection. */
+  readonly leave?: true;
 }
+
+/** A ServerFrame that has only `leave`. */
+export const LEAVE_FRAME = Buffer.from([24, 1]);
 
 const READ = 1;
 const WRITTEN = 2;
@@ -103,17 +108,20 @@ export function decodeServerFrame(bytes: Uint8Array): ServerFrame {
   const reader = new ProtoReader(bytes);
   const results: OpResult[] = [];
   let chunk: Chunk | undefined;
+  let leave = false;
   for (let tag = reader.frameTag(); tag !== 0; tag = reader.frameTag()) {
     if (tag === 10 || tag === 18) {
       const outer = reader.enter();
       if (tag === 10) results.push(readResult(reader));
       else chunk = readChunk(reader);
       reader.leave(outer);
+    } else if (tag === 24) {
+      leave = reader.bool();
     } else {
       reader.skip(tag);
     }
   }
-  return { results, chunk };
+  return leave ? { results, chunk, leave } : { results, chunk };
 }
 
 /** The raw fields of an OpResult. Its kind determines which apply. */

@@ -51,6 +51,7 @@ export class ScriptedNodes {
   readonly scheduler = new Scheduler(eachTurn);
   readonly process = new SimProcess('c1', this.scheduler);
   readonly requests: ReceivedRequest[] = [];
+  readonly transport: ClientTransport;
   readonly client: KvClient;
   /** The nodes that were asked to describe their cluster. */
   readonly described: string[] = [];
@@ -70,9 +71,10 @@ export class ScriptedNodes {
     this.#timing = options;
     if (gathers === true) this.#gathered = new Map();
     this.#state = state ?? ((): 'ready' => 'ready');
+    this.transport = this.#transport(describe ?? ((): undefined => undefined));
     this.client = new KvClient({
       endpoints: ['n1', 'n2'].map((host) => ({ host, port: 1 })),
-      transport: this.#transport(describe ?? ((): undefined => undefined)),
+      transport: this.transport,
       clock: this.process,
       random: new SeededRandom(1),
       routing: 'any',

@@ -99,7 +99,11 @@ export interface DescribeResponse {
     | number
     | undefined;
   /** The nodes have no tokens in this response, because the caller already has them. */
-  readonly tokensOmitted?: boolean | undefined;
+  readonly tokensOmitted?:
+    | boolean
+    | undefined;
+  /** Set only by a router: its data centre. Send operations to the router, not to the nodes. */
+  readonly routerDc?: string | undefined;
 }
 
 export interface Formats {
@@ -1948,6 +1952,7 @@ function createBaseDescribeResponse(): DescribeResponse {
     formats: undefined,
     atMs: undefined,
     tokensOmitted: undefined,
+    routerDc: undefined,
   };
 }
 
@@ -1994,6 +1999,9 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
     }
     if (message.tokensOmitted !== undefined) {
       writer.uint32(160).bool(message.tokensOmitted);
+    }
+    if (message.routerDc !== undefined) {
+      writer.uint32(170).string(message.routerDc);
     }
     return writer;
   },
@@ -2121,6 +2129,14 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
             }
 
             message.tokensOmitted = reader.bool();
+            continue;
+          }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.routerDc = reader.string();
             continue;
           }
         }

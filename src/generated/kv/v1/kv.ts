@@ -323,7 +323,14 @@ export interface ClientFrame {
 
 export interface ServerFrame {
   readonly results: readonly OpResult[];
-  readonly chunk?: Chunk | undefined;
+  readonly chunk?:
+    | Chunk
+    | undefined;
+  /**
+   * A router asks the client to send further operations on a new connection. It still answers
+   * those that were sent on this one.
+   */
+  readonly leave: boolean;
 }
 
 /**
@@ -2053,7 +2060,7 @@ export const ClientFrame: MessageFns<ClientFrame> = {
 };
 
 function createBaseServerFrame(): ServerFrame {
-  return { results: [], chunk: undefined };
+  return { results: [], chunk: undefined, leave: false };
 }
 
 export const ServerFrame: MessageFns<ServerFrame> = {
@@ -2063,6 +2070,9 @@ export const ServerFrame: MessageFns<ServerFrame> = {
     }
     if (message.chunk !== undefined) {
       Chunk.encode(message.chunk, writer.uint32(18).fork()).join();
+    }
+    if (message.leave !== false) {
+      writer.uint32(24).bool(message.leave);
     }
     return writer;
   },
@@ -2094,6 +2104,14 @@ export const ServerFrame: MessageFns<ServerFrame> = {
             }
 
             message.chunk = Chunk.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.leave = reader.bool();
             continue;
           }
         }

@@ -1,0 +1,327 @@
+import { Dispatcher } from '../client/dispatcher.js';
+import type { NodeRequest } from '../client/node-calls.js';
+import type { SendWindow } from '../client/operation-window.js';
+import type { ClientOptions } from '../client/options.js';
+import { requestRefusal } from '../client/requests.js';
+import { fetchPage } from '../client/scan-failover.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import { NAMESPACE_MODES, type NamespaceMode } from '../core/metadata/cluster-metadata.js';
+import { payloadBytes, type ClientRequest, type ClientResult } from '../core/operations.js';
+import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
+import type { DescribeView } from '../core/views/describe-views.js';
+import type { Logger } from '../env/log.js';
+import type { Metrics } from '../env/metrics.js';
+import { pause } from '../env/pause.js';
+import { formatAddress } from '../stdx/address.js';
+import { Heartbeat, type HeartbeatReply } from './heartbeat.js';
+import { ROUTER_LIMITS } from './router-limits.js';
+import { RouterMetrics } from './router-metrics.js';
+
+export interface RouterOptions extends Pick<
+  ClientOptions,
+  'endpoints' | 'transport' | 'clock' | 'random' | 'dc'
+> {
+  readonly log: Logger;
+  readonly metrics: Metrics;
+  /** The only cluster to serve. By default it is the one that all endpoints belong to. */
+  readonly clusterId?: string | undefined;
+  /** Called after each heartbeat, and when a drain begins: `unready` may have changed. */
+  readonly changed?: (() => void) | undefined;
+  /** Called with the epoch that a node reported. */
+  readonly observeEpoch?: ((epoch: number) => void) | undefined;
+}
+
+/** The connections of a router's clients, as a drain needs them. */
+export interface DrainedClients {
+  /** Accepts no more connections, and asks every client to move. */
+  leave(): void;
+  /** Whether a client is still connected. */
+  areConnected(): boolean;
+  /** Whether a reply has not been sent yet. */
+  areWaiting(): boolean;
+}
+
+/** The share of a caller's time that nodes get. The rest is for delivering the result. */
+const NODE_SHARE = 0.95;
+const DRAIN_STEP_MS = 10;
+const STARTING = new KvError('KV_NOT_READY', 'it has not reached a node yet');
+/** What a request may hold beside the largest value, and still fit the frame of a session. */
+const BESIDE_VALUE_BYTES = 52 * 1024;
+
+/**
+ * Passes the operations of many clients to the nodes that should coordinate them. It stores
+ * nothing but its cache, and is no member of the cluster.
+ */
+export class Router {
+  readonly dispatcher: Dispatcher;
+  readonly #options: RouterOptions;
+  readonly #heartbeat: Heartbeat;
+  readonly #metrics: RouterMetrics;
+  readonly #closing = new AbortController();
+  #phase: 'serving' | 'draining' | 'stopping' = 'serving';
+  #clusterId = '';
+  #epoch = 0;
+  /** Why no node can be used. Undefined while the router is in touch with its cluster. */
+  #problem: KvError | undefined = STARTING;
+  #heardMs = Number.NEGATIVE_INFINITY;
+  #heartbeatMs = Number.NEGATIVE_INFINITY;
+  /** Whether a node has answered an operation since the last heartbeat. */
+  #hasReplies = false;
+  /** Heartbeats that have failed in a row. */
+  #failures = 0;
+  #operations = 0;
+  #workingBytes = 0;
+  #views = 0;
+
+  constructor(options: RouterOptions) {
+    const { endpoints, transport, clock, random, dc, clusterId } = options;
+    this.#options = options;
+    const client = { endpoints, transport, clock, random, dc, clusterChoice: 'first' } as const;
+    this.dispatcher = new Dispatcher(client, this.#openWindow());
+    this.#metrics = new RouterMetrics(options.metrics, this.dispatcher);
+    this.#heartbeat = new Heartbeat({
+      clock,
+      dispatcher: this.dispatcher,
+      endpoints,
+      clusterId,
+      send: (node, ms) => node.describe(ms),
+      ended: (result) => this.#onHeartbeat(result),
+    });
+  }
+
+  /** Empty until the router is ready for the first time. */
+  get clusterId(): string {
+    return this.#clusterId;
+  }
+
+  /** The data centre whose replicas count for `local-` levels. Empty until it is known. */
+  get dc(): string {
+    return this.#clusterId === '' ? '' : (this.dispatcher.ring.dc ?? '');
+  }
+
+  get isDraining(): boolean {
+    return this.#phase !== 'serving';
+  }
+
+  /** Why no node can be used, if that is so. */
+  get problem(): KvError | undefined {
+    return this.#problem;
+  }
+
+  /** Starts to look for the cluster. It keeps trying until `close`. */
+  start(): void {
+    void this.#heartbeat.run();
+  }
+
+  /** Returns why health checks fail, or undefined if they pass. */
+  unready(): string | undefined {
+    return this.isDraining ? 'it is draining' : this.#problem?.message;
+  }
+
+  /** Returns the error that every call gets at the moment, if there is one. */
+  refusal(): KvError | undefined {
+    const why = this.#phase === 'stopping' ? 'it is stopping' : this.#problem?.message;
+    if (why === undefined) return undefined;
+    return new KvError('KV_NOT_READY', `the router is not ready: ${why}`);
+  }
+
+  /** Runs an operation. `done` is called exactly once, possibly before this returns. */
+  execute(
+    request: ClientRequest,
+    remainingMs: number,
+    done: (result: ClientResult | KvError) => void,
+  ): void {
+    const { clock } = this.#options;
+    const bytes = ROUTER_LIMITS.requestBytes + payloadBytes(request);
+    const refusal = this.refusal() ?? this.#sizeRefusal(request, bytes);
+    if (refusal !== undefined) {
+      this.#metrics.ended(request.kind, refusal.code, 0);
+      done(refusal);
+      return;
+    }
+    const beganMs = clock.monotonicMs();
+    const timeoutMs = remainingMs * NODE_SHARE;
+    // Only a heartbeat shows that no caller has lost a role.
+    this.dispatcher.cache.isSuspended = beganMs - this.#heartbeatMs > ROUTER_LIMITS.silenceMs;
+    this.#workingBytes += bytes;
+    const call = { request, timeoutMs, start: this.#operations++, signal: undefined };
+    this.dispatcher.send(call, (result) => {
+      this.#workingBytes -= bytes;
+      const outcome = result instanceof KvError ? result.code : 'ok';
+      this.#metrics.ended(request.kind, outcome, clock.monotonicMs() - beganMs);
+      done(result);
+    });
+  }
+
+  /** Returns one page of a scan. @throws KvError */
+  scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
+    const options = { timeoutMs: remainingMs * NODE_SHARE };
+    return this.#counted(() => fetchPage(this.dispatcher.pageSource(), request, options));
+  }
+
+  /** Sends a call that changes nothing to the first node that answers it. @throws KvError */
+  view<T>(query: NodeRequest<T>, remainingMs: number): Promise<T> {
+    // Half the time at most, so that a paused node leaves time for another.
+    const attemptMs = Math.max(ROUTER_LIMITS.heartbeatMs, remainingMs / 2);
+    return this.#counted(() => this.dispatcher.nodes.callEachOnce(query, remainingMs, attemptMs));
+  }
+
+  /** Returns a node's description of the cluster, marked as a router's. @throws KvError */
+  async describe(query: NodeRequest<DescribeView>, remainingMs: number): Promise<DescribeView> {
+    const { pin } = this.dispatcher;
+    const view = await this.view(
+      async (node, ms) => await pin.admitReply(node.endpoint, await query(node, ms)),
+      remainingMs,
+    );
+    return { ...view, routerDc: this.dc };
+  }
+
+  /** Returns the mode of a namespace in the router's copy of the ring. */
+  modeOf(namespace: string): NamespaceMode | undefined {
+    const mode = this.dispatcher.ring.map?.modeOf(namespace);
+    return NAMESPACE_MODES.find((known) => known === mode);
+  }
+
+  /** Like `modeOf`, but asks a node about a namespace that the copy lacks. @throws KvError */
+  async lookUpMode(namespace: string): Promise<NamespaceMode | undefined> {
+    const known = this.modeOf(namespace);
+    if (known !== undefined) return known;
+    const view = await this.describe((node, ms) => node.describe(ms), LIMITS.requestMs);
+    const found = view.namespaces.find(({ name }) => name === namespace);
+    if (found !== undefined) this.dispatcher.ring.renew();
+    return found && (found.mode ?? 'lww');
+  }
+
+  /** The address of a node that takes the calls which a router refuses. */
+  nodeAddress(): string {
+    const { ring, pin } = this.dispatcher;
+    const living = ring.map?.nodes.filter(({ alive }) => alive) ?? [];
+    const node = living.find(({ dc }) => dc === ring.dc) ?? living[0];
+    return formatAddress(node?.endpoint ?? pin.endpoints[0]!);
+  }
+
+  /**
+   * Fails the health checks, serves until load balancers have noticed, and then moves the clients.
+   * Resolves when they have left or have all their replies, within `ROUTER_LIMITS.drainMs`.
+   */
+  async drain(
+    clients: DrainedClients,
+    delayMs: number = ROUTER_LIMITS.drainDelayMs,
+  ): Promise<void> {
+    const { clock, changed } = this.#options;
+    const wasReady = this.unready() === undefined;
+    this.#phase = 'draining';
+    changed?.();
+    if (wasReady) await pause(clock, delayMs, this.#closing.signal);
+    clients.leave();
+    const { leaveGraceMs, drainMs, drainDelayMs } = ROUTER_LIMITS;
+    await this.#waitWhile(() => clients.areConnected(), leaveGraceMs);
+    // A client that ignores `leave` gets refusals, which it can safely send again elsewhere.
+    this.#phase = 'stopping';
+    const isBusy = (): boolean => this.#workingBytes + this.#views > 0 || clients.areWaiting();
+    await this.#waitWhile(isBusy, drainMs - drainDelayMs - leaveGraceMs);
+  }
+
+  /** Closes the connections to the nodes. Operations in flight fail. */
+  close(): void {
+    this.#phase = 'stopping';
+    this.#closing.abort();
+    this.#heartbeat.stop();
+    this.dispatcher.calls.close();
+  }
+
+  async #waitWhile(holds: () => boolean, maxMs: number): Promise<void> {
+    const { clock } = this.#options;
+    const { signal } = this.#closing;
+    const endMs = clock.monotonicMs() + maxMs;
+    while (holds() && clock.monotonicMs() < endMs && !signal.aborted)
+      await pause(clock, DRAIN_STEP_MS, signal);
+  }
+
+  async #counted<T>(call: () => Promise<T>): Promise<T> {
+    const refusal = this.refusal();
+    if (refusal !== undefined) throw refusal;
+    if (this.#views >= ROUTER_LIMITS.views)
+      throw new KvError('KV_OVERLOADED', 'the router has too many scans and viewing calls');
+    this.#views += 1;
+    try {
+      return await call();
+    } finally {
+      this.#views -= 1;
+    }
+  }
+
+  /** Nodes validate requests. But one that no frame can hold would close a session that all share. */
+  #sizeRefusal(request: ClientRequest, bytes: number): KvError | undefined {
+    const idLength = request.kind === 'transact' ? (request.id?.length ?? 0) : 0;
+    const wordBytes = 3 * (request.namespace.length + request.level.length + idLength);
+    const parts =
+      request.kind === 'transact' ? request.conditions.length + request.writes.length : 0;
+    if (bytes + wordBytes + 64 * parts > LIMITS.valueBytesHard + BESIDE_VALUE_BYTES)
+      return (
+        requestRefusal(request, this.#options.clock) ??
+        new KvError('KV_VALUE_TOO_LARGE', 'the request is too large for a router to pass on')
+      );
+    if (this.#workingBytes + bytes <= ROUTER_LIMITS.queueBytes) return undefined;
+    return new KvError('KV_OVERLOADED', 'the router has too many operations in flight');
+  }
+
+  #onHeartbeat(result: HeartbeatReply | KvError): void {
+    const { clock, changed, observeEpoch } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (result instanceof KvError) {
+      // Busy nodes may be too slow for a heartbeat, and still serve operations.
+      if (this.#hasReplies && result.code === 'KV_READ_TIMEOUT') this.#heardMs = nowMs;
+      // One failure may only mean that this process was paused.
+      const isSure = ++this.#failures > 1 || this.#problem !== undefined;
+      if (isSure && nowMs - this.#heardMs >= ROUTER_LIMITS.silenceMs) this.#setProblem(result);
+    } else {
+      const problem = this.#dcProblem();
+      this.#heardMs = this.#heartbeatMs = nowMs;
+      this.#failures = 0;
+      if (problem === undefined) this.#clusterId = result.clusterId;
+      if (result.epoch > this.#epoch) this.dispatcher.cache.clear();
+      this.#epoch = Math.max(this.#epoch, result.epoch);
+      observeEpoch?.(result.epoch);
+      this.#setProblem(problem);
+    }
+    this.#hasReplies = false;
+    changed?.();
+  }
+
+  #dcProblem(): KvError | undefined {
+    const { map, dc = '' } = this.dispatcher.ring;
+    const dcs = new Set(map?.nodes.map((node) => node.dc));
+    if (dcs.has(dc)) return undefined;
+    const message = `the cluster has no node in data centre ${dc}; set --dc to one of ${[...dcs].join(', ')}`;
+    return new KvError('KV_CONFIG_INVALID', message);
+  }
+
+  /** Logs one line for each new kind of problem, and one when it ends. */
+  #setProblem(problem: KvError | undefined): void {
+    const { log } = this.#options;
+    const before = this.#problem;
+    this.#problem = problem;
+    if (problem === undefined) {
+      if (before !== undefined) log.info('ready', { clusterId: this.#clusterId, dc: this.dc });
+    } else if (before === STARTING || problem.code !== before?.code) {
+      log.error(`not ready: ${problem.message}`, { code: problem.code });
+    }
+  }
+
+  /** Admits every operation. Each client's connection has its own backpressure. */
+  #openWindow(): SendWindow {
+    const ignore = (): void => undefined;
+    return {
+      enter: ({ operation }) => operation?.begin(),
+      leave: ignore,
+      hasReply: true,
+      recordReply: () => {
+        this.#hasReplies = true;
+      },
+      overloaded: ignore,
+      close: ignore,
+    };
+  }
+}
