@@ -18,7 +18,6 @@ import {
   type OperationContext,
   type OperationStats,
 } from './operation.js';
-import { OperationWindow } from './operation-window.js';
 import { OperationWindow, type SendWindow } from './operation-window.js';
 import type { ClientOptions, ReadOptions } from './options.js';
 import { Persistence } from './persistence.js';

@@ -190,7 +190,7 @@ export class Router {
     const view = await this.describe((node, ms) => node.describe(ms), LIMITS.requestMs);
     const found = view.namespaces.find(({ name }) => name === namespace);
     if (found !== undefined) this.dispatcher.ring.renew();
-    return found && (found.mode ?? 'lww');
+    return found && NAMESPACE_MODES.find((mode) => mode === (found.mode ?? 'lww'));
   }
 
   /** The address of a node that takes the calls which a router refuses. */
