@@ -232,8 +232,8 @@ export class Connection {
       this.#held = parsed;
       return;
     }
-    metrics.received(named?.name);
     const slot = this.#addSlot(parsed.sizeBytes);
+    metrics.received(slot.startMs, named?.name);
     client.lastCommandMs = slot.startMs;
     if (isErrorReply(command)) {
       this.#refuse(slot, command);

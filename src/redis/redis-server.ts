@@ -1,4 +1,5 @@
 import { KvError } from '../core/errors.js';
+import type { RedisReport } from '../core/views/node-views.js';
 import type { Clock } from '../env/clock.js';
 import type { Logger } from '../env/log.js';
 import type { LogIn } from '../env/login.js';
@@ -88,10 +89,11 @@ export class RedisServer {
     return connection;
   }
 
-  /** Returns the open connections, and the commands since the start. */
-  stats(): { readonly connections: number; readonly commands: number } {
-    const { clients, counts } = this.#context.listener;
-    return { connections: clients.size, commands: counts.commands };
+  /** Describes the listener for `kv status`. */
+  report(address: string): RedisReport {
+    const { listener, metrics } = this.#context;
+    const commandsPerSecond = metrics.rate.perSecond(listener.clock.monotonicMs());
+    return { address, connections: listener.clients.size, commandsPerSecond };
   }
 
   /** Call it when `refusal` may have changed. A Redis client moves on only if its connection closes. */

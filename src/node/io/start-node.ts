@@ -136,6 +136,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
         setStartingError,
       }),
       clientStreams: () => listeners.client.streams(),
+      redis: () => listeners.redis?.report(config.advertise),
       backupFiles: new DiskBackupFiles({ ...config, ...env }),
       handleAdmin: listeners.client.handleAdmin,
     });

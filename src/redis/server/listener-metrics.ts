@@ -1,5 +1,6 @@
 import { isErrorCode } from '../../core/errors.js';
 import type { Counter, Metrics, Observer } from '../../env/metrics.js';
+import { Rate } from '../../stdx/rate.js';
 import type { ErrorReply } from '../reply.js';
 import type { Listener } from './listener.js';
 
@@ -24,10 +25,12 @@ export class ListenerMetrics {
   readonly #commands = new Map<string, { calls: number }>();
   readonly #errors = new Map<string, Counter>();
   readonly #durations: Observer;
+  readonly rate: Rate;
   /** The bytes of replies that wait for their clients to read. */
   unsentBytes = 0;
 
-  constructor(metrics: Metrics, { clients, counts }: Listener) {
+  constructor(metrics: Metrics, { clients, counts, startedMs }: Listener) {
+    this.rate = new Rate(startedMs, { windowMs: 5_000, slots: 10 });
     this.#metrics = metrics;
     this.#counts = counts;
     metrics.gaugeFrom(
@@ -56,7 +59,8 @@ export class ListenerMetrics {
     });
   }
 
-  received(name = 'unknown'): void {
+  received(nowMs: number, name = 'unknown'): void {
+    this.rate.add(nowMs);
     this.#counts.commands += 1;
     const entry = this.#commands.get(name);
     if (entry === undefined) this.#commands.set(name, { calls: 1 });

@@ -1,10 +1,13 @@
 import { createServer, type Server } from 'node:net';
+import type { RedisReport } from '../../../core/views/node-views.js';
 import type { Timer } from '../../../env/clock.js';
 import type { LogIn } from '../../../env/login.js';
+import { isWildcard, type HostPort } from '../../../host/host-port.js';
 import type { Connection } from '../../../redis/connection.js';
 import { serveSocket } from '../../../redis/io/serve-socket.js';
 import { LISTENER_LIMITS } from '../../../redis/listener-limits.js';
 import { RedisServer, type RedisServerParts } from '../../../redis/redis-server.js';
+import { formatAddress } from '../../../stdx/address.js';
 import { assert } from '../../../stdx/assert.js';
 import { Acceptor } from '../../security/io/tls-acceptor.js';
 import type { Inbound } from '../../security/io/tls-inbound.js';
@@ -32,10 +35,14 @@ export class RedisPort {
   readonly #acceptor: Acceptor;
   readonly #listening: Server;
   readonly #served = new WeakMap<Inbound, Connection>();
+  #bound: HostPort;
   #expiryCheck: Timer | undefined;
 
   constructor(parts: RedisPortParts) {
+    const { listen } = parts.config;
+    assert(listen !== undefined, 'a Redis port has an address');
     this.#parts = parts;
+    this.#bound = listen;
     this.#server = new RedisServer({ ...parts, settings: parts.config });
     this.#acceptor = new Acceptor({
       tls: parts.tls,
@@ -55,9 +62,8 @@ export class RedisPort {
 
   /** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
   async listen(): Promise<number> {
-    const { listen } = this.#parts.config;
-    assert(listen !== undefined, 'a Redis port has an address');
-    const port = await listenOn(this.#listening, listen);
+    const port = await listenOn(this.#listening, this.#bound);
+    this.#bound = { host: this.#bound.host, port };
     this.#watchExpiry();
     return port;
   }
@@ -70,8 +76,10 @@ export class RedisPort {
     }));
   }
 
-  stats(): ReturnType<RedisServer['stats']> {
-    return this.#server.stats();
+  /** Describes the port for `kv status`. `advertised` stands in for a wildcard address. */
+  report(advertised: string): RedisReport {
+    const { host, port } = this.#bound;
+    return this.#server.report(formatAddress({ host: isWildcard(host) ? advertised : host, port }));
   }
 
   /** Call it when `refusal` may have changed. */
