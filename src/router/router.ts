@@ -28,6 +28,8 @@ export interface RouterOptions extends Pick<
   readonly clusterId?: string | undefined;
   /** Called after each heartbeat, and when a drain begins: `unready` may have changed. */
   readonly changed?: (() => void) | undefined;
+  /** Returns why nodes refuse the router itself, if they do. It gets the error of a failed heartbeat. */
+  readonly refusedByNodes?: ((failure?: KvError) => KvError | undefined) | undefined;
   /** Called with the epoch that a node reported. */
   readonly observeEpoch?: ((epoch: number) => void) | undefined;
 }
@@ -73,6 +75,8 @@ export class Router {
   #operations = 0;
   #workingBytes = 0;
   #views = 0;
+  #describing: Promise<DescribeView> | undefined;
+  #nextDescribe: Promise<DescribeView> | undefined;
 
   constructor(options: RouterOptions) {
     const { endpoints, transport, clock, random, dc, clusterId } = options;
@@ -187,7 +191,7 @@ export class Router {
   async lookUpMode(namespace: string): Promise<NamespaceMode | undefined> {
     const known = this.modeOf(namespace);
     if (known !== undefined) return known;
-    const view = await this.describe((node, ms) => node.describe(ms), LIMITS.requestMs);
+    const view = await this.#sharedDescribe();
     const found = view.namespaces.find(({ name }) => name === namespace);
     if (found !== undefined) this.dispatcher.ring.renew();
     return found && NAMESPACE_MODES.find((mode) => mode === (found.mode ?? 'lww'));
@@ -231,6 +235,21 @@ export class Router {
     this.dispatcher.calls.close();
   }
 
+  /** Lookups share a call, but never one that began before them, which could miss a namespace. */
+  #sharedDescribe(): Promise<DescribeView> {
+    if (this.#describing === undefined) {
+      const call = this.describe((node, ms) => node.describe(ms), LIMITS.requestMs);
+      return (this.#describing = call.finally(() => {
+        this.#describing = undefined;
+      }));
+    }
+    const again = (): Promise<DescribeView> => {
+      this.#nextDescribe = undefined;
+      return this.#sharedDescribe();
+    };
+    return (this.#nextDescribe ??= this.#describing.then(again, again));
+  }
+
   async #waitWhile(holds: () => boolean, maxMs: number): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#closing;
@@ -268,16 +287,18 @@ export class Router {
   }
 
   #onHeartbeat(result: HeartbeatReply | KvError): void {
-    const { clock, changed, observeEpoch } = this.#options;
+    const { clock, changed, observeEpoch, refusedByNodes } = this.#options;
     const nowMs = clock.monotonicMs();
     if (result instanceof KvError) {
       // Busy nodes may be too slow for a heartbeat, and still serve operations.
       if (this.#hasReplies && result.code === 'KV_READ_TIMEOUT') this.#heardMs = nowMs;
       // One failure may only mean that this process was paused.
       const isSure = ++this.#failures > 1 || this.#problem !== undefined;
-      if (isSure && nowMs - this.#heardMs >= ROUTER_LIMITS.silenceMs) this.#setProblem(result);
+      const isSilent = isSure && nowMs - this.#heardMs >= ROUTER_LIMITS.silenceMs;
+      const problem = refusedByNodes?.(isSilent ? result : undefined);
+      if (problem !== undefined || isSilent) this.#setProblem(problem ?? result);
     } else {
-      const problem = this.#dcProblem();
+      const problem = refusedByNodes?.() ?? this.#dcProblem();
       this.#heardMs = this.#heartbeatMs = nowMs;
       this.#failures = 0;
       if (problem === undefined) this.#clusterId = result.clusterId;

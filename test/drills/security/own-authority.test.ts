@@ -69,8 +69,9 @@ function install(signer: Made, trusted = [signer], type: 'pkcs8' | 'pkcs1' | 'se
 /** Checks n1's files as a starting node does. */
 function load(dir: string, cluster = 'prod') {
   const directory = join(dir, 'nodes', 'n1');
-  const expected = { directory, name: 'n1', cluster, nowMs: Date.now() };
-  const files = readNodeFiles(directory, 'n1');
+  const owner = { kind: 'node', name: 'n1' } as const;
+  const expected = { directory, owner, cluster, nowMs: Date.now() };
+  const files = readNodeFiles(directory, owner);
   assert(files !== undefined, 'n1 has a certificate');
   return checkNodeFiles(files, expected);
 }

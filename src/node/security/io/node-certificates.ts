@@ -1,5 +1,5 @@
 import type { KeyObject, X509Certificate } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { KvError } from '../../../core/errors.js';
@@ -41,10 +41,15 @@ export interface NodeFiles extends ReadFiles {
   readonly authorities: readonly Omit<AuthorityReport, 'connections'>[];
 }
 
-/** The node that the files in a directory must belong to. A new node may not know its cluster. */
+/** Whose files a directory holds. A router takes its name from its certificate. */
+export type Owner =
+  | { readonly kind: 'node'; readonly name: string }
+  | { readonly kind: 'router'; readonly name?: undefined };
+
+/** Whom the files in a directory must belong to. A new node may not know its cluster. */
 export interface Expected {
   readonly directory: string;
-  readonly name: string;
+  readonly owner: Owner;
   readonly cluster: string | undefined;
   readonly nowMs: number;
 }
@@ -55,18 +60,21 @@ const NODE_USAGES = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
 
 /**
  * Reads `node.crt` and `node.key`, or else the pair that is named after the node, so that nodes can
- * share a directory. Returns undefined if none of the files exists.
+ * share a directory. A router reads `router.crt` and `router.key`, or else the only pair. Returns
+ * undefined if none of the files exists.
  * @throws KvError KV_CONFIG_INVALID
  */
-export function readNodeFiles(directory: string, node: string): ReadFiles | undefined {
+export function readNodeFiles(directory: string, { kind, name }: Owner): ReadFiles | undefined {
   const exists = (file: string): boolean => existsSync(join(directory, file));
-  const names = ['node', node]
+  const names = [kind, ...(name === undefined ? onlyStem(directory) : [name])]
     .map((stem) => ({ cert: `${stem}.crt`, key: `${stem}.key` }))
     .find(({ cert, key }) => cert !== CA && (exists(cert) || exists(key)));
   if (names === undefined) {
     if (!exists(CA)) return undefined;
+    const named = name === undefined ? '' : `, or ${name}.crt and ${name}.key`;
     throw invalid(
-      `${directory} has no certificate for ${node}: add node.crt and node.key, or ${node}.crt and ${node}.key`,
+      kind,
+      `${directory} has no certificate for ${name ?? 'a router'}: add ${kind}.crt and ${kind}.key${named}`,
     );
   }
   const trusted = readCertificates(join(directory, CA));
@@ -80,13 +88,21 @@ export function readNodeFiles(directory: string, node: string): ReadFiles | unde
   return { trusted, chain, privateKey, names, ...text };
 }
 
-/** Checks that the files belong together and to this node. @throws KvError KV_CONFIG_INVALID */
+function onlyStem(directory: string): string[] {
+  if (!existsSync(join(directory, CA))) return [];
+  const files = readdirSync(directory).filter((file) => file.endsWith('.crt') && file !== CA);
+  return files.length === 1 ? files.map((file) => file.slice(0, -'.crt'.length)) : [];
+}
+
+/** Checks that the files belong together and to their owner. @throws KvError KV_CONFIG_INVALID */
 export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles {
   const path = (name: string): string => join(expected.directory, name);
   const { trusted, chain, privateKey, names } = files;
+  const { kind } = expected.owner;
   const [leaf] = chain;
   if (!leaf.checkPrivateKey(privateKey))
     throw invalid(
+      kind,
       `${path(names.key)} is not the key of ${names.cert}: install both files of one pair`,
     );
   const holder = checkHolder(leaf, path(names.cert), expected);
@@ -96,13 +112,15 @@ export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles 
   const root = rootOf(chain, trusted);
   if (root === undefined)
     throw invalid(
+      kind,
       `${path(names.cert)} is from an authority that is not in ${CA}: add that authority`,
     );
   if (Date.parse(root.validTo) <= expected.nowMs)
     throw invalid(
+      kind,
       `the authority of ${path(names.cert)} has expired: issue it from a new authority`,
     );
-  checkUsable(files, expected.directory);
+  checkUsable(files, expected);
   const authorities = [...roots].map(([fingerprint, { subject, validTo }]) => ({
     name: /^CN=(.*)$/m.exec(subject)?.[1] ?? fingerprint,
     fingerprint,
@@ -114,16 +132,19 @@ export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles 
 function checkHolder(
   leaf: X509Certificate,
   path: string,
-  { name, cluster, nowMs }: Expected,
+  { owner: { kind, name }, cluster, nowMs }: Expected,
 ): Holder {
   const fields = leaf.toLegacyObject();
-  const wrong = (what: string): KvError => invalid(`${path}: ${what}; issue a new one`);
+  const wrong = (what: string): KvError => invalid(kind, `${path}: ${what}; issue a new one`);
   const holder = holderOf(fields);
   if (holder === undefined) throw wrong(certificateError('BAD_SUBJECT', fields).message);
-  if (holder.kind !== 'node' || holder.name !== name)
-    throw wrong(`the certificate is for ${holder.kind} ${holder.name}, but this is node ${name}`);
+  if (holder.kind !== kind || holder.name !== (name ?? holder.name)) {
+    const own = name === undefined ? 'a router' : `node ${name}`;
+    throw wrong(`the certificate is for ${holder.kind} ${holder.name}, but this is ${own}`);
+  }
   if (cluster !== undefined && holder.cluster !== cluster)
     throw invalid(
+      kind,
       `${path} is for cluster ${holder.cluster}, not ${cluster}: issue it from an authority with that name`,
     );
   if (NODE_USAGES.some((usage) => fields.ext_key_usage?.includes(usage) === false))
@@ -131,20 +152,21 @@ function checkHolder(
   if (holder.expiresMs <= nowMs) throw wrong(certificateError('CERT_HAS_EXPIRED', fields).message);
   if (holder.issuedMs > nowMs)
     throw invalid(
+      kind,
       `${path}: ${certificateError('CERT_NOT_YET_VALID', fields).message}. Set the clock`,
     );
   return holder;
 }
 
 /** OpenSSL has rules of its own, such as a minimum key size. */
-function checkUsable({ ca, cert, key }: TlsFiles, directory: string): void {
+function checkUsable({ ca, cert, key }: TlsFiles, { directory, owner: { kind } }: Expected): void {
   try {
     createSecureContext({ ca, cert, key });
   } catch (error) {
-    throw invalid(`TLS cannot use the files in ${directory}: ${asError(error).message}`);
+    throw invalid(kind, `TLS cannot use the files in ${directory}: ${asError(error).message}`);
   }
 }
 
-function invalid(message: string): KvError {
-  return new KvError('KV_CONFIG_INVALID', message, { hints: ['kv help cert node'] });
+function invalid(kind: Owner['kind'], message: string): KvError {
+  return new KvError('KV_CONFIG_INVALID', message, { hints: [`kv help cert ${kind}`] });
 }

@@ -12,12 +12,19 @@ import type { EventSink } from '../../services.js';
 import { PeerGate } from './peer-gate.js';
 import { routersOn } from './router-sightings.js';
 import type { TlsFiles, TlsSource } from './tls-acceptor.js';
-import { TlsDirectory, type TlsDirectoryParts } from './tls-directory.js';
+import {
+  RELOAD_MS,
+  reportExpiries,
+  TlsDirectory,
+  type TlsDirectoryParts,
+} from './tls-directory.js';
 import type { Inbound } from './tls-inbound.js';
 import { Refusals } from './tls-refusals.js';
 
 /** Where a node's certificates are, and whose they must be. */
-export interface TlsSettings extends Pick<TlsDirectoryParts, 'path' | 'isExplicit' | 'name'> {
+export interface TlsSettings extends Pick<TlsDirectoryParts, 'path' | 'isExplicit'> {
+  /** The node's name. */
+  readonly name: string;
   /** The name given for a new cluster, if any. */
   readonly cluster: string | undefined;
 }
@@ -38,7 +45,6 @@ export interface Ports {
 
 type SecurityEnv = Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'audit'>;
 
-const RELOAD_MS = 10_000;
 /** Bounds the size of a report. */
 const MAX_LISTED = 32;
 
@@ -61,7 +67,8 @@ export class PortSecurity implements NodeTls {
       },
     };
     const cluster = (): string | undefined => this.#owner?.rules.cluster() ?? settings.cluster;
-    const directory = new TlsDirectory({ ...settings, cluster, events, clock: env.clock });
+    const owner = { kind: 'node', name: settings.name } as const;
+    const directory = new TlsDirectory({ ...settings, owner, cluster, events, clock: env.clock });
     this.#env = env;
     this.directory = directory;
     this.refusals = new Refusals(env, events);
@@ -70,14 +77,7 @@ export class PortSecurity implements NodeTls {
       refusals: this.refusals,
       rules: () => this.#owner?.rules,
     });
-    env.metrics.gaugesFrom(
-      {
-        name: 'kv_tls_expiry_timestamp_seconds',
-        help: "When the node's certificate and the first of its trusted authorities expire.",
-        label: 'certificate',
-      },
-      () => expiries(directory),
-    );
+    reportExpiries(env.metrics, directory);
   }
 
   /** Returns what a listener needs to accept TLS. */
@@ -174,13 +174,4 @@ export class PortSecurity implements NodeTls {
 
 function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
-}
-
-function expiries(directory: TlsDirectory): Map<string, number> {
-  const files = directory.current();
-  if (files === undefined) return new Map();
-  return new Map([
-    ['node', files.own.expiresMs / 1000],
-    ['authority', Math.min(...files.authorities.map(({ expiresAtMs }) => expiresAtMs)) / 1000],
-  ]);
 }

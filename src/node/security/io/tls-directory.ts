@@ -2,6 +2,7 @@ import { accessSync, constants } from 'node:fs';
 import { resolve } from 'node:path';
 import { KvError } from '../../../core/errors.js';
 import type { Clock } from '../../../env/clock.js';
+import type { Metrics } from '../../../env/metrics.js';
 import { errorCode } from '../../../stdx/as-error.js';
 import type { EventSink } from '../../services.js';
 import type { VerifiedCertificate } from './certificate.js';
@@ -10,6 +11,7 @@ import {
   readNodeFiles,
   type Expected,
   type NodeFiles,
+  type Owner,
 } from './node-certificates.js';
 import type { TlsSource } from './tls-acceptor.js';
 
@@ -17,11 +19,14 @@ export interface TlsDirectoryParts {
   readonly path: string;
   /** The operator named the directory, so it is a mistake if it is empty. */
   readonly isExplicit: boolean;
-  readonly name: string;
+  readonly owner: Owner;
   readonly cluster: () => string | undefined;
   readonly clock: Clock;
   readonly events: EventSink;
 }
+
+/** How often the files are read. */
+export const RELOAD_MS = 10_000;
 
 /** Holds the last usable set of files from `--tls-dir`. */
 export class TlsDirectory implements TlsSource {
@@ -91,15 +96,16 @@ export class TlsDirectory implements TlsSource {
   /** Returns the new set, or undefined if nothing has changed. */
   #load(): NodeFiles | undefined {
     const old = this.#files;
-    const read = readNodeFiles(this.path, this.#parts.name);
+    const { kind } = this.#parts.owner;
+    const read = readNodeFiles(this.path, this.#parts.owner);
     if (read === undefined) {
       if (old === undefined && !this.#parts.isExplicit) return undefined;
       throw new KvError(
         'KV_CONFIG_INVALID',
         isClosed(this.path)
-          ? `cannot read ${this.path}: permission denied; let the node's user enter it and its parents`
-          : `cannot find ca.crt, node.crt and node.key in ${this.path}: copy them there`,
-        { hints: ['kv help cert node'] },
+          ? `cannot read ${this.path}: permission denied; let the ${kind}'s user enter it and its parents`
+          : `cannot find ca.crt, ${kind}.crt and ${kind}.key in ${this.path}: copy them there`,
+        { hints: [`kv help cert ${kind}`] },
       );
     }
     if (read.ca === old?.ca && read.cert === old.cert && read.key === old.key) return undefined;
@@ -111,9 +117,28 @@ export class TlsDirectory implements TlsSource {
   }
 
   #expected(): Expected {
-    const { name, cluster, clock } = this.#parts;
-    return { directory: this.path, name, cluster: cluster(), nowMs: clock.wallMs() };
+    const { owner, cluster, clock } = this.#parts;
+    return { directory: this.path, owner, cluster: cluster(), nowMs: clock.wallMs() };
   }
+}
+
+/** Adds the metric that tells when the loaded certificates expire. */
+export function reportExpiries(metrics: Metrics, directory: TlsDirectory): void {
+  metrics.gaugesFrom(
+    {
+      name: 'kv_tls_expiry_timestamp_seconds',
+      help: "When a node's or router's certificate and the first of its trusted authorities expire.",
+      label: 'certificate',
+    },
+    () => {
+      const files = directory.current();
+      if (files === undefined) return new Map();
+      return new Map([
+        [files.own.kind, files.own.expiresMs / 1000],
+        ['authority', Math.min(...files.authorities.map(({ expiresAtMs }) => expiresAtMs)) / 1000],
+      ]);
+    },
+  );
 }
 
 /** Whether this user may not enter a directory, whose files then seem to be missing. */

@@ -14,9 +14,10 @@ const authority = await testAuthority();
 const [n1, n2] = await Promise.all([authority.node('n1'), authority.node('n2')]);
 
 function load(directory: string, name: string): NodeFiles {
-  const files = readNodeFiles(directory, name);
+  const owner = { kind: 'node', name } as const;
+  const files = readNodeFiles(directory, owner);
   assert(files !== undefined, 'the directory has files');
-  return checkNodeFiles(files, { directory, name, cluster: 'kv', nowMs: Date.now() });
+  return checkNodeFiles(files, { directory, owner, cluster: 'kv', nowMs: Date.now() });
 }
 
 describe('in a directory that nodes share', () => {

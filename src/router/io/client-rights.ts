@@ -1,0 +1,194 @@
+import type { Dispatcher } from '../../client/dispatcher.js';
+import type { ClientConnection } from '../../client/transport.js';
+import { KvError } from '../../core/errors.js';
+import { isMissingMethod } from '../../core/features.js';
+import { LIMITS } from '../../core/limits.js';
+import {
+  RECHECK_PROOFS_MAX,
+  type LoginCalls,
+  type LoginRequest,
+  type RecheckedLogins,
+} from '../../core/security/login-calls.js';
+import { permits, type Rights } from '../../core/security/rights.js';
+import type { AnonymousClient } from '../../core/security/security-views.js';
+import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
+import { ROUTER_LIMITS } from '../router-limits.js';
+import { askNodes } from './login-nodes.js';
+
+/** The rights that a node reported for one proof. All clients with that proof share the object. */
+export interface ProofRights {
+  readonly proof: string;
+  epoch: number;
+  rights: Rights;
+}
+
+export interface ClientRightsParts {
+  readonly clock: Clock;
+  readonly dispatcher: Dispatcher;
+  /** Differs between workers, so that they spread over the nodes. */
+  readonly workerId: string;
+  /** False for a router whose clients nodes see as the anonymous router itself. */
+  readonly hasCertificate: boolean;
+  readonly anonymousClients: () => readonly AnonymousClient[];
+  /** Called when a login, or the router itself, is no longer accepted. */
+  readonly ended: () => void;
+}
+
+/** Logins that wait for a node. */
+const CHECKS_MAX = 1024;
+/** A node may have a queue of passwords to hash. */
+const PASSWORD_MS = 2 * LIMITS.requestMs;
+
+/** Has nodes check a router's logins, and check them again at each new epoch. */
+export class ClientRights {
+  readonly #parts: ClientRightsParts;
+  /** The accepted proofs. An entry goes with the last connection that used it. */
+  readonly #known = new Map<string, WeakRef<ProofRights>>();
+  readonly #stopping = new AbortController();
+  #cluster: Omit<RecheckedLogins, 'rights'> = { epoch: 0, stage: 'off', auditsData: false };
+  #recheckedMs = Number.NEGATIVE_INFINITY;
+  #refusal: KvError | undefined;
+  #hasEnded = false;
+  #checks = 0;
+
+  constructor(parts: ClientRightsParts) {
+    this.#parts = parts;
+  }
+
+  /** What the latest recheck said about the cluster. */
+  get cluster(): Omit<RecheckedLogins, 'rights'> {
+    return this.#cluster;
+  }
+
+  /** Why nodes refuse the router itself, if they do. */
+  get refusal(): KvError | undefined {
+    return this.#refusal;
+  }
+
+  /** Rechecks every second, until `stop`. */
+  async run(): Promise<void> {
+    const { signal } = this.#stopping;
+    const isStopped = (): boolean => signal.aborted;
+    while (!isStopped()) {
+      const hasMore = await this.#recheck();
+      if (isStopped()) return;
+      if (this.#hasEnded) this.#parts.ended();
+      this.#hasEnded = false;
+      if (!hasMore) await pause(this.#parts.clock, ROUTER_LIMITS.heartbeatMs, signal);
+    }
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  observeEpoch(epoch: number): void {
+    if (epoch > this.#cluster.epoch) this.#cluster = { ...this.#cluster, epoch };
+  }
+
+  /** Whether a node has lately confirmed these rights for the newest epoch that the router knows. */
+  isCurrent({ epoch }: ProofRights): boolean {
+    const ageMs = this.#parts.clock.monotonicMs() - this.#recheckedMs;
+    return epoch >= this.#cluster.epoch && ageMs < ROUTER_LIMITS.silenceMs;
+  }
+
+  /** Returns the rights of a proof that another connection has logged in with, if they are current. */
+  find(proof: string): ProofRights | undefined {
+    const found = this.#known.get(proof)?.deref();
+    return found !== undefined && this.isCurrent(found) ? found : undefined;
+  }
+
+  /** Has a node check a login. A refused client gets no rights. @throws KvError if no node decides */
+  async check(request: LoginRequest, affinity: string): Promise<ProofRights> {
+    if (this.#checks >= CHECKS_MAX)
+      throw new KvError('KV_OVERLOADED', 'the router is checking too many logins: try again');
+    const timeoutMs = request.proof === '' ? PASSWORD_MS : ROUTER_LIMITS.heartbeatMs;
+    this.#checks += 1;
+    const end = await askNodes(this.#parts.dispatcher, affinity, (logins) =>
+      logins.check(request, timeoutMs),
+    ).finally(() => {
+      this.#checks -= 1;
+    });
+    if ('error' in end)
+      throw new KvError('KV_NOT_READY', `the router cannot check the login: ${end.error.message}`);
+    const checked = { ...end.reply };
+    this.observeEpoch(checked.epoch);
+    const known = this.#known.get(checked.proof)?.deref();
+    if (known !== undefined) {
+      this.#update(known, checked);
+      return known;
+    }
+    if (isAccepted(checked.rights)) this.#known.set(checked.proof, new WeakRef(checked));
+    return checked;
+  }
+
+  /** Returns whether more proofs can be rechecked at once. */
+  async #recheck(): Promise<boolean> {
+    const { clock, dispatcher, workerId } = this.#parts;
+    const outdated = this.#outdated().slice(0, RECHECK_PROOFS_MAX);
+    const sentMs = clock.monotonicMs();
+    const end = await askNodes(dispatcher, workerId, (logins, node) =>
+      this.#ask(logins, node, outdated),
+    );
+    if ('error' in end) {
+      if (!end.isRefusal) return false;
+      this.#refusal = end.error;
+      this.#hasEnded = true;
+      return false;
+    }
+    const { rights, ...cluster } = end.reply;
+    this.#refusal = undefined;
+    if (cluster.epoch < this.#cluster.epoch) return false;
+    this.#cluster = cluster;
+    this.#recheckedMs = sentMs;
+    for (const [at, one] of outdated.entries()) {
+      const reported = rights[at];
+      if (reported === undefined) return false;
+      this.#update(one, { epoch: cluster.epoch, rights: reported });
+    }
+    return this.#outdated().length > 0;
+  }
+
+  async #ask(
+    logins: LoginCalls,
+    node: ClientConnection,
+    outdated: readonly ProofRights[],
+  ): Promise<RecheckedLogins> {
+    const { hasCertificate, anonymousClients } = this.#parts;
+    const { heartbeatMs } = ROUTER_LIMITS;
+    const proofs = outdated.map(({ proof }) => proof);
+    try {
+      return await logins.recheck({ proofs, anonymousClients: anonymousClients() }, heartbeatMs);
+    } catch (error) {
+      if (hasCertificate || !isMissingMethod(error)) throw error;
+      // An older node can serve a router that needs no logins. This shows whether it still does.
+      const { epoch } = await node.describe(heartbeatMs);
+      return { epoch, stage: 'off', auditsData: false, rights: [] };
+    }
+  }
+
+  #outdated(): ProofRights[] {
+    const outdated: ProofRights[] = [];
+    for (const [proof, reference] of this.#known) {
+      const one = reference.deref();
+      if (one === undefined) this.#known.delete(proof);
+      else if (one.epoch < this.#cluster.epoch) outdated.push(one);
+    }
+    return outdated;
+  }
+
+  #update(known: ProofRights, { epoch, rights }: Omit<ProofRights, 'proof'>): void {
+    if (epoch <= known.epoch) return;
+    known.epoch = epoch;
+    known.rights = rights;
+    if (isAccepted(rights)) return;
+    this.#known.delete(known.proof);
+    this.#hasEnded = true;
+  }
+}
+
+/** Whether the rights are those of a login. A node's or router's certificate has fewer. */
+export function isAccepted(rights: Rights): boolean {
+  return permits(rights, 'view-cluster');
+}

@@ -1,0 +1,72 @@
+import type { Dispatcher } from '../../client/dispatcher.js';
+import { mergeErrors } from '../../client/merge-errors.js';
+import { allRoutes } from '../../client/policies/route-policy.js';
+import type { ClientConnection } from '../../client/transport.js';
+import { expected, type KvError } from '../../core/errors.js';
+import type { LoginCalls } from '../../core/security/login-calls.js';
+import { formatAddress } from '../../stdx/address.js';
+import { assert } from '../../stdx/assert.js';
+import { utf8Encode } from '../../stdx/bytes.js';
+import { murmur3_x86_32 } from '../../stdx/murmur3.js';
+import { routerRefusal } from './router-refusal.js';
+
+const ATTEMPTS = 3;
+const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
+
+/** A node's refusal of the router itself, as opposed to a node that did not reply. */
+export interface NodesFailed {
+  readonly error: KvError;
+  readonly isRefusal: boolean;
+}
+
+/**
+ * Calls up to three nodes until one replies. Equal `affinity` leads to the same node from every
+ * router, so that a password search meets one node's limits however large the cluster is.
+ */
+export async function askNodes<T>(
+  dispatcher: Dispatcher,
+  affinity: string,
+  call: (logins: LoginCalls, node: ClientConnection) => Promise<T>,
+): Promise<{ readonly reply: T } | NodesFailed> {
+  const { ranking } = dispatcher;
+  const errors: KvError[] = [];
+  let refusal: KvError | undefined;
+  for (const node of nodesFor(dispatcher, affinity).slice(0, ATTEMPTS)) {
+    if (dispatcher.calls.isClosed) break;
+    assert(node.logins !== undefined, "a router's transport can check logins");
+    ranking.recordSent(node);
+    try {
+      const reply = await call(node.logins, node);
+      ranking.recordReply(node);
+      return { reply };
+    } catch (thrown) {
+      const error = expected(thrown);
+      ranking.failed(node, error);
+      errors.push(error);
+      refusal ??= routerRefusal(error, formatAddress(node.endpoint));
+    }
+  }
+  return { error: refusal ?? mergeErrors(errors), isRefusal: refusal !== undefined };
+}
+
+/** Orders the nodes by rendezvous hashing: working ones first, and of those the near ones. */
+function nodesFor(dispatcher: Dispatcher, affinity: string): readonly ClientConnection[] {
+  if (dispatcher.calls.isClosed) return [];
+  const { pin, ranking, ring, context } = dispatcher;
+  const { sources } = context;
+  const down = new Set(
+    ring.map?.nodes.flatMap((node) => (node.alive ? [] : node.endpoint)).map(formatAddress),
+  );
+  const seed = murmur3_x86_32(utf8Encode(affinity), 0);
+  return allRoutes(ANYWHERE, sources)
+    .filter(({ endpoint }) => !pin.isForeign(endpoint))
+    .map((node) => {
+      const address = formatAddress(node.endpoint);
+      const works =
+        sources.connections.works(node) && !ranking.isSilent(node) && !down.has(address);
+      const rank = (works ? 0 : 2) + (sources.isNear(node) ? 0 : 1);
+      return { node, rank, hash: murmur3_x86_32(utf8Encode(address), seed) };
+    })
+    .sort((a, b) => a.rank - b.rank || a.hash - b.hash)
+    .map(({ node }) => node);
+}

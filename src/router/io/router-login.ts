@@ -1,0 +1,57 @@
+import { asKvError, KvError } from '../../core/errors.js';
+import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
+import type { LogIn, Login } from '../../env/login.js';
+import type { Inbound } from '../../node/security/io/tls-inbound.js';
+import { shellQuote } from '../../stdx/shell-words.js';
+import type { Router } from '../router.js';
+import { routedRequest, RouterCaller } from './router-caller.js';
+import type { RouterSecurity } from './router-security.js';
+
+/** Returns the function that logs in one connection to a router's Redis listener. */
+export function routerLogIn(security: RouterSecurity, router: Router, connection: Inbound): LogIn {
+  return async (credentials) => {
+    const caller = await security.authenticator.logIn(connection, credentials);
+    if (caller instanceof RouterCaller && caller.isAccepted())
+      return loginOf(security, router, caller);
+    throw asKvError(caller.rights().refusal);
+  };
+}
+
+function loginOf(security: RouterSecurity, router: Router, caller: RouterCaller): Login {
+  const ending = new AbortController();
+  const byRights = caller.routed?.key ?? '';
+  const byAddress = `${byRights} ${caller.address}`;
+  return {
+    user: caller.user,
+    /** The audit log names the connection of each operation that it records. */
+    get identity() {
+      return security.auditsData ? byAddress : byRights;
+    },
+    ended: ending.signal,
+    execute: (request, remainingMs, done) => {
+      const { refusal } = caller.rights();
+      if (refusal === undefined) router.execute(routedRequest(caller, request), remainingMs, done);
+      else done(refusal);
+    },
+    scan: (request, remainingMs) => router.scan({ ...request, caller: caller.routed }, remainingMs),
+    refusal: (action, namespace) => caller.refusalOf(action, namespace),
+    modeOf: (namespace) => router.modeOf(namespace),
+    openNamespace: (name, { create }) => openNamespace(router, name, create),
+    close: security.onReview(() => {
+      if (!caller.isAccepted()) ending.abort();
+    }),
+  };
+}
+
+async function openNamespace(
+  router: Router,
+  name: string,
+  mustExist: boolean,
+): Promise<NamespaceMode | undefined> {
+  const mode = await router.lookUpMode(name);
+  if (mode !== undefined || !mustExist) return mode;
+  const message = `namespace ${name} does not exist, and a router cannot create it`;
+  throw new KvError('KV_NAMESPACE_UNKNOWN', message, {
+    hints: [`kv namespace create ${shellQuote(name)} --mode serial`],
+  });
+}

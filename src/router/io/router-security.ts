@@ -1,0 +1,190 @@
+import type { Dispatcher } from '../../client/dispatcher.js';
+import { GrpcClientTransport } from '../../client/grpc/grpc-client-transport.js';
+import type { SystemEnv } from '../../client/grpc/system-env.js';
+import type { ClientConnection, ClientTransport } from '../../client/transport.js';
+import type { KvError } from '../../core/errors.js';
+import { mergeClients } from '../../core/security/security-summary.js';
+import type { AnonymousClient } from '../../core/security/security-views.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
+import type { Metrics } from '../../env/metrics.js';
+import type { AccessGate } from '../../node/io/grpc/access-gate.js';
+import type { ListenerEnv } from '../../node/io/grpc/grpc-listener.js';
+import { RELOAD_MS, reportExpiries, TlsDirectory } from '../../node/security/io/tls-directory.js';
+import type { Inbound } from '../../node/security/io/tls-inbound.js';
+import { Refusals } from '../../node/security/io/tls-refusals.js';
+import { toHex } from '../../stdx/bytes.js';
+import { ClientRights } from './client-rights.js';
+import { RouterAuthenticator } from './router-authenticator.js';
+import { routerRefusal } from './router-refusal.js';
+
+export interface RouterSecurityParts {
+  /** Without it, the router and all its clients are anonymous and use no TLS. */
+  readonly tlsDir: string | undefined;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly metrics: Metrics;
+}
+
+/** The running router. */
+export interface SecuredParts {
+  readonly dispatcher: Dispatcher;
+  /** Lists the connections of all clients. */
+  readonly listener: { connections(): readonly Inbound[] };
+  readonly gate: Pick<AccessGate, 'admitted'>;
+}
+
+/** Operations on a connection with the old certificate get this long to finish. */
+const RETIRE_MS = 30_000;
+/** Bounds the size of a recheck. */
+const HOSTS_MAX = 32;
+
+/** A router's certificate, the logins of its clients, and the connections that depend on them. */
+export class RouterSecurity {
+  readonly authenticator: RouterAuthenticator;
+  /** What a listener needs to accept TLS. */
+  readonly listenerEnv: Pick<ListenerEnv, 'tls' | 'handshakeFailed'>;
+  readonly #parts: RouterSecurityParts;
+  readonly #directory: TlsDirectory | undefined;
+  readonly #reviews = new Set<() => void>();
+  readonly #retiring = new Map<Timer, readonly ClientConnection[]>();
+  #running: SecuredParts | undefined;
+  #rights: ClientRights | undefined;
+  #reloadTimer: Timer | undefined;
+
+  /** @throws KvError KV_CONFIG_INVALID if the files are missing, unusable or not a router's */
+  constructor(parts: RouterSecurityParts) {
+    const { tlsDir: path, clock, log, metrics } = parts;
+    const events = {
+      emit: ({ severity, message }: { severity: string; message: string }) =>
+        severity === 'info' ? log.info(message) : log.warn(message),
+    };
+    const owner = { kind: 'router' } as const;
+    // A reload cannot move a router to another cluster.
+    const cluster = (): string | undefined =>
+      this.problem() === undefined ? this.#directory?.current()?.own.cluster : undefined;
+    this.#parts = parts;
+    this.#directory =
+      path === undefined
+        ? undefined
+        : new TlsDirectory({ path, isExplicit: true, owner, cluster, clock, events });
+    if (this.#directory !== undefined) reportExpiries(metrics, this.#directory);
+    const refusals = new Refusals({ clock, metrics }, events);
+    this.listenerEnv = {
+      tls: this.#directory,
+      handshakeFailed: (host, why) => refusals.add('client', host, `no TLS 1.3 handshake: ${why}`),
+    };
+    this.authenticator = new RouterAuthenticator({
+      clock,
+      rights: () => this.#rights,
+      hasCertificate: path !== undefined,
+      refused: (host, why) => refusals.add('client', host, why),
+    });
+  }
+
+  /** The name in the router's certificate, if it has one. */
+  get name(): string | undefined {
+    return this.#directory?.current()?.own.name;
+  }
+
+  /** Whether nodes record each operation with its client's address. */
+  get auditsData(): boolean {
+    return this.#rights?.cluster.auditsData === true;
+  }
+
+  /** Returns a transport whose new connections use the latest certificate. */
+  transport(env: SystemEnv): ClientTransport {
+    let generation: number | undefined;
+    let transport: GrpcClientTransport | undefined;
+    return {
+      connect: (...target) => {
+        const files = this.#directory?.current();
+        if (transport === undefined || generation !== this.#directory?.generation()) {
+          generation = this.#directory?.generation();
+          const tls = files && { ca: files.ca, cert: files.cert, key: files.key };
+          transport = new GrpcClientTransport(env, { tls });
+        }
+        return transport.connect(...target);
+      },
+    };
+  }
+
+  /** Watches the files and the logins until `stop`. */
+  start(running: SecuredParts): void {
+    this.#running = running;
+    this.#rights = new ClientRights({
+      clock: this.#parts.clock,
+      dispatcher: running.dispatcher,
+      workerId: toHex(running.dispatcher.context.random.bytes(8)),
+      hasCertificate: this.#directory !== undefined,
+      anonymousClients: () => this.#anonymousClients(),
+      ended: () => this.#review(),
+    });
+    void this.#rights.run();
+    this.#reloadLater();
+  }
+
+  stop(): void {
+    this.#rights?.stop();
+    this.#reloadTimer?.cancel();
+    this.#running?.gate.admitted.stop();
+    for (const [timer, connections] of this.#retiring) {
+      timer.cancel();
+      for (const connection of connections) connection.close();
+    }
+  }
+
+  /** Takes note of an epoch. The cache serves nobody until their login has been checked at it. */
+  observeEpoch(epoch: number): void {
+    this.#rights?.observeEpoch(epoch);
+  }
+
+  /** Returns why nodes refuse the router, if they do. `failure` is that of one of its own calls. */
+  problem(failure?: KvError): KvError | undefined {
+    return this.#rights?.refusal ?? (failure && routerRefusal(failure));
+  }
+
+  /** Calls `review` whenever a login may have ended. Returns a function that stops it. */
+  onReview(review: () => void): () => void {
+    this.#reviews.add(review);
+    return () => this.#reviews.delete(review);
+  }
+
+  /** Reads the certificate files now. */
+  reload(): void {
+    const [directory, running] = [this.#directory, this.#running];
+    if (directory === undefined || running === undefined) return;
+    const before = directory.generation();
+    directory.reload();
+    for (const inbound of running.listener.connections())
+      if (inbound.certificate && directory.hasLapsed(inbound.certificate)) inbound.end();
+    if (directory.generation() === before) return;
+    // Nodes close a connection when its certificate expires or loses its authority.
+    const old = running.dispatcher.context.sources.connections.renew();
+    const timer: Timer = this.#parts.clock.after(RETIRE_MS, () => {
+      this.#retiring.delete(timer);
+      for (const connection of old) connection.close();
+    });
+    this.#retiring.set(timer, old);
+  }
+
+  #reloadLater(): void {
+    if (this.#directory === undefined) return;
+    this.#reloadTimer = this.#parts.clock.after(RELOAD_MS, () => {
+      this.reload();
+      this.#reloadLater();
+    });
+  }
+
+  #review(): void {
+    this.#running?.gate.admitted.review();
+    for (const review of this.#reviews) review();
+  }
+
+  #anonymousClients(): readonly AnonymousClient[] {
+    if (this.#directory === undefined) return [];
+    const anonymous = this.#running?.listener.connections().filter(({ auth }) => auth === 'none');
+    const clients = (anonymous ?? []).map(({ host, tls }) => ({ host, tls, connections: 1 }));
+    return mergeClients(clients).slice(0, HOSTS_MAX);
+  }
+}
