@@ -24,6 +24,8 @@ const ALL = [
   'builds',
   'peers',
   'hot-key',
+  'cache',
+  'limits',
   'paused',
   'serial',
   'import',

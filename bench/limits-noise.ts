@@ -1,0 +1,47 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from '../src/client/grpc/connect.js';
+import type { Endpoint } from '../src/client/transport.js';
+import { formatAddress } from '../src/stdx/address.js';
+import { closedLoop } from './closed-loop.js';
+
+/** One round of writes from the noisy clients of `limits.ts`, which runs this file in its own process. */
+export interface Noise {
+  readonly namespace: string;
+  readonly keys: number;
+  /** Counting starts after this time, and lasts for `durationMs`. */
+  readonly leadMs: number;
+  readonly durationMs: number;
+}
+
+export interface NoiseCounts {
+  readonly written: number;
+  readonly refused: number;
+  readonly failed: number;
+}
+
+const VALUE = new Uint8Array(1_024);
+const endpoints = (JSON.parse(process.argv[2] ?? '[]') as Endpoint[]).map(formatAddress);
+const clients = await Promise.all(Array.from({ length: 8 }, () => connect(endpoints)));
+const refusals = (): number => clients.reduce((sum, one) => sum + one.stats().rateLimited, 0);
+
+async function flood({ namespace, keys, leadMs, durationMs }: Noise): Promise<NoiseCounts> {
+  let written = 0;
+  const writing = closedLoop(
+    { pids: [], inFlight: 32 * clients.length, durationMs: leadMs + durationMs },
+    async (n, worker) => {
+      await clients[worker % clients.length]!.put(`noise:${n % keys}`, VALUE, { namespace });
+      written += 1;
+    },
+  );
+  await sleep(leadMs);
+  const before = { written, refused: refusals() };
+  await sleep(durationMs);
+  const counts = { written: written - before.written, refused: refusals() - before.refused };
+  return { failed: (await writing).failed, ...counts };
+}
+
+process.on('message', (noise: Noise) => {
+  void flood(noise).then((counts) => process.send?.(counts));
+});
+process.once('disconnect', () => process.exit());
+process.send?.('ready');
