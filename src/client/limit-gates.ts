@@ -1,6 +1,11 @@
 import { KvError, type ErrorCode } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { isWrite, payloadBytes, type ClientRequest, type ClientResult } from '../core/operations.js';
+import {
+  isWrite,
+  payloadBytes,
+  type ClientRequest,
+  type ClientResult,
+} from '../core/operations.js';
 import { partitionOf } from '../core/ring/token.js';
 import type { Clock, Timer } from '../env/clock.js';
 import { formatAddress } from '../stdx/address.js';
@@ -14,8 +19,16 @@ const FIRST_WIDTH = 8;
 const MAX_WIDTH = 512;
 /** Each admitted operation widens its gate by this much, and each pause halves it. */
 const WIDENING = 1 / 8;
+/** What a pause adds to the named time. It doubles while the node admits nothing. */
+const EXTRA_MS = 20;
+const EXTRA_MAX_MS = 300;
 /** After these, operations should not wait for the same node. */
-const NODE_FAILURES: readonly ErrorCode[] = ['KV_UNREACHABLE', 'KV_NOT_READY', 'KV_READ_TIMEOUT', 'KV_WRITE_TIMEOUT'];
+const NODE_FAILURES: readonly ErrorCode[] = [
+  'KV_UNREACHABLE',
+  'KV_NOT_READY',
+  'KV_READ_TIMEOUT',
+  'KV_WRITE_TIMEOUT',
+];
 /** The longest delay that a timer supports. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
@@ -93,6 +106,8 @@ export class LimitGate {
   #refusal: KvError;
   #opensMs = -Infinity;
   #width = 2 * FIRST_WIDTH;
+  /** Pauses since the node last admitted an operation. */
+  #pauses = 0;
   #inFlight = 0;
   #timer: Timer | undefined;
   #isAdvancing = false;
@@ -105,8 +120,13 @@ export class LimitGate {
 
   pause(refusal: KvError): void {
     const nowMs = this.#shared.clock.monotonicMs();
-    if (this.#opensMs <= nowMs) this.#width = Math.max(1, this.#width / 2);
-    this.#opensMs = nowMs + Math.max(1, refusal.retryAfterMs ?? 0);
+    if (this.#opensMs <= nowMs) {
+      this.#width = Math.max(1, this.#width / 2);
+      this.#pauses += 1;
+    }
+    // Other clients took the tokens that the last pause waited for, so the gate asks less often.
+    const extraMs = Math.min(EXTRA_MAX_MS, EXTRA_MS * (2 ** (this.#pauses - 1) - 1));
+    this.#opensMs = nowMs + Math.max(1, refusal.retryAfterMs ?? 0) + extraMs;
     this.#refusal = refusal;
     this.#stopTimer();
   }
@@ -145,7 +165,10 @@ export class LimitGate {
   onReply(reply: ClientResult | KvError): void {
     const code = reply instanceof KvError ? reply.code : undefined;
     this.#inFlight -= 1;
-    if (code !== 'KV_RATE_LIMITED') this.#width = Math.min(MAX_WIDTH, this.#width + WIDENING);
+    if (code !== 'KV_RATE_LIMITED') {
+      this.#width = Math.min(MAX_WIDTH, this.#width + WIDENING);
+      this.#pauses = 0;
+    }
     if (code !== undefined && NODE_FAILURES.includes(code)) this.dissolve();
     else this.#advance();
   }

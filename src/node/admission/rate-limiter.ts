@@ -53,7 +53,11 @@ export class RateLimiter {
    * Takes a token from each bucket that applies, or else takes none and returns the refusal.
    * @param writtenKey undefined for a read
    */
-  admit(namespace: Namespace, writtenKey: Uint8Array | undefined, nowMs: number): KvError | undefined {
+  admit(
+    namespace: Namespace,
+    writtenKey: Uint8Array | undefined,
+    nowMs: number,
+  ): KvError | undefined {
     const { limit, keyLimit } = namespace;
     if (keyLimit === undefined || writtenKey === undefined)
       return limit && this.#take(namespace, limit, nowMs);
@@ -67,6 +71,14 @@ export class RateLimiter {
     return refusal;
   }
 
+  /** Returns the tokens of a superseded write, so that it counts once when its client restamps it. */
+  refund(namespace: Namespace, key: Uint8Array, nowMs: number): void {
+    const { id: namespaceId, limit, keyLimit } = namespace;
+    if (limit !== undefined) this.#accountOf(namespace).fullMs -= intervalMs(limit);
+    if (keyLimit !== undefined && this.#keys !== undefined)
+      this.#keys[bucketOf(this.#keys, { namespaceId, key }, nowMs) + FULL]! -= intervalMs(keyLimit);
+  }
+
   /** Counts an operation that was refused because its key held its share of the queue. */
   countShareRefusal(namespace: Namespace): void {
     this.#accountOf(namespace).refused.share += 1;
@@ -75,7 +87,10 @@ export class RateLimiter {
   #take(namespace: Namespace, limit: RateLimit, nowMs: number): KvError | undefined {
     const account = this.#accountOf(namespace);
     account.fullMs = settled(account.fullMs, limit, nowMs);
-    const refusal = this.#refusal(namespace, 'namespace', { limit, debtMs: account.fullMs - nowMs });
+    const refusal = this.#refusal(namespace, 'namespace', {
+      limit,
+      debtMs: account.fullMs - nowMs,
+    });
     if (refusal === undefined) account.fullMs += intervalMs(limit);
     return refusal;
   }
@@ -112,7 +127,10 @@ export class RateLimiter {
   #series(): readonly Series[] {
     return this.#namespaces().flatMap(({ id, name, limit, keyLimit }) =>
       Object.entries(this.#accounts.get(id)?.refused ?? { namespace: 0, key: 0 })
-        .filter(([kind, value]) => value > 0 || (kind === 'namespace' ? limit : kind === 'key' && keyLimit))
+        .filter(
+          ([kind, value]) =>
+            value > 0 || (kind === 'namespace' ? limit : kind === 'key' && keyLimit),
+        )
         .map(([kind, value]) => ({ labels: [name, kind], value })),
     );
   }

@@ -217,6 +217,8 @@ export class Coordinator {
     const holder = holderOf(running.heat);
     const release = (result: ClientResult | KvError): void => {
       this.#room.release(holder, sizeBytes);
+      if (result instanceof KvError && result.code === 'KV_SUPERSEDED' && !running.isForwarded)
+        this.#context.limiter.refund(namespace, request.key, this.#parts.clock.monotonicMs());
       this.#end(running, result);
     };
     this.#dispatch(running, namespace, release);

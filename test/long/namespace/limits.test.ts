@@ -10,6 +10,7 @@ import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
 
+const METRIC = 'kv_limited_operations_total';
 const perSecond = (count: number) => ({ count, periodMs: 1000 });
 const HOURLY = { count: 1, periodMs: 3_600_000 };
 const ALTER = { action: 'alter', defaultTtlMs: undefined, defaultLevel: undefined } as const;
@@ -29,23 +30,32 @@ async function create(name: string, spec: Partial<NamespaceSpec>): Promise<void>
   await cluster.run(change({ action: 'create', namespace: { ...defaults, name, ...spec } }));
 }
 
-it('a client slows down to the limit of each node, with few refusals and no failure', async () => {
-  await create('imports', { limit: perSecond(200) });
-  const { client } = cluster.client('importer');
+it.each([
+  { scope: 'namespace', spec: { limit: perSecond(200) }, keys: 90, clients: 1, refusalsMax: 0.5 },
+  { scope: 'key', spec: { keyLimit: perSecond(200) }, keys: 1, clients: 6, refusalsMax: 1.5 },
+])('writers slow down to the limit of a $scope, with few refusals', async (one) => {
+  const namespace = `by-${one.scope}`;
+  await create(namespace, one.spec);
+  const clients = Array.from(
+    { length: one.clients },
+    (_, i) => cluster.client(`${namespace}-${i}`).client,
+  );
   const endMs = cluster.scheduler.nowMs() + 1_500;
   let written = 0;
   const writers = Array.from({ length: 90 }, async (_, i) => {
     while (cluster.scheduler.nowMs() < endMs) {
-      await client.put(`k${i}`, 'v', { namespace: 'imports' });
+      await clients[i % clients.length]!.put(`k${i % one.keys}`, 'v', { namespace });
       if (cluster.scheduler.nowMs() < endMs) written += 1;
     }
   });
   await cluster.run(Promise.all(writers));
   expect(Math.abs(written - 900)).toBeLessThanOrEqual(90);
-  expect(client.stats().rateLimited).toBeLessThan(written / 2);
-  expect(cluster.at('n1').metrics.series('kv_limited_operations_total')).toMatchObject({
-    'imports namespace': expect.any(Number) as number,
-  });
+  const refusals = clients.reduce((sum, client) => sum + client.stats().rateLimited, 0);
+  expect(refusals).toBeLessThan(written * one.refusalsMax);
+  const counted = ['n1', 'n2', 'n3'].map(
+    (name) => cluster.at(name).metrics.series(METRIC)[`${namespace} ${one.scope}`] ?? 0,
+  );
+  expect(counted.reduce((a, b) => a + b)).toBe(refusals);
 });
 
 it('each page of a scan counts once, and waits for its turn', async () => {
@@ -112,7 +122,11 @@ it('a hot hash tag holds an eighth of the queue, and other keys pass', async () 
       };
       cluster
         .at('n1')
-        .node.execute({ kind: 'put', key: utf8Encode(key), value, ttlMs: undefined, ...request }, 2_000, done);
+        .node.execute(
+          { kind: 'put', key: utf8Encode(key), value, ttlMs: undefined, ...request },
+          2_000,
+          done,
+        );
     });
   const keys = [...Array.from({ length: 8 }, (_, i) => `{hot}${i}`), 'cold'];
   const fits = LIMITS.clientQueueBytes / 8 / value.length - 1;
