@@ -1,45 +1,278 @@
-import type { Login } from '../../env/login.js';
-import { errorReply, type Reply } from '../reply.js';
-import type { Args, CommandSpec } from './command.js';
+import { asKvError, KvError } from '../../core/errors.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { formatSize } from '../../stdx/size.js';
+import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../reply.js';
+import {
+  arityError,
+  hasValidArity,
+  isValidKey,
+  keysOf,
+  type Args,
+  type CommandSpec,
+} from './command.js';
+import { integerOf, NOT_AN_INTEGER } from './commands/arguments.js';
+import { DATA_LIMITS } from './data-limits.js';
+import { failureReply } from './failure-reply.js';
+import { stepOf, type Step, type Target } from './job.js';
+import type { QueueOptions } from './partition-queues.js';
+import type { StepRunner } from './step-runner.js';
+import { extendWatch, OTHER_DATABASE, type Watch } from './watch.js';
 
-/** A command of the table with a valid arity, and where it runs. */
-export interface DataCall {
+/** A command of the table, and where it runs. */
+export interface DataCall extends Target {
   readonly spec: CommandSpec;
   /** They must not change until the reply, which inside MULTI is that of EXEC. */
   readonly args: Args;
-  /** It must stay open until the reply. */
-  readonly login: Login;
-  readonly namespace: string;
 }
 
-/** The transaction state of one connection. */
+/** A command without keys, such as PING. */
+type LocalCommand = () => Reply | Promise<Reply>;
+type Done = (reply: Reply) => void;
+
+/** The commands since MULTI. */
+interface Transaction {
+  commands: (DataCall | LocalCommand)[];
+  bytes: number;
+  /** At least the number of their keys. */
+  keyCount: number;
+  /** It has a command that no partition's queue can keep in order. */
+  isBarrier: boolean;
+  isAborted: boolean;
+}
+
+const QUEUED: Reply = { kind: 'status', text: 'QUEUED' };
+const ABORTED = errorReply('EXECABORT Transaction discarded because of previous errors.');
+const NO_SCRIPTS = errorReply('ERR scripts are not available on this listener');
+
+/** Runs the commands on keys of one connection, and holds its MULTI and WATCH state. */
 export class DataSession {
+  readonly #runner: StepRunner;
+  readonly #options: QueueOptions;
+  #transaction: Transaction | undefined;
+  #watch: Watch | undefined;
+  /** The keys of WATCH commands that failed. A transaction must not run without their guard. */
+  readonly #unguarded = new Set<string>();
+
+  constructor(runner: StepRunner, options: QueueOptions) {
+    this.#runner = runner;
+    this.#options = options;
+  }
+
   /** The number of commands queued since MULTI, or undefined outside a transaction. */
   get queued(): number | undefined {
-    return undefined;
+    return this.#transaction?.commands.length;
   }
 
   /** Whether the command must start after all earlier replies, and end before any later command. */
-  isBarrier(_spec: CommandSpec, _args: Args): boolean {
-    return false;
+  isBarrier(spec: CommandSpec, args: Args): boolean {
+    const transaction = this.#transaction;
+    if (transaction === undefined)
+      return (
+        spec.name === 'watch' ||
+        isUnplaced(spec, args) ||
+        !this.#runner.hasRoomFor(keyCountOf(spec, args))
+      );
+    if (spec.name !== 'exec') return false;
+    return transaction.isBarrier || !this.#runner.hasRoomFor(transaction.keyCount);
   }
 
   /**
    * Runs a command, or queues it inside MULTI. Commands on one partition take effect in the order
    * of these calls. `done` is called exactly once, possibly before this returns.
    */
-  run(_call: DataCall, done: (reply: Reply) => void): void {
-    done(errorReply('ERR unknown command'));
+  run(call: DataCall, done: Done): void {
+    const { spec, args, login, namespace } = call;
+    if (!hasValidArity(spec, args)) return done(this.refuseArity(spec));
+    if (spec.group === 'transactions') return this.#control(call, done);
+    const refusal = login.refusal(spec.isWrite ? 'write' : 'read', namespace);
+    if (refusal !== undefined) return done(this.#refuse(failureReply(refusal)));
+    if (this.#transaction !== undefined) return done(this.#enqueue(call));
+    const step = this.#stepOf(call);
+    if (isErrorReply(step.script)) return done(step.script);
+    this.#runner.run(call, {
+      steps: [step],
+      watched: undefined,
+      done: (result) => done(Array.isArray(result) ? result[0]! : replyOf(result)),
+    });
   }
 
   /** Queues a command without keys inside MULTI. EXEC calls `run` once, if the transaction applies. */
-  queue(_run: () => Reply | Promise<Reply>): Reply {
-    return errorReply('ERR unknown command');
+  queue(run: LocalCommand, args: Args = []): Reply {
+    return this.#enqueue(run, args);
   }
 
   /** Notes that a command was refused. Inside MULTI, this makes EXEC fail. */
-  noteRefusal(): void {}
+  noteRefusal(): void {
+    if (this.#transaction === undefined) return;
+    this.#transaction.isAborted = true;
+    this.#transaction.commands = [];
+  }
+
+  /** Returns the reply for a wrong number of arguments, which for EXEC ends the transaction. */
+  refuseArity({ name }: CommandSpec): ErrorReply {
+    const error = this.#refuse(arityError(name));
+    if (name !== 'exec') return error;
+    this.reset();
+    return errorReply(error.text.replace('ERR', 'EXECABORT Transaction discarded because of:'));
+  }
 
   /** Discards the transaction and the watched keys. */
-  reset(): void {}
+  reset(): void {
+    this.#transaction = undefined;
+    this.#watch = undefined;
+    this.#unguarded.clear();
+  }
+
+  #refuse(error: ErrorReply): ErrorReply {
+    this.noteRefusal();
+    return error;
+  }
+
+  #control(call: DataCall, done: Done): void {
+    const { name } = call.spec;
+    const transaction = this.#transaction;
+    if (transaction === undefined) {
+      if (name === 'watch') return void this.#startWatch(call).then(done);
+      if (name === 'multi')
+        this.#transaction = {
+          commands: [],
+          bytes: 0,
+          keyCount: 0,
+          isBarrier: false,
+          isAborted: false,
+        };
+      else if (name === 'unwatch') this.reset();
+      else return done(errorReply(`ERR ${name.toUpperCase()} without MULTI`));
+      return done(OK);
+    }
+    if (name === 'unwatch') return done(this.queue(() => OK));
+    if (name === 'multi' || name === 'watch')
+      return done(
+        this.#refuse(errorReply(`ERR Command '${name}' not allowed inside a transaction`)),
+      );
+    const watch = this.#watch;
+    const isUnguarded = this.#unguarded.size > 0;
+    this.reset();
+    if (name === 'discard') done(OK);
+    else if (transaction.isAborted) done(ABORTED);
+    else if (isUnguarded) done(errorReply('EXECABORT Transaction discarded because WATCH failed.'));
+    else this.#exec(call, { commands: transaction.commands, watch }, done);
+  }
+
+  async #startWatch({ spec, args, login, namespace }: DataCall): Promise<Reply> {
+    const keys = keysOf(spec, args);
+    // Only as many keys can be watched, so with one more the set can never become empty.
+    for (const key of keys)
+      if (this.#unguarded.size <= DATA_LIMITS.keys) this.#unguarded.add(byteText(key));
+    const refusal = login.refusal('read', namespace);
+    if (refusal !== undefined) return failureReply(refusal);
+    try {
+      const watch = await extendWatch(
+        this.#watch,
+        { login, namespace, keys },
+        this.#options.timeoutMs,
+      );
+      if (isErrorReply(watch)) return watch;
+      this.#watch = watch;
+      for (const key of keys) this.#unguarded.delete(byteText(key));
+      return OK;
+    } catch (error) {
+      return failureReply(asKvError(error));
+    }
+  }
+
+  #enqueue(command: DataCall | LocalCommand, localArgs: Args = []): Reply {
+    const transaction = this.#transaction;
+    if (transaction === undefined || transaction.isAborted) return QUEUED;
+    const isLocal = typeof command === 'function';
+    transaction.bytes += DATA_LIMITS.argumentBytes;
+    for (const { length } of isLocal ? localArgs : command.args)
+      transaction.bytes += DATA_LIMITS.argumentBytes + length;
+    if (transaction.bytes > DATA_LIMITS.queuedBytes) {
+      const message = `the commands after MULTI can take at most ${formatSize(DATA_LIMITS.queuedBytes)}; send fewer, or send the pipeline without MULTI`;
+      return this.#refuse(failureReply(new KvError('KV_VALUE_TOO_LARGE', message)));
+    }
+    transaction.commands.push(command);
+    transaction.isBarrier ||= isLocal || isUnplaced(command.spec, command.args);
+    if (!isLocal) transaction.keyCount += keyCountOf(command.spec, command.args);
+    return QUEUED;
+  }
+
+  #exec(
+    { login, namespace }: Target,
+    {
+      commands,
+      watch,
+    }: { readonly commands: Transaction['commands']; readonly watch: Watch | undefined },
+    done: Done,
+  ): void {
+    const steps = commands
+      .filter((one) => typeof one !== 'function')
+      .map((one) => this.#stepOf(one));
+    const watched = watch?.keys ?? [];
+    const home = watched.length > 0 ? (watch?.namespace ?? namespace) : namespace;
+    if (home !== namespace && steps.length > 0) return done(OTHER_DATABASE);
+    const end = (result: Reply[] | ErrorReply | 'changed'): void => {
+      if (!Array.isArray(result)) done(replyOf(result));
+      else if (steps.length === commands.length) done(result);
+      else void withLocalReplies(commands, result).then(done);
+    };
+    if (steps.length === 0 && watched.length === 0) end([]);
+    else this.#runner.run({ login, namespace: home }, { steps, watched, done: end });
+  }
+
+  #stepOf({ spec, args }: DataCall): Step {
+    const { clock, prepareScript } = this.#options;
+    if (spec.group !== 'scripting') return stepOf(spec, args, clock.wallMs());
+    const keys = scriptKeysOf(args);
+    if (isErrorReply(keys)) return { spec, args, access: 'update', keys: [], script: keys };
+    return {
+      spec,
+      args,
+      access: 'update',
+      keys,
+      script: prepareScript?.(args, this) ?? NO_SCRIPTS,
+    };
+  }
+}
+
+function replyOf(result: ErrorReply | 'changed'): Reply {
+  return result === 'changed' ? { kind: 'null-array' } : result;
+}
+
+/** Runs the commands without keys, and puts their replies between those of the others. */
+async function withLocalReplies(
+  commands: Transaction['commands'],
+  replies: readonly Reply[],
+): Promise<Reply> {
+  const all: Reply[] = [];
+  let next = 0;
+  for (const command of commands) {
+    try {
+      all.push(typeof command === 'function' ? await command() : replies[next++]!);
+    } catch (error) {
+      all.push(failureReply(asKvError(error)));
+    }
+  }
+  return all;
+}
+
+function keyCountOf({ keys: [, last, step] }: CommandSpec, args: Args): number {
+  return last < 0 ? (args.length - 1) / step : 1;
+}
+
+/** Whether it is a script whose partition is unknown until it runs. */
+function isUnplaced({ group }: CommandSpec, args: Args): boolean {
+  if (group !== 'scripting' || args.length < 3) return false;
+  const keys = scriptKeysOf(args);
+  return !isErrorReply(keys) && keys.length === 0;
+}
+
+function scriptKeysOf(args: Args): readonly Uint8Array[] | ErrorReply {
+  const count = integerOf(args[2]!);
+  if (count === undefined) return NOT_AN_INTEGER;
+  if (count < 0n) return errorReply("ERR Number of keys can't be negative");
+  if (count > args.length - 3)
+    return errorReply("ERR Number of keys can't be greater than number of args");
+  return args.slice(3, 3 + Number(count)).filter(isValidKey);
 }

@@ -1,4 +1,7 @@
+import { keyRefusal } from '../../core/size-refusals.js';
 import { byteText } from '../../stdx/byte-text.js';
+import { isErrorReply, type Reply } from '../reply.js';
+import { failureReply } from './failure-reply.js';
 
 /** A live key. */
 export interface Entry {
@@ -13,6 +16,9 @@ export type Expiry =
   | { readonly kind: 'at'; readonly atMs: number }
   | { readonly kind: 'after'; readonly ttlMs: number };
 
+export const NEVER: Expiry = { kind: 'never' };
+export const DEFAULT_EXPIRY: Expiry = { kind: 'default' };
+
 /** A write of one key. Without an entry, it is a delete. */
 export interface Change {
   readonly key: Uint8Array;
@@ -26,8 +32,6 @@ export interface DraftBasis {
   /** The cluster's time. */
   readonly nowMs: number;
   readonly defaultTtlMs: number | undefined;
-  /** The error text for a write, if the caller may only read. */
-  readonly writeRefusal: string | undefined;
   /** The keys that were read, by `byteText`. A missing key maps to undefined. */
   readonly entries: ReadonlyMap<string, Entry | undefined>;
 }
@@ -37,18 +41,53 @@ export class Draft {
   readonly basis: DraftBasis;
   /** The last write of each key, by `byteText`. */
   readonly changes = new Map<string, Change>();
+  /** The bytes of all values that were got or set, as a measure of processor time. */
+  workBytes = 0;
+  /** The writes of the running command. */
+  readonly #pending = new Map<string, Change>();
 
   constructor(basis: DraftBasis) {
     this.basis = basis;
   }
 
-  get(key: Uint8Array): Entry | undefined {
-    const name = byteText(key);
-    const change = this.changes.get(name);
-    return change === undefined ? this.basis.entries.get(name) : change.entry;
+  /** Runs a command. If it fails, or sets an invalid key, it changes nothing. */
+  run<A>(apply: (draft: Draft, args: A) => Reply, args: A): Reply {
+    let reply = apply(this, args);
+    if (this.#pending.size === 0) return reply;
+    for (const { key } of this.#pending.values()) {
+      const refusal = keyRefusal(key);
+      if (refusal !== undefined) reply = failureReply(refusal);
+    }
+    if (!isErrorReply(reply))
+      for (const [name, change] of this.#pending) this.changes.set(name, change);
+    this.#pending.clear();
+    return reply;
   }
 
+  get(key: Uint8Array): Entry | undefined {
+    const name = byteText(key);
+    const change = this.#pending.get(name) ?? this.changes.get(name);
+    const entry = change === undefined ? this.basis.entries.get(name) : change.entry;
+    this.workBytes += entry?.stored.length ?? 0;
+    return entry;
+  }
+
+  /** Whether a key is known to be missing. The key of an unconditional set is not read. */
+  isMissing(key: Uint8Array): boolean {
+    return this.get(key) === undefined && this.basis.entries.has(byteText(key));
+  }
+
+  /** Writes a key, or deletes it. Only a command inside `run` may call this. */
   set(key: Uint8Array, entry: Entry | undefined): void {
-    this.changes.set(byteText(key), { key, entry });
+    this.workBytes += entry?.stored.length ?? 0;
+    this.#pending.set(byteText(key), { key, entry });
+  }
+
+  /** Returns when an expiry ends if the draft commits now, or undefined if it never does. */
+  endOf(expiry: Expiry): number | undefined {
+    if (expiry.kind === 'at') return expiry.atMs;
+    if (expiry.kind === 'never') return undefined;
+    const ttlMs = expiry.kind === 'after' ? expiry.ttlMs : this.basis.defaultTtlMs;
+    return ttlMs === undefined ? undefined : this.basis.nowMs + ttlMs;
   }
 }

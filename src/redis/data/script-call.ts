@@ -1,16 +1,48 @@
+import { partitionOf } from '../../core/ring/token.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { equalBytes, utf8Encode } from '../../stdx/bytes.js';
 import { errorReply, type Reply } from '../reply.js';
-import type { Args } from './command.js';
+import { DATA_COMMANDS } from './command-table.js';
+import { hasValidArity, keysOf, type Args } from './command.js';
+import { wordOf } from './commands/arguments.js';
 import type { Draft } from './draft.js';
+import { crossSlotReply } from './failure-reply.js';
 import type { MissingKeys } from './script-step.js';
 
+const WRONG_ARITY = errorReply('ERR Wrong number of args calling command from script');
+
 /**
- * Runs one `redis.call` on a draft, with the checks of name, arity, partition and permission. After
+ * Runs one `redis.call` on a draft, with the checks of name, arity and partition. After
  * `missing-keys`, stop the script and return that as its result.
  */
 export function callFromScript(
-  _draft: Draft,
-  _args: Args,
-  _options: { readonly isReadOnly: boolean },
+  draft: Draft,
+  args: Args,
+  { isReadOnly }: { readonly isReadOnly: boolean },
 ): Reply | MissingKeys {
-  return errorReply('ERR Unknown command called from script');
+  const name = args[0] === undefined ? '' : wordOf(args[0]);
+  const spec = DATA_COMMANDS.get(name);
+  if (spec === undefined) return keylessReply(name, args, draft.basis.nowMs);
+  if (!hasValidArity(spec, args)) return WRONG_ARITY;
+  if (spec.apply === undefined) return errorReply('ERR This command is not allowed from script');
+  const { partition, entries } = draft.basis;
+  if (spec.isWrite && isReadOnly)
+    return errorReply('ERR Write commands are not allowed from read-only scripts.');
+  const keys = keysOf(spec, args);
+  for (const key of keys) {
+    const own = partition ?? partitionOf(keys[0]!);
+    if (!equalBytes(partitionOf(key), own)) return crossSlotReply(own, key);
+  }
+  const missing = keys.filter((key) => !entries.has(byteText(key)));
+  return missing.length > 0 ? { kind: 'missing-keys', keys: missing } : draft.run(spec.apply, args);
+}
+
+/** TIME is the cluster's, so that scripts on all listeners agree on it. */
+function keylessReply(name: string, args: Args, nowMs: number): Reply {
+  if (name === 'echo') return args.length === 2 ? args[1]! : WRONG_ARITY;
+  if (name === 'ping')
+    return args.length > 2 ? WRONG_ARITY : (args[1] ?? { kind: 'status', text: 'PONG' });
+  if (name !== 'time') return errorReply('ERR Unknown command called from script');
+  if (args.length > 1) return WRONG_ARITY;
+  return [Math.floor(nowMs / 1000), (nowMs % 1000) * 1000].map((part) => utf8Encode(`${part}`));
 }

@@ -20,4 +20,4 @@ export type ScriptResult =
 export type ScriptStep = (basis: DraftBasis) => Promise<ScriptResult>;
 
 /** Looks up the script of an EVAL, EVALSHA, EVAL_RO or EVALSHA_RO whose key count is valid. */
-export type PrepareScript = (args: Args) => ScriptStep | ErrorReply;
+export type PrepareScript = (args: Args, connection: object) => ScriptStep | ErrorReply;

@@ -1,0 +1,309 @@
+import { KvError, type ErrorCode } from '../../core/errors.js';
+import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { partitionOf } from '../../core/ring/token.js';
+import { unchangedSince, type KeyState, type PartitionSnapshot } from '../../core/snapshot.js';
+import type { Condition } from '../../core/transaction.js';
+import { compareVersions } from '../../core/version/version.js';
+import type { Clock } from '../../env/clock.js';
+import { assert } from '../../stdx/assert.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { utf8Encode } from '../../stdx/bytes.js';
+import { additionOf } from './counter-batch.js';
+import { DATA_LIMITS } from './data-limits.js';
+import { Draft, NEVER, type Change, type DraftBasis, type Entry } from './draft.js';
+import { fail, finish, isOpen, onlySets, type Job, type JobResult } from './job.js';
+import {
+  execute,
+  readRequest,
+  snapshotIn,
+  snapshotRequest,
+  transactionWriteOf,
+  transactRequest,
+  writeRequest,
+} from './requests.js';
+import { changeBytes, runCommand, runSteps } from './run-steps.js';
+
+/** How a batch ended. The jobs that it did not finish had no effect, and may run again. */
+export type BatchEnd =
+  /** `committed`: with conditions, which a batch of another listener could have broken. */
+  | { readonly kind: 'done' | 'committed' | 'conflict' }
+  /** The outcome of the commit is unknown, or only some keys were written. */
+  | { readonly kind: 'failed' }
+  /** The jobs write, and the namespace does not exist. */
+  | { readonly kind: 'needs-namespace' }
+  /** The engine refused the read, or the writes, of these jobs. */
+  | { readonly kind: 'refused'; readonly error: KvError; readonly jobs: readonly Job[] };
+
+export interface BatchOptions {
+  readonly clock: Clock;
+  /** Undefined if the namespace does not exist. */
+  readonly mode: 'serial' | 'lww' | undefined;
+  /** When every request must have ended, in monotonic time. */
+  readonly deadlineMs: number;
+  /** The previous batch had a conflict. */
+  readonly isContended: boolean;
+}
+
+/** A job that has run, and whose result holds only if the batch commits. */
+interface Provisional {
+  readonly job: Job;
+  readonly result: JobResult;
+}
+
+const DONE: BatchEnd = { kind: 'done' };
+const NO_VALUE = new Uint8Array(0);
+const MISSING: KeyState = {
+  found: false,
+  value: undefined,
+  version: undefined,
+  expiresAtMs: undefined,
+};
+const NEEDS_NO_VALUE = new Set(['del', 'unlink', 'exists', 'touch', 'ttl', 'pttl']);
+/** After these, the commands run on a draft to find out which of them fail. */
+const ADDITION_REFUSALS = new Set<ErrorCode>([
+  'KV_NOT_A_COUNTER',
+  'KV_COUNTER_OVERFLOW',
+  'KV_CONDITION_FAILED',
+]);
+
+/**
+ * One attempt to run jobs of a partition: read their keys, run them in order, and commit on the
+ * condition that the keys are unchanged. BATCHES.md has the safety argument.
+ */
+export class Batch {
+  readonly #jobs: readonly Job[];
+  readonly #options: BatchOptions;
+  readonly #namespace: string;
+  /** What was read, by `byteText`. */
+  readonly #states = new Map<string, KeyState>();
+  /** What was read, with the changes so far. */
+  readonly #entries = new Map<string, Entry | undefined>();
+  readonly #changes = new Map<string, Change>();
+  readonly #provisional: Provisional[] = [];
+  /** The size of the commit, if every key gets a condition. */
+  #bytes = 0;
+
+  /** The jobs have at most 128 keys. In `lww` mode, several jobs must all have the same one. */
+  constructor(jobs: readonly Job[], options: BatchOptions) {
+    this.#jobs = jobs;
+    this.#options = options;
+    this.#namespace = jobs[0]!.namespace;
+  }
+
+  async run(): Promise<BatchEnd> {
+    const added = this.#options.mode === 'serial' ? await this.#add() : undefined;
+    if (added !== undefined) return added;
+    const basis = await this.#read();
+    if (basis instanceof KvError) return { kind: 'refused', error: basis, jobs: this.#jobs };
+    await this.#runJobs(basis);
+    if (this.#changes.size === 0) return DONE;
+    if (this.#options.mode === undefined) return { kind: 'needs-namespace' };
+    return await (this.#options.mode === 'lww' ? this.#writeEach() : this.#commit());
+  }
+
+  /** Runs the batch as one `add`, and derives the replies from the sum. Undefined if it cannot. */
+  async #add(): Promise<BatchEnd | undefined> {
+    const addition = additionOf(this.#jobs, this.#options.isContended);
+    if (addition === undefined) return undefined;
+    for (const job of this.#jobs) {
+      if (job.steps.some(({ access }) => access !== 'read')) job.state = 'committing';
+      this.#provisional.push({ job, result: [] });
+    }
+    const result = await this.#execute(transactRequest(this.#namespace, addition.transaction));
+    if (result instanceof KvError) {
+      const end = this.#failCommit(result);
+      this.#provisional.length = 0;
+      return ADDITION_REFUSALS.has(result.code) && end.kind !== 'failed' ? undefined : end;
+    }
+    const sum = result.kind === 'written' ? result.sums?.[0] : undefined;
+    assert(sum !== undefined, 'an addition returns its sum');
+    const before = { stored: utf8Encode(`${sum - addition.amount}`), expiry: NEVER };
+    this.#entries.set(byteText(addition.key), before);
+    const draft = new Draft(this.#basisAt({ nowMs: 0, defaultTtlMs: undefined }));
+    for (const job of this.#jobs)
+      finish(
+        job,
+        job.steps.map((step) => runCommand(step, draft)),
+      );
+    return DONE;
+  }
+
+  /** Reads the keys of all jobs but those that only set. */
+  async #read(): Promise<DraftBasis | KvError> {
+    const byName = new Map<string, Uint8Array>();
+    for (const job of this.#jobs)
+      if (!onlySets(job)) for (const key of job.keys) byName.set(byteText(key), key);
+    const snapshot = await this.#snapshotOf([...byName.values()]);
+    if (snapshot instanceof KvError) return snapshot;
+    for (const [at, name] of [...byName.keys()].entries()) {
+      const state = snapshot.entries[at]!;
+      this.#states.set(name, state);
+      this.#entries.set(name, entryOf(state));
+      this.#bytes += name.length;
+    }
+    return this.#basisAt(snapshot);
+  }
+
+  async #snapshotOf(keys: readonly Uint8Array[]): Promise<PartitionSnapshot | KvError> {
+    const { mode, clock } = this.#options;
+    const local = { nowMs: clock.wallMs(), defaultTtlMs: undefined };
+    if (mode === undefined || keys.length === 0)
+      return { entries: keys.map(() => MISSING), ...local };
+    const keysOnly = this.#jobs.every(({ steps }) =>
+      steps.every(({ spec, access }) => access === 'set' || NEEDS_NO_VALUE.has(spec.name)),
+    );
+    if (mode === 'serial' && (keys.length > 1 || !this.#jobs.every(isPlainRead)))
+      return snapshotIn(await this.#execute(snapshotRequest(this.#namespace, keys, keysOnly)));
+    const kind = keysOnly ? 'exists' : 'get';
+    const entries: KeyState[] = [];
+    const reads = keys.map((key) => this.#execute(readRequest(kind, this.#namespace, key)));
+    for (const result of await Promise.all(reads)) {
+      if (result instanceof KvError) return result;
+      assert(result.kind === 'read', 'a read returns what it found');
+      entries.push(result);
+    }
+    return { entries, ...local };
+  }
+
+  #basisAt({ nowMs, defaultTtlMs }: Omit<PartitionSnapshot, 'entries'>): DraftBasis {
+    const key = this.#jobs[0]!.keys[0];
+    const partition = key && partitionOf(key);
+    return { partition, nowMs, defaultTtlMs, entries: this.#entries };
+  }
+
+  /** Runs jobs in order until the batch is full, or a script needs more keys. The others stay in the queue. */
+  async #runJobs(basis: DraftBasis): Promise<void> {
+    const { clock, mode } = this.#options;
+    const endMs = clock.monotonicMs() + DATA_LIMITS.batchMs;
+    let workBytes = 0;
+    for (const job of this.#jobs) {
+      if (!isOpen(job)) continue;
+      const draft = new Draft(basis);
+      const running = this.#hasChanged(job) ? 'changed' : runSteps(job, draft, clock);
+      const result = running instanceof Promise ? await running : running;
+      if (result === 'missing-keys') break;
+      if (result instanceof KvError) fail(job, result);
+      // A job that timed out while it ran was reported as not applied.
+      if (result instanceof KvError || !isOpen(job)) continue;
+      // A read in lww mode can miss a value, so a delete does not depend on it.
+      if (mode === 'lww' && job.steps[0]?.access === 'delete')
+        for (const key of job.keys) draft.changes.set(byteText(key), { key, entry: undefined });
+      if (!this.#accept({ job, result }, draft)) break;
+      workBytes += draft.workBytes;
+      if (workBytes > DATA_LIMITS.batchWorkBytes || clock.monotonicMs() > endMs) break;
+    }
+  }
+
+  #hasChanged({ watched }: Job): boolean {
+    if (watched === undefined) return false;
+    return watched.some(({ key, found, version }) => {
+      const name = byteText(key);
+      const state = this.#states.get(name);
+      if (this.#changes.has(name) || state?.found !== found) return true;
+      if (version === undefined || state.version === undefined) return version !== state.version;
+      return compareVersions(version, state.version) !== 0;
+    });
+  }
+
+  /** Adds a job's changes to the batch. Returns false if they do not fit. */
+  #accept(provisional: Provisional, { changes }: Draft): boolean {
+    const { job, result } = provisional;
+    if (changes.size === 0 && this.#changes.size === 0) {
+      finish(job, result);
+      return true;
+    }
+    for (const [name, change] of changes)
+      this.#bytes += changeBytes(change) - changeBytes(this.#changes.get(name));
+    if (this.#changes.size > 0 && this.#bytes > DATA_LIMITS.transactionBytes) return false;
+    for (const [name, change] of changes) {
+      this.#changes.set(name, change);
+      this.#entries.set(name, change.entry);
+    }
+    if (changes.size > 0 && this.#options.mode !== undefined) job.state = 'committing';
+    this.#provisional.push(provisional);
+    return true;
+  }
+
+  async #commit(): Promise<BatchEnd> {
+    const conditions = this.#conditions();
+    const changes = [...this.#changes.values()];
+    const result = await this.#execute(
+      conditions.length === 0 && changes.length === 1
+        ? writeRequest(this.#namespace, changes[0]!)
+        : transactRequest(this.#namespace, { conditions, writes: changes.map(transactionWriteOf) }),
+    );
+    if (result instanceof KvError) return this.#failCommit(result);
+    return this.#succeed(conditions.length === 0 ? DONE : { kind: 'committed' });
+  }
+
+  /** Requires that every key that a provisional result may depend on is as it was read. */
+  #conditions(): Condition[] {
+    const conditions = new Map<string, Condition>();
+    for (const { job } of this.#provisional)
+      for (const key of job.keys) {
+        const name = byteText(key);
+        const state = this.#states.get(name);
+        if (state !== undefined) conditions.set(name, unchangedSince(key, state));
+      }
+    return [...conditions.values()];
+  }
+
+  /** Writes each key by itself, since `lww` mode has no transactions. */
+  async #writeEach(): Promise<BatchEnd> {
+    const results = await Promise.all(
+      [...this.#changes.values()].map((one) => this.#execute(writeRequest(this.#namespace, one))),
+    );
+    const errors = results.filter((result) => result instanceof KvError);
+    const error = errors.find(({ outcome }) => outcome !== 'not_applied') ?? errors[0];
+    if (error === undefined) return this.#succeed(DONE);
+    if (errors.length === results.length) return this.#failCommit(error);
+    finish(this.#provisional[0]!.job, { error, isPartial: true });
+    return { kind: 'failed' };
+  }
+
+  #succeed(end: BatchEnd): BatchEnd {
+    for (const { job, result } of this.#provisional) finish(job, result);
+    return end;
+  }
+
+  #failCommit(error: KvError): BatchEnd {
+    const writers = this.#provisional
+      .map(({ job }) => job)
+      .filter((job) => job.state === 'committing');
+    if (error.outcome === 'not_applied') {
+      for (const job of writers) job.state = 'waiting';
+      if (error.code === 'KV_CONDITION_FAILED') return { kind: 'conflict' };
+      return { kind: 'refused', error, jobs: writers };
+    }
+    // A job without writes cannot run again either: it could see a later write of its connection.
+    const unanswered = new KvError(
+      'KV_UNAVAILABLE',
+      `the reply depends on another write, whose outcome is unknown: ${error.message}`,
+    );
+    for (const { job } of this.#provisional)
+      fail(job, job.state === 'committing' ? error : unanswered);
+    return { kind: 'failed' };
+  }
+
+  async #execute(request: ClientRequest): Promise<ClientResult | KvError> {
+    // The login of a finished job may be closed.
+    const job = this.#jobs.findLast(isOpen);
+    const remainingMs = this.#options.deadlineMs - this.#options.clock.monotonicMs();
+    if (job !== undefined && remainingMs > 0) return await execute(job.login, request, remainingMs);
+    return new KvError('KV_UNAVAILABLE', 'the command timed out before it was sent');
+  }
+}
+
+function entryOf({ found, value, expiresAtMs }: KeyState): Entry | undefined {
+  if (!found) return undefined;
+  const expiry = expiresAtMs === undefined ? NEVER : ({ kind: 'at', atMs: expiresAtMs } as const);
+  return { stored: value ?? NO_VALUE, expiry };
+}
+
+/** Whether a job needs neither the cluster's time nor the version of a tombstone. */
+function isPlainRead({ steps, watched }: Job): boolean {
+  return (
+    watched === undefined &&
+    steps.every(({ spec, access }) => access === 'read' && !spec.name.endsWith('ttl'))
+  );
+}

@@ -1,0 +1,49 @@
+import { isCounter, type Transaction } from '../../core/transaction.js';
+import { equalBytes } from '../../stdx/bytes.js';
+import { amountOf, increment } from './commands/numbers.js';
+import { ttlOf, type Job } from './job.js';
+
+/** One `add` that has the effect of a whole batch. */
+export interface Addition {
+  readonly key: Uint8Array;
+  readonly amount: bigint;
+  readonly transaction: Transaction;
+}
+
+/**
+ * Returns the `add` for a batch that only increments, gets and sets the time to live of one key. It
+ * needs no read, so other listeners cannot make it fail. The increments must have one sign: then no
+ * sum in between overflows unless the last does.
+ *
+ * A batch without increments qualifies only if it is contended, since its key may be no counter.
+ */
+export function additionOf(jobs: readonly Job[], isContended: boolean): Addition | undefined {
+  const key = jobs[0]?.keys[0];
+  if (key === undefined) return undefined;
+  let amount: bigint | undefined;
+  let ttlMs: number | undefined;
+  for (const { steps, watched } of jobs) {
+    if (watched !== undefined && watched.length > 0) return undefined;
+    for (const step of steps) {
+      if (!equalBytes(step.args[1]!, key)) return undefined;
+      if (step.spec.apply === increment) {
+        const one = amountOf(step.args);
+        if (typeof one !== 'bigint' || one * (amount ?? 0n) < 0n) return undefined;
+        amount = (amount ?? 0n) + one;
+      } else if (step.spec.name !== 'get') {
+        ttlMs = ttlOf(step);
+        if (ttlMs === undefined) return undefined;
+      }
+    }
+  }
+  if (amount === undefined && (ttlMs === undefined || !isContended)) return undefined;
+  amount ??= 0n;
+  if (!isCounter(amount)) return undefined;
+  // The sum does not show whether the key existed, and only an increment does not care.
+  const mustExist = jobs[0]!.steps[0]?.spec.apply !== increment;
+  const transaction: Transaction = {
+    conditions: mustExist ? [{ kind: 'present', key }] : [],
+    writes: [{ kind: 'add', key, amount, ttlMs, isStrict: true }],
+  };
+  return { key, amount, transaction };
+}

@@ -1,0 +1,142 @@
+import { KvError } from '../../core/errors.js';
+import type { KeyState } from '../../core/snapshot.js';
+import type { Login } from '../../env/login.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { isErrorReply, type ErrorReply, type Reply } from '../reply.js';
+import { keysOf, type Args, type CommandSpec } from './command.js';
+import { expiryOf } from './commands/expiry.js';
+import { unconditionalEntryOf } from './commands/strings.js';
+import { DATA_LIMITS } from './data-limits.js';
+import type { ScriptStep } from './script-step.js';
+
+/** Who runs a command, and in which namespace. */
+export interface Target {
+  /** It must stay open until the reply. */
+  readonly login: Login;
+  readonly namespace: string;
+}
+
+/**
+ * What a step does to its keys. A `set` does not depend on what they hold, and a `delete` does only
+ * for its reply. An `update` may write what depends on them, so it needs serial mode.
+ */
+export type Access = 'read' | 'set' | 'delete' | 'update';
+
+/** One command of a job. */
+export interface Step {
+  readonly spec: CommandSpec;
+  readonly args: Args;
+  readonly access: Access;
+  /** The keys that can exist. A script adds those that it uses without declaring them. */
+  keys: readonly Uint8Array[];
+  /** A script, or the reason why it cannot run. */
+  readonly script: ScriptStep | ErrorReply | undefined;
+}
+
+/** A key as WATCH saw it. */
+export interface WatchedKey extends Pick<KeyState, 'found' | 'version'> {
+  readonly key: Uint8Array;
+}
+
+/** A job that failed as a whole. `isPartial` if some of its keys were written in `lww` mode. */
+export interface Failure {
+  readonly error: KvError;
+  readonly isPartial: boolean;
+}
+
+/** The reply of each step, or a failure, or the news that a watched key has changed. */
+export type JobResult = Reply[] | Failure | 'changed';
+
+/** Steps on one partition that apply together, or not at all. */
+export interface Job extends Target {
+  readonly steps: readonly Step[];
+  /** The distinct keys of the steps, and the watched ones. A script may add more. */
+  keys: readonly Uint8Array[];
+  /** Undefined unless the job comes from EXEC, which needs serial mode. */
+  readonly watched: readonly WatchedKey[] | undefined;
+  /** Returns two smaller jobs that replace this one, if its keys need not be atomic. */
+  readonly halve: (() => readonly JobContent[]) | undefined;
+  /** Monotonic time. It moves on while the job waits behind others that succeed. */
+  deadlineMs: number;
+  /** `committing`: its writes may apply, whatever happens to the job. */
+  state: 'waiting' | 'committing' | 'done';
+  readonly done: (result: JobResult) => void;
+}
+
+/** Returns the step of a command that is not a script. */
+export function stepOf(spec: CommandSpec, args: Args, wallMs: number): Step {
+  const keys = keysOf(spec, args);
+  const access = accessOf({ spec, args, keys }, wallMs);
+  // A command that must fail needs no key for that.
+  if (access === undefined) return { spec, args, access: 'read', keys: [], script: undefined };
+  return { spec, args, access, keys, script: undefined };
+}
+
+/** Returns undefined for a set that must fail. So a `set` always succeeds on a draft. */
+function accessOf(
+  { spec: { name, isWrite }, args, keys }: Pick<Step, 'spec' | 'args' | 'keys'>,
+  wallMs: number,
+): Access | undefined {
+  if (!isWrite) return 'read';
+  if (name === 'del' || name === 'unlink') return 'delete';
+  if (name === 'mset') return args.length === 1 + 2 * keys.length ? 'set' : undefined;
+  if (name !== 'set' && name !== 'setex' && name !== 'psetex') return 'update';
+  const entry = unconditionalEntryOf(args);
+  if (entry === undefined) return 'update';
+  if (isErrorReply(entry) || keys.length === 0) return undefined;
+  return entry.expiry.kind === 'at' && entry.expiry.atMs <= wallMs ? 'delete' : 'set';
+}
+
+/** Whether a job needs no read: it sets keys, and may then give them a time to live. */
+export function onlySets({ steps, watched }: Job): boolean {
+  if (watched !== undefined && watched.length > 0) return false;
+  if (steps.every(({ access }) => access === 'set')) return true;
+  const names = new Set<string>();
+  return steps.every((step) => {
+    if (step.access !== 'set')
+      return ttlOf(step) !== undefined && names.has(byteText(step.args[1]!));
+    for (const key of step.keys) names.add(byteText(key));
+    return true;
+  });
+}
+
+/** Returns the time to live of an EXPIRE or PEXPIRE without options. */
+export function ttlOf({ spec: { name }, args }: Step): number | undefined {
+  if ((name !== 'expire' && name !== 'pexpire') || args.length > 3) return undefined;
+  const expiry = expiryOf(args, { time: args[2]!, unit: name === 'expire' ? 'ex' : 'px' }, 'any');
+  return !isErrorReply(expiry) && expiry.kind === 'after' ? expiry.ttlMs : undefined;
+}
+
+/** What a caller decides about a job. */
+export type JobContent = Pick<Job, 'steps' | 'keys' | 'watched' | 'halve' | 'done'>;
+
+export function distinct(keys: readonly Uint8Array[]): readonly Uint8Array[] {
+  return keys.length < 2 ? keys : [...new Map(keys.map((key) => [byteText(key), key])).values()];
+}
+
+export function jobOf({ login, namespace }: Target, content: JobContent, deadlineMs: number): Job {
+  const { steps, keys, watched, halve, done } = content;
+  return { login, namespace, steps, keys, watched, halve, done, deadlineMs, state: 'waiting' };
+}
+
+/** Ends a job, unless its deadline already has. */
+export function finish(job: Job, result: JobResult): void {
+  if (job.state === 'done') return;
+  job.state = 'done';
+  job.done(result);
+}
+
+export function fail(job: Job, error: KvError): void {
+  finish(job, { error, isPartial: false });
+}
+
+export function isOpen(job: Job): boolean {
+  return job.state !== 'done';
+}
+
+export function tooManyKeys(count: number): KvError {
+  return new KvError(
+    'KV_USAGE',
+    `an atomic command, transaction or script can use at most ${DATA_LIMITS.keys} keys, and this one uses ${count}; split it`,
+  );
+}

@@ -1,0 +1,319 @@
+import { asKvError, KvError, type ErrorCode } from '../../core/errors.js';
+import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
+import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import type { Counter } from '../../env/metrics.js';
+import type { Random } from '../../env/random.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { isErrorReply, OK } from '../reply.js';
+import { Batch, type BatchEnd } from './batch.js';
+import { stringReply, unconditionalEntryOf } from './commands/strings.js';
+import { DATA_LIMITS } from './data-limits.js';
+import { fail, finish, isOpen, jobOf, tooManyKeys, type Job } from './job.js';
+import { readRequest, writeRequest, wrongMode } from './requests.js';
+
+/** What the queues of one listener share. */
+export interface QueueParts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly timeoutMs: number;
+  readonly isStrict: boolean;
+  readonly batches: Counter;
+  readonly conflicts: Counter;
+}
+
+/** How a queue reaches its owner. */
+export interface QueueOwner {
+  /** The queue is empty, and must take no further job. */
+  onIdle(): void;
+  /** Takes back a script without declared keys, which now has a partition. */
+  onPlaced(job: Job): void;
+}
+
+/** Refusals that no single command of a batch causes. */
+const OUTAGES = new Set<ErrorCode>([
+  'KV_UNAVAILABLE',
+  'KV_UNREACHABLE',
+  'KV_NOT_READY',
+  'KV_OVERLOADED',
+  'KV_READ_TIMEOUT',
+  'KV_WRITE_TIMEOUT',
+  'KV_CLOCK_SKEW',
+  'KV_PLAN_REFUSED',
+]);
+/** A request ends this share of the timeout before its jobs, so that they get its exact error. */
+const REQUEST_MARGIN = 0.02;
+/** A job with a smaller share of its time left does not start, since its outcome could be unknown. */
+const START_MARGIN = 0.1;
+/** A batch that takes a larger share of the timeout does not count as progress. */
+const SLOW_BATCH = 0.25;
+/** One in this many commits of a busy queue is followed by a pause, in which another listener can win. */
+const COMMITS_PER_TURN = 8;
+
+/** Runs the jobs of one identity on one partition in their order, one batch at a time. */
+export class PartitionQueue {
+  readonly #parts: QueueParts;
+  readonly #owner: QueueOwner;
+  readonly #hasPartition: boolean;
+  /** Oldest first, with those of the running batch. Bounded by the limits of the connections. */
+  #jobs: Job[];
+  #timer: Timer | undefined;
+  /** Halved after a refusal, until the job that causes it runs alone. */
+  #batchJobs: number = DATA_LIMITS.batchJobs;
+  /** Consecutive conflicts. */
+  #conflicts = 0;
+  #commits = 0;
+  #isModeStale = false;
+
+  constructor(first: Job, parts: QueueParts, owner: QueueOwner) {
+    this.#jobs = [first];
+    this.#hasPartition = first.keys.length > 0;
+    this.#parts = parts;
+    this.#owner = owner;
+  }
+
+  /** Starts the first job. A GET or unconditional SET needs no batch and no timer. */
+  start(): void {
+    const job = this.#jobs[0]!;
+    const request = directRequestOf(job);
+    if (request === undefined) return void this.#drain();
+    if (request.kind === 'put') job.state = 'committing';
+    job.login.execute(request, this.#parts.timeoutMs, (result) => this.#endDirect(job, result));
+  }
+
+  add(job: Job): void {
+    this.#jobs.push(job);
+    this.#setTimer(job);
+  }
+
+  #endDirect(job: Job, result: ClientResult | KvError): void {
+    if (result instanceof KvError && isDropped(result)) {
+      this.#isModeStale = true;
+      if (isOpen(job)) job.state = 'waiting';
+      return void this.#drain();
+    }
+    this.#jobs.shift();
+    const isIdle = this.#jobs.length === 0;
+    if (isIdle) this.#owner.onIdle();
+    if (result instanceof KvError) fail(job, result);
+    else finish(job, [result.kind === 'read' ? stringReply(valueIn(result)) : OK]);
+    if (!isIdle) void this.#drain();
+  }
+
+  async #drain(): Promise<void> {
+    for (this.#prune(); this.#jobs.length > 0; this.#prune()) {
+      this.#timer?.cancel();
+      this.#timer = undefined;
+      this.#setTimer(this.#jobs[0]!);
+      // Jobs that arrive from here on wait for the next batch, whose read starts after them.
+      const waiting = this.#jobs.slice(0, this.#batchJobs);
+      try {
+        await this.#attempt(waiting);
+      } catch (thrown) {
+        const error = asKvError(thrown);
+        for (const job of waiting) fail(job, job.state === 'committing' ? uncertain(error) : error);
+      }
+    }
+    this.#timer?.cancel();
+    this.#owner.onIdle();
+  }
+
+  /** Removes finished jobs, and those that must not start here. */
+  #prune(): void {
+    const { clock, timeoutMs } = this.#parts;
+    const earliestMs = clock.monotonicMs() + START_MARGIN * timeoutMs;
+    // A reply can add jobs to the array, and the loop visits those too.
+    for (const job of this.#jobs) {
+      if (!isOpen(job)) continue;
+      if (job.deadlineMs < earliestMs) fail(job, this.#timeoutOf(job));
+      else if (job.keys.length > DATA_LIMITS.keys) fail(job, tooManyKeys(job.keys.length));
+      else if (job.login.ended.aborted)
+        fail(job, new KvError('KV_FORBIDDEN', 'the login is no longer accepted; log in again'));
+    }
+    this.#jobs = this.#jobs.filter(isOpen);
+    if (this.#hasPartition) return;
+    const placed = this.#jobs.filter(({ keys }) => keys.length > 0);
+    this.#jobs = this.#jobs.filter(({ keys }) => keys.length === 0);
+    for (const job of placed) this.#owner.onPlaced(job);
+  }
+
+  /** @throws KvError if the namespace cannot be looked up */
+  async #attempt(waiting: readonly Job[]): Promise<void> {
+    const { clock, timeoutMs, isStrict, batches } = this.#parts;
+    const { login, namespace } = waiting[0]!;
+    const mode =
+      (this.#isModeStale ? undefined : login.modeOf(namespace)) ??
+      (await login.openNamespace(namespace, { create: false }));
+    this.#isModeStale = false;
+    for (const job of waiting) {
+      const refusal = modeRefusal(job, mode, isStrict);
+      if (refusal !== undefined) fail(job, refusal);
+    }
+    const jobs = leadingJobs(waiting.filter(isOpen), mode);
+    if (jobs.length === 0 || mode === 'siblings') return;
+    batches.inc();
+    const startMs = clock.monotonicMs();
+    const deadlineMs = jobs[jobs.length - 1]!.deadlineMs - REQUEST_MARGIN * timeoutMs;
+    const isContended = this.#conflicts > 0;
+    const end = await new Batch(jobs, { clock, mode, deadlineMs, isContended }).run();
+    if (end.kind === 'needs-namespace') return await this.#createNamespace(jobs);
+    const tookMs = Math.max(1, clock.monotonicMs() - startMs);
+    if ((end.kind === 'done' || end.kind === 'committed') && !isOpen(jobs[0]!))
+      this.#extendDeadlines(tookMs);
+    const waitMs = this.#waitAfter(end, tookMs);
+    if (waitMs > 0 && this.#jobs.some(isOpen))
+      await new Promise<void>((resolve) => clock.after(waitMs, resolve));
+  }
+
+  /** Creates the namespace for the first open job, which writes. If that fails, only it fails. */
+  async #createNamespace(jobs: readonly Job[]): Promise<void> {
+    const job = jobs.find(isOpen);
+    if (job === undefined) return;
+    try {
+      await job.login.openNamespace(job.namespace, { create: true });
+    } catch (thrown) {
+      // Whatever became of the namespace, the command has written nothing.
+      const { code, message, hints } = asKvError(thrown);
+      fail(job, new KvError(code, message, { hints, cause: thrown }));
+    }
+  }
+
+  /** Acts on the end of a batch, and returns the time until the next one. */
+  #waitAfter(end: BatchEnd, tookMs: number): number {
+    const { random, conflicts } = this.#parts;
+    if (end.kind === 'refused') return this.#handleRefusal(end.error, end.jobs.filter(isOpen));
+    const spanMs = Math.min(tookMs, DATA_LIMITS.backoffMs);
+    if (end.kind === 'conflict') {
+      conflicts.inc();
+      this.#conflicts += 1;
+      // The wait shrinks, so that the listener that has lost most often is the first to try again.
+      return (spanMs * random.nextFloat()) / this.#conflicts;
+    }
+    const wasContended = this.#conflicts > 0;
+    this.#conflicts = 0;
+    this.#batchJobs = Math.min(2 * this.#batchJobs, DATA_LIMITS.batchJobs);
+    // A listener that never pauses would win every time, and would not notice the others.
+    if (end.kind !== 'committed' || !(wasContended || ++this.#commits % COMMITS_PER_TURN === 0))
+      return 0;
+    return spanMs;
+  }
+
+  /**
+   * The time of a job counts from its turn, so a long queue that moves does not time out. In an
+   * outage it does not move, and all its jobs fail within one timeout.
+   */
+  #extendDeadlines(tookMs: number): void {
+    const { clock, timeoutMs } = this.#parts;
+    if (tookMs > SLOW_BATCH * timeoutMs) return;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    for (const job of this.#jobs) job.deadlineMs = deadlineMs;
+  }
+
+  #handleRefusal(error: KvError, jobs: readonly Job[]): number {
+    const [first] = jobs;
+    if (first === undefined) return 0;
+    if (isDropped(error)) {
+      this.#isModeStale = true;
+      return DATA_LIMITS.backoffMs;
+    }
+    if (OUTAGES.has(error.code)) for (const job of jobs) fail(job, error);
+    else if (jobs.length > 1) this.#batchJobs = Math.ceil(jobs.length / 2);
+    else if (error.code === 'KV_VALUE_TOO_LARGE' && first.halve !== undefined) {
+      first.state = 'done';
+      const halves = first.halve().map((half) => jobOf(first, half, first.deadlineMs));
+      this.#jobs.splice(this.#jobs.indexOf(first), 1, ...halves);
+    } else fail(first, error);
+    return 0;
+  }
+
+  /** Makes sure that a timer runs. Deadlines rise along the queue, so one timer serves all jobs. */
+  #setTimer(oldest: Job): void {
+    const { clock } = this.#parts;
+    this.#timer ??= clock.after(Math.max(0, oldest.deadlineMs - clock.monotonicMs()), () => {
+      const nowMs = clock.monotonicMs();
+      for (const job of this.#jobs) if (job.deadlineMs <= nowMs) fail(job, this.#timeoutOf(job));
+      this.#timer = undefined;
+      const next = this.#jobs.find(isOpen);
+      if (next !== undefined) this.#setTimer(next);
+    });
+  }
+
+  #timeoutOf({ state }: Job): KvError {
+    const timeout = formatDuration(this.#parts.timeoutMs);
+    if (state === 'committing')
+      return uncertain(
+        new KvError('KV_WRITE_TIMEOUT', `the write was not confirmed within ${timeout}`),
+      );
+    const cause =
+      this.#conflicts > 0
+        ? 'other clients kept changing its keys'
+        : 'the replicas, or earlier commands on its keys, were too slow';
+    return new KvError('KV_UNAVAILABLE', `the command could not run within ${timeout}: ${cause}`);
+  }
+}
+
+/** Returns the one request that runs a job, if it is a GET or an unconditional SET. */
+function directRequestOf(job: Job): ClientRequest | undefined {
+  const { steps, keys, watched, login, namespace } = job;
+  const step = steps[0];
+  const key = keys[0];
+  if (watched !== undefined || step === undefined || steps.length > 1 || key === undefined)
+    return undefined;
+  const mode = login.modeOf(namespace);
+  if (mode !== 'serial' && mode !== 'lww') return undefined;
+  if (step.spec.name === 'get') return readRequest('get', namespace, key);
+  if (step.access !== 'set' || step.spec.name === 'mset') return undefined;
+  const entry = unconditionalEntryOf(step.args);
+  return entry === undefined || isErrorReply(entry)
+    ? undefined
+    : writeRequest(namespace, { key, entry });
+}
+
+function valueIn({ found, value }: ClientResult & { kind: 'read' }): Uint8Array | undefined {
+  return found ? (value ?? new Uint8Array(0)) : undefined;
+}
+
+/** Returns the jobs from the front of the queue that fit one batch. */
+function leadingJobs(jobs: readonly Job[], mode: NamespaceMode | undefined): readonly Job[] {
+  if (jobs.length < 2) return jobs;
+  // Without transactions, the order of two keys holds only if one request follows the other.
+  const keysMax = mode === 'lww' ? 1 : DATA_LIMITS.keys;
+  const names = new Set<string>();
+  for (const [at, { keys }] of jobs.entries()) {
+    for (const key of keys) names.add(byteText(key));
+    if (at > 0 && names.size > keysMax) return jobs.slice(0, at);
+  }
+  return jobs;
+}
+
+function modeRefusal(
+  job: Job,
+  mode: NamespaceMode | undefined,
+  isStrict: boolean,
+): KvError | undefined {
+  if (mode === undefined || mode === 'serial') return undefined;
+  const { namespace, steps, keys, watched } = job;
+  if (watched !== undefined) return wrongMode('MULTI', namespace, mode);
+  for (const { spec, access } of steps) {
+    const name = spec.name.toUpperCase();
+    if (mode === 'siblings' || access === 'update')
+      return wrongMode(
+        name === 'SET' && mode === 'lww' ? 'a conditional SET' : name,
+        namespace,
+        mode,
+      );
+    if (isStrict && access !== 'read' && keys.length > 1)
+      return wrongMode(`with --redis-strict, ${name} of several keys`, namespace, mode);
+  }
+  return undefined;
+}
+
+/** Whether the namespace was dropped after its mode was looked up. */
+function isDropped({ code, outcome }: KvError): boolean {
+  return code === 'KV_NAMESPACE_UNKNOWN' && outcome === 'not_applied';
+}
+
+function uncertain({ code, message }: KvError): KvError {
+  return new KvError(code, message, { outcome: 'unknown' });
+}

@@ -1,0 +1,112 @@
+import { KvError } from '../../core/errors.js';
+import type { Clock } from '../../env/clock.js';
+import { assert } from '../../stdx/assert.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { formatSize } from '../../stdx/size.js';
+import { isErrorReply, OK, type Reply } from '../reply.js';
+import { DATA_LIMITS } from './data-limits.js';
+import type { Change, Draft } from './draft.js';
+import { failureReply } from './failure-reply.js';
+import { distinct, isOpen, type Job, type Step } from './job.js';
+import type { ScriptStep } from './script-step.js';
+
+/** The reply of each step, a limit that the job broke, or the news that a script needs more keys. */
+export type StepsResult = Reply[] | KvError | 'missing-keys';
+
+/** Runs the steps of a job on its own draft. Most jobs need no promise. */
+export function runSteps(job: Job, draft: Draft, clock: Clock): StepsResult | Promise<StepsResult> {
+  const step = job.steps[0];
+  if (job.steps.length > 1 || step === undefined || step.script !== undefined)
+    return runSlowly(job, draft, clock);
+  const reply = runCommand(step, draft);
+  return replySizeRefusal(replyBytes(reply)) ?? [reply];
+}
+
+/** Runs a step that is not a script. */
+export function runCommand({ spec, args }: Step, draft: Draft): Reply {
+  assert(spec.apply !== undefined, 'the command is a pure function');
+  return draft.run(spec.apply, args);
+}
+
+async function runSlowly(job: Job, draft: Draft, clock: Clock): Promise<StepsResult> {
+  const replies: Reply[] = [];
+  let bytes = 0;
+  let turnEnd: number = DATA_LIMITS.turnWorkBytes;
+  for (const step of job.steps) {
+    const { script } = step;
+    const reply =
+      typeof script === 'function'
+        ? await runScript(script, { job, step }, draft)
+        : (script ?? runCommand(step, draft));
+    if (reply === 'missing-keys') return reply;
+    replies.push(reply);
+    bytes += replyBytes(reply);
+    const refusal = replySizeRefusal(bytes) ?? writeSizeRefusal(draft);
+    if (refusal !== undefined) return refusal;
+    if (draft.workBytes >= turnEnd) {
+      turnEnd = draft.workBytes + DATA_LIMITS.turnWorkBytes;
+      await new Promise<void>((resolve) => clock.after(0, resolve));
+    }
+    if (!isOpen(job)) break;
+  }
+  return replies;
+}
+
+async function runScript(
+  script: ScriptStep,
+  { job, step }: { readonly job: Job; readonly step: Step },
+  draft: Draft,
+): Promise<Reply | 'missing-keys'> {
+  const result = await script({
+    ...draft.basis,
+    entries: new Map(step.keys.map((key) => [byteText(key), draft.get(key)])),
+  });
+  if (result.kind === 'missing-keys') {
+    step.keys = distinct([...step.keys, ...result.keys]);
+    job.keys = distinct([...job.keys, ...result.keys]);
+    return result.kind;
+  }
+  const refusal = result.changes.length > 0 ? job.login.refusal('write', job.namespace) : undefined;
+  if (refusal !== undefined) return failureReply(refusal);
+  // As in Redis, a script that raises an error keeps what it wrote before.
+  draft.run(applyChanges, result.changes);
+  return result.reply;
+}
+
+function applyChanges(draft: Draft, changes: readonly Change[]): Reply {
+  for (const { key, entry } of changes) draft.set(key, entry);
+  return OK;
+}
+
+/** Counts the bytes of a change as a transaction does. */
+export function changeBytes(change: Change | undefined): number {
+  return change === undefined ? 0 : change.key.length + (change.entry?.stored.length ?? 0);
+}
+
+function writeSizeRefusal(draft: Draft): KvError | undefined {
+  if (draft.workBytes <= DATA_LIMITS.transactionBytes) return undefined;
+  let bytes = 0;
+  for (const change of draft.changes.values()) bytes += changeBytes(change);
+  if (bytes <= DATA_LIMITS.transactionBytes) return undefined;
+  return new KvError(
+    'KV_VALUE_TOO_LARGE',
+    `a transaction or script can write at most ${formatSize(DATA_LIMITS.transactionBytes)}; split it`,
+  );
+}
+
+/** Estimates the size of a reply. */
+export function replyBytes(reply: Reply): number {
+  if (reply instanceof Uint8Array) return DATA_LIMITS.replyItemBytes + reply.length;
+  if (typeof reply !== 'object' || reply === null) return DATA_LIMITS.replyItemBytes;
+  if (isErrorReply(reply)) return reply.text.length;
+  const items = 'kind' in reply ? (reply.kind === 'map' ? reply.items : []) : reply;
+  return items.reduce((sum: number, item) => sum + replyBytes(item), DATA_LIMITS.replyItemBytes);
+}
+
+export function replySizeRefusal(bytes: number): KvError | undefined {
+  if (bytes <= DATA_LIMITS.replyBytes) return undefined;
+  return new KvError(
+    'KV_VALUE_TOO_LARGE',
+    `a reply can have at most ${formatSize(DATA_LIMITS.replyBytes)}; read less at a time`,
+  );
+}

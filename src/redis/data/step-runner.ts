@@ -1,0 +1,141 @@
+import { KvError } from '../../core/errors.js';
+import { formatSize } from '../../stdx/size.js';
+import type { ErrorReply, Reply } from '../reply.js';
+import { DATA_LIMITS } from './data-limits.js';
+import { failureReply } from './failure-reply.js';
+import {
+  distinct,
+  jobOf,
+  type JobContent,
+  type Step,
+  type Target,
+  type WatchedKey,
+} from './job.js';
+import type { PartitionQueues, Scope } from './partition-queues.js';
+import { groupsOf, isBulk, isSplittable, SplitRun, writes } from './split.js';
+import { atomicRefusal } from './watch.js';
+
+/** A command, or the commands of a transaction. */
+export interface Work {
+  readonly steps: readonly Step[];
+  /** Undefined unless it is a transaction. */
+  readonly watched: readonly WatchedKey[] | undefined;
+  /** Gets the reply of each step, the error of the whole, or the news that a watched key changed. */
+  readonly done: (result: Reply[] | ErrorReply | 'changed') => void;
+}
+
+/** Turns the commands of one connection into jobs: one if they are atomic, else one for each group. */
+export class StepRunner {
+  readonly #queues: PartitionQueues;
+  readonly #id: number;
+  /** The jobs in flight, and their keys. */
+  #jobs = 0;
+  #keys = 0;
+  /** The names of the queues, and what they were made from. */
+  #scope = { prefix: '', keyless: '', identity: '', namespace: '', isShared: true };
+
+  constructor(queues: PartitionQueues, id: number) {
+    this.#queues = queues;
+    this.#id = id;
+  }
+
+  /** Whether all groups of so many keys can be queued now, which fixes their order. */
+  hasRoomFor(keyCount: number): boolean {
+    return keyCount <= 1 || this.#keys + keyCount <= DATA_LIMITS.splitKeys;
+  }
+
+  run(target: Target, work: Work): void {
+    const { steps, watched, done } = work;
+    const maySplit =
+      watched === undefined
+        ? steps[0]!.keys.length > 1 && isBulk(steps[0]!)
+        : watched.length === 0 && isSplittable(steps);
+    if (maySplit && this.#split(target, work)) return;
+    const keys = keysOfWork(work);
+    const refusal = atomicRefusal(keys);
+    if (refusal !== undefined) return done(refusal);
+    this.#submit(target, {
+      steps,
+      keys,
+      watched,
+      halve: undefined,
+      done: (result) =>
+        done(Array.isArray(result) || result === 'changed' ? result : failureReply(result.error)),
+    });
+  }
+
+  /** Returns false if the work fits one transaction after all. */
+  #split(target: Target, work: Work): boolean {
+    const { steps, watched, done } = work;
+    const { options, splitWrites, partialWrites } = this.#queues;
+    const groups = groupsOf(steps);
+    const isTransaction = watched !== undefined;
+    const isWrite = writes(steps);
+    if (isTransaction && groups.length <= 1) return false;
+    if (isWrite && groups.length > 1 && options.isStrict) {
+      const message = `with --redis-strict, a command or transaction can write at most ${formatSize(DATA_LIMITS.transactionBytes)}; split it`;
+      done(
+        atomicRefusal(keysOfWork(work)) ?? failureReply(new KvError('KV_VALUE_TOO_LARGE', message)),
+      );
+      return true;
+    }
+    if (isWrite && groups.length > 1) splitWrites.inc();
+    const mayHalve = !(isWrite && options.isStrict);
+    const submit = (job: JobContent): void => this.#submit(target, job);
+    new SplitRun({ steps, groups, isTransaction, mayHalve, partialWrites, submit, done }).advance();
+    return true;
+  }
+
+  #submit(target: Target, content: JobContent): void {
+    const { clock, timeoutMs } = this.#queues.options;
+    const scope = this.#scopeOf(target);
+    this.#queues.submit(
+      scope,
+      jobOf(target, this.#counted(content), clock.monotonicMs() + timeoutMs),
+    );
+  }
+
+  /** Counts a job as in flight until it ends, or until its halves replace it. */
+  #counted({ steps, keys, watched, halve, done }: JobContent): JobContent {
+    const count = (sign: number): void => {
+      this.#jobs += sign;
+      this.#keys += sign * keys.length;
+    };
+    count(1);
+    return {
+      steps,
+      keys,
+      watched,
+      halve:
+        halve &&
+        (() => {
+          count(-1);
+          return halve().map((half) => this.#counted(half));
+        }),
+      done: (result) => {
+        count(-1);
+        done(result);
+      },
+    };
+  }
+
+  /**
+   * Connections share queues so that they share batches. In `lww` mode different keys cannot share
+   * one, so a connection has its own queues. It changes over only while none of its jobs waits.
+   */
+  #scopeOf({ login, namespace }: Target): Scope {
+    const { identity } = login;
+    const old = this.#scope;
+    const isShared = this.#jobs > 0 ? old.isShared : login.modeOf(namespace) !== 'lww';
+    if (identity !== old.identity || namespace !== old.namespace || isShared !== old.isShared) {
+      const prefix = JSON.stringify([identity, namespace, isShared ? 0 : this.#id]);
+      this.#scope = { prefix, keyless: `${this.#id}${prefix}`, identity, namespace, isShared };
+    }
+    return this.#scope;
+  }
+}
+
+function keysOfWork({ steps, watched }: Work): readonly Uint8Array[] {
+  if (watched === undefined) return distinct(steps[0]!.keys);
+  return distinct([...watched.map(({ key }) => key), ...steps.flatMap(({ keys }) => keys)]);
+}

@@ -1,0 +1,60 @@
+import { KvError } from '../../core/errors.js';
+import { partitionOf } from '../../core/ring/token.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { equalBytes } from '../../stdx/bytes.js';
+import { errorReply, type ErrorReply } from '../reply.js';
+import { DATA_LIMITS } from './data-limits.js';
+import { crossSlotReply, failureReply } from './failure-reply.js';
+import { distinct, tooManyKeys, type Target, type WatchedKey } from './job.js';
+import { execute, snapshotIn, snapshotRequest, wrongMode } from './requests.js';
+
+/** The keys that a connection watches. They share a partition. */
+export interface Watch {
+  readonly namespace: string;
+  readonly keys: readonly WatchedKey[];
+}
+
+export const OTHER_DATABASE = errorReply(
+  'CROSSSLOT a transaction and the keys that it watches must be in one database',
+);
+
+/** Returns the error for distinct keys that one atomic step cannot use. */
+export function atomicRefusal(keys: readonly Uint8Array[]): ErrorReply | undefined {
+  if (keys.length < 2) return undefined;
+  const partition = partitionOf(keys[0]!);
+  const other = keys.find((key) => !equalBytes(partitionOf(key), partition));
+  if (other !== undefined) return crossSlotReply(keys[0]!, other);
+  return keys.length > DATA_LIMITS.keys ? failureReply(tooManyKeys(keys.length)) : undefined;
+}
+
+/**
+ * Reads the versions of further keys. A key that is already watched keeps its first version.
+ * @throws KvError
+ */
+export async function extendWatch(
+  watch: Watch | undefined,
+  { login, namespace, keys }: Target & { readonly keys: readonly Uint8Array[] },
+  timeoutMs: number,
+): Promise<Watch | ErrorReply> {
+  const known = watch?.keys ?? [];
+  if (known.length > 0 && watch?.namespace !== namespace) return OTHER_DATABASE;
+  const names = new Set(known.map(({ key }) => byteText(key)));
+  // The copies do not keep the connection's input alive.
+  const added = distinct(keys)
+    .filter((key) => !names.has(byteText(key)))
+    .map((key) => new Uint8Array(key));
+  const refusal = atomicRefusal([...known.map(({ key }) => key), ...added]);
+  if (refusal !== undefined) return refusal;
+  const mode = login.modeOf(namespace) ?? (await login.openNamespace(namespace, { create: false }));
+  if (mode !== undefined && mode !== 'serial') throw wrongMode('WATCH', namespace, mode);
+  const snapshot =
+    mode === undefined || added.length === 0
+      ? undefined
+      : snapshotIn(await execute(login, snapshotRequest(namespace, added, true), timeoutMs));
+  if (snapshot instanceof KvError) throw snapshot;
+  const states = added.map((key, at) => {
+    const state = snapshot?.entries[at];
+    return { key, found: state?.found ?? false, version: state?.version };
+  });
+  return { namespace, keys: [...known, ...states] };
+}
