@@ -53,8 +53,8 @@ it('operations that never get their turn fail as not applied, within their timeo
   const failure = { code: 'KV_RATE_LIMITED', outcome: 'not_applied' };
   expect(await nodes.end(Promise.all(puts))).toMatchObject(Array(50).fill(failure));
   expect(nodes.scheduler.nowMs()).toBeLessThan(1_000);
-  // Without growing pauses, 25 more would follow the first 50.
-  expect(nodes.requests.length).toBeLessThan(65);
+  // Without growing pauses, one more would follow every 30 ms.
+  expect(nodes.requests.length).toBeLessThan(75);
 });
 
 it.each(['KV_CANCELLED', 'KV_UNREACHABLE'])(
