@@ -5,6 +5,7 @@ import type { LogIn } from '../env/login.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import { formatSize } from '../stdx/size.js';
 import { Client, loginFailure } from './client.js';
+import { wordOf } from './data/commands/arguments.js';
 import type { DataCommands } from './data/data-commands.js';
 import { failureReply } from './data/failure-reply.js';
 import { LISTENER_LIMITS } from './listener-limits.js';
@@ -12,7 +13,7 @@ import { ReplyWriter } from './reply-writer.js';
 import { errorReply, isErrorReply, type ErrorReply, type Reply } from './reply.js';
 import { RequestParser, type ParsedCommand, type ParseProblem } from './request-parser.js';
 import { resolve, type CommandLookup } from './server/command-lookup.js';
-import { wordOf, type Command } from './server/listener-command.js';
+import type { Command } from './server/listener-command.js';
 import type { CloseReason, ListenerMetrics } from './server/listener-metrics.js';
 import type { Listener } from './server/listener.js';
 
@@ -254,9 +255,8 @@ export class Connection {
     if (!client.hasLogin || this.#context.listener.settings.isStrict) return true;
     if ('run' in command) return command.isBarrier === true;
     // A partition's commands keep their order only within one identity.
-    return (
-      client.login.identity !== this.#identity || client.parts.session.isBarrier(command, args)
-    );
+    const hasChanged = this.#slots.size > 0 && client.login.identity !== this.#identity;
+    return hasChanged || client.parts.session.isBarrier(command, args);
   }
 
   #run(command: Command, { args }: ParsedCommand, slot: Slot): void {
@@ -278,7 +278,7 @@ export class Connection {
           reply.then(done, (error: unknown) => done(this.#failure(error)));
         else done(reply);
       } else if (command.inMulti === 'refused') this.#refuse(slot, NOT_IN_MULTI);
-      else done(session.queue(() => command.run({ args, client, listener })));
+      else done(session.queue(() => command.run({ args, client, listener }), args));
     } catch (error) {
       this.#refuse(slot, this.#failure(error));
     }
@@ -299,7 +299,7 @@ export class Connection {
 
   /** A web page can make a browser post to this port, and the body would run as inline commands. */
   #closesOnHttp({ args }: ParsedCommand): boolean {
-    const word = wordOf(args[0]);
+    const word = wordOf(args[0]!);
     if (word !== 'post' && word !== 'host:') return false;
     this.#context.metrics.closed('protocol');
     this.#client.isClosing = true;

@@ -24,7 +24,7 @@ export interface CommandSpec {
   readonly isWrite: boolean;
 }
 
-export function hasValidArity({ arity }: CommandSpec, args: Args): boolean {
+export function hasValidArity({ arity }: Pick<CommandSpec, 'arity'>, args: Args): boolean {
   return arity < 0 ? args.length >= -arity : args.length === arity;
 }
 

@@ -1,12 +1,10 @@
 import { utf8Encode } from '../../stdx/bytes.js';
-import type { Args } from '../data/command.js';
+import { hasValidArity, type Args } from '../data/command.js';
+import { SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
 import { errorReply, type Reply } from '../reply.js';
 import {
-  acceptsCount,
   container,
-  integerOf,
-  SYNTAX_ERROR,
-  wordOf,
+  numberOf,
   type Call,
   type Command,
   type ListenerCommand,
@@ -41,7 +39,7 @@ export function commandInfo(table: ReadonlyMap<string, Command>): ListenerComman
   };
   const list = ({ args }: Call): Reply =>
     args.length > 2 ? SYNTAX_ERROR : withSubcommands().map(({ name }) => utf8Encode(name));
-  const getKeys = ({ args }: Call): Reply => keysOf(table.get(wordOf(args[2])), args.slice(2));
+  const getKeys = ({ args }: Call): Reply => keysOf(table.get(wordOf(args[2]!)), args.slice(2));
   // DOCS is left out: after its refusal, redis-cli uses its own hints, which are complete.
   return container({ name: 'command', group: 'server', arity: -1, run: all }, [
     { name: 'count', arity: 2, run: () => table.size },
@@ -81,10 +79,10 @@ function keysOf(command: Command | undefined, args: Args): Reply {
   const isScript = command.name.startsWith('eval');
   const [first, last, step] = 'keys' in command ? command.keys : [0, 0, 0];
   if (first === 0 && !isScript) return errorReply('ERR The command has no key arguments');
-  if (!acceptsCount(command, args.length))
+  if (!hasValidArity(command, args))
     return errorReply('ERR Invalid number of arguments specified for command');
   if (isScript) {
-    const count = integerOf(args[2]) ?? 0;
+    const count = numberOf(args[2]!) ?? 0;
     return count < 0 || 3 + count > args.length ? [] : args.slice(3, 3 + count);
   }
   const end = last < 0 ? args.length + last : last;

@@ -1,22 +1,15 @@
 import { byteText } from '../../stdx/byte-text.js';
 import { DATA_COMMANDS } from '../data/command-table.js';
-import type { Args } from '../data/command.js';
+import { hasValidArity, arityError, type Args } from '../data/command.js';
+import { wordOf } from '../data/commands/arguments.js';
 import { errorReply, type ErrorReply } from '../reply.js';
 import { commandInfo } from './command-info.js';
 import { CONNECTION_COMMANDS } from './connection-commands.js';
 import { DATABASE_COMMANDS } from './database-commands.js';
-import {
-  acceptsCount,
-  shown,
-  wordOf,
-  wrongArity,
-  type Command,
-  type ListenerCommand,
-} from './listener-command.js';
+import { shown, SHOWN_BYTES, type Command, type ListenerCommand } from './listener-command.js';
 import { SERVER_COMMANDS } from './server-commands.js';
 
 const NAME_BYTES = 32;
-const SHOWN_BYTES = 128;
 
 /** All commands that a listener knows, by name. */
 export class CommandLookup {
@@ -41,16 +34,18 @@ export class CommandLookup {
 /** Returns the command or subcommand to run, or the error for a wrong name or arity. */
 export function resolve(named: Command | undefined, args: Args): Command | ErrorReply {
   if (named === undefined) return unknownCommand(args);
+  // The session checks the arity of its commands, because a wrong one can end a transaction.
+  if (!('run' in named)) return named;
   let command: Command | undefined = named;
-  if ('run' in named && named.subcommands !== undefined && args.length > 1) {
-    const name = `${named.name}|${wordOf(args[1])}`;
+  if (named.subcommands !== undefined && args.length > 1) {
+    const name = `${named.name}|${wordOf(args[1]!)}`;
     command = named.subcommands.find((one) => one.name === name);
   }
   if (command === undefined)
     return errorReply(
       `ERR unknown subcommand '${shown(args[1])}'. Try ${named.name.toUpperCase()} HELP.`,
     );
-  return acceptsCount(command, args.length) ? command : wrongArity(command.name);
+  return hasValidArity(command, args) ? command : arityError(command.name);
 }
 
 function unknownCommand(args: Args): ErrorReply {

@@ -2,20 +2,11 @@ import { expected } from '../../core/errors.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { loginFailure, type Client } from '../client.js';
-import type { Args } from '../data/command.js';
+import { arityError, type Args } from '../data/command.js';
+import { NOT_AN_INTEGER, SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
 import { LISTENER_LIMITS } from '../listener-limits.js';
 import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../reply.js';
-import {
-  container,
-  integerOf,
-  NOT_AN_INTEGER,
-  shown,
-  SYNTAX_ERROR,
-  wordOf,
-  wrongArity,
-  type Call,
-  type ListenerCommand,
-} from './listener-command.js';
+import { container, numberOf, shown, type Call, type ListenerCommand } from './listener-command.js';
 import { REDIS_VERSION } from './listener.js';
 
 const PONG: Reply = { kind: 'status', text: 'PONG' };
@@ -53,18 +44,18 @@ export const CONNECTION_COMMANDS: readonly ListenerCommand[] = [
 ];
 
 function ping({ args }: Call): Reply {
-  return args.length > 2 ? wrongArity('ping') : (args[1] ?? PONG);
+  return args.length > 2 ? arityError('ping') : (args[1] ?? PONG);
 }
 
 async function hello({ args, client }: Call): Promise<Reply> {
-  const protocol = args.length > 1 ? integerOf(args[1]) : client.protocol;
+  const protocol = args.length > 1 ? numberOf(args[1]!) : client.protocol;
   if (protocol === undefined)
     return errorReply('ERR Protocol version is not an integer or out of range');
   if (protocol !== 2 && protocol !== 3) return errorReply('NOPROTO unsupported protocol version');
   let login: Args | undefined;
   let name: string | ErrorReply = client.name;
   for (let at = 2; at < args.length; at++) {
-    const option = wordOf(args[at]);
+    const option = wordOf(args[at]!);
     if (option === 'auth' && at + 2 < args.length) login = [args[++at]!, args[++at]!];
     else if (option === 'setname' && at + 1 < args.length) name = labelOf(args[++at]!);
     else return errorReply(`ERR Syntax error in HELLO option '${shown(args[at])}'`);
@@ -134,7 +125,7 @@ function reset({ client }: Call): Reply {
 }
 
 function select({ args, client }: Call): Reply {
-  const database = integerOf(args[1]);
+  const database = numberOf(args[1]!);
   if (database === undefined) return NOT_AN_INTEGER;
   if (database !== (database | 0))
     return errorReply('ERR value is out of range, value must between -2147483648 and 2147483647');
@@ -146,8 +137,8 @@ function select({ args, client }: Call): Reply {
 
 /** As a barrier, WAIT starts once the earlier writes are durable. A standalone server has no replicas. */
 function wait({ args }: Call): Reply {
-  if (integerOf(args[1]) === undefined) return NOT_AN_INTEGER;
-  const timeoutMs = integerOf(args[2]);
+  if (numberOf(args[1]!) === undefined) return NOT_AN_INTEGER;
+  const timeoutMs = numberOf(args[2]!);
   if (timeoutMs === undefined) return errorReply('ERR timeout is not an integer or out of range');
   return timeoutMs < 0 ? errorReply('ERR timeout is negative') : 0;
 }
@@ -160,7 +151,7 @@ function setName({ args, client }: Call): Reply {
 }
 
 function setInfo({ args, client }: Call): Reply {
-  const attribute = wordOf(args[2]);
+  const attribute = wordOf(args[2]!);
   if (attribute !== 'lib-name' && attribute !== 'lib-ver')
     return errorReply(`ERR Unrecognized option '${shown(args[2])}'`);
   const value = labelOf(args[3]!, shown(args[2]));
@@ -183,15 +174,15 @@ function listClients(call: Call): Reply {
   const own = [...listener.clients].filter(
     (other) => other.hasLogin && other.login.user === client.login.user,
   );
-  const filter = wordOf(args[2]);
   if (args.length === 2) return describe(own, call);
+  const filter = wordOf(args[2]!);
   if (filter === 'type' && args.length === 4) {
-    const type = wordOf(args[3]);
+    const type = wordOf(args[3]!);
     if (CLIENT_TYPES.includes(type)) return describe(type === 'normal' ? own : [], call);
     return errorReply(`ERR Unknown client type '${shown(args[3])}'`);
   }
   if (filter !== 'id' || args.length === 3) return SYNTAX_ERROR;
-  const ids = new Set(args.slice(3).map(integerOf));
+  const ids = new Set(args.slice(3).map(numberOf));
   if (ids.has(undefined)) return errorReply('ERR Invalid client ID');
   return describe(
     own.filter(({ parts }) => ids.has(parts.id)),

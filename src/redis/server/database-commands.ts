@@ -1,17 +1,12 @@
 import { expected, KvError } from '../../core/errors.js';
 import { tokenOf } from '../../core/ring/token.js';
+import { SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
 import { failureReply } from '../data/failure-reply.js';
 import { compileGlob } from '../glob.js';
 import { LISTENER_LIMITS } from '../listener-limits.js';
 import { errorReply, isErrorReply, OK, type Reply } from '../reply.js';
 import { KeyPages } from './key-pages.js';
-import {
-  SYNTAX_ERROR,
-  wordOf,
-  type Call,
-  type Database,
-  type ListenerCommand,
-} from './listener-command.js';
+import type { Call, Database, ListenerCommand } from './listener-command.js';
 import { scan } from './scan-command.js';
 
 const COUNTED_KEYS = 10_000;
@@ -79,7 +74,7 @@ async function countKeys(call: Call): Promise<Reply> {
 /** Deletes key by key, because dropping the namespace would lose its grants and settings. */
 async function flush(call: Call, which: 'selected' | 'all'): Promise<Reply> {
   const { args, client, listener } = call;
-  if (args.length > 2 || (args.length === 2 && !['sync', 'async'].includes(wordOf(args[1]))))
+  if (args.length > 2 || (args.length === 2 && !['sync', 'async'].includes(wordOf(args[1]!))))
     return SYNTAX_ERROR;
   const others = which === 'all' ? listener.namespaces : [];
   const modes = await Promise.all(

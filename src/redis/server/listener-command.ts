@@ -1,9 +1,9 @@
 import type { Login } from '../../env/login.js';
-import { byteText } from '../../stdx/byte-text.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import type { Client } from '../client.js';
-import type { Args, CommandSpec } from '../data/command.js';
-import { errorReply, type ErrorReply, type Reply } from '../reply.js';
+import { arityError, type Args, type CommandSpec } from '../data/command.js';
+import { integerOf } from '../data/commands/arguments.js';
+import type { Reply } from '../reply.js';
 import type { Listener } from './listener.js';
 
 /** One use of a command that the listener answers itself. */
@@ -34,34 +34,18 @@ export interface Database {
   readonly namespace: string;
 }
 
-export const SYNTAX_ERROR = errorReply('ERR syntax error');
-export const NOT_AN_INTEGER = errorReply('ERR value is not an integer or out of range');
-
-const WORD_BYTES = 128;
-
-export function acceptsCount({ arity }: Pick<Command, 'arity'>, count: number): boolean {
-  return arity < 0 ? count >= -arity : count === arity;
-}
-
-export function wrongArity(name: string): ErrorReply {
-  return errorReply(`ERR wrong number of arguments for '${name}' command`);
-}
-
-/** Returns a name or an option in lower case. A long argument matches none. */
-export function wordOf(arg: Uint8Array | undefined): string {
-  return arg === undefined || arg.length > WORD_BYTES ? '' : byteText(arg).toLowerCase();
-}
+/** The most of a client's text that an error message repeats. */
+export const SHOWN_BYTES = 128;
 
 /** Returns the start of an argument, for an error message. */
-export function shown(arg: Uint8Array | undefined, maxBytes = WORD_BYTES): string {
+export function shown(arg: Uint8Array | undefined, maxBytes = SHOWN_BYTES): string {
   return arg === undefined ? '' : utf8Decode(arg.subarray(0, maxBytes));
 }
 
-/** Parses a 64-bit integer as Redis does. Beyond 2^53 the result is rounded. */
-export function integerOf(arg: Uint8Array | undefined): number | undefined {
-  const text = wordOf(arg);
-  if (!/^(0|-?[1-9]\d*)$/.test(text)) return undefined;
-  return BigInt.asIntN(64, BigInt(text)) === BigInt(text) ? Number(text) : undefined;
+/** Parses a 64-bit integer. Beyond 2^53 the result is rounded. */
+export function numberOf(arg: Uint8Array): number | undefined {
+  const integer = integerOf(arg);
+  return integer === undefined ? undefined : Number(integer);
 }
 
 /** Builds a command that needs one of these subcommands, and adds HELP to them. */
@@ -78,7 +62,7 @@ export function container(
   return {
     arity: -2,
     flags: [],
-    run: () => wrongArity(name),
+    run: () => arityError(name),
     subcommands: [...subcommands, { name: 'help', arity: 2, run: () => help }].map((one) => ({
       ...one,
       group,

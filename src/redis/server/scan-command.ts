@@ -4,18 +4,12 @@ import type { ScannedKey } from '../../core/scan/scan-messages.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import type { Args } from '../data/command.js';
+import { NOT_AN_INTEGER, SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
 import { isHash } from '../data/stored-value.js';
 import { compileGlob, type Glob } from '../glob.js';
 import { errorReply, isErrorReply, type ErrorReply, type Reply } from '../reply.js';
 import { KeyPages, type PageOptions } from './key-pages.js';
-import {
-  integerOf,
-  NOT_AN_INTEGER,
-  shown,
-  SYNTAX_ERROR,
-  wordOf,
-  type Call,
-} from './listener-command.js';
+import { numberOf, shown, type Call } from './listener-command.js';
 
 interface ScanOptions {
   readonly glob: Glob | undefined;
@@ -40,7 +34,7 @@ const FORGOTTEN_CURSOR = errorReply(
 /** Runs SCAN. A cursor is the next token plus one, so any listener can continue from it. */
 export async function scan(call: Call): Promise<Reply> {
   const { args, listener } = call;
-  const text = wordOf(args[1]);
+  const text = wordOf(args[1]!);
   const cursor = Number(text);
   if (!/^\d+$/.test(text) || !Number.isSafeInteger(cursor)) return INVALID_CURSOR;
   const token = Math.max(0, (cursor % REMEMBERED) - 1);
@@ -106,9 +100,10 @@ function optionsOf(args: Args): ScanOptions | ErrorReply {
   let type: string | undefined;
   for (let at = 2; at < args.length; at += 2) {
     const value = args[at + 1];
-    const option = value === undefined ? '' : wordOf(args[at]);
+    if (value === undefined) return SYNTAX_ERROR;
+    const option = wordOf(args[at]!);
     if (option === 'match') pattern = value;
-    else if (option === 'count') count = integerOf(value);
+    else if (option === 'count') count = numberOf(value);
     else if (option === 'type') type = wordOf(value);
     else return SYNTAX_ERROR;
     if (count === undefined) return NOT_AN_INTEGER;

@@ -1,8 +1,9 @@
 import { utf8Encode } from '../../stdx/bytes.js';
+import { wordOf } from '../data/commands/arguments.js';
 import { compileGlob } from '../glob.js';
 import { LISTENER_LIMITS } from '../listener-limits.js';
 import { errorReply, isErrorReply, type Reply } from '../reply.js';
-import { container, wordOf, type Call, type ListenerCommand } from './listener-command.js';
+import { container, shown, type Call, type ListenerCommand } from './listener-command.js';
 import { REDIS_VERSION } from './listener.js';
 
 const group = 'server';
@@ -36,7 +37,9 @@ function time({ listener }: Call): Reply {
 function getConfig({ args }: Call): Reply {
   if (args.length > 2 + PATTERNS_MAX)
     return errorReply(`ERR CONFIG GET takes at most ${PATTERNS_MAX} patterns`);
-  const globs = args.slice(2).map((pattern) => compileGlob(utf8Encode(wordOf(pattern))));
+  const globs = args
+    .slice(2)
+    .map((pattern) => compileGlob(utf8Encode(shown(pattern).toLowerCase())));
   const items = Object.entries(CONFIG)
     .map(([name, value]) => [utf8Encode(name), utf8Encode(value)] as const)
     .filter(([name]) => globs.some((glob) => !isErrorReply(glob) && glob.matches(name)));

@@ -1,0 +1,218 @@
+import { beforeAll, describe, expect, it } from 'vitest';
+import type { Login } from '../../../src/env/login.js';
+import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { MemoryListener, overriding } from '../../support/redis/memory-client.js';
+import { encode, textOf } from '../../support/redis/resp.js';
+
+const MIB = 1024 * 1024;
+
+let cluster: BootedCluster;
+
+beforeAll(async () => {
+  cluster = await BootedCluster.of(1);
+  const client = new MemoryListener(cluster, 'n1').connect();
+  await client.pipeline(['SET a 1', 'SET slow 2', ['SET', 'large', 'v'.repeat(MIB - 100)]]);
+});
+
+function repeated(count: number, command: string): string[] {
+  return Array.from({ length: count }, () => command);
+}
+
+function received({ metrics }: MemoryListener): number {
+  return Object.values(metrics.series('kv_redis_commands_total')).reduce((a, b) => a + b);
+}
+
+/** Opens a connection on which operations on `slow` wait for `release`. */
+function withSlowKey(listener = new MemoryListener(cluster, 'n1')) {
+  const started: string[] = [];
+  let waiting: (() => void)[] | undefined = [];
+  const client = listener.connect(() => {
+    const login = listener.openLogin();
+    const execute: Login['execute'] = (request, ms, done) => {
+      started.push(textOf(request.key));
+      const run = (): void => login.execute(request, ms, done);
+      if (waiting !== undefined && textOf(request.key) === 'slow') waiting.push(run);
+      else run();
+    };
+    return overriding(login, { execute });
+  });
+  const release = (): void => {
+    const runs = waiting ?? [];
+    waiting = undefined;
+    for (const run of runs) run();
+  };
+  return { listener, client, started, release };
+}
+
+describe('a pipeline', () => {
+  it('runs partitions concurrently, and sends the replies in order with one write', async () => {
+    const { client, started, release } = withSlowKey();
+    await client.call('PING');
+    client.send(['GET slow', 'GET a', 'ECHO x']);
+    await cluster.scheduler.advance(50);
+    expect([started, client.replies]).toEqual([['slow', 'a'], []]);
+    const before = client.writes;
+    release();
+    expect(await client.take(3)).toEqual(['2', '1', 'x']);
+    expect(client.writes - before).toBe(1);
+  });
+
+  it.each(['WAIT 0 0', 'SELECT 0', 'HELLO 2', 'RESET', 'DBSIZE', 'AUTH default x'])(
+    'starts nothing after %s until the earlier replies',
+    async (barrier) => {
+      const { client, started, release } = withSlowKey();
+      await client.call('GET a');
+      client.send(['GET slow', barrier, 'GET a']);
+      await cluster.scheduler.advance(50);
+      expect(started).toEqual(['a', 'slow']);
+      release();
+      expect(await client.take(3)).toEqual(['2', expect.anything(), '1']);
+    },
+  );
+
+  it('runs one command at a time when strict', async () => {
+    const { client, started } = withSlowKey(new MemoryListener(cluster, 'n1', { isStrict: true }));
+    await client.call('GET a');
+    client.send(['GET slow', 'GET a']);
+    await cluster.scheduler.advance(50);
+    expect(started).toEqual(['a', 'slow']);
+  });
+
+  it('stops reading at 1,024 unfinished commands or 16 MiB, and resumes', async () => {
+    for (const [rest, unfinished] of [
+      [repeated(2_000, 'PING'), 1_024],
+      [repeated(6, `ECHO ${'v'.repeat(4 * MIB)}`).map((echo) => `${echo} x`), 5],
+    ] as const) {
+      const { listener, client, release } = withSlowKey();
+      await client.pipeline(repeated(100, 'GET a'));
+      client.send(['GET slow', ...rest]);
+      await cluster.scheduler.advance(50);
+      expect([received(listener) - 100, client.isServerReading]).toEqual([unfinished, false]);
+      release();
+      await client.take(rest.length + 1);
+      expect(client.isServerReading).toBe(true);
+    }
+  });
+});
+
+describe('a client that does not read', () => {
+  const unsent = ({ metrics }: MemoryListener): number => metrics.value('kv_redis_unsent_bytes');
+
+  it('may leave up to 64 MiB unread for ever', async () => {
+    const listener = new MemoryListener(cluster, 'n1');
+    const client = listener.connect();
+    client.setReading(false);
+    client.send(repeated(60, 'GET large'));
+    await cluster.scheduler.advance(61_000);
+    expect(unsent(listener)).toBeGreaterThan(59 * MIB);
+    expect(client).toMatchObject({ state: 'open', isServerReading: true });
+  });
+
+  it('holds bounded memory beyond that, and is closed after 60 s without progress', async () => {
+    const listener = new MemoryListener(cluster, 'n1');
+    const client = listener.connect();
+    client.setReading(false);
+    client.send(repeated(1_000, 'GET large'));
+    await cluster.scheduler.advance(40_000);
+    expect(unsent(listener)).toBeLessThan(130 * MIB);
+    client.readOnce();
+    await cluster.scheduler.advance(40_000);
+    expect(client).toMatchObject({ state: 'open', isServerReading: false });
+    await cluster.scheduler.advance(22_000);
+    expect([client.state, unsent(listener)]).toEqual(['destroyed', 0]);
+  });
+
+  it('is held back when the listener is full, unlike a client that reads', async () => {
+    const listener = new MemoryListener(cluster, 'n1');
+    const clients = Array.from({ length: 6 }, () => listener.connect());
+    for (const client of clients) {
+      client.setReading(false);
+      client.send(repeated(50, 'GET large'));
+      await cluster.scheduler.advance(50);
+    }
+    const [first, second] = clients;
+    first?.send(['PING']);
+    expect(await listener.connect().call('GET a')).toBe('1');
+    expect(first?.isServerReading).toBe(false);
+    second?.connection.destroy();
+    await cluster.scheduler.advance(1_100);
+    expect(first?.isServerReading).toBe(true);
+  });
+});
+
+describe('closing', () => {
+  it('answers all commands of a client that has closed its side', async () => {
+    const client = new MemoryListener(cluster, 'n1').connect();
+    client.write(`${encode('GET a')}WAIT 0 0\r\nGET a\r\n*2\r\n$3\r\nGET`);
+    client.connection.endInput();
+    expect([await client.rest(), client.state]).toEqual([['1', 0, '1'], 'ended']);
+  });
+
+  it.each([
+    ['*1\r\n:', ["-ERR Protocol error: expected '$', got ':'"]],
+    ['QUIT', ['+OK']],
+    ['POST / HTTP/1.1', []],
+    ['Host: localhost', []],
+  ])('answers the commands before %j, and runs none after it', async (line, last) => {
+    const { client, started } = withSlowKey();
+    client.write(`PING\r\nGET a\r\n${line}\r\nSET a 9\r\n`);
+    expect([await client.rest(), started]).toEqual([['+PONG', '1', ...last], ['a']]);
+  });
+
+  it('answers what a draining listener has started, and reads no more', async () => {
+    const { listener, client, release } = withSlowKey();
+    client.send(['GET slow']);
+    await cluster.scheduler.advance(50);
+    const drained = listener.server.drain();
+    client.send(['SET a 9']);
+    await cluster.scheduler.advance(2_000);
+    release();
+    await cluster.run(drained);
+    expect([client.replies, client.state]).toEqual([['2'], 'ended']);
+  });
+
+  it('moves clients away from a drained node, and tells new ones why', async () => {
+    const listener = new MemoryListener(cluster, 'n1');
+    const { readiness } = cluster.at('n1').node;
+    const early = listener.connect();
+    await early.call('PING');
+    readiness.setDrained(true);
+    listener.server.review();
+    const late = listener.connect();
+    late.send(['PING', 'PING']);
+    const replies = [await early.rest(), await late.rest()];
+    readiness.setDrained(false);
+    expect(replies).toEqual([[], [expect.stringMatching(/^-ERR KV_NOT_READY not applied/)]]);
+    expect(await listener.connect().call('PING')).toBe('+PONG');
+  });
+
+  it('refuses the connection after the 10,000th', async () => {
+    const listener = new MemoryListener(cluster, 'n1');
+    const clients = Array.from({ length: 10_001 }, () => listener.connect());
+    expect(await clients[10_000]?.rest()).toEqual(['-ERR max number of clients reached']);
+    expect(await clients[9_999]?.call('PING')).toBe('+PONG');
+  });
+
+  it('stays open after a bug, which is an unknown outcome', async () => {
+    const listener = new MemoryListener(cluster, 'n1');
+    const scan = (): never => {
+      throw new TypeError('a bug');
+    };
+    const client = listener.connect(() => overriding(listener.openLogin(), { scan }));
+    expect(await client.pipeline(['DBSIZE', 'PING'])).toEqual([
+      '-ERR KV_INTERNAL outcome unknown: a bug',
+      '+PONG',
+    ]);
+  });
+});
+
+it('counts commands by name, and all unknown names as one', async () => {
+  const listener = new MemoryListener(cluster, 'n1');
+  await listener.connect().pipeline(['GET a', 'get a', 'LPUSH a b', 'nope', 'CLIENT ID']);
+  expect(listener.metrics.series('kv_redis_commands_total')).toEqual({
+    get: 2,
+    unknown: 2,
+    client: 1,
+  });
+  expect(listener.metrics.value('kv_redis_errors_total', { code: 'ERR' })).toBe(2);
+});

@@ -1,0 +1,136 @@
+import { Caller } from '../../../src/core/security/caller.js';
+import type { Login } from '../../../src/env/login.js';
+import { NodeLogins } from '../../../src/node/login/node-logins.js';
+import type { Connection } from '../../../src/redis/connection.js';
+import { RedisServer } from '../../../src/redis/redis-server.js';
+import type { RedisSettings } from '../../../src/redis/server/listener.js';
+import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
+import { SeededRandom } from '../../../src/sim/seeded-random.js';
+import type { BootedCluster } from '../cluster/booted-cluster.js';
+import { bytesOf, encode, ReplyDecoder, type Decoded } from './resp.js';
+
+type Command = string | readonly string[];
+
+/** A listener on a simulated node. */
+export class MemoryListener {
+  readonly cluster: BootedCluster;
+  readonly server: RedisServer;
+  readonly metrics = new MetricsRecorder();
+  readonly openLogin: () => Login;
+
+  constructor(cluster: BootedCluster, name: string, given: Partial<RedisSettings> = {}) {
+    const { node, process: clock } = cluster.at(name);
+    const settings = { namespace: 'redis', timeoutMs: 2_500, isStrict: false, ...given };
+    const env = { clock, random: new SeededRandom(Number(name.slice(1))) };
+    const logins = new NodeLogins({ ...env, ...settings, node });
+    const metadata = () => node.metadata.current()?.metadata;
+    this.cluster = cluster;
+    this.openLogin = () => logins.open(new Caller({ kind: 'none', tls: false }, 'app:1', metadata));
+    this.server = new RedisServer({
+      ...env,
+      settings,
+      release: '0.0.0',
+      metrics: this.metrics,
+      log: new LogRecorder().logger('test'),
+      refusal: () => node.readiness.refusesClients(),
+    });
+  }
+
+  connect(login: () => Login = this.openLogin): MemoryClient {
+    return new MemoryClient(this, login);
+  }
+}
+
+/** A client whose socket holds no bytes: a write ends when the client reads it. */
+export class MemoryClient {
+  readonly connection: Connection;
+  state: 'open' | 'ended' | 'destroyed' = 'open';
+  /** Whether the listener takes input. */
+  isServerReading = true;
+  writes = 0;
+  readonly #cluster: BootedCluster;
+  readonly #decoder = new ReplyDecoder();
+  #isReading = true;
+  #unread: (() => void) | undefined;
+
+  constructor({ cluster, server }: MemoryListener, login: () => Login) {
+    this.#cluster = cluster;
+    const close = (state: 'ended' | 'destroyed'): void => {
+      if (this.state !== 'open') return;
+      this.state = state;
+      cluster.scheduler.after(0, () => this.connection.destroy());
+    };
+    this.connection = server.accept(
+      {
+        address: 'app:1',
+        localAddress: 'node:6379',
+        write: (bytes, sent) => {
+          this.writes += 1;
+          this.#unread = () => {
+            this.#decoder.add(bytes);
+            cluster.scheduler.after(0, sent);
+          };
+          if (this.#isReading) this.readOnce();
+        },
+        setReading: (isReading) => void (this.isServerReading = isReading),
+        end: () => close('ended'),
+        destroy: () => close('destroyed'),
+      },
+      async () => login(),
+    );
+  }
+
+  /** The replies that no call has returned. */
+  get replies(): Decoded[] {
+    return this.#decoder.replies;
+  }
+
+  write(text: string): void {
+    this.connection.receive(bytesOf(text));
+  }
+
+  send(commands: readonly Command[]): void {
+    this.write(commands.map(encode).join(''));
+  }
+
+  async take(count: number): Promise<Decoded[]> {
+    await this.#cluster.until(() => this.replies.length >= count);
+    return this.replies.splice(0, count);
+  }
+
+  pipeline(commands: readonly Command[]): Promise<Decoded[]> {
+    this.send(commands);
+    return this.take(commands.length);
+  }
+
+  async call(command: Command): Promise<Decoded | undefined> {
+    return (await this.pipeline([command]))[0];
+  }
+
+  /** Waits for the close, and returns the remaining replies. */
+  async rest(): Promise<Decoded[]> {
+    await this.#cluster.until(() => this.state !== 'open');
+    return this.replies;
+  }
+
+  setReading(isReading: boolean): void {
+    this.#isReading = isReading;
+    if (isReading) this.readOnce();
+  }
+
+  readOnce(): void {
+    const read = this.#unread;
+    this.#unread = undefined;
+    read?.();
+  }
+}
+
+/** Returns the target with some members replaced, to watch calls or inject faults. */
+export function overriding<T extends object>(target: T, members: Partial<T>): T {
+  return new Proxy(target, {
+    get: (_, name) => {
+      const member: unknown = Reflect.get(name in members ? members : target, name);
+      return typeof member === 'function' ? (member.bind(target) as unknown) : member;
+    },
+  });
+}
