@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { digestInputs, readStamp } from './build-stamp.mjs';
 
@@ -13,7 +13,19 @@ const TOOLS = ['typescript', 'esbuild', '@types/node', '@types/react'];
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 
-process.exitCode = process.argv.includes('--pack') ? buildForPackage() : buildForUse();
+process.exitCode =
+  checkNode() || (process.argv.includes('--pack') ? buildForPackage() : buildForUse());
+
+/**
+ * Returns 1 if Node.js is too old for kv. npm's `engine-strict` cannot serve, because it also
+ * refuses `lua-redis-wasm`, which declares Node.js 22 but runs on 20.
+ */
+function checkNode() {
+  const wanted = JSON.parse(readFileSync('package.json', 'utf8')).engines.node.replace('>=', '');
+  if (process.versions.node.localeCompare(wanted, 'en', { numeric: true }) >= 0) return 0;
+  console.error(`kv needs Node.js ${wanted} or later, but this is ${process.versions.node}`);
+  return 1;
+}
 
 /**
  * Runs a clean build, so that the package does not depend on earlier builds. Returns the exit code.

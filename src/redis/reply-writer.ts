@@ -39,8 +39,14 @@ export class ReplyWriter {
     else if (reply.kind === 'map') {
       const { items } = reply;
       this.#list(protocol === 3 ? `%${items.length / 2}` : `*${items.length}`, items, protocol);
-    } else if (protocol === 3) this.#bulk('=', utf8Encode(`txt:${reply.text}`));
-    else this.#bulk('$', utf8Encode(reply.text));
+    } else if (reply.kind === 'set')
+      this.#list(`${protocol === 3 ? '~' : '*'}${reply.items.length}`, reply.items, protocol);
+    else if (reply.kind === 'boolean')
+      this.#line(protocol === 3 ? `#${reply.value ? 't' : 'f'}` : `:${Number(reply.value)}`);
+    else if (protocol === 2) this.#bulk('$', utf8Encode(reply.text));
+    else if (reply.kind === 'verbatim')
+      this.#bulk('=', utf8Encode(`${reply.format ?? 'txt'}:${reply.text}`));
+    else this.#text(reply.kind === 'double' ? ',' : '(', reply.text);
   }
 
   /** Removes and returns the next bytes to send. */

@@ -9,8 +9,12 @@ export type Reply =
   | ErrorReply
   /** Keys and values in turn. RESP2 sends them as an array. */
   | { readonly kind: 'map'; readonly items: readonly Reply[] }
-  /** RESP2 sends it as a bulk string. */
-  | { readonly kind: 'verbatim'; readonly text: string }
+  /** RESP2 sends it as a bulk string. The format has three characters, and is `txt` by default. */
+  | { readonly kind: 'verbatim'; readonly text: string; readonly format?: string }
+  /** Only scripts return these. RESP2 sends an array, an integer and a bulk string. */
+  | { readonly kind: 'set'; readonly items: readonly Reply[] }
+  | { readonly kind: 'boolean'; readonly value: boolean }
+  | { readonly kind: 'double' | 'big-number'; readonly text: string }
   | { readonly kind: 'null-array' };
 
 export interface ErrorReply {

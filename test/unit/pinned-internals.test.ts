@@ -16,6 +16,14 @@ const INTERNALS = [
       'node/io/grpc/access-gate.ts': '.register',
     },
   },
+  // `lua-vm.ts` also relies on the size of the C stack, and the layout of a Lua table.
+  {
+    name: 'lua-redis-wasm',
+    version: '1.5.0',
+    uses: {
+      'redis/io/lua-vm.ts': '_emscripten_stack_restore',
+    },
+  },
   { name: '@oclif/core', version: '4.14.0', uses: { 'cli/base-command.ts': '_run' } },
   {
     name: 'prom-client',
@@ -34,7 +42,7 @@ const read = (path: string): string => readFileSync(new URL(path, ROOT), 'utf8')
 function sourcesIn(folder: string): Map<string, string> {
   const paths = readdirSync(new URL(folder, ROOT), { recursive: true, encoding: 'utf8' })
     .map((path) => path.replaceAll('\\', '/'))
-    .filter((path) => /(?<!\.d)\.(?:js|tsx?)$/.test(path) && !path.includes('node_modules'));
+    .filter((path) => /(?<!\.d)\.(?:m?js|tsx?)$/.test(path) && !path.includes('node_modules'));
   return new Map(paths.map((path) => [path, read(folder + path)]));
 }
 

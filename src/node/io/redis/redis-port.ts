@@ -4,9 +4,12 @@ import type { Timer } from '../../../env/clock.js';
 import type { LogIn } from '../../../env/login.js';
 import { isWildcard, type HostPort } from '../../../host/host-port.js';
 import type { Connection } from '../../../redis/connection.js';
+import { openScripts } from '../../../redis/io/lua-threads.js';
 import { serveSocket } from '../../../redis/io/serve-socket.js';
 import { LISTENER_LIMITS } from '../../../redis/listener-limits.js';
 import { RedisServer, type RedisServerParts } from '../../../redis/redis-server.js';
+import { scriptCommand } from '../../../redis/scripts/script-command.js';
+import type { Scripts } from '../../../redis/scripts/scripts.js';
 import { formatAddress } from '../../../stdx/address.js';
 import { assert } from '../../../stdx/assert.js';
 import { Acceptor } from '../../security/io/tls-acceptor.js';
@@ -31,6 +34,7 @@ const KEEPALIVE_MS = 60_000;
 /** The Redis port of a node or router. It serves plain and TLS connections. */
 export class RedisPort {
   readonly #parts: RedisPortParts;
+  readonly #scripts: Scripts;
   readonly #server: RedisServer;
   readonly #acceptor: Acceptor;
   readonly #listening: Server;
@@ -43,7 +47,14 @@ export class RedisPort {
     assert(listen !== undefined, 'a Redis port has an address');
     this.#parts = parts;
     this.#bound = listen;
-    this.#server = new RedisServer({ ...parts, settings: parts.config });
+    const scripts = openScripts({ ...parts, log: parts.log.child('redis') });
+    this.#scripts = scripts;
+    this.#server = new RedisServer({
+      ...parts,
+      settings: parts.config,
+      prepareScript: (args, client) => scripts.prepare(args, client),
+      commands: [scriptCommand(scripts)],
+    });
     this.#acceptor = new Acceptor({
       tls: parts.tls,
       protocol: undefined,
@@ -100,6 +111,7 @@ export class RedisPort {
     this.#listening.close();
     this.#server.close();
     this.#acceptor.close();
+    void this.#scripts.close();
   }
 
   #watchExpiry(): void {

@@ -1,0 +1,143 @@
+import { createHash } from 'node:crypto';
+import { createContext, Script } from 'node:vm';
+import type { ReplyValue } from 'lua-redis-wasm';
+import { byteText } from '../../stdx/byte-text.js';
+import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { Draft } from '../data/draft.js';
+import { callFromScript } from '../data/script-call.js';
+import type { MissingKeys } from '../data/script-step.js';
+import type { Reply } from '../reply.js';
+import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
+import { encodeScriptError, numberText } from '../scripts/script-reply.js';
+import type { ScriptLog, ScriptOutcome } from '../scripts/script-runner.js';
+import { LuaStop, type LuaHost, type LuaVm } from './lua-vm.js';
+import type { PackedJob } from './packed-job.js';
+
+const NUMBER = 'n'.charCodeAt(0);
+/** Only V8 can interrupt a string pattern or a loop around `pcall`, and only this API asks it to. */
+const TIMED = new Script('run()');
+const context = createContext({ run: undefined });
+
+/** Ends a run that needs more keys. */
+class KeysMissing extends Error {
+  readonly missing: MissingKeys;
+
+  constructor(missing: MissingKeys) {
+    super('the script uses keys that were not read');
+    this.missing = missing;
+  }
+}
+
+/** Runs a job on this thread, for at most `limitMs`. */
+export function runLua(vm: LuaVm, job: PackedJob, limitMs: number): ScriptOutcome {
+  const host = new DraftHost(job);
+  context['run'] = () => vm.run(host, job.args, job.keyCount);
+  try {
+    return host.outcomeOf(
+      TIMED.runInContext(context, { timeout: limitMs, displayErrors: false }) as Buffer,
+    );
+  } catch (error) {
+    if (error instanceof KeysMissing) return error.missing;
+    if (!(error instanceof LuaStop) && !isTimeout(error)) throw error;
+    vm.shrink();
+    return { kind: 'stopped', reason: error instanceof LuaStop ? error.reason : 'time' };
+  } finally {
+    context['run'] = undefined;
+  }
+}
+
+function isTimeout(error: unknown): boolean {
+  return (error as NodeJS.ErrnoException | undefined)?.code === 'ERR_SCRIPT_EXECUTION_TIMEOUT';
+}
+
+/** Runs the commands of one script on a draft. */
+class DraftHost implements LuaHost {
+  readonly #job: PackedJob;
+  readonly #draft: Draft | undefined;
+  readonly #logs: ScriptLog[] = [];
+  #protocol = 2;
+  #lastCommand: Uint8Array | undefined;
+
+  constructor(job: PackedJob) {
+    this.#job = job;
+    this.#draft = job.basis && new Draft(job.basis);
+  }
+
+  call(sent: readonly Uint8Array[]): ReplyValue {
+    if (this.#draft === undefined) return null;
+    const kinds = sent[sent.length - 1]!;
+    const args = sent
+      .slice(0, -1)
+      .map((arg, at) =>
+        kinds[at] === NUMBER ? utf8Encode(numberText(new DataView(arg.buffer).getFloat64(0))) : arg,
+      );
+    this.#lastCommand = args[0];
+    const reply = callFromScript(this.#draft, args, this.#job);
+    if (isMissingKeys(reply)) throw new KeysMissing(reply);
+    return this.#toLua(reply);
+  }
+
+  log(level: number, text: Uint8Array): void {
+    if (this.#logs.length < SCRIPT_LIMITS.logLines)
+      this.#logs.push({ level, text: utf8Decode(text.subarray(0, SCRIPT_LIMITS.logBytes)) });
+  }
+
+  setProtocol(version: number): void {
+    this.#protocol = version;
+  }
+
+  sha1(bytes: Uint8Array): string {
+    return createHash('sha1').update(bytes).digest('hex');
+  }
+
+  outcomeOf(result: Buffer): ScriptOutcome {
+    const [kind, rest] = [result.toString('latin1', 0, 1), result.subarray(1)];
+    if (kind === 'I') return { kind: 'invalid', message: rest.toString() };
+    if (kind === 'L') throw new LuaStop('reply');
+    const reply =
+      kind === 'R' ? new Uint8Array(rest) : encodeScriptError(this.#errorOf(rest.toString()));
+    return {
+      kind: 'ended',
+      reply,
+      changes: [...(this.#draft?.changes.values() ?? [])],
+      logs: this.#logs,
+    };
+  }
+
+  #errorOf(described: string): string {
+    const [, line = '0', text = `ERR ${described}`] = /^(\d+) (.*)$/s.exec(described) ?? [];
+    return `${text} script: on @user_script:${Number(line) || this.#tailCallLine()}.`;
+  }
+
+  /** Lua keeps no line for `return redis.call(...)`, so this finds the likeliest in the source. */
+  #tailCallLine(): number {
+    const command = byteText(this.#lastCommand?.subarray(0, 32) ?? new Uint8Array(0)).toLowerCase();
+    const lines = byteText(this.#job.body).toLowerCase().split('\n');
+    const isCall = (line: string): boolean => /return (redis|server)\./.test(line);
+    const named = lines.findIndex((line) => isCall(line) && line.includes(command));
+    return Math.max(0, named < 0 ? lines.findIndex(isCall) : named) + 1;
+  }
+
+  #toLua(reply: Reply): ReplyValue {
+    if (reply === null || typeof reply !== 'object') return reply;
+    if (reply instanceof Uint8Array)
+      return Buffer.from(reply.buffer, reply.byteOffset, reply.length);
+    if (!('kind' in reply)) return reply.map((item) => this.#toLua(item));
+    if (reply.kind === 'error') return { err: Buffer.from(reply.text) };
+    if (reply.kind === 'status') return { ok: Buffer.from(reply.text) };
+    if ('text' in reply) return Buffer.from(reply.text);
+    if (!('items' in reply)) return null;
+    const items = reply.items.map((item) => this.#toLua(item));
+    if (reply.kind !== 'map' || this.#protocol === 2) return items;
+    const length = items.length / 2;
+    return {
+      map: Array.from({ length }, (_, at) => [items[2 * at] ?? null, items[2 * at + 1] ?? null]),
+    };
+  }
+}
+
+function isMissingKeys(reply: Reply | MissingKeys): reply is MissingKeys {
+  return (
+    typeof reply === 'object' && reply !== null && 'kind' in reply && reply.kind === 'missing-keys'
+  );
+}

@@ -1,0 +1,43 @@
+import { randomInt } from 'node:crypto';
+import type { DraftBasis } from '../data/draft.js';
+import type { ScriptJob } from '../scripts/script-runner.js';
+
+/** A job as it crosses to a thread. */
+export interface PackedJob extends Pick<ScriptJob, 'basis' | 'keyCount' | 'isReadOnly'> {
+  /** KEYS, ARGV, the source and the seed, in the engine's encoding. */
+  readonly args: Uint8Array;
+  /** The source, as a view of `args`. */
+  readonly body: Uint8Array;
+}
+
+/** Puts the arguments into one buffer, which crosses much faster than many. */
+export function packJob({ body, args, keyCount, basis, isReadOnly }: ScriptJob): PackedJob {
+  const seed = Buffer.from(basis === undefined ? '' : `${randomInt(2 ** 31)}`);
+  const parts = [...args, body, seed];
+  const packed = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + 4 + length, 4));
+  let at = packed.writeUInt32LE(parts.length);
+  for (const part of parts) {
+    packed.set(part, packed.writeUInt32LE(part.length, at));
+    at += 4 + part.length;
+  }
+  const bodyEnd = at - 4 - seed.length;
+  return {
+    args: packed,
+    body: packed.subarray(bodyEnd - body.length, bodyEnd),
+    keyCount,
+    basis: basis && detached(basis),
+    isReadOnly,
+  };
+}
+
+/** Sending a view would copy the whole buffer behind it. */
+function detached(basis: DraftBasis): DraftBasis {
+  const entries = [...basis.entries].map(
+    ([name, entry]) => [name, entry && { ...entry, stored: new Uint8Array(entry.stored) }] as const,
+  );
+  return {
+    ...basis,
+    partition: basis.partition && new Uint8Array(basis.partition),
+    entries: new Map(entries),
+  };
+}

@@ -1,0 +1,32 @@
+import { utf8Encode } from '../../stdx/bytes.js';
+import { errorReply, OK, type Reply } from '../reply.js';
+import { container, wordOf, type Call, type ListenerCommand } from '../server/listener-command.js';
+import type { Scripts } from './scripts.js';
+
+/** Builds `SCRIPT`, which manages the cache of one listener. */
+export function scriptCommand(scripts: Scripts): ListenerCommand {
+  const load = async ({ args, client }: Call): Promise<Reply> => {
+    const sha = await scripts.load(args[2]!, client.parts.session);
+    return typeof sha === 'string' ? utf8Encode(sha) : sha;
+  };
+  const flush = ({ args, client, listener }: Call): Reply => {
+    if (args.length > 3 || (args.length === 3 && !['sync', 'async'].includes(wordOf(args[2]))))
+      return errorReply('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
+    // All users share the cache, so a reader must not empty it.
+    const refusal = client.login.refusal('write', listener.namespaces[client.database]!);
+    if (refusal !== undefined) throw refusal;
+    scripts.flush();
+    return OK;
+  };
+  return container({ name: 'script', group: 'scripting' }, [
+    { name: 'load', arity: 3, isBarrier: true, run: load },
+    {
+      name: 'exists',
+      arity: -3,
+      run: ({ args }) => args.slice(2).map((sha) => Number(scripts.has(sha))),
+    },
+    { name: 'flush', arity: -2, run: flush },
+    // A script stops by itself, and never makes the server busy.
+    { name: 'kill', arity: 2, run: () => errorReply('NOTBUSY No scripts in execution right now.') },
+  ]);
+}

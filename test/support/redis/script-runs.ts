@@ -1,0 +1,44 @@
+import type { Entry } from '../../../src/redis/data/draft.js';
+import { ReplyWriter, type Protocol } from '../../../src/redis/reply-writer.js';
+import { isErrorReply, type Reply } from '../../../src/redis/reply.js';
+import type { Scripts } from '../../../src/redis/scripts/scripts.js';
+import { byteText } from '../../../src/stdx/byte-text.js';
+import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+
+interface RunOptions {
+  readonly protocol?: Protocol;
+  readonly client?: object;
+}
+
+/** Runs an EVAL command on a partition in which only the key `k` was read, and is missing. */
+export async function evaluate(
+  scripts: Scripts,
+  words: readonly string[],
+  { protocol = 2, client = {} }: RunOptions = {},
+): Promise<{ readonly reply: string; readonly written: readonly string[] }> {
+  const step = scripts.prepare(words.map(utf8Encode), client);
+  if (isErrorReply(step)) return { reply: wireOf(step, protocol), written: [] };
+  const entries = new Map<string, Entry | undefined>([['k', undefined]]);
+  const basis = {
+    partition: utf8Encode('k'),
+    nowMs: 1_700_000_000_123,
+    defaultTtlMs: undefined,
+    entries,
+  };
+  const result = await step(basis);
+  if (result.kind === 'missing-keys')
+    return { reply: `missing ${result.keys.map(byteText).join()}`, written: [] };
+  return {
+    reply: wireOf(result.reply, protocol),
+    written: result.changes.map(({ key }) => byteText(key)),
+  };
+}
+
+/** Returns the bytes of a reply, with spaces for line ends. */
+function wireOf(reply: Reply, protocol: Protocol): string {
+  const writer = new ReplyWriter();
+  writer.add(reply, protocol);
+  let text = '';
+  for (let piece = writer.take(); piece; piece = writer.take()) text += utf8Decode(piece);
+  return text.replaceAll('\r\n', ' ').trimEnd();
+}
