@@ -54,6 +54,7 @@ const allowed = {
     'procedures',
     'host',
     'rpc',
+    'generated',
     'env',
     'core',
     'stdx',
@@ -151,7 +152,7 @@ const packageRules = [
   ),
   packageRule('grpc-in-grpc', 'Only the server, the client and their shared framing use gRPC.', [
     '@grpc',
-    ['^src/node/io/grpc/', layers.clientGrpc, layers.rpc, layers.generated],
+    ['^src/(node|router)/io/grpc/', layers.clientGrpc, layers.rpc, layers.generated],
   ]),
   packageRule('oclif-in-cli', 'A node does not depend on the program that starts it.', [
     '@oclif',
@@ -180,7 +181,7 @@ const otherRules = [
     severity: 'error',
     from: {
       path: '^src/',
-      pathNot: ['^src/node/io/grpc/', layers.clientGrpc, layers.rpc, layers.generated],
+      pathNot: ['^src/(node|router)/io/grpc/', layers.clientGrpc, layers.rpc, layers.generated],
     },
     to: { path: layers.generated },
   },

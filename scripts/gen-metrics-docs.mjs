@@ -15,7 +15,7 @@ const MARKER =
 /** Returns the page with a current list, formatted by Prettier. */
 export async function renderMetricsDocs(page) {
   const rows = readdirSync(SOURCES, { recursive: true, encoding: 'utf8' })
-    .filter((file) => /^(node|redis)\b.*\.ts$/.test(file))
+    .filter((file) => /^(node|redis|router)\b.*\.ts$/.test(file))
     .flatMap(metricsIn)
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map(({ name, labels, type, help }) => {

@@ -1,9 +1,9 @@
 import { isOfService } from '../host/kubernetes.js';
-import { variableOf } from '../node/io/config/node-settings.js';
+import { ROUTER_PREFIX, variableOf } from '../node/io/config/node-settings.js';
 import { nearest } from '../stdx/nearest.js';
 import { readVariable, type Variables } from '../stdx/variables.js';
 
-/** Environment variables that commands read, other than those of `kv node start`. */
+/** Environment variables that commands read, other than those of `kv node start` and `kv router`. */
 export const CLI_VARIABLES: readonly string[] = [
   'KV_ENDPOINTS',
   'KV_CONTEXT',
@@ -26,7 +26,7 @@ export const CLI_VARIABLES: readonly string[] = [
  * unset. A password may begin or end with a space.
  */
 export function trimVariables(env: NodeJS.ProcessEnv): void {
-  for (const name of [...CLI_VARIABLES, variableOf('config')])
+  for (const name of [...CLI_VARIABLES, variableOf('config'), variableOf('config', ROUTER_PREFIX)])
     if (env[name] !== undefined && name !== 'KV_PASSWORD') env[name] = env[name].trim();
 }
 
@@ -36,7 +36,7 @@ export function variableNotes(env: Variables, endpoint: string | undefined): rea
   if (endpoint === undefined && env['KV_ENDPOINTS']?.trim() === '')
     notes.push('KV_ENDPOINTS is set but empty: using the default endpoint 127.0.0.1:7400');
   for (const [name, text = ''] of Object.entries(env)) {
-    const isOther = !name.startsWith('KV_') || name.startsWith(variableOf(''));
+    const isOther = !name.startsWith('KV_') || name.startsWith(variableOf('')) || name.startsWith(ROUTER_PREFIX);
     if (isOther || CLI_VARIABLES.includes(name) || text.trim() === '' || isOfService(name, text))
       continue;
     const suggestion = nearest(name, CLI_VARIABLES);

@@ -1,20 +1,17 @@
 import type { Dispatcher } from '../client/dispatcher.js';
 import { mergeErrors } from '../client/merge-errors.js';
-import type { NodeRequest } from '../client/node-calls.js';
-import type { Endpoint } from '../client/transport.js';
+import type { ClientConnection, Endpoint } from '../client/transport.js';
 import { expected, KvError } from '../core/errors.js';
+import { isMissingMethod } from '../core/features.js';
 import { LIMITS } from '../core/limits.js';
 import { clustersText, type EndpointCluster } from '../core/views/describe-views.js';
+import type { RouterReport, RouterReported } from '../core/views/router-views.js';
 import type { Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
 import { formatAddress } from '../stdx/address.js';
+import { utf8Encode } from '../stdx/bytes.js';
+import { murmur3_x86_32 } from '../stdx/murmur3.js';
 import { ROUTER_LIMITS } from './router-limits.js';
-
-/** What a node answers to a heartbeat. */
-export interface HeartbeatReply {
-  readonly clusterId: string;
-  readonly epoch: number;
-}
 
 export interface HeartbeatParts {
   readonly clock: Clock;
@@ -22,15 +19,18 @@ export interface HeartbeatParts {
   readonly endpoints: readonly Endpoint[];
   /** The only cluster to serve. By default it is the one that all endpoints belong to. */
   readonly clusterId: string | undefined;
-  readonly send: NodeRequest<HeartbeatReply>;
+  /** Without a report, a heartbeat only asks for the cluster's description. */
+  readonly report: () => RouterReport | undefined;
   /** Called after each heartbeat. */
-  readonly ended: (result: HeartbeatReply | KvError) => void;
+  readonly ended: (result: RouterReported | KvError) => void;
 }
 
 /** Finds a router's cluster and its ring, and then calls one node every second. */
 export class Heartbeat {
   readonly #parts: HeartbeatParts;
-  readonly #stopping = new AbortController();
+  #waking = new AbortController();
+  #hasStopped = false;
+  #hasReported = false;
   #clusterId: string | undefined;
   #dials = 0;
 
@@ -41,8 +41,8 @@ export class Heartbeat {
   /** Resolves after `stop`. */
   async run(): Promise<void> {
     const { clock, ended } = this.#parts;
-    const { signal } = this.#stopping;
     for (;;) {
+      const { signal } = (this.#waking = new AbortController());
       const result = await this.#beat().catch(expected);
       if (this.#isStopped()) return;
       if (result instanceof KvError) this.#dialOthers();
@@ -53,20 +53,27 @@ export class Heartbeat {
     }
   }
 
+  /** Skips the pause before the next heartbeat. */
+  wake(): void {
+    this.#waking.abort();
+  }
+
   stop(): void {
-    this.#stopping.abort();
+    this.#hasStopped = true;
+    this.wake();
   }
 
   #isStopped(): boolean {
-    return this.#stopping.signal.aborted;
+    return this.#hasStopped;
   }
 
-  async #beat(): Promise<HeartbeatReply> {
-    const { dispatcher, send } = this.#parts;
-    const { nodes, pin, ring } = dispatcher;
+  async #beat(): Promise<RouterReported> {
+    const { nodes, pin, ring } = this.#parts.dispatcher;
+    const report = this.#parts.report();
+    if (report !== undefined && !this.#hasReported) this.#preferNodeFor(report);
     this.#clusterId ??= await this.#chooseCluster();
     const reply = await nodes.callEachOnce(
-      async (node, ms) => await pin.admitReply(node.endpoint, await send(node, ms)),
+      async (node, ms) => await pin.admitReply(node.endpoint, await send(node, report, ms)),
       ROUTER_LIMITS.silenceMs / 2,
       ROUTER_LIMITS.heartbeatMs,
     );
@@ -74,6 +81,15 @@ export class Heartbeat {
     else if (reply.epoch > ring.map.epoch) ring.renew();
     else ring.keepFresh();
     return reply;
+  }
+
+  /** Spreads routers over the nodes. A router stays with its node until that one fails. */
+  #preferNodeFor({ routerId }: RouterReport): void {
+    const { ring, ranking, context } = this.#parts.dispatcher;
+    const near = ring.map?.nodes.filter(({ alive, dc }) => alive && dc === ring.dc) ?? [];
+    const node = near[murmur3_x86_32(utf8Encode(routerId), 0) % Math.max(1, near.length)];
+    if (node !== undefined) ranking.recordReply(context.sources.connections.to(node.endpoint));
+    this.#hasReported = true;
   }
 
   /** A heartbeat has time for few silent nodes. A node that accepts a connection is tried first. */
@@ -114,6 +130,21 @@ export class Heartbeat {
       `${address} is a router; give --join the address of a node`,
     );
   }
+}
+
+async function send(
+  node: ClientConnection,
+  report: RouterReport | undefined,
+  timeoutMs: number,
+): Promise<RouterReported> {
+  try {
+    const reported = report && (await node.reportRouter?.(report, timeoutMs));
+    if (reported !== undefined) return reported;
+  } catch (error) {
+    // Release 0.2.0 takes no reports.
+    if (!isMissingMethod(error)) throw error;
+  }
+  return await node.describe(timeoutMs);
 }
 
 function mismatch(what: string, found: readonly EndpointCluster[]): KvError {

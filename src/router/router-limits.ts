@@ -17,6 +17,8 @@ export const ROUTER_LIMITS = {
   /** Bytes of requests in flight, across all clients of a worker. Each counts `requestBytes` more. */
   queueBytes: 256 * 1024 * 1024,
   requestBytes: 2 * 1024,
-  /** Viewing calls in flight. */
+  /** Client sessions of a worker. The library opens two. */
+  sessions: 16_384,
+  /** Scan pages and viewing calls in flight. */
   views: 256,
 } as const;

@@ -1,7 +1,19 @@
 import type { Dispatcher } from '../client/dispatcher.js';
 import type { ErrorCode } from '../core/errors.js';
-import type { ClientRequest } from '../core/operations.js';
+import { isWrite, type ClientRequest } from '../core/operations.js';
+import type { RouterReport } from '../core/views/router-views.js';
+import type { Clock } from '../env/clock.js';
 import type { Counter, Metrics, Observer } from '../env/metrics.js';
+import { OperationStats } from '../env/operation-stats.js';
+import { Rate } from '../stdx/rate.js';
+
+/** A router's operations over the last 5 seconds. */
+export type RouterRates = Pick<
+  RouterReport,
+  'reads' | 'writes' | 'cacheHitsPerSecond' | 'cacheMissesPerSecond'
+>;
+
+const WINDOW = { windowMs: 5_000, slots: 10 };
 
 type Outcome = 'ok' | ErrorCode;
 
@@ -14,9 +26,23 @@ interface KindMetrics {
 export class RouterMetrics {
   readonly #metrics: Metrics;
   readonly #kinds = new Map<ClientRequest['kind'], KindMetrics>();
+  readonly #clock: Clock;
+  readonly #dispatcher: Dispatcher;
+  readonly #reads: OperationStats;
+  readonly #writes: OperationStats;
+  readonly #hits: Rate;
+  readonly #misses: Rate;
+  #counted = { cacheHits: 0, cacheMisses: 0 };
 
   constructor(metrics: Metrics, dispatcher: Dispatcher) {
+    const { clock } = dispatcher.context;
     this.#metrics = metrics;
+    this.#clock = clock;
+    this.#dispatcher = dispatcher;
+    this.#reads = new OperationStats(clock);
+    this.#writes = new OperationStats(clock);
+    this.#hits = new Rate(clock.monotonicMs(), WINDOW);
+    this.#misses = new Rate(clock.monotonicMs(), WINDOW);
     metrics.counterFrom(
       {
         name: 'kv_router_hedges_total',
@@ -38,7 +64,11 @@ export class RouterMetrics {
   }
 
   /** Records a finished operation. */
-  ended(kind: ClientRequest['kind'], outcome: Outcome, tookMs: number): void {
+  ended(request: ClientRequest, outcome: Outcome, beganMs: number): void {
+    const { kind } = request;
+    const nowMs = this.#clock.monotonicMs();
+    const tookMs = nowMs - beganMs;
+    (isWrite(request) ? this.#writes : this.#reads).record(nowMs, tookMs);
     const { duration, outcomes } = this.#kinds.get(kind) ?? this.#addKind(kind);
     duration.observe(tookMs / 1000);
     let counter = outcomes.get(outcome);
@@ -51,6 +81,21 @@ export class RouterMetrics {
       outcomes.set(outcome, counter);
     }
     counter.inc();
+  }
+
+  /** Call it about once a second, because the cache's counters are read only then. */
+  rates(): RouterRates {
+    const nowMs = this.#clock.monotonicMs();
+    const stats = this.#dispatcher.stats();
+    this.#hits.add(nowMs, stats.cacheHits - this.#counted.cacheHits);
+    this.#misses.add(nowMs, stats.cacheMisses - this.#counted.cacheMisses);
+    this.#counted = stats;
+    return {
+      reads: this.#reads.view(),
+      writes: this.#writes.view(),
+      cacheHitsPerSecond: this.#hits.perSecond(nowMs),
+      cacheMissesPerSecond: this.#misses.perSecond(nowMs),
+    };
   }
 
   #addKind(kind: ClientRequest['kind']): KindMetrics {

@@ -10,19 +10,21 @@ import { NAMESPACE_MODES, type NamespaceMode } from '../core/metadata/cluster-me
 import { payloadBytes, type ClientRequest, type ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { DescribeView } from '../core/views/describe-views.js';
+import type { RouterReport, RouterReported } from '../core/views/router-views.js';
 import type { Logger } from '../env/log.js';
 import type { Metrics } from '../env/metrics.js';
 import { pause } from '../env/pause.js';
 import { formatAddress } from '../stdx/address.js';
-import { Heartbeat, type HeartbeatReply } from './heartbeat.js';
+import { Heartbeat } from './heartbeat.js';
 import { ROUTER_LIMITS } from './router-limits.js';
-import { RouterMetrics } from './router-metrics.js';
+import { RouterMetrics, type RouterRates } from './router-metrics.js';
 
 export interface RouterOptions extends Pick<
   ClientOptions,
   'endpoints' | 'transport' | 'clock' | 'random' | 'dc'
 > {
-  readonly log: Logger;
+  /** Gets a line whenever the router finds or loses its cluster. */
+  readonly log: Pick<Logger, 'info' | 'error'>;
   readonly metrics: Metrics;
   /** The only cluster to serve. By default it is the one that all endpoints belong to. */
   readonly clusterId?: string | undefined;
@@ -30,6 +32,8 @@ export interface RouterOptions extends Pick<
   readonly changed?: (() => void) | undefined;
   /** Returns why nodes refuse the router itself, if they do. It gets the error of a failed heartbeat. */
   readonly refusedByNodes?: ((failure?: KvError) => KvError | undefined) | undefined;
+  /** Returns what nodes should show in the cluster's status, if anything. */
+  readonly report?: (() => RouterReport | undefined) | undefined;
   /** Called with the epoch that a node reported. */
   readonly observeEpoch?: ((epoch: number) => void) | undefined;
 }
@@ -89,7 +93,7 @@ export class Router {
       dispatcher: this.dispatcher,
       endpoints,
       clusterId,
-      send: (node, ms) => node.describe(ms),
+      report: () => this.#report(),
       ended: (result) => this.#onHeartbeat(result),
     });
   }
@@ -125,9 +129,23 @@ export class Router {
 
   /** Returns the error that every call gets at the moment, if there is one. */
   refusal(): KvError | undefined {
-    const why = this.#phase === 'stopping' ? 'it is stopping' : this.#problem?.message;
-    if (why === undefined) return undefined;
-    return new KvError('KV_NOT_READY', `the router is not ready: ${why}`);
+    if (this.#problem === undefined) return undefined;
+    return new KvError('KV_NOT_READY', `the router is not ready: ${this.#problem.message}`);
+  }
+
+  /** Returns the error for a client that has not followed `leave`. It can safely retry elsewhere. */
+  leaveRefusal(): KvError | undefined {
+    if (this.#phase !== 'stopping') return undefined;
+    return new KvError('KV_NOT_READY', 'the router is stopping');
+  }
+
+  rates(): RouterRates {
+    return this.#metrics.rates();
+  }
+
+  /** Sends the next heartbeat now, because the report has news. */
+  reportNow(): void {
+    this.#heartbeat.wake();
   }
 
   /** Runs an operation. `done` is called exactly once, possibly before this returns. */
@@ -137,14 +155,14 @@ export class Router {
     done: (result: ClientResult | KvError) => void,
   ): void {
     const { clock } = this.#options;
+    const beganMs = clock.monotonicMs();
     const bytes = ROUTER_LIMITS.requestBytes + payloadBytes(request);
     const refusal = this.refusal() ?? this.#sizeRefusal(request, bytes);
     if (refusal !== undefined) {
-      this.#metrics.ended(request.kind, refusal.code, 0);
+      this.#metrics.ended(request, refusal.code, beganMs);
       done(refusal);
       return;
     }
-    const beganMs = clock.monotonicMs();
     const timeoutMs = remainingMs * NODE_SHARE;
     // Only a heartbeat shows that no caller has lost a role.
     this.dispatcher.cache.isSuspended = beganMs - this.#heartbeatMs > ROUTER_LIMITS.silenceMs;
@@ -153,7 +171,7 @@ export class Router {
     this.dispatcher.send(call, (result) => {
       this.#workingBytes -= bytes;
       const outcome = result instanceof KvError ? result.code : 'ok';
-      this.#metrics.ended(request.kind, outcome, clock.monotonicMs() - beganMs);
+      this.#metrics.ended(request, outcome, beganMs);
       done(result);
     });
   }
@@ -172,7 +190,7 @@ export class Router {
   }
 
   /** Returns a node's description of the cluster, marked as a router's. @throws KvError */
-  async describe(query: NodeRequest<DescribeView>, remainingMs: number): Promise<DescribeView> {
+  async describe<T extends Pick<DescribeView, 'clusterId'>>(query: NodeRequest<T>, remainingMs: number): Promise<T> {
     const { pin } = this.dispatcher;
     const view = await this.view(
       async (node, ms) => await pin.admitReply(node.endpoint, await query(node, ms)),
@@ -217,11 +235,11 @@ export class Router {
     const wasReady = this.unready() === undefined;
     this.#phase = 'draining';
     changed?.();
+    this.reportNow();
     if (wasReady) await pause(clock, delayMs, this.#closing.signal);
     clients.leave();
     const { leaveGraceMs, drainMs, drainDelayMs } = ROUTER_LIMITS;
     await this.#waitWhile(() => clients.areConnected(), leaveGraceMs);
-    // A client that ignores `leave` gets refusals, which it can safely send again elsewhere.
     this.#phase = 'stopping';
     const isBusy = (): boolean => this.#workingBytes + this.#views > 0 || clients.areWaiting();
     await this.#waitWhile(isBusy, drainMs - drainDelayMs - leaveGraceMs);
@@ -286,7 +304,7 @@ export class Router {
     return new KvError('KV_OVERLOADED', 'the router has too many operations in flight');
   }
 
-  #onHeartbeat(result: HeartbeatReply | KvError): void {
+  #onHeartbeat(result: RouterReported | KvError): void {
     const { clock, changed, observeEpoch, refusedByNodes } = this.#options;
     const nowMs = clock.monotonicMs();
     if (result instanceof KvError) {
@@ -311,6 +329,11 @@ export class Router {
     changed?.();
   }
 
+  #report(): RouterReport | undefined {
+    const report = this.#clusterId === '' ? undefined : this.#options.report?.();
+    return report && { ...report, state: this.isDraining ? 'draining' : 'up' };
+  }
+
   #dcProblem(): KvError | undefined {
     const { map, dc = '' } = this.dispatcher.ring;
     const dcs = new Set(map?.nodes.map((node) => node.dc));
@@ -325,7 +348,7 @@ export class Router {
     const before = this.#problem;
     this.#problem = problem;
     if (problem === undefined) {
-      if (before !== undefined) log.info('ready', { clusterId: this.#clusterId, dc: this.dc });
+      if (before !== undefined) log.info(`routing to cluster ${this.#clusterId} from data centre ${this.dc}`);
     } else if (before === STARTING || problem.code !== before?.code) {
       log.error(`not ready: ${problem.message}`, { code: problem.code });
     }

@@ -1,11 +1,12 @@
-import { Flags, type Interfaces } from '@oclif/core';
-import { gatherSettings, type RawSettings } from '../../node/io/config/gather-settings.js';
+import type { Interfaces } from '@oclif/core';
+import { gatherSettings, NODE_SCHEMA, type RawSettings } from '../../node/io/config/gather-settings.js';
 import {
   NODE_SETTINGS,
   variableOf,
   type NodeSettingName,
 } from '../../node/io/config/node-settings.js';
 import { pathFlag } from '../flags.js';
+import { settingFlags, settingSources } from '../setting-flags.js';
 
 /** The configuration file. */
 export const CONFIG_FLAG = {
@@ -16,23 +17,10 @@ export const CONFIG_FLAG = {
   }),
 };
 
-/**
- * Builds a flag for each node setting, or for the named ones. The help shows its environment
- * variable and default.
- */
+/** Builds a flag for each node setting, or for the named ones. */
 export function nodeFlags(only?: readonly NodeSettingName[]): Interfaces.FlagInput {
-  const flags: Interfaces.FlagInput = {};
-  for (const setting of NODE_SETTINGS) {
-    if (only?.includes(setting.name) === false) continue;
-    const fallback = 'fallback' in setting ? ` [default: ${setting.fallback}]` : '';
-    // `gatherSettings` reads the variable, so that precedence is decided in one place.
-    const summary = `${setting.help}${fallback} [env: ${variableOf(setting.name)}]`;
-    flags[setting.name] =
-      setting.value === 'boolean'
-        ? Flags.boolean({ summary, helpGroup: 'NODE' })
-        : Flags.string({ summary, helpGroup: 'NODE', helpValue: setting.helpValue });
-  }
-  return flags;
+  const settings = NODE_SETTINGS.filter(({ name }) => only?.includes(name) !== false);
+  return settingFlags({ ...NODE_SCHEMA, settings }, 'NODE');
 }
 
 /**
@@ -43,10 +31,5 @@ export function settingsOf(
   flags: Readonly<Record<string, unknown>>,
   env: Readonly<Record<string, string | undefined>>,
 ): RawSettings {
-  const given = NODE_SETTINGS.flatMap(({ name }) => {
-    const value = flags[name];
-    return typeof value === 'string' || value === true ? [[name, String(value)] as const] : [];
-  });
-  const file = typeof flags['config'] === 'string' ? flags['config'] : undefined;
-  return gatherSettings({ flags: Object.fromEntries(given), env, file });
+  return gatherSettings(settingSources(NODE_SCHEMA, flags, env));
 }

@@ -10,13 +10,14 @@ import type { SecurityCalls } from '../../core/security/security-views.js';
 import type { UserCalls } from '../../core/security/user-views.js';
 import { RedialPacer } from '../../env/redial-pacer.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
-import { GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
+import { GrpcAdminCalls, type AdminCaller } from '../../rpc/grpc-admin-calls.js';
 import { grpcRestoreCalls } from '../../rpc/grpc-restore-calls.js';
 import { KnownTokens } from '../../rpc/known-tokens.js';
 import { loginCalls } from '../../rpc/login-calls.js';
 import { securityCalls } from '../../rpc/security-calls.js';
 import type { StreamEnv } from '../../rpc/stream-link.js';
 import { userCalls } from '../../rpc/user-calls.js';
+import { assert } from '../../stdx/assert.js';
 import type { SecurityOptions } from '../credentials.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from '../transport.js';
 import { actingCaller } from './acting-caller.js';
@@ -177,8 +178,19 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     });
   }
 
+  /** Like `actingFor`, for calls whose messages are passed on as they are. */
+  callerFor(caller: RoutedCaller | undefined): AdminCaller {
+    return actingCaller(this.#connection, caller, this.#env.clock);
+  }
+
   close(): void {
     for (const session of [this.#session, ...this.#leaving]) session.close();
     this.#connection.close();
   }
+}
+
+/** Returns the gRPC calls of a connection, with the rights of a router's client if one is given. */
+export function grpcCallerOf(node: ClientConnection, caller: RoutedCaller | undefined): AdminCaller {
+  assert(node instanceof GrpcClientConnection, 'the connection is a gRPC connection');
+  return node.callerFor(caller);
 }

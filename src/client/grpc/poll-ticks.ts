@@ -23,7 +23,7 @@ export interface TickPosition {
 /** Polls for ticks. Each poll waits until the previous tick is consumed and the interval is over. */
 export async function* pollTicks(
   caller: AdminCaller,
-  options: TickPosition & { readonly clock: Clock; readonly intervalMs: number },
+  options: TickPosition & { readonly clock: Clock; readonly intervalMs: number; readonly complete?: boolean | undefined },
   signal: AbortSignal,
 ): AsyncGenerator<WatchTick> {
   const { clock, intervalMs } = options;
@@ -32,7 +32,7 @@ export async function* pollTicks(
     const sentMs = clock.monotonicMs();
     const pending = caller.unary(
       AdminService.tick,
-      { afterEvent, brief: true },
+      { afterEvent, brief: options.complete !== true },
       LIMITS.clientTotalMs,
     );
     const response = await unlessAborted(pending, signal);

@@ -71,7 +71,7 @@ function unwritable(file: string, cause: unknown): KvError {
  * Writes the ready file atomically, because watchers read it as soon as it appears.
  * @throws KvError KV_CONFIG_INVALID
  */
-export function writeReadyFile(file: string, ready: ReadyFacts): void {
+export function writeReadyFile(file: string, ready: Pick<ReadyFacts, 'pid'>): void {
   const temporary = `${file}.${ready.pid}`;
   try {
     writeFileSync(temporary, `${JSON.stringify(ready, null, 2)}\n`);

@@ -1,17 +1,15 @@
-import type { DestinationStream } from 'pino';
 import { KvError } from '../../core/errors.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { readIdentity } from '../identity/identity-file.js';
 import { LateTableDamage } from '../store/loss/late-damage.js';
 import type { RawSettings } from './config/gather-settings.js';
-import { namedTilde, nodeConfig, type NodeConfig } from './config/node-config.js';
+import { namedTilde, nodeConfig } from './config/node-config.js';
 import { LevelDisk } from './level/level-disk.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from './process/daemon.js';
 import { tuneHeap } from './process/heap.js';
-import { logLines } from './process/log-lines.js';
 import { loadNativeSnappy } from './process/native-snappy.js';
 import { PinoLogger } from './process/pino-logger.js';
-import { pretty } from './process/pretty-log.js';
+import { logStream } from './process/pretty-log.js';
 import { startNode, type RunningNode } from './start-node.js';
 import type { WaitingOptions } from './waiting-node.js';
 
@@ -48,7 +46,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     );
   if (known !== undefined) await confirmLoss?.(known.name, config.dataDir);
   const name = config.name ?? known?.name ?? config.defaultName;
-  const log = PinoLogger.create(logStream(config), config.logLevel, name);
+  const log = PinoLogger.create(logStream(config.logFormat), config.logLevel, name);
   if (namedTilde(settings) !== undefined)
     log.warn(
       `this node's data is in ${config.dataDir}, but ~ now means the home directory: stop the node and move the data to ${settings['data-dir']?.value ?? ''}`,
@@ -105,11 +103,4 @@ function endAtSignals(): () => void {
 /** Whether the node's pending join was discarded while it was down. */
 function wasDiscarded(error: unknown): error is KvError {
   return error instanceof KvError && error.code === 'KV_JOIN_REFUSED';
-}
-
-function logStream(config: NodeConfig): DestinationStream {
-  const lines = logLines(1);
-  const usePretty =
-    config.logFormat === 'pretty' || (config.logFormat === 'auto' && process.stdout.isTTY);
-  return usePretty ? pretty(lines, process.stdout.isTTY) : lines;
 }

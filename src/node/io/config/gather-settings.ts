@@ -4,17 +4,11 @@ import { ConfigFile, type FileEntry } from '../../../host/config-file.js';
 import { isOfService } from '../../../host/kubernetes.js';
 import { nearest } from '../../../stdx/nearest.js';
 import { readVariable, type Variables } from '../../../stdx/variables.js';
-import {
-  isSetting,
-  NODE_SETTINGS,
-  settingOfVariable,
-  variableOf,
-  type NodeSettingName,
-} from './node-settings.js';
+import { NODE_PREFIX, NODE_SETTINGS, variableOf, type NodeSettingName, type Setting } from './node-settings.js';
 import { isWrong, parseSetting, type SettingValue, type Wrong } from './setting-values.js';
 
 /** An explicit setting and its source, such as `--listen`, `KV_NODE_LISTEN` or `kv.toml:3`. */
-interface GivenSetting<T = unknown> {
+export interface GivenSetting<T = unknown> {
   readonly text: string;
   readonly origin: string;
   readonly value: T;
@@ -23,6 +17,27 @@ interface GivenSetting<T = unknown> {
 /** The explicit settings, validated but without defaults. */
 export type RawSettings = {
   readonly [N in NodeSettingName]?: GivenSetting<SettingValue<N>>;
+};
+
+/** The settings of one program. */
+export interface SettingsSchema<Name extends string = string> {
+  readonly settings: readonly (Setting & { readonly name: Name })[];
+  /** Begins the names of its environment variables. */
+  readonly prefix: string;
+  /** Returns the value, or a `Wrong`. */
+  parse(name: Name, text: string): unknown;
+}
+
+export interface SettingSources {
+  readonly flags: Readonly<Partial<Record<string, string>>>;
+  readonly env: Variables;
+  readonly file: string | undefined;
+}
+
+export const NODE_SCHEMA: SettingsSchema<NodeSettingName> = {
+  settings: NODE_SETTINGS,
+  prefix: NODE_PREFIX,
+  parse: parseSetting,
 };
 
 /** A configuration error and, if it is in the file, its line. */
@@ -61,35 +76,39 @@ const SYNONYMS: Readonly<Record<string, NodeSettingName>> = {
   'memory-limit': 'memory',
 };
 
+/** Returns a node's settings. @throws KvError KV_CONFIG_INVALID */
+export function gatherSettings(sources: SettingSources): RawSettings {
+  // Each value came from its setting's parser, but TypeScript cannot track that.
+  return gather(NODE_SCHEMA, sources) as RawSettings;
+}
+
 /**
  * Merges settings from all sources. Flags override environment variables, which override the file.
  * @throws KvError KV_CONFIG_INVALID listing every error and its location
  */
-export function gatherSettings(sources: {
-  readonly flags: Readonly<Partial<Record<NodeSettingName, string>>>;
-  readonly env: Variables;
-  readonly file: string | undefined;
-}): RawSettings {
+export function gather<Name extends string>(
+  schema: SettingsSchema<Name>,
+  sources: SettingSources,
+): Partial<Record<Name, GivenSetting>> {
   const found = [
-    ...(sources.file === undefined ? [] : [fromFile(ConfigFile.read(sources.file))]),
-    fromEnv(sources.env),
+    ...(sources.file === undefined ? [] : [fromFile(schema, ConfigFile.read(sources.file))]),
+    fromEnv(schema, sources.env),
     fromFlags(sources.flags),
   ];
   const candidates: Record<string, Candidate> = {};
   for (const one of found) Object.assign(candidates, one.settings);
   const problems = found.flatMap((one) => one.problems);
-  const settings: Partial<Record<NodeSettingName, GivenSetting>> = {};
-  for (const { name } of NODE_SETTINGS) {
+  const settings: Partial<Record<Name, GivenSetting>> = {};
+  for (const { name } of schema.settings) {
     const given = candidates[name];
     if (given === undefined) continue;
     const { text, origin } = given;
-    const value = parseSetting(name, text);
+    const value = schema.parse(name, text);
     if (isWrong(value))
       problems.push(given.problem(`${shown(text)} is not valid: ${value.wanted}`));
     else settings[name] = { text, origin, value };
   }
-  // Each value came from its setting's parser, but TypeScript cannot track that through the loop.
-  if (problems.length === 0) return settings as RawSettings;
+  if (problems.length === 0) return settings;
   problems.sort((a, b) => (a.line ?? PLACELESS) - (b.line ?? PLACELESS));
   throw new KvError('KV_CONFIG_INVALID', problems.map(({ text }) => text).join('\n'));
 }
@@ -108,16 +127,17 @@ function fromFlags(flags: Readonly<Record<string, string | undefined>>): Found {
   return { settings, problems: [] };
 }
 
-function fromEnv(env: Variables): Found {
+function fromEnv(schema: SettingsSchema, env: Variables): Found {
   const settings: Record<string, Candidate> = {};
   const problems: Problem[] = [];
   for (const variable of Object.keys(env)) {
-    const name = settingOfVariable(variable);
+    if (!variable.startsWith(schema.prefix)) continue;
+    const name = variable.slice(schema.prefix.length).toLowerCase().replaceAll('_', '-');
     const text = readVariable(env, variable);
-    if (name === undefined || name === 'config' || text === undefined) continue;
-    if (isSetting(name)) settings[name] = candidate(variable, text);
+    if (name === 'config' || text === undefined) continue;
+    if (isSetting(schema, name)) settings[name] = candidate(variable, text);
     else if (!isOfService(variable, text))
-      problems.push({ text: `unknown setting: ${variable}: ${adviceFor(name, variableOf)}` });
+      problems.push({ text: `unknown setting: ${variable}: ${adviceFor(schema, name, (near) => variableOf(near, schema.prefix))}` });
   }
   return { settings, problems };
 }
@@ -126,15 +146,15 @@ function candidate(origin: string, text: string): Candidate {
   return { text, origin, problem: (wanted) => ({ text: `${origin}: ${wanted}` }) };
 }
 
-function fromFile(file: ConfigFile): Found {
+function fromFile(schema: SettingsSchema, file: ConfigFile): Found {
   const settings: Record<string, Candidate> = {};
   const problems: Problem[] = [...file.problems];
   for (const entry of file.entries) {
     const { key, place } = entry;
     const problem = (wanted: string): Problem => file.problem(place.value, `${key}: ${wanted}`);
-    const setting = NODE_SETTINGS.find(({ name }) => name === key);
+    const setting = schema.settings.find(({ name }) => name === key);
     if (setting === undefined) {
-      problems.push(file.problem(place.key, unknownKey(entry)));
+      problems.push(file.problem(place.key, unknownKey(schema, entry)));
       continue;
     }
     const text = textOf(entry, setting.value === 'list');
@@ -169,17 +189,21 @@ function textOf({ value, written }: FileEntry, isList: boolean): string | Wrong 
     : { wanted: 'put each list item in quotes' };
 }
 
-function unknownKey({ key, value }: FileEntry): string {
+function unknownKey(schema: SettingsSchema, { key, value }: FileEntry): string {
   const isGroup =
     typeof value === 'object' &&
     value !== null &&
-    Object.keys(value).some((name) => isSetting(name));
+    Object.keys(value).some((name) => isSetting(schema, name));
   if (isGroup) return `settings belong at the top level: remove [${key}]`;
-  return `unknown setting: key ${key}: ${adviceFor(key, (name) => name)}`;
+  return `unknown setting: key ${key}: ${adviceFor(schema, key, (name) => name)}`;
 }
 
-function adviceFor(name: string, show: (near: string) => string): string {
-  const names = NODE_SETTINGS.map((setting) => setting.name);
-  const near = nearest(name, names) ?? SYNONYMS[name];
+function adviceFor(schema: SettingsSchema, name: string, show: (near: string) => string): string {
+  const names = schema.settings.map((setting) => setting.name);
+  const near = nearest(name, names) ?? names.find((known) => known === SYNONYMS[name]);
   return near === undefined ? 'no setting has a similar name' : `did you mean ${show(near)}?`;
+}
+
+function isSetting({ settings }: SettingsSchema, name: string): boolean {
+  return settings.some((setting) => setting.name === name);
 }

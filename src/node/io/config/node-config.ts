@@ -54,7 +54,7 @@ export interface NodeConfig {
   readonly logFormat: 'auto' | 'json' | 'pretty';
 }
 
-const DEFAULT_LISTEN: HostPort = { host: '127.0.0.1', port: 7400 };
+export const DEFAULT_LISTEN: HostPort = { host: '127.0.0.1', port: 7400 };
 const PEER_OFFSET = 1000;
 const HTTP_OFFSET = 2000;
 
@@ -98,7 +98,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
 }
 
 /** Returns the address of `/metrics` and the probes. @throws KvError KV_CONFIG_INVALID */
-export function httpListenOf(raw: RawSettings): HostPort {
+export function httpListenOf(raw: Pick<RawSettings, 'listen' | 'http-listen'>): HostPort {
   const listen = raw.listen?.value ?? DEFAULT_LISTEN;
   return raw['http-listen']?.value ?? offset(listen, HTTP_OFFSET, 'http-listen');
 }

@@ -1,7 +1,7 @@
 import { REDIS_SETTINGS } from '../redis/redis-settings.js';
 
-/** A node setting, available as the flag `--NAME`, the variable `KV_NODE_NAME` and a TOML key. */
-interface NodeSetting {
+/** A setting, available as the flag `--NAME`, a variable such as `KV_NODE_NAME`, and a TOML key. */
+export interface Setting {
   readonly name: string;
   readonly help: string;
   /** The default shown in `--help`. */
@@ -178,23 +178,14 @@ export const NODE_SETTINGS = [
     fallback: 'auto',
     help: 'json, pretty or auto (pretty on a terminal)',
   },
-] as const satisfies readonly NodeSetting[];
+] as const satisfies readonly Setting[];
 
 export type NodeSettingName = (typeof NODE_SETTINGS)[number]['name'];
 
-const ENV_PREFIX = 'KV_NODE_';
-
-export function isSetting(name: string): name is NodeSettingName {
-  return NODE_SETTINGS.some((setting) => setting.name === name);
-}
+export const NODE_PREFIX = 'KV_NODE_';
+export const ROUTER_PREFIX = 'KV_ROUTER_';
 
 /** Returns the environment variable for a setting. */
-export function variableOf(name: string): string {
-  return `${ENV_PREFIX}${name.toUpperCase().replaceAll('-', '_')}`;
-}
-
-/** Returns the setting name for a variable, or undefined if it lacks the `KV_NODE_` prefix. */
-export function settingOfVariable(variable: string): string | undefined {
-  if (!variable.startsWith(ENV_PREFIX)) return undefined;
-  return variable.slice(ENV_PREFIX.length).toLowerCase().replaceAll('_', '-');
+export function variableOf(name: string, prefix = NODE_PREFIX): string {
+  return `${prefix}${name.toUpperCase().replaceAll('-', '_')}`;
 }

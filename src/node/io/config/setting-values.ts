@@ -50,7 +50,7 @@ const parseBoolean: Parse<boolean> = (text) => {
   return OFF.has(word) ? false : { wanted: 'use true or false' };
 };
 
-function wholeNumber(min: number, max: number): Parse<number> {
+export function wholeNumber(min: number, max: number): Parse<number> {
   return (text) => {
     const count = Number(text);
     const valid = Number.isInteger(count) && count >= min && count <= max;

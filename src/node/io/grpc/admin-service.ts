@@ -1,10 +1,9 @@
 import type {
-  handleServerStreamingCall,
+  ServerWritableStream,
   ServiceDefinition,
   UntypedHandleCall,
 } from '@grpc/grpc-js';
 import { asKvError, KvError } from '../../../core/errors.js';
-import { LIMITS } from '../../../core/limits.js';
 import type { AdminCall } from '../../../core/messages.js';
 import { authorOf } from '../../../core/security/caller.js';
 import {
@@ -19,21 +18,14 @@ import { errorToMessage } from '../../../rpc/wire/error-message.js';
 import { unreachable } from '../../../stdx/unreachable.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
 import type { ClientServiceEnv } from './client-env.js';
-import { failure } from './failure.js';
 import { methodKey } from './forwarded-call.js';
 import { prepareResponse, withPreparedResponses } from './large-responses.js';
 import { HANDLER_SHARE, unary } from './unary-handler.js';
-import { WatchServing } from './watch-serving.js';
-
-/** A node's open watch streams. */
-export interface Watches {
-  readonly size: number;
-  end(): void;
-}
+import { Watches } from './watch-serving.js';
 
 /** Serves kv.v1.Admin on the listener. */
 export function addAdminService(env: ClientServiceEnv): Watches {
-  const watches = new Set<WatchServing>();
+  const watches = new Watches();
   const { admin } = env.facade;
   const handlers = ADMIN_METHODS.map((method): [string, UntypedHandleCall] => [
     method.name,
@@ -57,16 +49,9 @@ export function addAdminService(env: ClientServiceEnv): Watches {
         ),
       }),
     ),
-    watch: watchOf(env, watches),
+    watch: (call: ServerWritableStream<WatchRequest, WatchTick>) => watches.serve(call, admin),
   });
-  return {
-    get size() {
-      return watches.size;
-    },
-    end: () => {
-      for (const serving of watches) serving.end();
-    },
-  };
+  return watches;
 }
 
 /**
@@ -110,22 +95,4 @@ function bodyOf(forwarded: Forwarded): ForwardResponse['body'] {
     default:
       return unreachable(forwarded);
   }
-}
-
-function watchOf(
-  env: ClientServiceEnv,
-  watches: Set<WatchServing>,
-): handleServerStreamingCall<WatchRequest, WatchTick> {
-  return (call) => {
-    if (watches.size >= LIMITS.watchStreams) {
-      const refusal = new KvError('KV_OVERLOADED', 'the node has too many open watches');
-      call.emit('error', failure(refusal));
-      return;
-    }
-    const serving: WatchServing = new WatchServing(call, env.facade.admin, () =>
-      watches.delete(serving),
-    );
-    watches.add(serving);
-    serving.start();
-  };
 }

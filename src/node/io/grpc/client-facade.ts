@@ -14,8 +14,8 @@ export interface CallContext {
   readonly remainingMs: number;
 }
 
-/** The node's interface to its client port: the coordinator and the admin API. */
-export interface ClientFacade {
+/** What serves kv.v1.Kv: a node's coordinator, or a router. */
+export interface DataFacade {
   /** `done` is called exactly once, possibly before this returns. */
   execute(
     request: ClientRequest,
@@ -26,6 +26,12 @@ export interface ClientFacade {
   readonly scan: (request: ScanRequest, remainingMs: number, caller: Caller) => Promise<ScanResult>;
   /** This node's cluster id; empty until it belongs to a cluster. */
   readonly clusterId: () => string;
+  /** Only on a router: its data centre, and how many sessions it accepts. */
+  readonly router?: { readonly dc: () => string; readonly sessionsMax: number };
+}
+
+/** The node's interface to its client port: the coordinator and the admin API. */
+export interface ClientFacade extends DataFacade {
   /** The server side of the client library's admin calls. */
   readonly admin: ServedAdminCalls;
   /** @throws KvError until the node has started */

@@ -1,7 +1,7 @@
 import type { KvError } from '../../../core/errors.js';
 import { isWrite, type ClientRequest, type ClientResult } from '../../../core/operations.js';
 import { authorize } from '../../../core/security/authorize.js';
-import type { ClientServiceEnv } from './client-env.js';
+import type { DataServiceEnv } from './client-env.js';
 import type { CallContext } from './client-facade.js';
 
 const METHODS: Readonly<Record<ClientRequest['kind'], string>> = {
@@ -15,7 +15,7 @@ const METHODS: Readonly<Record<ClientRequest['kind'], string>> = {
 
 /** Executes an operation if the caller is authorised. An empty namespace means `default`. */
 export function executeAuthorized(
-  { facade, gate, observer }: ClientServiceEnv,
+  { facade, gate, observer }: DataServiceEnv,
   { request: sent, context }: { readonly request: ClientRequest; readonly context: CallContext },
   done: (result: ClientResult | KvError) => void,
 ): void {

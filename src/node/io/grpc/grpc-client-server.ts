@@ -6,7 +6,7 @@ import { Passwords } from '../../security/io/passwords.js';
 import type { Inbound } from '../../security/io/tls-inbound.js';
 import type { HandleAdminCall } from '../../services.js';
 import { AccessGate } from './access-gate.js';
-import { addAdminService, serveForwarded, type Watches } from './admin-service.js';
+import { addAdminService, serveForwarded } from './admin-service.js';
 import type { CallObserver } from './call-observer.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
@@ -18,6 +18,7 @@ import { addReflectionService } from './reflection-service.js';
 import { addRestoreService } from './restore-service.js';
 import { addSecurityService } from './security-service.js';
 import { addUsersService } from './users-service.js';
+import type { Watches } from './watch-serving.js';
 
 /** Polling interval while draining. */
 const DRAIN_STEP_MS = 10;

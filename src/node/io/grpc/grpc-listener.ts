@@ -1,4 +1,4 @@
-import type { Http2Server } from 'node:http2';
+import type { Http2Server, ServerHttp2Session } from 'node:http2';
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { KvError } from '../../../core/errors.js';
@@ -105,6 +105,11 @@ export class GrpcListener {
     return this.#acceptor.find(call.getPeer());
   }
 
+  /** Calls `listener` with the HTTP/2 session of each new connection. */
+  onSession(listener: (session: ServerHttp2Session) => void): void {
+    for (const http2 of http2ServersOf(this.server)) http2.on('session', listener);
+  }
+
   /** Returns the open connections. */
   connections(): Inbound[] {
     return this.#acceptor.connections();
@@ -185,22 +190,24 @@ function listenError({ host, port }: ListenAddress, error: NodeJS.ErrnoException
 
 /**
  * Sets a server's stream and connection flow-control windows. The Node.js default of 64 KiB cannot
- * fill a fast link.
- *
- * gRPC applies its window option only to clients and does not expose its HTTP/2 servers, so this
- * reads a private field. If a library update moves that field, the default window applies, which
- * only costs throughput.
+ * fill a fast link, and gRPC applies its window option only to clients.
  */
 function widenWindow(server: Server, windowBytes: number): void {
-  const servers: unknown = Reflect.get(server, 'http2Servers');
-  if (!(servers instanceof Map)) return;
-  for (const http2 of servers.keys()) {
-    if (!isHttp2Server(http2)) continue;
+  for (const http2 of http2ServersOf(server)) {
     http2.updateSettings({ initialWindowSize: windowBytes });
     http2.on('session', (session) => {
       session.setLocalWindowSize(windowBytes);
     });
   }
+}
+
+/**
+ * gRPC does not expose its HTTP/2 servers, so this reads a private field. If a library update moves
+ * that field, the default window applies, and a router sends no GOAWAY.
+ */
+function http2ServersOf(server: Server): readonly Http2Server[] {
+  const servers: unknown = Reflect.get(server, 'http2Servers');
+  return servers instanceof Map ? [...servers.keys()].filter(isHttp2Server) : [];
 }
 
 function isHttp2Server(value: unknown): value is Http2Server {

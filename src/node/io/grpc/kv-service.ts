@@ -20,7 +20,7 @@ import {
 import { versionFromBytes, versionToBytes } from '../../../rpc/wire/version-bytes.js';
 import { assert } from '../../../stdx/assert.js';
 import { remainingOf } from './call-deadline.js';
-import type { ClientServiceEnv } from './client-env.js';
+import type { DataServiceEnv } from './client-env.js';
 import { executeAuthorized } from './execute-authorized.js';
 import { failure } from './failure.js';
 import { rawMethod } from './raw-method.js';
@@ -39,17 +39,18 @@ export interface Sessions {
    * learn the cluster id.
    */
   endEarly(): void;
+  /** Asks the clients of all sessions, or of one connection's, to move. Returns whether there were any. */
+  leave(connection?: string): boolean;
 }
 
 /** Serves kv.v1.Kv on the listener. */
-export function addKvService(env: ClientServiceEnv): Sessions {
+export function addKvService(env: DataServiceEnv): Sessions {
   const sessions = new Set<SessionServing>();
   const session = (call: FrameServerCall): void => {
-    if (sessions.size >= LIMITS.clientStreams) {
-      call.emit(
-        'error',
-        failure(new KvError('KV_OVERLOADED', 'the node has too many open sessions')),
-      );
+    const { router } = env.facade;
+    if (sessions.size >= (router?.sessionsMax ?? LIMITS.clientStreams)) {
+      const message = `the ${router === undefined ? 'node' : 'router'} has too many open sessions`;
+      call.emit('error', failure(new KvError('KV_OVERLOADED', message)));
       return;
     }
     const serving: SessionServing = new SessionServing(call, env, () => sessions.delete(serving));
@@ -75,6 +76,11 @@ export function addKvService(env: ClientServiceEnv): Sessions {
     end: () => {
       for (const serving of sessions) serving.end();
     },
+    leave: (connection) => {
+      const chosen = [...sessions].filter(({ peer }) => peer === (connection ?? peer));
+      for (const serving of chosen) serving.leave();
+      return chosen.length > 0;
+    },
     endEarly: () => {
       for (const serving of sessions) if (serving.isBeforeCluster()) serving.end();
     },
@@ -82,7 +88,7 @@ export function addKvService(env: ClientServiceEnv): Sessions {
 }
 
 function unary<Q, R>(
-  env: ClientServiceEnv,
+  env: DataServiceEnv,
   requestOf: (message: Q) => ClientRequest,
   responseOf: (result: ClientResult) => R,
 ): handleUnaryCall<Q, R> {

@@ -6,7 +6,7 @@ import { scanToMessage } from '../../../rpc/wire/scan-message.js';
 import { onAbort } from '../../../stdx/on-abort.js';
 import { SCAN_LIMITS } from '../../scan/scan-limits.js';
 import { remainingOf } from './call-deadline.js';
-import type { ClientServiceEnv } from './client-env.js';
+import type { DataServiceEnv } from './client-env.js';
 import { failure } from './failure.js';
 
 type ScanCall = ServerWritableStream<ScanRequest, ScanResponse>;
@@ -16,7 +16,7 @@ const WORK_SHARE = 0.9;
 
 /** Serves `Scan`. A page is read only after the previous one is sent, so a stream holds at most one. */
 export function scanHandler(
-  env: ClientServiceEnv,
+  env: DataServiceEnv,
 ): handleServerStreamingCall<ScanRequest, ScanResponse> {
   let streams = 0;
   return (call) => {
@@ -40,7 +40,7 @@ export function scanHandler(
 }
 
 async function sendPages(
-  { facade, clock, identify }: ClientServiceEnv,
+  { facade, clock, identify }: DataServiceEnv,
   call: ScanCall,
   ended: AbortSignal,
 ): Promise<void> {

@@ -3,7 +3,7 @@ import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { METADATA_FORMAT, NAMESPACE_MODES } from '../../../core/metadata/cluster-metadata.js';
 import type { Caller } from '../../../core/security/caller.js';
-import { CLUSTER_HEADER, FORMAT_HEADER, MODES_HEADER } from '../../../rpc/channel-options.js';
+import { CLUSTER_HEADER, FORMAT_HEADER, MODES_HEADER, ROUTER_HEADER } from '../../../rpc/channel-options.js';
 import type { FrameFormat } from '../../../rpc/frame-sender.js';
 import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
 import {
@@ -12,10 +12,10 @@ import {
   SESSION_CHUNK_FIELD,
   type ClientOp,
 } from '../../../rpc/wire/client-frame.js';
-import { opResultBytes, writeOpResult, type OpResult } from '../../../rpc/wire/server-frame.js';
+import { LEAVE_FRAME, opResultBytes, writeOpResult, type OpResult } from '../../../rpc/wire/server-frame.js';
 import type { RoutedCallers } from '../../security/io/routed-callers.js';
 import { remainingFrom } from './call-deadline.js';
-import type { ClientServiceEnv } from './client-env.js';
+import type { DataServiceEnv } from './client-env.js';
 import { executeAuthorized } from './execute-authorized.js';
 import { ServingStream, type FrameServerCall, type StreamService } from './serving-stream.js';
 import { SessionWindow } from './session-window.js';
@@ -35,7 +35,9 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   };
   readonly limitBytes = LIMITS.sessionQueueBytes;
   readonly ended: () => void;
-  readonly #env: ClientServiceEnv;
+  /** The remote address of its connection. */
+  readonly peer: string;
+  readonly #env: DataServiceEnv;
   readonly #caller: Caller;
   readonly #routed: RoutedCallers;
   readonly #stream: ServingStream<ClientOp, OpResult>;
@@ -45,9 +47,10 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   readonly #clusterId: string;
 
   /** `ended` is called once, when the stream closes. */
-  constructor(call: FrameServerCall, env: ClientServiceEnv, ended: () => void) {
+  constructor(call: FrameServerCall, env: DataServiceEnv, ended: () => void) {
     this.#env = env;
     this.ended = ended;
+    this.peer = call.getPeer();
     this.#caller = env.identify(call).caller;
     this.#routed = env.gate.routedBy(this.#caller);
     this.#window = new SessionWindow(call, env.clock);
@@ -58,6 +61,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     headers.set(CLUSTER_HEADER, this.#clusterId);
     headers.set(MODES_HEADER, NAMESPACE_MODES.join(' '));
     headers.set(FORMAT_HEADER, String(METADATA_FORMAT));
+    if (env.facade.router !== undefined) headers.set(ROUTER_HEADER, env.facade.router.dc());
     call.sendMetadata(headers);
     this.#stream.start();
   }
@@ -73,6 +77,11 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
    */
   isBeforeCluster(): boolean {
     return this.#clusterId === '';
+  }
+
+  /** Asks the client to send further operations on a new connection. */
+  leave(): void {
+    this.#stream.greet(LEAVE_FRAME);
   }
 
   /** Closes the session after the replies already written. */

@@ -1,6 +1,7 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import type { ServedAdminCalls } from '../../../core/admin-calls.js';
-import { asKvError } from '../../../core/errors.js';
+import { asKvError, KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
 import type { WatchRequest, WatchTick } from '../../../generated/kv/v1/admin.js';
 import { tickToMessage } from '../../../rpc/wire/gossip-message.js';
 import { failure } from './failure.js';
@@ -12,20 +13,45 @@ const MIN_INTERVAL_MS = 100;
 const MAX_INTERVAL_MS = 3_600_000;
 
 type WatchCall = ServerWritableStream<WatchRequest, WatchTick>;
+type TickSource = Pick<ServedAdminCalls, 'watch'>;
+
+/** The open watch streams of a node or router. */
+export class Watches {
+  readonly #open = new Set<WatchServing>();
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  serve(call: WatchCall, source: TickSource): void {
+    if (this.#open.size >= LIMITS.watchStreams) {
+      const refusal = new KvError('KV_OVERLOADED', 'the node has too many open watches');
+      call.emit('error', failure(refusal));
+      return;
+    }
+    const serving: WatchServing = new WatchServing(call, source, () => this.#open.delete(serving));
+    this.#open.add(serving);
+    serving.start();
+  }
+
+  end(): void {
+    for (const serving of this.#open) serving.end();
+  }
+}
 
 /**
  * Serves one watch stream. Each tick is produced only after the previous one is consumed, so a slow
  * reader gets fewer.
  */
-export class WatchServing {
+class WatchServing {
   readonly #call: WatchCall;
-  readonly #admin: ServedAdminCalls;
+  readonly #admin: TickSource;
   readonly #ended: () => void;
   readonly #abort = new AbortController();
   #wake: (() => void) | undefined;
 
   /** `ended` is called once, when the stream closes. */
-  constructor(call: WatchCall, admin: ServedAdminCalls, ended: () => void) {
+  constructor(call: WatchCall, admin: TickSource, ended: () => void) {
     this.#call = call;
     this.#admin = admin;
     this.#ended = ended;

@@ -38,7 +38,7 @@ const MAX_CONNECTIONS = 256;
 export async function listenHttp(
   address: { readonly host: string; readonly port: number },
   facade: HttpFacade,
-  https: HttpTls,
+  https?: HttpTls,
 ): Promise<HttpListener> {
   const server = createServer((request, response) => {
     respond({ facade, acceptor }, request, response).catch((error: unknown) => {
@@ -67,12 +67,12 @@ export async function listenHttp(
  * Puts an acceptor between the server's socket and its parser. The server itself has to listen,
  * because it enforces its timeouts only then.
  */
-function acceptTls(server: Server, { tls, handshakeFailed }: HttpTls): Acceptor {
+function acceptTls(server: Server, https: HttpTls | undefined): Acceptor {
   const parsers = server.listeners('connection');
   const acceptor = new Acceptor({
-    tls,
+    tls: https?.tls,
     protocol: 'http/1.1',
-    failed: handshakeFailed,
+    failed: (host, why) => https?.handshakeFailed(host, why),
     serve: (socket) => {
       for (const parse of parsers) Reflect.apply(parse, server, [socket]);
     },

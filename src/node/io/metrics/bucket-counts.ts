@@ -45,7 +45,12 @@ export class CountedHistogram extends Histogram {
   declare readonly name: string;
   declare readonly help: string;
 
-  /** The registry and `get` call this at a scrape. */
+  /** A router's workers send this to their primary. */
+  override get(): ReturnType<Histogram['get']> {
+    return Promise.resolve(this.getForPromString() as Awaited<ReturnType<Histogram['get']>>);
+  }
+
+  /** The registry calls this at a scrape. */
   getForPromString(): object {
     const { name, help } = this;
     const values = [...this.series.values()].flatMap((counts) => counts.samples(name));

@@ -1,6 +1,15 @@
 import type { DestinationStream } from 'pino';
 import { prettyFactory } from 'pino-pretty';
 import { inertLine } from '../../../stdx/inert-text.js';
+import { logLines } from './log-lines.js';
+
+/** Returns standard output as a stream for log lines. */
+export function logStream(format: 'auto' | 'json' | 'pretty'): DestinationStream {
+  const lines = logLines(1);
+  const usePretty =
+    format === 'pretty' || (format === 'auto' && process.stdout.isTTY);
+  return usePretty ? pretty(lines, process.stdout.isTTY) : lines;
+}
 
 /**
  * Formats log lines for humans: time, level, node and message. Uses colour on a terminal unless

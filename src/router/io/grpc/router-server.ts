@@ -1,0 +1,136 @@
+import '../../../rpc/load-grpc.js';
+import type { ServerHttp2Session } from 'node:http2';
+import type { Clock } from '../../../env/clock.js';
+import type { Logger } from '../../../env/log.js';
+import type { Metrics } from '../../../env/metrics.js';
+import type { Random } from '../../../env/random.js';
+import { AccessGate } from '../../../node/io/grpc/access-gate.js';
+import type { DataServiceEnv } from '../../../node/io/grpc/client-env.js';
+import type { DataFacade } from '../../../node/io/grpc/client-facade.js';
+import { GrpcListener } from '../../../node/io/grpc/grpc-listener.js';
+import { addHealthService } from '../../../node/io/grpc/health-service.js';
+import { addKvService, type Sessions } from '../../../node/io/grpc/kv-service.js';
+import { addReflectionService } from '../../../node/io/grpc/reflection-service.js';
+import type { Watches } from '../../../node/io/grpc/watch-serving.js';
+import { remoteOf } from '../../../node/security/io/tls-inbound.js';
+import { ROUTER_LIMITS } from '../../router-limits.js';
+import type { Router } from '../../router.js';
+import { routedRequest } from '../router-caller.js';
+import type { RouterSecurity } from '../router-security.js';
+import { addRelayedServices } from './relayed-calls.js';
+
+export interface RouterServerParts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly metrics: Metrics;
+  readonly router: Router;
+  readonly security: RouterSecurity;
+}
+
+/** A router's client port: kv.v1.Kv, the calls that only view, health and reflection. */
+export class RouterServer {
+  readonly listener: GrpcListener;
+  readonly gate: AccessGate;
+  readonly #parts: RouterServerParts;
+  readonly #sessions: Sessions;
+  readonly #watches: Watches;
+  readonly #setServing: (serving: boolean) => void;
+  readonly #connections = new Set<ServerHttp2Session>();
+  #hasLeft = false;
+
+  constructor(parts: RouterServerParts) {
+    const { clock, log, metrics, router, security } = parts;
+    const listener = new GrpcListener('client', { log, metrics, ...security.listenerEnv });
+    const gate = new AccessGate({
+      listener,
+      clock,
+      metrics,
+      metadata: () => undefined,
+      authenticator: security.authenticator,
+      notStarted: () => router.refusal(),
+      observer: undefined,
+    });
+    const identify: DataServiceEnv['identify'] = (call) => gate.callerOf(call);
+    const env = { listener, clock, gate, identify, facade: facadeOf(router), observer: undefined };
+    this.#parts = parts;
+    this.listener = listener;
+    this.gate = gate;
+    this.#sessions = addKvService(env);
+    this.#watches = addRelayedServices(env, router);
+    this.#setServing = addHealthService(listener.server);
+    addReflectionService(listener.server);
+    listener.onSession((connection) => this.#track(connection));
+    metrics.gaugeFrom(
+      { name: 'kv_router_sessions', help: 'Open client sessions of a router.' },
+      () => this.#sessions.size,
+    );
+  }
+
+  /** Call it when the router's readiness may have changed. */
+  review(): void {
+    const { router } = this.#parts;
+    this.#setServing(router.unready() === undefined);
+    // Sessions from before the router knew its cluster have told their clients nothing about it.
+    if (router.clusterId !== '') this.#sessions.endEarly();
+  }
+
+  /** Accepts no more connections, and asks every client to move. */
+  leave(): void {
+    this.#hasLeft = true;
+    this.listener.stopAccepting();
+    this.#watches.end();
+    this.#sessions.leave();
+    for (const connection of this.#connections) goAway(connection);
+  }
+
+  /** Whether a session has an operation in progress or an unsent reply. */
+  isBusy(): boolean {
+    return this.#sessions.isBusy();
+  }
+
+  /** Closes the sessions, and then each connection once its calls have ended. */
+  end(): void {
+    this.#sessions.end();
+    for (const connection of this.#connections) connection.close();
+  }
+
+  /** Asks the client to move after about ten minutes, so that a new router gets its share. */
+  #track(connection: ServerHttp2Session): void {
+    const { clock, random } = this.#parts;
+    const peer = remoteOf(connection.socket);
+    const ageMs = ROUTER_LIMITS.connectionAgeMs * (0.9 + 0.2 * random.nextFloat());
+    const timer = clock.after(ageMs, () => {
+      // GOAWAY would soon break the session of a client that does not know `leave`.
+      if (!this.#sessions.leave(peer)) goAway(connection);
+    });
+    this.#connections.add(connection);
+    connection.once('close', () => {
+      timer.cancel();
+      this.#connections.delete(connection);
+    });
+    if (this.#hasLeft) goAway(connection);
+  }
+}
+
+/** Sends GOAWAY without `close`, after which gRPC's next keepalive ping would end running calls. */
+function goAway(connection: ServerHttp2Session): void {
+  if (!connection.destroyed && !connection.closed) connection.goaway();
+}
+
+function facadeOf(router: Router): DataFacade {
+  return {
+    execute: (request, { caller, remainingMs }, done) => {
+      const refusal = router.leaveRefusal();
+      if (refusal === undefined) router.execute(routedRequest(caller, request), remainingMs, done);
+      else done(refusal);
+    },
+    scan: async (request, remainingMs, caller) => {
+      const refusal = router.leaveRefusal();
+      if (refusal !== undefined) throw refusal;
+      return await router.scan({ ...request, caller: caller.routed }, remainingMs);
+    },
+    clusterId: () => router.clusterId,
+    router: { dc: () => router.dc, sessionsMax: ROUTER_LIMITS.sessions },
+  };
+}
