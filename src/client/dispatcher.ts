@@ -8,6 +8,7 @@ import { formatAddress } from '../stdx/address.js';
 import { readU32be } from '../stdx/bytes.js';
 import { ClusterPin } from './cluster-pin.js';
 import { Connections } from './connections.js';
+import { HotReads } from './hot-reads.js';
 import { LimitGates } from './limit-gates.js';
 import { NodeCalls } from './node-calls.js';
 import { NodeRanking } from './node-ranking.js';
@@ -30,7 +31,10 @@ import { StallDetector } from './stall-detector.js';
 import type { ClientConnection } from './transport.js';
 
 /** A client's counters. */
-export interface ClientStats extends OperationStats, CacheStats {}
+export interface ClientStats extends OperationStats, CacheStats {
+  /** Reads of hot keys that shared the request of another read. */
+  readonly sharedReads: number;
+}
 
 const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
 
@@ -46,6 +50,7 @@ export class Dispatcher {
   readonly timeoutMs: number;
   readonly #options: ClientOptions;
   readonly #connections: Connections;
+  readonly #hotReads: HotReads;
   readonly #hlc = new Hlc({ ms: 0, logical: 0 });
   readonly #writerHi: number;
   readonly #writerLo: number;
@@ -60,6 +65,7 @@ export class Dispatcher {
     const persistence = new Persistence(options);
     const shut = (): void => {
       persistence.close();
+      this.#hotReads.close();
       this.context.window.close(clientClosed());
       this.context.gates?.close();
       this.context.stalls.close();
@@ -116,6 +122,7 @@ export class Dispatcher {
       issue: () => this.#issue(),
       isClosed: () => this.calls.isClosed,
     };
+    this.#hotReads = new HotReads(this.context);
   }
 
   /** Runs one operation. @throws KvError */
@@ -161,11 +168,11 @@ export class Dispatcher {
   }
 
   stats(): ClientStats {
-    return { ...this.context.stats, ...this.cache.stats() };
+    return { ...this.context.stats, ...this.cache.stats(), sharedReads: this.#hotReads.shared };
   }
 
   #sendUncached(call: OperationCall, done: (result: ClientResult | KvError) => void): void {
-    runOperation(this.context, call, (result) => {
+    this.#hotReads.send(call, (result) => {
       // Order this client's next write after every version it has read or written.
       const version = result instanceof KvError ? undefined : highestVersionIn(result);
       if (version !== undefined) this.#hlc.observe(version);

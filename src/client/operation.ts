@@ -76,6 +76,10 @@ export interface OperationCall {
   readonly timeoutMs: number;
   readonly start: number;
   readonly signal: AbortSignal | undefined;
+  /** Called when the operation leaves the queue and its timeout starts. */
+  readonly onBegin?: (() => void) | undefined;
+  /** Chooses the node of the first attempt, or returns undefined for the usual one. */
+  readonly route?: (() => ClientConnection | undefined) | undefined;
 }
 
 const DELAY_MS = 25;
@@ -187,6 +191,7 @@ class Operation implements Sendable, AttemptOwner {
   begin(): void {
     const { clock, issue } = this.#context;
     this.#deadlineMs = clock.monotonicMs() + this.#call.timeoutMs;
+    this.#call.onBegin?.();
     // Assign the version now. An earlier one would lose to writes made while this operation was
     // queued.
     if (isWrite(this.#request) && this.#request.version === undefined)
@@ -386,7 +391,8 @@ class Operation implements Sendable, AttemptOwner {
   #continueAfter({ connection, request }: Attempt, error: KvError): void {
     const { gates, isClosed } = this.#context;
     if (error.code === 'KV_RATE_LIMITED' && gates !== undefined && !isClosed()) {
-      if (!this.#hold(gates.pause(connection, request, error), connection, true)) this.#giveUp(error);
+      if (!this.#hold(gates.pause(connection, request, error), connection, true))
+        this.#giveUp(error);
       return;
     }
     const newer = this.#newerVersionIn(error);
@@ -421,7 +427,8 @@ class Operation implements Sendable, AttemptOwner {
   #pick(): ClientConnection | undefined {
     const place = this.#call.request;
     const sources = this.#context.sources;
-    if (this.#tried.length === 0) return firstRoute(place, sources, this.#call.start);
+    if (this.#tried.length === 0)
+      return this.#call.route?.() ?? firstRoute(place, sources, this.#call.start);
     const routes = allRoutes(place, sources);
     return (
       routes.find((connection) => !this.#tried.includes(connection)) ??

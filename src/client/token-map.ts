@@ -5,6 +5,9 @@ import type { DescribedNode, DescribeView } from '../core/views/describe-views.j
 import { formatAddress } from '../stdx/address.js';
 import type { Endpoint } from './transport.js';
 
+/** The nodes that share the reads of a hot key. */
+const SPREADERS = 16;
+
 /** Routing information for one node. */
 export interface RoutedNode {
   readonly nodeId: string;
@@ -102,6 +105,29 @@ export class TokenMap {
       this.#nodesOf.set(ids, nodes);
     }
     return nodes;
+  }
+
+  /**
+   * Returns the nodes of a data centre that share a hot key's reads: the next ones on the ring that
+   * are no replicas. With too few of those, the replicas take a share too. Empty if there are none.
+   */
+  spreadersOf(
+    { key, namespace }: { readonly key: Uint8Array; readonly namespace: string },
+    dc: string,
+  ): readonly RoutedNode[] {
+    const ring = this.#ring;
+    if (ring === undefined) return [];
+    const replicas = this.replicasOf(key, namespace).filter((node) => node.dc === dc);
+    const others = ring.members.filter((member) => member.dc === dc).length - replicas.length;
+    const wanted = Math.min(SPREADERS, others);
+    const found = new Set<RoutedNode>();
+    const first = ring.rangeIndexOf(tokenOf(key));
+    for (let i = 0; i < ring.size && found.size < wanted; i++) {
+      const { nodeId } = ring.members[ring.ownerOfRange((first + i) % ring.size)]!;
+      const node = this.#byId.get(nodeId);
+      if (node?.dc === dc && !replicas.includes(node)) found.add(node);
+    }
+    return found.size === 0 ? [] : [...found, ...replicas].slice(0, SPREADERS);
   }
 
   #placementOf(namespace: string): Placement | undefined {

@@ -83,6 +83,15 @@ export function hedgeRoute(
   return connections.works(route) ? route : undefined;
 }
 
+/** Picks one of the nodes that share a hot key's reads: the same for one `turn`, while it responds. */
+export function spreadRoute(
+  nodes: readonly RoutedNode[],
+  sources: RouteSources,
+  turn: number,
+): ClientConnection | undefined {
+  return nodeInTurn(nodes, sources, turn);
+}
+
 /** Operations that follow the first one to its node. Further ones go to another replica. */
 const GATHERED_MAX = 128;
 

@@ -49,6 +49,7 @@ export class ReadFlights {
     maxBytes: LIMITS.keptHotBytes,
     sizeOf: ({ record }) => record.encoded.length,
   });
+  #turns = 0;
 
   constructor(context: OperationContext) {
     this.#context = context;
@@ -114,6 +115,7 @@ export class ReadFlights {
     const operation = new ReadOperation(this.#context, {
       parameters: { ...parameters, wantsRecord },
       token,
+      turn: this.#turns++,
       deadlineMs: passengers.reduce((ms, { task }) => Math.max(ms, task.deadlineMs), -Infinity),
       trace: undefined,
       done: (read) => {

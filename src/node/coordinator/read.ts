@@ -87,6 +87,8 @@ export interface ReadTask {
   readonly parameters: ReadParameters;
   /** The token of the key, if the caller knows it. */
   readonly token?: number | undefined;
+  /** Set for a hot key, so that its replicas take turns. */
+  readonly turn?: number | undefined;
   /** Monotonic time. */
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
@@ -181,7 +183,7 @@ export class ReadOperation implements Timed, Waiter {
   }
 
   #orderOf(route: Route): readonly number[] {
-    const order = this.#context.router.orderOf(route, 'read');
+    const order = this.#context.router.orderOf(route, 'read', this.#task.turn);
     const { exclude } = this.#task.parameters;
     if (exclude.length === 0) return order;
     return order.filter((replica) => !exclude.includes(route.plan.replicas[replica]!.nodeId));

@@ -54,6 +54,9 @@ const PENALTY_MS = {
   silent: 800_000,
 };
 
+/** The penalty for each place that a peer is behind in its turn. */
+const TURN_MS = 0.5;
+
 /** Each unanswered read of a peer can add a millisecond, up to this many. */
 const MAX_PENDING_READS = 500;
 
@@ -86,8 +89,13 @@ export class ReplicaRouter {
   /**
    * Ranks the live replicas: the local node first, then the nearest that is up, connected and not
    * late with requests of this kind. Preferred replicas rank ahead of others in their data centre.
+   * With a `turn`, peers that are about equally near rank first in turn.
    */
-  orderOf({ plan, alive, preferred }: Candidates, kind: RequestKind): readonly number[] {
+  orderOf(
+    { plan, alive, preferred }: Candidates,
+    kind: RequestKind,
+    turn?: number,
+  ): readonly number[] {
     const order: number[] = [];
     const costs: number[] = [];
     const localDc = this.monitor.dcOf(this.ownId);
@@ -99,6 +107,9 @@ export class ReplicaRouter {
       if (alive[replica] !== true) continue;
       const cost =
         this.#costOf(nodeId) +
+        (turn === undefined || nodeId === this.ownId
+          ? 0
+          : ((replica + turn) % alive.length) * TURN_MS) +
         (balancesLoad && nodeId !== this.ownId
           ? Math.min(MAX_PENDING_READS, this.monitor.pendingReads(nodeId))
           : 0) +

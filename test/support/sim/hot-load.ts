@@ -11,7 +11,6 @@ export interface HotOperation {
   readonly endMs: number;
   /** For a merged write, the version that overwrote it. */
   readonly version: Version | undefined;
-  readonly isMerged: boolean;
 }
 
 interface Traffic {
@@ -66,6 +65,21 @@ export class HotLoad {
     await this.#cluster.until(() => ended === count);
   }
 
+  /** Runs the traffic, and returns the messages per second that the key's busiest replica received. */
+  async replicaRate(traffic: Traffic): Promise<number> {
+    const { network } = this.#cluster;
+    const counts = new Map(this.#cluster.replicas('n1', HOT_KEY).map((name) => [name, 0]));
+    const send = network.send.bind(network);
+    network.send = (packet) => {
+      const count = counts.get(packet.to.name);
+      if (count !== undefined) counts.set(packet.to.name, count + 1);
+      send(packet);
+    };
+    await this.run(traffic);
+    network.send = send;
+    return (Math.max(...counts.values()) * 1000) / traffic.forMs;
+  }
+
   async #operate(client: KvClient, isWrite: boolean): Promise<void> {
     const { scheduler } = this.#cluster;
     const startMs = scheduler.nowMs();
@@ -77,7 +91,6 @@ export class HotLoad {
         startMs,
         endMs: scheduler.nowMs(),
         version: overwrittenBy ?? result.version,
-        isMerged: overwrittenBy !== undefined,
       });
     } catch (error) {
       this.failures.push(error);

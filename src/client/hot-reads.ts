@@ -1,0 +1,264 @@
+import { KvError } from '../core/errors.js';
+import { Flights, type Land, type Passenger } from '../core/flights.js';
+import { LIMITS } from '../core/limits.js';
+import { resultValueBytes, type ClientResult, type KeyRead } from '../core/operations.js';
+import type { Timer } from '../env/clock.js';
+import { byteText } from '../stdx/byte-text.js';
+import { readU32be } from '../stdx/bytes.js';
+import { LruCache } from '../stdx/lru-cache.js';
+import { onAbort } from '../stdx/on-abort.js';
+import { clientClosed } from './open-calls.js';
+import { runOperation, type OperationCall, type OperationContext } from './operation.js';
+import { spreadRoute } from './policies/route-policy.js';
+import type { RoutedNode, TokenMap } from './token-map.js';
+import type { ClientConnection } from './transport.js';
+
+type End = ClientResult | KvError;
+type Done = (result: End) => void;
+
+/** How long a reply's mark lasts, and the keys that can have one. */
+const MARK_MS = 10_000;
+const MAX_MARKS = 1_024;
+/** Further reads wait in the client's window, like those of other keys. */
+const MAX_READERS = 65_536;
+/** The bytes that a flight copies for its readers before it lets the first of them continue. */
+const COPY_BYTES = 16 * 1024 * 1024;
+
+/** A key that a node has reported as hot. */
+interface Mark {
+  readonly name: string;
+  readonly namespace: string;
+  /** A copy, because a flight outlives a cancelled caller's bytes. */
+  readonly key: Uint8Array;
+  untilMs: number;
+  spreaders: { readonly map: TokenMap; readonly nodes: readonly RoutedNode[] } | undefined;
+}
+
+class Reader implements Passenger {
+  readonly request: KeyRead;
+  readonly mark: Mark;
+  readonly start: number;
+  readonly deadlineMs: number;
+  timer: Timer | undefined;
+  #done: Done | undefined;
+  readonly #stopListening: (() => void) | undefined;
+
+  constructor(
+    of: Pick<Reader, 'request' | 'mark' | 'deadlineMs'>,
+    call: OperationCall,
+    done: Done,
+  ) {
+    const { signal } = call;
+    this.request = of.request;
+    this.mark = of.mark;
+    this.deadlineMs = of.deadlineMs;
+    this.start = call.start;
+    this.#done = done;
+    this.#stopListening =
+      signal &&
+      onAbort(signal, () => {
+        const message = 'the operation was cancelled';
+        this.end(new KvError('KV_CANCELLED', message, { cause: signal.reason }));
+      });
+  }
+
+  /** Its timeout is longer than any wait for a flight. */
+  isWaiting(): boolean {
+    return this.#done !== undefined;
+  }
+
+  end(result: End): void {
+    const done = this.#done;
+    this.#done = undefined;
+    this.timer?.cancel();
+    this.#stopListening?.();
+    done?.(result);
+  }
+}
+
+/**
+ * Runs a client's operations, and spreads the reads of keys that a node has marked as hot.
+ *
+ * Those reads share flights, so that a client sends few of them. They go to a node that is no
+ * replica, which shares flights between clients in turn. Each client keeps to one such node.
+ */
+export class HotReads {
+  readonly #context: OperationContext;
+  readonly #flights: Flights<Reader>;
+  readonly #marks = new LruCache<string, Mark>({ maxEntries: MAX_MARKS });
+  #markedUntilMs = -Infinity;
+  /** Chooses this client's node among those that a key's reads are spread over. */
+  #turn: number | undefined;
+  #readers = 0;
+  #shared = 0;
+
+  constructor(context: OperationContext) {
+    this.#context = context;
+    this.#flights = new Flights({
+      clock: context.clock,
+      fly: (readers, land) => {
+        this.#fly(readers, land);
+      },
+      abandon: (reader) => {
+        reader.end(clientClosed());
+      },
+    });
+  }
+
+  /** The reads that needed no request of their own. */
+  get shared(): number {
+    return this.#shared;
+  }
+
+  /** Runs any operation. Calls `done` exactly once. */
+  send(call: OperationCall, done: Done): void {
+    const { request, timeoutMs } = call;
+    if (request.kind !== 'get' && request.kind !== 'exists') {
+      runOperation(this.#context, call, done);
+      return;
+    }
+    const mark = this.#marks.size === 0 ? undefined : this.#markOf(request);
+    if (mark === undefined || !mayShare(call) || this.#readers >= MAX_READERS) {
+      runOperation(this.#context, call, (result) => {
+        if (isMarked(result)) this.#mark(request);
+        done(result);
+      });
+      return;
+    }
+    const deadlineMs = this.#context.clock.monotonicMs() + timeoutMs;
+    this.#readers += 1;
+    const reader = new Reader({ request, mark, deadlineMs }, call, (result) => {
+      this.#readers -= 1;
+      done(result);
+    });
+    this.#flights.join(flightName(request, mark), reader);
+  }
+
+  close(): void {
+    this.#flights.close();
+  }
+
+  #markOf(request: KeyRead): Mark | undefined {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (nowMs >= this.#markedUntilMs) this.#marks.clear();
+    const mark = this.#marks.get(nameOf(request));
+    return mark !== undefined && nowMs < mark.untilMs ? mark : undefined;
+  }
+
+  #mark({ namespace, key }: Pick<KeyRead, 'namespace' | 'key'>): void {
+    const name = nameOf({ namespace, key });
+    const untilMs = this.#context.clock.monotonicMs() + MARK_MS;
+    const known = this.#marks.get(name);
+    this.#markedUntilMs = untilMs;
+    if (known !== undefined) known.untilMs = untilMs;
+    else
+      this.#marks.set(name, { name, namespace, key: copyOf(key), untilMs, spreaders: undefined });
+  }
+
+  #fly(readers: readonly Reader[], land: Land<Reader>): void {
+    const { clock } = this.#context;
+    const { request, mark, start } = readers[0]!;
+    const startMs = clock.monotonicMs();
+    let { maxStaleMs } = request;
+    let [firstMs, lastMs] = [Infinity, -Infinity];
+    for (const reader of readers) {
+      firstMs = Math.min(firstMs, reader.deadlineMs);
+      lastMs = Math.max(lastMs, reader.deadlineMs);
+      if (maxStaleMs !== undefined)
+        maxStaleMs = Math.min(maxStaleMs, reader.request.maxStaleMs ?? 0);
+    }
+    this.#shared += readers.length - 1;
+    let timer: Timer | undefined;
+    const call: OperationCall = {
+      request: { ...request, key: mark.key, maxStaleMs },
+      // A process that was paused still gets the time for a request.
+      timeoutMs: Math.max(lastMs - startMs, LIMITS.flightOverdueMs),
+      start,
+      signal: undefined,
+      route: () => this.#spreadRoute(mark),
+      onBegin: () => {
+        if (firstMs >= lastMs - LIMITS.flightGapMs) return;
+        timer = clock.after(Math.max(0, firstMs - startMs), () => {
+          this.#startTimers(readers, firstMs, lastMs);
+        });
+      },
+    };
+    runOperation(this.#context, call, (result) => {
+      timer?.cancel();
+      if (isMarked(result)) this.#mark(mark);
+      land();
+      this.#deliver(readers, result);
+    });
+  }
+
+  /** Called at the first deadline. Readers with about the last one get the flight's own error. */
+  #startTimers(readers: readonly Reader[], firstMs: number, lastMs: number): void {
+    const message = 'read timeout: the shared read of this hot key got no reply in time';
+    for (const reader of readers) {
+      if (!reader.isWaiting() || reader.deadlineMs >= lastMs - LIMITS.flightGapMs) continue;
+      reader.timer = this.#context.clock.after(reader.deadlineMs - firstMs, () => {
+        reader.end(new KvError('KV_READ_TIMEOUT', message));
+      });
+    }
+  }
+
+  /** Gives each reader its own bytes, because callers may change them. The last gets the original. */
+  #deliver(readers: readonly Reader[], result: End): void {
+    const { clock, relays } = this.#context;
+    if (result instanceof KvError || relays) {
+      for (const reader of readers) reader.end(result);
+      return;
+    }
+    const count = Math.ceil(COPY_BYTES / Math.max(1, resultValueBytes(result) ?? 0));
+    const last = readers[readers.length - 1];
+    for (const reader of readers.slice(0, count))
+      if (reader.isWaiting()) reader.end(reader === last ? result : copyOfResult(result));
+    if (readers.length > count)
+      clock.after(0, () => {
+        this.#deliver(readers.slice(count), result);
+      });
+  }
+
+  #spreadRoute(mark: Mark): ClientConnection | undefined {
+    const { sources, random } = this.#context;
+    const { map, dc, routers } = sources;
+    if (map === undefined || dc === undefined || routers !== undefined) return undefined;
+    if (mark.spreaders?.map !== map) mark.spreaders = { map, nodes: map.spreadersOf(mark, dc) };
+    this.#turn ??= readU32be(random.bytes(4), 0);
+    return spreadRoute(mark.spreaders.nodes, sources, this.#turn);
+  }
+}
+
+/** A traced read shows its own steps, and a hurried one has no time to wait for a flight. */
+function mayShare({ request, timeoutMs, signal }: OperationCall): boolean {
+  return !request.trace && timeoutMs > 2 * LIMITS.flightOverdueMs && signal?.aborted !== true;
+}
+
+function isMarked(result: End): boolean {
+  return !(result instanceof KvError) && result.kind === 'read' && result.isHot === true;
+}
+
+function nameOf({ namespace, key }: Pick<KeyRead, 'namespace' | 'key'>): string {
+  return `${namespace.length} ${namespace}${byteText(key)}`;
+}
+
+/** Reads share a flight only if one reply answers them all, and one caller's rights decide it. */
+function flightName({ kind, level, caller, etag, maxStaleMs }: KeyRead, { name }: Mark): string {
+  const cached = `${maxStaleMs === undefined ? 0 : 1} ${etag?.length ?? -1} ${etag ? byteText(etag) : ''}`;
+  const identity = caller?.key ?? '';
+  return `${kind} ${level.length} ${level}${identity.length} ${identity}${cached}${name}`;
+}
+
+function copyOfResult(result: ClientResult): ClientResult {
+  if (result.kind !== 'read') return result;
+  const { value, version, context, siblings } = result;
+  const copy = { ...result, value: value && copyOf(value), version: version && { ...version } };
+  if (context === undefined) return copy;
+  const copies = siblings?.map((sibling) => ({ ...sibling, value: copyOf(sibling.value) }));
+  return { ...copy, context: copyOf(context), siblings: copies };
+}
+
+/** Keeps the class, as the `slice` of a Buffer does not copy. */
+function copyOf(bytes: Uint8Array): Uint8Array {
+  return Uint8Array.prototype.slice.call(bytes);
+}
