@@ -155,7 +155,8 @@ export class ReadCache {
       const { request } = call;
       const entry = this.#replied(request.namespace, request.key);
       if (entry !== undefined) {
-        if (!(result instanceof KvError) && result.kind === 'read') this.#show(entry, result, start);
+        if (!(result instanceof KvError) && result.kind === 'read')
+          this.#show(entry, result, start);
         else if (isWrite(request) && mayHaveChanged(result)) this.#evict(entry);
       }
       done(result);
@@ -215,7 +216,7 @@ export class ReadCache {
     const held = entry.copies.get(variant)?.result;
     const sent = { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
     const refresh: Refresh = { sent };
-    const quietMs = sent.monotonicMs - this.#lastReplyMs(request.key);
+    const quietMs = Math.max(0, sent.monotonicMs - this.#lastReplyMs(request.key));
     const maxStaleMs = Math.floor(Math.min(request.maxStaleMs, quietMs, LIMITS.staleMaxMs));
     this.#misses += 1;
     entry.reads += 1;

@@ -1,6 +1,8 @@
 import { beforeAll, expect, it } from 'vitest';
+import type { KvClient } from '../../../src/client/client.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
+import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
@@ -63,6 +65,27 @@ it('a node leaves out the value for a current etag, and judges expiry first', as
   });
   await cluster.scheduler.advance(1_000);
   expect(await readWith('page', etag)).toMatchObject({ found: false, notModified: false });
+});
+
+it("a router's copy serves other clients, but not one that has seen a newer value", async () => {
+  await cluster.routers.start('r1');
+  await cluster.routers.start('r2');
+  const through = (name: string, ...routers: string[]) =>
+    cluster.client(name, { endpoints: routers.map(clientAddressOf) }).client;
+  const [first, second, writer] = [
+    through('a', 'r1'),
+    through('b', 'r1'),
+    through('c', 'r2', 'r1'),
+  ];
+  const read = (client: KvClient) => cluster.run(client.get('shared', { maxStaleMs: 60_000 }));
+  await cluster.run(writer.put('shared', 'old'));
+  await read(first);
+  await cluster.scheduler.advance(100);
+  expect((await read(second)).ageMs).toBeGreaterThanOrEqual(100);
+  await cluster.execute('n1', { kind: 'put', key: 'shared', value: 'new' });
+  expect((await cluster.run(writer.get('shared'))).text()).toBe('new');
+  cluster.routers.kill('r2');
+  expect((await read(writer)).text()).toBe('new');
 });
 
 it.each([-1, Number.NaN, '500'])('maxStaleMs of %o is refused', async (given) => {

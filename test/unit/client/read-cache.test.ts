@@ -291,6 +291,17 @@ describe('the bound that a router gets', () => {
   });
 });
 
+it('the first bound is not negative on a clock that moves between two readings', () => {
+  let nowMs = 0;
+  const clock = { monotonicMs: () => ++nowMs, wallMs: () => 0, after: () => ({ cancel: () => 0 }) };
+  const sent: ClientRequest[] = [];
+  const cache = new ReadCache({ clock, send: ({ request }) => sent.push(request) });
+  cache.observeScanned('default', KEY, versionAt(1));
+  const request = { kind: 'get', ...PLACE, maxStaleMs: 100 } as const;
+  cache.send({ request, timeoutMs: 5_000, start: 0, signal: undefined }, () => undefined);
+  expect(sent).toMatchObject([{ maxStaleMs: 0 }]);
+});
+
 describe('reads during a refresh', () => {
   it('wait for it instead of sending their own', async () => {
     const stage = new Stage();
