@@ -82,6 +82,12 @@ function countLines(campaign: Campaign, options: RenderOptions): readonly string
     `had to succeed ${formatCount(available.operations)}`,
     `of those during a cut between data centres ${formatCount(available.duringCuts)}`,
   ];
+  const { routerFaults, mergedWrites, cacheHits } = totals.trafficCounts;
+  const traffic = [
+    `router faults ${formatCount(routerFaults)}`,
+    `merged writes ${formatCount(mergedWrites)}`,
+    `cache hits ${formatCount(cacheHits)}`,
+  ];
   const branches = Object.values(totals.buggified).reduce((sum, count) => sum + count, 0);
   return [
     renderPace(campaign),
@@ -108,6 +114,7 @@ function countLines(campaign: Campaign, options: RenderOptions): readonly string
       options.width,
     ),
     ...(available.operations === 0 ? [] : flow(availability, options.width)),
+    ...(routerFaults + mergedWrites + cacheHits === 0 ? [] : flow(traffic, options.width)),
     ...(status === 0 ? [] : flow(sizes, options.width)),
     ...(changes.length === 0 ? [] : flow(['ring changes', ...changes], options.width)),
     ...flow(

@@ -140,8 +140,7 @@ async function followUp(
     ? formatScenario(
         await smallest(report, {
           ...tools,
-          ringChanges: plan.options.ringChanges,
-          mode: plan.options.mode,
+          options: plan.options,
         }),
       )
     : undefined;
@@ -151,14 +150,13 @@ async function followUp(
 interface FollowUp {
   readonly watch: CampaignWatch;
   readonly runner: SimRunner;
-  /** Must match the original run. The ring changes themselves depend only on the seed. */
-  readonly ringChanges: boolean | undefined;
-  readonly mode: SimOptions['mode'];
+  /** The options of the original run. Ring changes and router faults depend only on the seed. */
+  readonly options: CampaignPlan['options'];
 }
 
 async function smallest(
   { seed, nodes, racks, dcs, clients, minutes, graceMs, schedule, violations }: SimReport,
-  { watch, runner, ringChanges, mode }: FollowUp,
+  { watch, runner, options }: FollowUp,
 ): Promise<Scenario> {
   // The timeline covers the first violation, so the smaller run must violate the same rule.
   const broken = violations[0]?.rule;
@@ -179,7 +177,7 @@ async function smallest(
     async (candidate) => {
       tried += 1;
       await watch.minimizing(seed, tried);
-      const smaller = await runner.run({ ...candidate, seed, ringChanges, mode });
+      const smaller = await runner.run({ ...options, ...candidate, seed });
       return smaller.violations.some(({ rule }) => rule === broken);
     },
     MINIMIZE_RUNS,

@@ -15,6 +15,7 @@ import {
   type Scenario,
 } from '../../sim/faults/scenario.js';
 import { parseScenario } from '../../sim/faults/scenario-file.js';
+import type { SimOptions } from '../../sim/run/sim-options.js';
 import { errorCode } from '../../stdx/as-error.js';
 import { decodeText } from '../../stdx/decode-text.js';
 import { nearest } from '../../stdx/nearest.js';
@@ -194,6 +195,29 @@ function checkScenarioFits({ file, scenario }: ScenarioFile, size: Size): void {
 function machineExists(name: string, { nodes, clients }: Size): boolean {
   const number = Number(name.slice(1));
   return number <= (name.startsWith('n') ? nodes : clients);
+}
+
+const ROUTERS_MAX = 20;
+
+interface TrafficFlags {
+  readonly routers: string | undefined;
+  readonly 'hot-keys': boolean;
+  readonly mode: string;
+  readonly dcs: string | undefined;
+}
+
+/** Parses `--routers` and `--hot-keys`. @throws KvError KV_USAGE */
+export function trafficOf(
+  flags: TrafficFlags,
+  { dcs = 1 }: Size,
+): Pick<SimOptions, 'routers' | 'hotKeys'> {
+  const { mode, 'hot-keys': hotKeys } = flags;
+  if (hotKeys && mode !== 'lww')
+    throw new KvError('KV_USAGE', `--hot-keys needs the lww workload; remove --mode ${mode}`);
+  if (flags.routers === undefined) return { hotKeys };
+  if (dcs > 1 || flags.dcs === RANDOM_DCS)
+    throw new KvError('KV_USAGE', '--routers needs a run with one data centre');
+  return { hotKeys, routers: wholeWithin('--routers', flags.routers, [1, ROUTERS_MAX]) };
 }
 
 /** Memory budget for a ten-minute simulation, with headroom. */

@@ -18,6 +18,7 @@ import {
   seedRange,
   SIM_SIZE_FLAGS,
   sizeOf,
+  trafficOf,
 } from '../../cli/sim/sim-flags.js';
 import { withSimHost } from '../../cli/sim/sim-host.js';
 import { inThisThread } from '../../cli/sim/sim-runner.js';
@@ -56,6 +57,7 @@ for the rules and the scenario file syntax.`);
     '<%= config.bin %> <%= command.id %> --faults test/scenarios/rolling-restart.txt',
     '<%= config.bin %> <%= command.id %> --seed 42 --ring-changes',
     '<%= config.bin %> <%= command.id %> --seeds 1..20 --dcs random --mode siblings',
+    '<%= config.bin %> <%= command.id %> --seeds 1..20 --routers 2 --hot-keys',
     '<%= config.bin %> <%= command.id %> --seed 42 --minimize --json',
   ];
 
@@ -84,6 +86,12 @@ for the rules and the scenario file syntax.`);
     'ring-changes': Flags.boolean({
       summary: 'add, remove and kill nodes and change replication during the run',
     }),
+    routers: Flags.string({
+      summary: 'number of routers, which most clients then use; routers have faults too',
+    }),
+    'hot-keys': Flags.boolean({
+      summary: 'make keys hot in bursts, and let some reads accept a cached copy',
+    }),
     minimize: Flags.boolean({
       summary: 'shrink the first failing run and print it as a scenario',
     }),
@@ -103,7 +111,8 @@ for the rules and the scenario file syntax.`);
     const schedule = typeof faults === 'string' ? faults : faults.faults;
     const mode = flags.mode === 'lww' ? undefined : flags.mode;
     const { graceMs, racks } = scenario ?? {};
-    const options = { ...size, mode, faults: schedule, graceMs, racks, ringChanges };
+    const traffic = trafficOf(flags, size);
+    const options = { ...size, ...traffic, mode, faults: schedule, graceMs, racks, ringChanges };
     if (isFaultFree(schedule, size.minutes))
       await this.note(
         scenario === undefined
@@ -114,9 +123,10 @@ for the rules and the scenario file syntax.`);
     const plan = { seeds, options, hasRandomShape, minimize: flags.minimize, jobs };
     const campaign = await this.#runSeeds(plan, flags.quiet);
     const shape = shapeOfAll(plan);
-    const changes = `${mode ? ` --mode ${mode}` : ''}${ringChanges ? ' --ring-changes' : ''}`;
+    const extras = extrasOf(options);
+    const changes = extras.map((words) => ` --${words}`).join('');
     const replay = {
-      of: `${describeShape(shape)}  ${size.clients} clients  ${size.minutes} virtual minutes  faults ${file}${mode ? `  mode ${mode}` : ''}${ringChanges ? '  ring changes' : ''}${jobs > 1 ? `  ${jobs} parallel jobs` : ''}`,
+      of: `${describeShape(shape)}  ${size.clients} clients  ${size.minutes} virtual minutes  faults ${file}${extras.map((words) => `  ${words.replace('-', ' ')}`).join('')}${jobs > 1 ? `  ${jobs} parallel jobs` : ''}`,
       about: scenario?.description ?? '',
       command: (seed: number): string => {
         const sizes = sizeFlagsOf(optionsOf(plan, seed));
@@ -185,6 +195,17 @@ for the rules and the scenario file syntax.`);
       await progress.end();
     }
   }
+}
+
+/** The flags that change the workload, without their dashes. */
+function extrasOf(options: CampaignPlan['options']): readonly string[] {
+  const { mode, ringChanges, routers, hotKeys } = options;
+  return [
+    ...(mode === undefined ? [] : [`mode ${mode}`]),
+    ...(ringChanges === true ? ['ring-changes'] : []),
+    ...(routers === undefined ? [] : [`routers ${routers}`]),
+    ...(hotKeys === true ? ['hot-keys'] : []),
+  ];
 }
 
 /** Whether faults or a scenario were requested but no fault can occur. */

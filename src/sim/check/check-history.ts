@@ -1,4 +1,5 @@
 import type { HistoryOperation, Violation } from '../workload/history.js';
+import { behindOwnHistory, withEarlierStarts } from './cached-reads.js';
 import { byKey, type KeyHistory } from './key-history.js';
 import { checkLinearizable } from './linearizability/linearizable.js';
 import { lostWrites } from './lost-writes.js';
@@ -30,13 +31,15 @@ const RULES: readonly ((key: KeyHistory) => Generator<Violation>)[] = [
   earlyExpiries,
   lostWrites,
   versionsBack,
+  behindOwnHistory,
 ];
 
 /** Checks a history against all read and write rules, in near-linear time. */
 export function checkHistory(history: readonly HistoryOperation[], dcs = 1): HistoryCheck {
   const violations: Violation[] = [];
   const linearized = { keys: 0, operations: 0, undecided: 0 };
-  for (const key of scopesOf(dcs).flatMap((scope) => byKey(history, scope))) {
+  const operations = withEarlierStarts(history);
+  for (const key of scopesOf(dcs).flatMap((scope) => byKey(operations, scope))) {
     for (const rule of RULES) violations.push(...first(MAX_REPORTED, rule(key)));
     const check = checkLinearizable(key);
     if (check.kind === 'not-eligible') continue;

@@ -47,7 +47,9 @@ export interface AttemptedWrite {
 /** A write acknowledged at a strong level, which the store's guarantees cover. */
 export interface SettledWrite extends AttemptedWrite {
   readonly end: HistoryEnd;
+  /** For a merged write, the version that was replicated in its place. */
   readonly version: HistoryVersion;
+  readonly isMerged: boolean;
 }
 
 /** Splits a history by key, in order of first use. */
@@ -75,7 +77,9 @@ export function settledWrites(key: KeyHistory): readonly SettledWrite[] {
     const { operation, strong, version } = write;
     if (!strong || version === undefined) return [];
     assert(operation.end !== undefined, 'an acknowledged write has ended');
-    return [{ ...write, version, end: operation.end }];
+    const { end } = operation;
+    const winner = end.result.kind === 'written' ? end.result.overwrittenBy : undefined;
+    return [{ ...write, version: winner ?? version, isMerged: winner !== undefined, end }];
   });
 }
 

@@ -20,6 +20,7 @@ interface Shown {
   readonly max: HistoryVersion | undefined;
   /** For a read, whether it found a value. */
   readonly found: boolean | undefined;
+  readonly isMerged?: boolean;
 }
 
 /**
@@ -30,6 +31,9 @@ interface Shown {
  * another rule reports. Equal versions are allowed, unless a value reappears after it was seen as
  * expired. An absent result without a version counts as a purged delete: above every version seen
  * before, and no newer than the newest that may have been purged.
+ *
+ * A merged write counts with the version that overwrote it. It is ordered just before that
+ * version, which must therefore be above every version seen before it started.
  */
 export function* versionsBack(key: KeyHistory): Generator<Violation> {
   const writes = settledWrites(key).map((write): Shown => ({
@@ -56,7 +60,9 @@ function* goneBack(later: readonly Shown[], earlier: readonly Shown[]): Generato
     ended.below(shown.operation.startAt, (one) => {
       if (highest === undefined || isBehind(highest, one)) highest = one;
     });
-    if (highest !== undefined && isBehind({ ...shown, version: shown.max }, highest))
+    if (highest === undefined) continue;
+    const isMergedLate = shown.isMerged === true && !isBehind(highest, shown);
+    if (isMergedLate || isBehind({ ...shown, version: shown.max }, highest))
       yield wentBack(shown, highest);
   }
 }
@@ -89,9 +95,10 @@ function wentBack(later: Shown, earlier: Shown): Violation {
   return { rule: 'read-went-back', message, key: operation.key, operations, atMs: end.ms };
 }
 
-function shownText({ version, max, found }: Shown): string {
+function shownText({ version, max, found, isMerged }: Shown): string {
   if (max === undefined) return 'no version';
   if (version === undefined || version !== max)
     return `no version, and nothing above ${formatVersion(max)} can have been purged`;
+  if (isMerged === true) return `been merged into version ${formatVersion(version)}`;
   return `${found === false ? 'nothing at ' : ''}version ${formatVersion(version)}`;
 }

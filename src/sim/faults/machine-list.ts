@@ -30,8 +30,8 @@ export function isDc(name: string): boolean {
   return DC.test(name);
 }
 
-/** The names of all nodes (n1, ...), clients (c1, ...) or data centres (dc1, ...). */
-export function namesOf(letter: 'n' | 'c' | 'dc', count: number): readonly string[] {
+/** The names of all nodes (n1, ...), clients (c1, ...), routers (r1, ...) or data centres (dc1, ...). */
+export function namesOf(letter: 'n' | 'c' | 'r' | 'dc', count: number): readonly string[] {
   return Array.from({ length: count }, (_, i) => `${letter}${i + 1}`);
 }
 

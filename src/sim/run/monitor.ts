@@ -100,7 +100,11 @@ export class Monitor {
     if (client.process.paused()) this.#clientPausedMs.set(client.name, nowMs);
     const open = client.open();
     if (open === undefined) return;
-    const sinceMs = Math.max(open.startMs, this.#clientPausedMs.get(client.name) ?? 0);
+    const sinceMs = Math.max(
+      open.startMs,
+      client.headSinceMs,
+      this.#clientPausedMs.get(client.name) ?? 0,
+    );
     if (nowMs - sinceMs <= LIMITS.clientTotalMs + LATE_MS) return;
     const message = `${client.name} has waited for its ${open.kind} of ${open.key} for ${nowMs - sinceMs} ms`;
     this.#findings.add('waits-for-ever', message, { key: open.key, operations: [open.id] });

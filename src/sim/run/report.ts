@@ -1,6 +1,7 @@
 import type { Available } from '../data-centres/level-watch.js';
 import type { Fault, ScheduledFault } from '../faults/fault.js';
 import type { Traffic } from '../network.js';
+import type { TrafficCounts } from '../traffic/traffic-counts.js';
 import type { HistoryOperation, Violation } from '../workload/history.js';
 import type { RingChanges } from './ring-operator.js';
 import type { TimelineEntry } from './timeline.js';
@@ -47,6 +48,7 @@ export interface SimReport {
   };
   /** Coverage of `level-unavailable`, which needs several data centres. */
   readonly available: Available;
+  readonly trafficCounts: TrafficCounts;
   /** Ring changes requested, by kind. */
   readonly ringChanges: RingChanges;
   /** Counts of data that nodes removed permanently. */

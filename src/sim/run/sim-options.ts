@@ -27,6 +27,10 @@ export interface SimOptions {
   readonly mode?: SimMode | undefined;
   /** Whether nodes join and leave during the run. */
   readonly ringChanges?: boolean | undefined;
+  /** Three of every four clients use this many routers, which have faults of their own. */
+  readonly routers?: number | undefined;
+  /** Whether keys become hot in bursts, and some reads accept a cached copy. `lww` only. */
+  readonly hotKeys?: boolean | undefined;
   /** A key to follow in the event log. Following it does not affect the run. */
   readonly follow?: string | undefined;
 }

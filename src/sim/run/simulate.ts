@@ -14,6 +14,10 @@ import { SerialWorkload } from '../serial/serial-workload.js';
 import { SiblingsWorkload } from '../siblings/siblings-workload.js';
 import { SimCluster } from '../sim-cluster.js';
 import type { SimProcess } from '../sim-process.js';
+import { HotBursts } from '../traffic/hot-bursts.js';
+import { RouterOperator } from '../traffic/router-operator.js';
+import { trafficCounts } from '../traffic/traffic-counts.js';
+import { unaryCaller } from '../traffic/unary-caller.js';
 import { watchClocks } from '../workload/clock-watch.js';
 import type { HistoryOperation } from '../workload/history.js';
 import { KeySpace } from '../workload/key-space.js';
@@ -54,6 +58,8 @@ const MINUTE_MS = 60_000;
 const THINK_MS = 500;
 /** Time allowed for pending operations to finish after the workload stops. */
 const LAST_RESPONSE_MS = 15_000;
+/** With routers, every fourth client makes unary calls. */
+const UNARY_EVERY = 4;
 /** Virtual time between progress reports. */
 const SLICE_MS = 5_000;
 
@@ -94,7 +100,10 @@ class Simulation {
   readonly #keyWatch: KeyWatch | undefined;
   readonly #levels: LevelWatch | undefined;
   readonly #modeClients: ModeClient[] = [];
+  /** The processes of clients and routers. */
+  readonly #processes = new Map<string, SimProcess>();
   #mode: ModeWorkload | undefined;
+  #routers: RouterOperator | undefined;
 
   constructor(options: SimOptions, host: SimHost) {
     const { seed, clients } = options;
@@ -112,7 +121,7 @@ class Simulation {
     this.#timeline = new Timeline(nowMs);
     this.#cluster = clusterOf(this.#scheduler, options);
     this.#buggifier = new Buggifier(chanceOf(seed, 'buggify'));
-    const processes = new Map<string, SimProcess>();
+    const processes = this.#processes;
     const cluster = this.#cluster;
     const clocks = watchClocks(cluster, processes);
     const supervisor = new Supervisor(cluster);
@@ -187,8 +196,9 @@ class Simulation {
     const hasDrill = hasForgetDrill(this.#options);
     if (hasDrill) await this.#ring.beginDrill();
     this.#cluster.buggify = this.#buggifier.decide;
+    if ((this.#options.routers ?? 0) > 0) await this.#bootRouters();
     for (let i = 1; i <= this.#options.clients; i++) {
-      const client = this.#addClient(`c${i}`);
+      const client = this.#addClient(`c${i}`, i);
       if (this.#mode === undefined) client.start();
     }
     if (this.#mode !== undefined) await this.#mode.start([...this.#modeClients]);
@@ -198,7 +208,11 @@ class Simulation {
     // The operator drops voters, and the drill leaves none to spare.
     if (!hasDrill) this.#operator.start();
     if (this.#options.ringChanges === true) this.#ring.start(this.#options.mode);
+    if (this.#options.faults !== 'none') this.#routers?.startFaults();
+    const bursts = this.#options.hotKeys === true ? this.#startBursts() : undefined;
     await this.#work(minutes * MINUTE_MS);
+    bursts?.stop();
+    this.#routers?.stop();
     this.#operator.stop();
     this.#ring.stop();
     for (const client of this.#clients) client.stop();
@@ -219,6 +233,29 @@ class Simulation {
     for (const name of this.#operator.forgottenBy())
       this.#findings.add('waits-for-ever', `${name} never responded to a metadata change`);
     this.#monitor.stop();
+  }
+
+  async #bootRouters(): Promise<void> {
+    const { seed, routers: count = 0 } = this.#options;
+    this.#routers = new RouterOperator({
+      world: this.#world,
+      random: chanceOf(seed, 'routers'),
+      count,
+      launched: (process) => this.#processes.set(process.name, process),
+    });
+    await this.#routers.boot();
+  }
+
+  #startBursts(): HotBursts {
+    const { seed, minutes } = this.#options;
+    const bursts = new HotBursts({
+      world: this.#world,
+      random: chanceOf(seed, 'bursts'),
+      keys: this.#keys,
+      clients: [...this.#clients],
+    });
+    bursts.start(this.#schedule, minutes);
+    return bursts;
   }
 
   #newInjector(): FaultInjector {
@@ -260,9 +297,12 @@ class Simulation {
     }
   }
 
-  #addClient(name: string): SimClient {
-    const { dcs = 1 } = this.#options;
+  #addClient(name: string, number = 1): SimClient {
+    const { dcs = 1, hotKeys = false } = this.#options;
+    const endpoints = this.#routers?.endpointsOf(number);
+    const isUnary = endpoints !== undefined && number % UNARY_EVERY === 0;
     const { client, process } = this.#cluster.client(name, {
+      ...(endpoints && { endpoints }),
       dc: dcs === 1 ? undefined : dcOf(name, dcs),
       onRequest: (request, node) => {
         this.#levels?.sent(name, request, node);
@@ -271,7 +311,9 @@ class Simulation {
     });
     const simClient = new SimClient({
       name,
-      client,
+      client: isUnary ? unaryCaller(this.#cluster, process) : client,
+      isUnary,
+      caches: hotKeys,
       process,
       keys: this.#keys,
       recorder: this.#recorder,
@@ -282,8 +324,7 @@ class Simulation {
     });
     this.#clients.push(simClient);
     this.#modeClients.push({ name, client, process });
-    // The world exposes this map as read-only. Only this method adds to it.
-    (this.#world.clients as Map<string, SimProcess>).set(name, process);
+    this.#processes.set(name, process);
     return simClient;
   }
 
@@ -343,6 +384,7 @@ class Simulation {
       epochs: this.#metadata.epochs(),
       linearized,
       available: this.#levels?.available() ?? NO_TOTALS.available,
+      trafficCounts: trafficCounts(history, this.#routers?.faults ?? 0),
       ringChanges: this.#ring.changes(),
       forgotten: this.#watermarks.forgotten(),
       viewBytes: this.#views.bytes(),

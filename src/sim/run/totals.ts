@@ -1,5 +1,6 @@
 import type { Available } from '../data-centres/level-watch.js';
 import type { Fault } from '../faults/fault.js';
+import type { TrafficCounts } from '../traffic/traffic-counts.js';
 import type { SimReport } from './report.js';
 import type { RingChanges } from './ring-operator.js';
 import type { ViewBytes } from './view-reader.js';
@@ -28,6 +29,7 @@ export interface Totals {
     readonly undecided: number;
   };
   readonly available: Available;
+  readonly trafficCounts: TrafficCounts;
   readonly ringChanges: RingChanges;
   readonly forgotten: Forgotten;
   readonly viewBytes: ViewBytes;
@@ -45,6 +47,7 @@ export const NO_TOTALS: Totals = {
   messages: 0,
   linearized: { keys: 0, operations: 0, undecided: 0 },
   available: { operations: 0, duringCuts: 0 },
+  trafficCounts: { routerFaults: 0, mergedWrites: 0, cacheHits: 0 },
   ringChanges: {},
   forgotten: { rises: 0, purged: 0, dropped: 0, swept: 0, cleared: 0 },
   viewBytes: { status: 0, dashboard: 0 },
@@ -64,6 +67,7 @@ export function withRun(totals: Totals, report: SimReport): Totals {
     messages: totals.messages + report.traffic.delivered,
     linearized: summed(totals.linearized, report.linearized),
     available: summed({ ...totals.available }, { ...report.available }),
+    trafficCounts: summed({ ...totals.trafficCounts }, { ...report.trafficCounts }),
     ringChanges: summed(totals.ringChanges, report.ringChanges),
     forgotten: summed({ ...totals.forgotten }, { ...report.forgotten }),
     viewBytes: {

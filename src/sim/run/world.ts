@@ -11,7 +11,7 @@ export interface World {
   readonly cluster: SimCluster;
   readonly supervisor: Supervisor;
   readonly clocks: ClockWatch;
-  /** Client processes by name. */
+  /** The processes of clients and routers, by name. */
   readonly clients: ReadonlyMap<string, SimProcess>;
   /** The event log, from which violation timelines are built. */
   readonly timeline: Timeline;

@@ -10,6 +10,10 @@ export interface HistoryOperation {
   /** A put's value, which is unique in the history. */
   readonly value: string | undefined;
   readonly ttlMs: number | undefined;
+  /** A read's bound on the age of a cached copy. */
+  readonly maxStaleMs?: number | undefined;
+  /** The caller uses no library, so it sends no version and has no cache. */
+  readonly isUnary?: boolean | undefined;
   /**
    * The first version that the client gave a write. A different version in the response means that
    * it was restamped.
@@ -19,6 +23,8 @@ export interface HistoryOperation {
   readonly lastStamped: HistoryVersion | undefined;
   /** Position among all starts and ends. This is a total order, even within one millisecond. */
   readonly startAt: number;
+  /** The position at which a cached read was called, once a checker has moved its start back. */
+  readonly calledAt?: number | undefined;
   /** Virtual time. */
   readonly startMs: number;
   /**
@@ -44,7 +50,12 @@ export interface HistoryEnd {
 }
 
 export type HistoryResult =
-  | { readonly kind: 'written'; readonly version: HistoryVersion }
+  | {
+      readonly kind: 'written';
+      readonly version: HistoryVersion;
+      /** For a merged write, the version that was replicated in its place. */
+      readonly overwrittenBy?: HistoryVersion | undefined;
+    }
   | {
       readonly kind: 'read';
       readonly found: boolean;
@@ -53,6 +64,8 @@ export type HistoryResult =
       /** Version of the record or tombstone that was read, or undefined if there was none. */
       readonly version: HistoryVersion | undefined;
       readonly expiresAtMs: number | undefined;
+      /** The age of the copy that answered a cached read. */
+      readonly ageMs?: number | undefined;
     }
   | {
       readonly kind: 'failed';
@@ -89,6 +102,7 @@ export interface Violation {
 export type RuleName =
   | 'acknowledged-write-lost'
   | 'read-went-back'
+  | 'behind-own-history'
   | 'value-never-written'
   | 'expired-value-returned'
   | 'expired-early'

@@ -64,6 +64,15 @@ export class KeySpace {
     const draw = random.nextFloat();
     if (draw < 0.4) return pick(this.#registers, random);
     if (draw < 0.65) return pick(this.#hot, random);
+    return this.#chooseMixed(random);
+  }
+
+  /** Picks a key that every client may write. */
+  chooseShared(random: Random): SimKey {
+    return random.nextFloat() < 0.65 ? pick(this.#hot, random) : this.#chooseMixed(random);
+  }
+
+  #chooseMixed(random: Random): SimKey {
     const at = random.nextFloat();
     const index = this.#mixedShares.findIndex((share) => at < share);
     return this.#mixed[index < 0 ? this.#mixed.length - 1 : index]!;

@@ -1,5 +1,5 @@
 import type { Random } from '../../env/random.js';
-import type { KeySpace, SimKey } from './key-space.js';
+import { pick, type SimKey } from './key-space.js';
 import type { Intent } from './recorder.js';
 
 type Weighted<T> = readonly (readonly [weight: number, value: T])[];
@@ -103,11 +103,13 @@ const DC_ANY_LEVEL: Weighted<string> = [
 ];
 
 interface Chooser {
-  readonly keys: KeySpace;
+  readonly key: SimKey;
   readonly client: string;
   /** Makes the value unique. */
   readonly number: number;
   readonly dcs: number;
+  /** Whether some reads accept a cached copy. */
+  readonly caches: boolean;
 }
 
 /** Fraction of puts to mixed keys that have a TTL, and the TTL range. */
@@ -115,9 +117,13 @@ const WITH_TTL = 0.3;
 const TTL_MIN_MS = 500;
 const TTL_MAX_MS = 60_000;
 
-/** Chooses a client's next operation. */
-export function chooseOperation({ keys, client, number, dcs }: Chooser, random: Random): Intent {
-  const key = keys.choose(random);
+/** Fraction of reads that accept a copy, and their bounds. */
+const CACHED = 0.35;
+const STALE_MS = [0, 20, 200, 2_000, 20_000];
+
+/** Chooses a client's next operation on a key. */
+export function chooseOperation(chooser: Chooser, random: Random): Intent {
+  const { key, client, number, dcs, caches } = chooser;
   const kind = choose(KINDS[roleOf(key, client)], random);
   const level = (dcs === 1 ? levelOf : dcLevelOf)(key, kind, random);
   const value = kind === 'put' ? `${client}.${number}` : undefined;
@@ -125,7 +131,9 @@ export function chooseOperation({ keys, client, number, dcs }: Chooser, random: 
   const ttlMs = expires
     ? TTL_MIN_MS + Math.floor(random.nextFloat() * (TTL_MAX_MS - TTL_MIN_MS))
     : undefined;
-  return { client, kind, key: key.name, level, value, ttlMs };
+  const intent = { client, kind, key: key.name, level, value, ttlMs };
+  const isCached = caches && (kind === 'get' || kind === 'exists') && random.nextFloat() < CACHED;
+  return isCached ? { maxStaleMs: pick(STALE_MS, random), ...intent } : intent;
 }
 
 function roleOf(key: SimKey, client: string): keyof typeof KINDS {

@@ -5,7 +5,7 @@ import type { HistoryEnd, HistoryOperation, HistoryResult, HistoryVersion } from
 /** The fields of an operation that are known at its start. */
 export type Intent = Pick<
   HistoryOperation,
-  'client' | 'kind' | 'key' | 'level' | 'value' | 'ttlMs'
+  'client' | 'kind' | 'key' | 'level' | 'value' | 'ttlMs' | 'maxStaleMs' | 'isUnary'
 >;
 
 /** An operation that is being recorded. */

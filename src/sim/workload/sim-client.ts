@@ -1,4 +1,4 @@
-import type { KvClient } from '../../client/client.js';
+import type { ReadResult, WriteResult } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { isWrite, type ClientRequest } from '../../core/operations.js';
 import type { Random } from '../../env/random.js';
@@ -6,13 +6,32 @@ import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import type { EndedOperation } from '../data-centres/ended-operation.js';
 import type { SimProcess } from '../sim-process.js';
 import type { HistoryResult } from './history.js';
-import type { KeySpace } from './key-space.js';
+import type { KeySpace, SimKey } from './key-space.js';
 import { chooseOperation } from './operation-choice.js';
 import type { HistoryRecorder, Intent, OpenOperation } from './recorder.js';
 
+type Level = Pick<Intent, 'level'>;
+type Read = Pick<Intent, 'level' | 'maxStaleMs'>;
+
+/** The calls of the client library that the workload uses. */
+export interface KeyOperations {
+  get(key: Uint8Array, options: Read): Promise<ReadResult>;
+  exists(key: Uint8Array, options: Read): Promise<ReadResult>;
+  put(
+    key: Uint8Array,
+    value: Uint8Array,
+    options: Pick<Intent, 'level' | 'ttlMs'>,
+  ): Promise<WriteResult>;
+  delete(key: Uint8Array, options: Level): Promise<WriteResult>;
+}
+
 export interface SimClientParts {
   readonly name: string;
-  readonly client: KvClient;
+  readonly client: KeyOperations;
+  /** Whether `client` makes unary calls instead of using the library. */
+  readonly isUnary: boolean;
+  /** Whether some reads accept a cached copy. */
+  readonly caches: boolean;
   readonly process: SimProcess;
   readonly keys: KeySpace;
   readonly recorder: HistoryRecorder;
@@ -28,13 +47,14 @@ const LARGE_BYTES = 20_000;
 const LARGE_SHARE = 0.02;
 const BURST_SHARE = 0.1;
 
-/** A client that runs seeded random operations, one at a time, until stopped. */
+/** A client that runs seeded random operations, one at a time except in bursts, until stopped. */
 export class SimClient {
   readonly #parts: SimClientParts;
   #operations = 0;
   #stopped = false;
-  /** The pending operation. */
-  #open: OpenOperation | undefined;
+  /** The pending operations, oldest first. */
+  readonly #open: OpenOperation[] = [];
+  #headSinceMs = 0;
 
   constructor(parts: SimClientParts) {
     this.#parts = parts;
@@ -57,32 +77,52 @@ export class SimClient {
     this.#stopped = true;
   }
 
-  /** The pending operation, if any. */
+  /** Starts an operation on this key beside the pending ones. */
+  startOn(key: SimKey): void {
+    this.#parts.process.run(() => {
+      if (!this.#stopped) void this.run(this.#choose(key));
+    });
+  }
+
+  /** The oldest pending operation, if any. */
   open(): OpenOperation | undefined {
-    return this.#open;
+    return this.#open[0];
+  }
+
+  /** When the last operation ahead of `open()` ended. Time in the library's queue has no limit. */
+  get headSinceMs(): number {
+    return this.#headSinceMs;
   }
 
   /** Records the version that the client library gives each outgoing write. */
   onRequest(request: ClientRequest): void {
-    if (!isWrite(request) || this.#open === undefined) return;
-    this.#open.stamped ??= request.version;
-    this.#open.lastStamped = request.version ?? this.#open.lastStamped;
+    if (request.kind !== 'put' && request.kind !== 'delete') return;
+    const pending = this.#pending(request.kind, utf8Decode(request.key));
+    const open =
+      request.kind === 'put' && pending.length > 1
+        ? pending.find(({ value }) => value === valueIn(request.value))
+        : pending[0];
+    if (open === undefined) return;
+    open.stamped ??= request.version;
+    open.lastStamped = request.version ?? open.lastStamped;
   }
 
   /** Runs and records one operation. */
   async run(intent: Intent): Promise<HistoryResult> {
     const { recorder, onEnd } = this.#parts;
     const open = recorder.begin(intent);
-    this.#open = open;
+    this.#open.push(open);
     const ended = await this.#call(intent);
     const result = ended instanceof KvError ? failureOf(ended) : ended;
     recorder.end(open, result);
-    const versions =
-      result.kind === 'failed' || result.version === undefined ? [] : [result.version];
+    const version = result.kind === 'failed' ? undefined : result.version;
+    // A copy may be older than the replicas' last repair or purge.
+    const versions = version === undefined || open.maxStaleMs !== undefined ? [] : [version];
     const { client, kind, key, level, startMs, id } = open;
     const about = { client, kind, namespace: 'default', key, level, startMs, id };
     onEnd({ result: ended instanceof KvError ? ended : versions, ...about });
-    this.#open = undefined;
+    if (open === this.#open[0]) this.#headSinceMs = open.end?.ms ?? 0;
+    this.#open.splice(this.#open.indexOf(open), 1);
     return result;
   }
 
@@ -91,14 +131,27 @@ export class SimClient {
     const burst = random.nextFloat() < BURST_SHARE;
     process.after(burst ? 0 : random.nextFloat() * 2 * thinkMs, () => {
       if (this.#stopped) return;
-      const { keys, name, dcs } = this.#parts;
-      this.#operations += 1;
-      const intent = chooseOperation({ keys, client: name, number: this.#operations, dcs }, random);
+      const intent = this.#choose(this.#parts.keys.choose(random));
       // `run` handles KvError. Any other error is a bug and stops the simulation.
       void this.run(intent).then(() => {
         this.#next();
       });
     });
+  }
+
+  #choose(key: SimKey): Intent {
+    const { name, dcs, caches, isUnary, random } = this.#parts;
+    this.#operations += 1;
+    const chooser = { key, client: name, number: this.#operations, dcs, caches };
+    let intent = chooseOperation(chooser, random);
+    // Nothing would show which of two deletes a request belongs to.
+    while (intent.kind === 'delete' && this.#pending('delete', key.name).length > 0)
+      intent = chooseOperation(chooser, random);
+    return isUnary ? { isUnary, ...intent } : intent;
+  }
+
+  #pending(kind: string, key: string): readonly OpenOperation[] {
+    return this.#open.filter((open) => open.kind === kind && open.key === key);
   }
 
   async #call(intent: Intent): Promise<HistoryResult | KvError> {
@@ -110,33 +163,17 @@ export class SimClient {
     }
   }
 
-  async #send({ kind, key, level, value, ttlMs }: Intent): Promise<HistoryResult> {
+  async #send({ kind, key, level, value, ttlMs, maxStaleMs }: Intent): Promise<HistoryResult> {
     const { client } = this.#parts;
     const bytes = utf8Encode(key);
     switch (kind) {
-      case 'put': {
-        const { version } = await client.put(bytes, this.#payload(value ?? ''), { level, ttlMs });
-        return { kind: 'written', version };
-      }
-      case 'delete': {
-        const { version } = await client.delete(bytes, { level });
-        return { kind: 'written', version };
-      }
-      case 'get': {
-        const read = await client.get(bytes, { level });
-        const found = read.value === undefined ? undefined : valueIn(read.value);
-        return {
-          kind: 'read',
-          found: read.found,
-          value: found,
-          version: read.version,
-          expiresAtMs: read.expiresAtMs,
-        };
-      }
-      case 'exists': {
-        const { found, version, expiresAtMs } = await client.exists(bytes, { level });
-        return { kind: 'read', found, value: undefined, version, expiresAtMs };
-      }
+      case 'put':
+        return writtenOf(await client.put(bytes, this.#payload(value ?? ''), { level, ttlMs }));
+      case 'delete':
+        return writtenOf(await client.delete(bytes, { level }));
+      case 'get':
+      case 'exists':
+        return readOf(await client[kind](bytes, { level, maxStaleMs }));
     }
   }
 
@@ -147,6 +184,15 @@ export class SimClient {
     const length = Math.max(1, Math.floor(random.nextFloat() * (large ? LARGE_BYTES : 200)));
     return utf8Encode(`${value}|${paddingOf(length)}`);
   }
+}
+
+function writtenOf({ version, overwrittenBy }: WriteResult): HistoryResult {
+  return { kind: 'written', version, ...(overwrittenBy && { overwrittenBy }) };
+}
+
+function readOf({ found, value, version, expiresAtMs, ageMs }: ReadResult): HistoryResult {
+  const read = { found, value: value && valueIn(value), version, expiresAtMs };
+  return { kind: 'read', ...read, ...(ageMs === undefined ? {} : { ageMs }) };
 }
 
 function failureOf({ outcome, code }: KvError): HistoryResult {

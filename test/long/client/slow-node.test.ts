@@ -1,40 +1,19 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../src/core/limits.js';
-import { eachTurn } from '../../../src/host/turn.js';
-import { Scheduler } from '../../../src/sim/scheduler.js';
-import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
-import { pace, start, through, via } from './paced-load.js';
+import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
+import { pace, through, via } from '../../support/client/paced-load.js';
+import {
+  booted,
+  DISK_MS,
+  expectHedgesWithinBudget,
+  expectQuickThroughRouters,
+  expectRecoveryAfterOverload,
+  pause,
+  total,
+  WARM_UP,
+} from '../../support/client/slow-nodes.js';
+import type { BootedCluster } from '../../support/cluster/booted-cluster.js';
 
 const MODES = ['lww', 'serial', 'siblings'] as const;
-const WARM_UP = { perSecond: 500, forMs: 400 };
-const DISK_MS = 0.1;
-
-/** Boots three nodes without caches. The others prefer n3, because it is the nearest. */
-async function booted(mode: (typeof MODES)[number] = 'lww'): Promise<BootedCluster> {
-  const cluster = new BootedCluster(new Scheduler(eachTurn), 1);
-  cluster.startOptions = { cacheBytes: 0, repairCycleMs: 86_400_000 };
-  cluster.network.options = {
-    latencyMs: (from, to) => (from === 'n3' || to === 'n3' ? 0.15 : 0.2),
-    loss: () => 0,
-  };
-  await cluster.boot(3);
-  await createNamespace(cluster, { mode, defaultLevel: mode === 'serial' ? mode : 'quorum' });
-  cluster.diskDelayMs = () => DISK_MS;
-  await cluster.scheduler.advance(2_000);
-  await pace(cluster, WARM_UP, through(cluster, ['n1', 'n2', 'n3'], { namespace: NAMESPACE }));
-  return cluster;
-}
-
-function pause(cluster: BootedCluster, { atMs = 0, forMs = 0 }): void {
-  const { process } = cluster.at('n3');
-  cluster.scheduler.after(atMs, () => process.pause());
-  cluster.scheduler.after(atMs + forMs, () => process.resume());
-}
-
-function total(cluster: BootedCluster, metric: string): number {
-  return cluster.running().reduce((sum, { metrics }) => sum + metrics.value(metric), 0);
-}
 
 interface Slowdown {
   readonly what: string;
@@ -95,6 +74,11 @@ describe.each(MODES)('in %s mode, p99 stays below 10 ms', (mode) => {
   });
 });
 
+it.each(['n3', 'r1'])(
+  'through routers, p99 stays below 10 ms while %s pauses',
+  expectQuickThroughRouters,
+);
+
 describe('a write at quorum', () => {
   // As many bytes as 2,000 writes of 10 KB a second, so the link's queue fills within a second.
   // After two, the first writes have timed out and become hints.
@@ -109,8 +93,6 @@ describe('a write at quorum', () => {
 });
 
 describe('hedges', () => {
-  const gets = { putEvery: Infinity };
-
   it('are not sent in a calm cluster', async () => {
     const cluster = await booted();
     await pace(cluster, WARM_UP, through(cluster, ['n1', 'n2', 'n3']));
@@ -118,40 +100,7 @@ describe('hedges', () => {
     expect(total(cluster, 'kv_coordinator_late_replicas')).toBe(0);
   });
 
-  it('stay within budget when many replies are late', async () => {
-    const cluster = await booted();
-    await cluster.execute('n1', { kind: 'put', key: 'first', value: 'v' });
-    // A lost reply is late, but does not raise the delay.
-    cluster.network.options = { latencyMs: () => 0.2, loss: () => 0.15 };
-    const load = { perSecond: 1_000, forMs: 2_000 };
-    await start(cluster, load, through(cluster, ['n1'], gets));
-    const earned = 2 * (load.perSecond / 10 + LIMITS.retriesPerSecond);
-    expect(total(cluster, 'kv_coordinator_hedges_total')).toBeLessThanOrEqual(
-      LIMITS.replicaHedgeTokens + earned + 1,
-    );
-    expect(total(cluster, 'kv_coordinator_hedges_denied_total')).toBeGreaterThan(0);
-  });
+  it('stay within budget when many replies are late', expectHedgesWithinBudget);
 
-  it('let throughput recover within 5 s after an overload', async () => {
-    const cluster = await booted();
-    // Each disk serves one read at a time, 250 a second. Hedging every read would halve that.
-    const freeAtMs = new Map<string, number>();
-    cluster.diskDelayMs = (name, step) => {
-      const nowMs = cluster.scheduler.nowMs();
-      if (step !== 'read') return DISK_MS;
-      const doneMs = Math.max(nowMs, freeAtMs.get(name) ?? 0) + 4;
-      freeAtMs.set(name, doneMs);
-      return doneMs - nowMs;
-    };
-    const operate = through(cluster, ['n1', 'n2', 'n3'], { level: 'one', ...gets });
-    const defaults = { perSecond: 400, forMs: 1_000 };
-    await pace(cluster, defaults, operate);
-    const overload = await start(cluster, { perSecond: 1_200, forMs: 1_000 }, operate);
-    const recovery = await start(cluster, { ...defaults, forMs: 5_000 }, operate);
-    const after = await pace(cluster, defaults, operate);
-    expect((await overload()).p99Ms).toBeGreaterThan(500);
-    expect((await recovery()).errors).toEqual([]);
-    expect(after.errors).toEqual([]);
-    expect(after.p99Ms).toBeLessThan(25);
-  });
+  it('let throughput recover within 5 s after an overload', expectRecoveryAfterOverload);
 });

@@ -3,7 +3,7 @@ import { expected, KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { ClientRequest } from '../../../src/core/operations.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import type { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import type { BootedCluster } from '../cluster/booted-cluster.js';
 
 /** Runs the operation with this number, and resolves to its error if it has one. */
 export type Operate = (index: number) => Promise<KvError | undefined>;

@@ -1,0 +1,40 @@
+import { describe, expect, it } from 'vitest';
+import { StallDetector } from '../../../src/client/stall-detector.js';
+import { RetryBudget } from '../../../src/core/retry-budget.js';
+import {
+  expectHedgesWithinBudget,
+  expectQuickThroughRouters,
+} from '../../support/client/slow-nodes.js';
+import { inMethod } from '../../support/sim/find-violation.js';
+
+const hasNoBudget = inMethod(RetryBudget.prototype, 'take', () => () => true);
+
+const ignoresStalls = inMethod(
+  StallDetector.prototype,
+  'watch',
+  (watch) =>
+    function (this: StallDetector, connection, request) {
+      return watch.call(this, connection, request, { onStall: () => false });
+    },
+);
+
+describe('the checks of slow nodes detect', () => {
+  it.each([
+    ['hedges without a budget', hasNoBudget, expectHedgesWithinBudget, /less than or equal/],
+    [
+      'a router that never hedges',
+      ignoresStalls,
+      () => expectQuickThroughRouters('n3'),
+      /less than 10/,
+    ],
+    [
+      'a client that waits for a paused router',
+      ignoresStalls,
+      () => expectQuickThroughRouters('r1'),
+      /less than 10/,
+    ],
+  ])('%s', async (_, plant, check, failure) => {
+    const takeOut = plant();
+    await expect(check().finally(takeOut)).rejects.toThrow(failure);
+  });
+});
