@@ -1,6 +1,7 @@
 import { utf8Encode } from '../../stdx/bytes.js';
+import { wordOf } from '../data/commands/arguments.js';
 import { errorReply, OK, type Reply } from '../reply.js';
-import { container, wordOf, type Call, type ListenerCommand } from '../server/listener-command.js';
+import { container, type Call, type ListenerCommand } from '../server/listener-command.js';
 import type { Scripts } from './scripts.js';
 
 /** Builds `SCRIPT`, which manages the cache of one listener. */
@@ -10,7 +11,7 @@ export function scriptCommand(scripts: Scripts): ListenerCommand {
     return typeof sha === 'string' ? utf8Encode(sha) : sha;
   };
   const flush = ({ args, client, listener }: Call): Reply => {
-    if (args.length > 3 || (args.length === 3 && !['sync', 'async'].includes(wordOf(args[2]))))
+    if (args.length > 3 || (args.length === 3 && !['sync', 'async'].includes(wordOf(args[2]!))))
       return errorReply('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
     // All users share the cache, so a reader must not empty it.
     const refusal = client.login.refusal('write', listener.namespaces[client.database]!);
