@@ -163,8 +163,9 @@ export class Dispatcher {
   /** Returns the parts that a scan uses. */
   pageSource(): PageSource {
     const { ring, pin, ranking, cache } = this;
-    const { sources, observe, persistence } = this.context;
-    return { options: this.#options, sources, observe, persistence, ring, pin, ranking, cache };
+    const { sources, observe, persistence, gates } = this.context;
+    const parts = { sources, observe, persistence, ring, pin, ranking, cache };
+    return { options: this.#options, waitsForLimits: gates !== undefined, ...parts };
   }
 
   stats(): ClientStats {

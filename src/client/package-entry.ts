@@ -18,11 +18,23 @@ export type { KeyFailure } from './many-keys.js';
 export { mergeCounters, mergeMax, mergeUnion, sumCounters } from './merges.js';
 export type { Merge } from './merges.js';
 export type { ClientStats } from './dispatcher.js';
-export type { ConsistencyLevel, DeleteOptions, GetOptions, PutOptions, TransactOptions } from './options.js';
+export type {
+  ConsistencyLevel,
+  DeleteOptions,
+  GetOptions,
+  PutOptions,
+  TransactOptions,
+} from './options.js';
 export type { ScanEntry } from './scan-entry.js';
 export type { Scan, ScanOptions, ScanPage } from './scan.js';
 export type { ConditionInput, TransactionInput, WriteInput } from './transaction-input.js';
 export type { TransactionScope } from './transaction.js';
 export type { Endpoint } from './transport.js';
 export { ERRORS, KvError, isErrorCode } from '../core/errors.js';
-export type { ErrorCode, FailedCondition, LimitScope, Outcome, ReplicaReport } from '../core/errors.js';
+export type {
+  ErrorCode,
+  FailedCondition,
+  LimitScope,
+  Outcome,
+  ReplicaReport,
+} from '../core/errors.js';

@@ -25,6 +25,8 @@ export interface PageSource {
   readonly ranking: NodeRanking;
   readonly persistence: Persistence;
   readonly cache: ReadCache;
+  /** False in a router, which passes a rate limit's refusal to its caller. */
+  readonly waitsForLimits: boolean;
   /** Orders the client's later writes after a version that it has read. */
   readonly observe: (version: Version) => void;
 }
@@ -62,12 +64,13 @@ export async function fetchPage(
       if (leftMs() <= 0) break;
       // Leave time for another node, if there is one.
       const ms = Math.min(leftMs(), routes.length > 1 ? totalMs / 2 : totalMs, LONGEST_ATTEMPT_MS);
-      const send = () => cancellable(() => attempt(source, { node, request, ms: Math.min(ms, leftMs()) }), signal);
+      const send = () =>
+        cancellable(() => attempt(source, { node, request, ms: Math.min(ms, leftMs()) }), signal);
       let page = await send();
       // Another node would admit it, and so multiply the limit.
       while (page instanceof KvError && page.code === 'KV_RATE_LIMITED') {
         const waitMs = Math.max(1, page.retryAfterMs ?? 0);
-        if (leftMs() < waitMs + SHORTEST_ATTEMPT_MS) throw page;
+        if (!source.waitsForLimits || leftMs() < waitMs + SHORTEST_ATTEMPT_MS) throw page;
         await pause(clock, waitMs, signal ?? new AbortController().signal);
         page = await send();
       }
@@ -123,7 +126,7 @@ async function routesFor(
 }
 
 async function attempt(
-  { ranking, pin, observe }: PageSource,
+  { ranking, pin, cache, observe }: PageSource,
   {
     node,
     request,
@@ -138,7 +141,10 @@ async function attempt(
     const foreign = pin.admit(formatAddress(node.endpoint), page.clusterId);
     if (foreign !== undefined) return foreign;
     ranking.recordReply(node);
-    for (const { version } of page.entries) observe(version);
+    for (const { key, version } of page.entries) {
+      observe(version);
+      cache.observeScanned(request.namespace, key, version);
+    }
     return page;
   } catch (error) {
     if (!(error instanceof KvError)) throw error;

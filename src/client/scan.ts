@@ -144,8 +144,6 @@ export class Scan implements AsyncIterable<ScanEntry> {
         { ...this.#request, keysOnly, cursor, pageSize },
         this.#options,
       );
-      for (const { key, version } of page.entries)
-        this.#source.cache.observeScanned(this.#request.namespace, key, version);
       yield page;
       if (page.cursor === '') return;
       cursor = page.cursor;

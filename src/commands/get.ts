@@ -23,7 +23,10 @@ const maxStaleFlag = Flags.custom<number>({
   parse: async (text) => {
     const ms = text === '0' ? 0 : parseDuration(text);
     if (ms !== undefined) return ms;
-    throw new KvError('KV_USAGE', `--max-stale: ${quoted(text)} is not a duration: use 500ms, 2s or 0`);
+    throw new KvError(
+      'KV_USAGE',
+      `--max-stale: ${quoted(text)} is not a duration: use 500ms, 2s or 0`,
+    );
   },
 });
 

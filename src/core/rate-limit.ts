@@ -38,12 +38,18 @@ export function formatRateLimit(limit: RateLimit | undefined): string {
 
 /** `2000/s, 500/s per key`, or `off` */
 export function limitsText({ limit, keyLimit }: NamespaceLimits): string {
-  const parts = [limit && formatRateLimit(limit), keyLimit && `${formatRateLimit(keyLimit)} per key`];
+  const parts = [
+    limit && formatRateLimit(limit),
+    keyLimit && `${formatRateLimit(keyLimit)} per key`,
+  ];
   return parts.filter((part) => part !== undefined).join(', ') || 'off';
 }
 
 /** Whether either limit is given. */
-export function hasLimits(limits: { readonly limit?: unknown; readonly keyLimit?: unknown }): boolean {
+export function hasLimits(limits: {
+  readonly limit?: unknown;
+  readonly keyLimit?: unknown;
+}): boolean {
   return (limits.limit ?? limits.keyLimit) !== undefined;
 }
 

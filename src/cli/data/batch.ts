@@ -117,9 +117,9 @@ export class Batch {
       lane: fingerprintOf(key),
       run: (signal) => {
         const options = { signal, ...this.#job.options };
-        return outlastLimit(halted, () => this.#job.kind === 'get'
-          ? this.#get(key, options)
-          : this.#change(key, fields, options));
+        return outlastLimit(halted, () =>
+          this.#job.kind === 'get' ? this.#get(key, options) : this.#change(key, fields, options),
+        );
       },
     };
   }

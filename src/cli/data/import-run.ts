@@ -206,14 +206,16 @@ class ImportRun {
     if (outcome === 'expired') return outcome;
     const { halted } = this.#pipeline;
     const options = { namespace, level, signal };
-    const read = hasSiblings ? await outlastLimit(halted, () => client.exists(key, options)) : undefined;
+    const read = hasSiblings
+      ? await outlastLimit(halted, () => client.exists(key, options))
+      : undefined;
     let stored = 0;
     try {
       for (const { value, expiresAtMs, ttlMs: ownMs = this.#options.ttlMs } of values) {
         await outlastLimit(halted, async () => {
-        const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - nowMs();
-        if (ttlMs === undefined || ttlMs > 0)
-          await client.put(key, value, { ttlMs, context: read?.context, ...options });
+          const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - nowMs();
+          if (ttlMs === undefined || ttlMs > 0)
+            await client.put(key, value, { ttlMs, context: read?.context, ...options });
         });
         stored += 1;
       }

@@ -9,7 +9,10 @@ const WAIT_MAX_MS = 10_000;
  * not fail. A refused operation had no effect.
  * @throws KvError any other error, or the last refusal once the signal has aborted
  */
-export async function outlastLimit<T>(signal: AbortSignal, operation: () => Promise<T>): Promise<T> {
+export async function outlastLimit<T>(
+  signal: AbortSignal,
+  operation: () => Promise<T>,
+): Promise<T> {
   for (;;) {
     try {
       return await operation();

@@ -71,7 +71,11 @@ export function planTarget(
 }
 
 function hasDefaultsOf(a: NamespaceSpec, b: NamespaceSpec): boolean {
-  return a.defaultLevel === b.defaultLevel && a.defaultTtlMs === b.defaultTtlMs && limitsText(a) === limitsText(b);
+  return (
+    a.defaultLevel === b.defaultLevel &&
+    a.defaultTtlMs === b.defaultTtlMs &&
+    limitsText(a) === limitsText(b)
+  );
 }
 
 function changeOf(

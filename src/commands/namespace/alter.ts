@@ -23,7 +23,13 @@ import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 
 /** The flags of changes that move no data. */
-const SETTING_FLAGS = ['default-ttl', 'no-default-ttl', 'default-consistency', 'limit', 'key-limit'];
+const SETTING_FLAGS = [
+  'default-ttl',
+  'no-default-ttl',
+  'default-consistency',
+  'limit',
+  'key-limit',
+];
 
 /** Flags for the plan that a replication change requires. */
 const REPLICATION_FLAGS = {

@@ -258,7 +258,10 @@ export type ChangeOf<K extends MetadataChange['kind']> = Extract<MetadataChange,
 export type PlanEnd = 'done' | 'cancelled';
 
 /** The namespace settings that can be altered without moving data. */
-export type NamespaceDefaults = Pick<NamespaceSpec, 'defaultTtlMs' | 'defaultLevel' | 'limit' | 'keyLimit'>;
+export type NamespaceDefaults = Pick<
+  NamespaceSpec,
+  'defaultTtlMs' | 'defaultLevel' | 'limit' | 'keyLimit'
+>;
 
 /** One decided step of the log: entry N+1 applies to state N only. */
 export interface MetadataEntry {

@@ -117,7 +117,12 @@ const readSettings: Read<ClusterSettings> = objectOf({
 
 const readRateLimit = objectOf({ count, periodMs: count });
 
-const NAMESPACE_DEFAULTS = { defaultTtlMs: orUndefined(count), defaultLevel: text, limit: optional(readRateLimit), keyLimit: optional(readRateLimit) };
+const NAMESPACE_DEFAULTS = {
+  defaultTtlMs: orUndefined(count),
+  defaultLevel: text,
+  limit: optional(readRateLimit),
+  keyLimit: optional(readRateLimit),
+};
 
 const NAMESPACE_SPEC = {
   name: text,

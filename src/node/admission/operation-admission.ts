@@ -63,7 +63,10 @@ export class OperationAdmission {
     );
   }
 
-  #rateRefusal({ request, startMs, isForwarded }: Applicant, namespace: Namespace): KvError | undefined {
+  #rateRefusal(
+    { request, startMs, isForwarded }: Applicant,
+    namespace: Namespace,
+  ): KvError | undefined {
     if (isForwarded) return undefined;
     const writes = request.kind === 'transact' ? request.writes.length > 0 : isWrite(request);
     return this.#limiter.admit(namespace, writes ? request.key : undefined, startMs);

@@ -18,7 +18,13 @@ const LEVEL_INDEXES = new Map(LEVELS.map((level, at) => [level, at]));
 /** The exit codes of errors that the request itself caused. */
 const REQUEST_EXITS = [2, 4, 6, 77];
 /** A client causes these too, or gets them from a healthy cluster and continues. */
-const ROUTINE_CODES = ['KV_SUPERSEDED', 'KV_NOT_READY', 'KV_CANCELLED', 'KV_CLOCK_SKEW', 'KV_RATE_LIMITED'];
+const ROUTINE_CODES = [
+  'KV_SUPERSEDED',
+  'KV_NOT_READY',
+  'KV_CANCELLED',
+  'KV_CLOCK_SKEW',
+  'KV_RATE_LIMITED',
+];
 const REJECTIONS: ReadonlySet<string> = new Set([
   ...Object.keys(ERRORS).filter(
     (code) => isErrorCode(code) && REQUEST_EXITS.includes(ERRORS[code].exit),

@@ -76,7 +76,9 @@ export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest
   const message = withoutLimits(change);
   const limits = change.action === 'create' ? change.namespace : change;
   if (!('limit' in limits || 'keyLimit' in limits) || !hasLimits(limits)) return message;
-  const [limit, keyLimit] = [limits.limit, limits.keyLimit].map((one) => (one === 'off' ? OFF : one));
+  const [limit, keyLimit] = [limits.limit, limits.keyLimit].map((one) =>
+    one === 'off' ? OFF : one,
+  );
   return { ...message, action: message.action + WITH_LIMITS, limit, keyLimit };
 }
 

@@ -99,6 +99,20 @@ it('a serial operation is not counted again by the node that it is forwarded to'
   for (const name of ['n1', 'n2', 'n3']) await cluster.execute(name, put);
 });
 
+it('a router passes a refusal to its caller at once', async () => {
+  await create('routed', { limit: perSecond(1), replication: { dc1: 1 } });
+  const { router } = await cluster.routers.start('r1');
+  const request = { namespace: 'routed', key: utf8Encode('k'), level: '', trace: false };
+  const get = (): Promise<ClientResult | KvError> =>
+    new Promise((resolve) => {
+      router.execute({ kind: 'get', ...request }, 5_000, resolve);
+    });
+  await cluster.run(get());
+  const end = await cluster.run(get());
+  expect(end).toMatchObject({ code: 'KV_RATE_LIMITED', limitScope: 'namespace' });
+  expect(end instanceof KvError && end.retryAfterMs).toBeGreaterThan(800);
+});
+
 it('a limit of zero is refused', async () => {
   const zero = change({ ...ALTER, name: 'default', limit: perSecond(0) });
   expect((await cluster.failure(zero)).code).toBe('KV_USAGE');
