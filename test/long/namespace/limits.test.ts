@@ -88,17 +88,6 @@ it('a limit stays through other changes, until it is turned off', async () => {
   await cluster.execute('n1', put);
 });
 
-it('a serial operation is not counted again by the node that it is forwarded to', async () => {
-  await create('accounts', {
-    mode: 'serial',
-    defaultLevel: 'serial',
-    replication: { dc1: 1 },
-    limit: HOURLY,
-  });
-  const put = { kind: 'put', key: 'k', namespace: 'accounts', level: '' } as const;
-  for (const name of ['n1', 'n2', 'n3']) await cluster.execute(name, put);
-});
-
 it('a router passes a refusal to its caller at once', async () => {
   await create('routed', { limit: perSecond(1), replication: { dc1: 1 } });
   const { router } = await cluster.routers.start('r1');

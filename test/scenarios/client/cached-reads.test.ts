@@ -78,12 +78,14 @@ it("a router's copy serves other clients, but not one that has seen a newer valu
     through('c', 'r2', 'r1'),
   ];
   const read = (client: KvClient) => cluster.run(client.get('shared', { maxStaleMs: 60_000 }));
+  cluster.network.cut('c', 'r1');
   await cluster.run(writer.put('shared', 'old'));
   await read(first);
   await cluster.scheduler.advance(100);
   expect((await read(second)).ageMs).toBeGreaterThanOrEqual(100);
   await cluster.execute('n1', { kind: 'put', key: 'shared', value: 'new' });
   expect((await cluster.run(writer.get('shared'))).text()).toBe('new');
+  cluster.network.heal('c', 'r1');
   cluster.routers.kill('r2');
   expect((await read(writer)).text()).toBe('new');
 });

@@ -21,8 +21,8 @@ it('a refused write goes to the same node after the named time, with a new versi
   const nodes = limitedUntil(300);
   expect(await nodes.end(nodes.client.put('hot', 'v'))).toMatchObject({ kind: 'written' });
   expect(nodes.requests.map(({ node }) => node)).toEqual(['n1', 'n1']);
-  const [first, second] = nodes.stamps();
-  expect(compareVersions(second!, first!)).toBeGreaterThan(0);
+  const stamps = nodes.stamps();
+  expect(compareVersions(stamps[1]!, stamps[0]!)).toBeGreaterThan(0);
   expect(nodes.client.stats().rateLimited).toBe(1);
 });
 

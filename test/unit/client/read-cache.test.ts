@@ -306,6 +306,7 @@ describe('reads during a refresh', () => {
   it('wait for it instead of sending their own', async () => {
     const stage = new Stage();
     const reads = [stage.get(100), stage.get(100), stage.get(100)];
+    expect(stage.sent).toHaveLength(1);
     stage.reply(stored(5));
     expect(await Promise.all(reads)).toMatchObject(Array(3).fill({ value: Uint8Array.of(5) }));
     expect(stage.sent).toHaveLength(1);

@@ -8,13 +8,28 @@ import { OperationAdmission } from '../../../../src/node/admission/operation-adm
 import { RateLimiter } from '../../../../src/node/admission/rate-limiter.js';
 import { MetricsRecorder } from '../../../../src/sim/recorders.js';
 
-it('a hot key may send one value that is larger than its share, and its refusals are counted', () => {
+const key = Uint8Array.of(1);
+const request = { kind: 'get', namespace: 'default', key, level: '', trace: false } as const;
+
+function newAdmission(): OperationAdmission {
   const limiter = new RateLimiter(new MetricsRecorder(), { current: () => undefined });
-  const admission = new OperationAdmission(new ByteBudget(LIMITS.clientQueueBytes), limiter);
-  const key = Uint8Array.of(1);
+  return new OperationAdmission(new ByteBudget(LIMITS.clientQueueBytes), limiter);
+}
+
+it('a forwarded operation neither takes a token nor needs one', () => {
+  const admission = newAdmission();
+  const namespace = { ...DEFAULT_NAMESPACE, limit: { count: 1, periodMs: 1000 } };
+  const codes = [true, false, true, false].map(
+    (isForwarded) =>
+      admission.admit({ request, heat: undefined, startMs: 0, isForwarded }, namespace, 1)?.code,
+  );
+  expect(codes).toEqual([undefined, undefined, undefined, 'KV_RATE_LIMITED']);
+});
+
+it('a hot key may send one value that is larger than its share, and its refusals are counted', () => {
+  const admission = newAdmission();
   const heat = new KeyHeat('default', key);
   heat.counts.load = HOT_LIMITS.hotPerSecond;
-  const request = { kind: 'get', namespace: 'default', key, level: '', trace: false } as const;
   const admit = (sizeBytes: number): string | undefined =>
     admission.admit({ request, heat, startMs: 0, isForwarded: false }, DEFAULT_NAMESPACE, sizeBytes)
       ?.code;
