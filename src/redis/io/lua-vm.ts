@@ -65,7 +65,7 @@ const STACK_GUARD = Buffer.alloc(4096);
 
 /**
  * The Lua 5.1 of `lua-redis-wasm`, without the package's Emscripten runtime: every import for files
- * fails. Each run starts from the same saved memory, so it cannot leave anything for the next one.
+ * fails. Each run starts from the same saved memory, so it cannot change the next one.
  */
 export class LuaVm {
   readonly #module = new WebAssembly.Module(readFileSync(new URL(LuaWasmModule.defaultWasmPath())));
@@ -101,16 +101,16 @@ export class LuaVm {
 
   /** Returns the result of `RUN_SCRIPT`. `args` are in the engine's encoding. @throws LuaStop */
   run(host: LuaHost, args: Uint8Array, keyCount: number): Buffer {
-    const bottom = this.#stackTop - STACK_BYTES;
     this.#host = host;
     this.#memory.set(this.#saved);
     this.#engine._emscripten_stack_restore(this.#stackTop);
     try {
       const result = this.#eval(RUN_SCRIPT, args, keyCount);
-      if (STACK_GUARD.equals(this.#memory.subarray(bottom, bottom + STACK_GUARD.length)))
-        return result;
+      if (!this.#hasOverflowed()) return result;
     } catch (error) {
-      if (!(error instanceof WebAssembly.RuntimeError || error instanceof RangeError)) throw error;
+      // An overflow can cause any error, and must not end the thread that other scripts wait for.
+      const isTrap = error instanceof WebAssembly.RuntimeError || error instanceof RangeError;
+      if (!isTrap && !this.#hasOverflowed()) throw error;
     } finally {
       this.#host = undefined;
     }
@@ -121,6 +121,11 @@ export class LuaVm {
   shrink(): void {
     this.#engine = this.#instantiate();
     this.#memory = Buffer.from(this.#engine.memory.buffer);
+  }
+
+  #hasOverflowed(): boolean {
+    const bottom = this.#stackTop - STACK_BYTES;
+    return !STACK_GUARD.equals(this.#memory.subarray(bottom, bottom + STACK_GUARD.length));
   }
 
   #eval(script: string, args: Uint8Array, keyCount: number): Buffer {

@@ -44,6 +44,26 @@ function serveSessions(listener: GrpcListener, drops: (key: string) => boolean):
   );
 }
 
+it('a node that would ignore an absolute expiry is not sent one', async () => {
+  const env = realEnv();
+  const listener = new GrpcListener('client', env);
+  serveSessions(listener, () => false);
+  const port = await listener.listen({ host: '127.0.0.1', port: 0 });
+  const connection = new GrpcClientTransport(env).connect({ host: '127.0.0.1', port });
+  const key = Uint8Array.of(1);
+  const put = { kind: 'put', key, value: key, ttlMs: undefined, expiresAtMs: 'never' } as const;
+  const result = await new Promise((done) => {
+    connection.operate(
+      { namespace: 'default', level: '', trace: false, version: undefined, ...put },
+      60_000,
+      done,
+    );
+  });
+  connection.close();
+  listener.close();
+  expect(result).toMatchObject({ code: 'KV_PLAN_REFUSED', outcome: 'not_applied' });
+});
+
 it('the client resends an operation that a first-release node dropped while serving others', async () => {
   const env = realEnv();
   const listener = new GrpcListener('client', env);

@@ -12,6 +12,7 @@ import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { SerialCluster, X } from '../../support/serial/serial-cluster.js';
 
 const DEFAULT_TTL_MS = 600_000;
 const COMMON = { namespace: NAMESPACE, level: '', trace: false };
@@ -221,6 +222,15 @@ it('a scan starts at a token, and its cursor continues it', async () => {
     cursor = page.cursor;
   } while (cursor !== '');
   expect(found).toEqual(keys.slice(5));
+});
+
+it('a snapshot is forwarded to the home data centre', async () => {
+  const stage = await SerialCluster.open({ home: 'dc1' });
+  await stage.call(X, { changes: [{ cell: 'note', set: 'v' }] });
+  expect(await stage.run(stage.send(X, snapshotRequest([stage.partition])))).toMatchObject({
+    coordinator: expect.not.stringMatching(X) as string,
+    snapshot: { entries: [{ found: true, value: utf8Encode('v') }] },
+  });
 });
 
 it('a member of release 0.2.0 blocks the new requests, and no others', async () => {
