@@ -36,6 +36,7 @@ const source: TickSource = {
   },
   owners: (key) => Promise.resolve(fakeOwners(key)),
   hints: (_action, _target, { name: node }) => Promise.resolve({ node, hints: 0 }),
+  hot: () => Promise.reject(new Error('unexpected request for hot keys')),
   topology: () => Promise.reject(new Error('unexpected topology request')),
   changePlan: () => Promise.reject(new Error('unexpected plan change')),
   repairs: () => Promise.resolve([]),

@@ -26,7 +26,17 @@ export default class Dashboard extends ClientCommand {
     view: Flags.option({
       summary: 'initial view',
       default: 'overview' as const,
-      options: ['overview', 'ring', 'gossip', 'node', 'hints', 'jobs', 'events'] as const,
+      options: [
+        'overview',
+        'ring',
+        'gossip',
+        'node',
+        'hints',
+        'jobs',
+        'events',
+        'hot',
+        'routers',
+      ] as const,
     })(),
     interval: durationFlag({ summary: 'refresh interval [default: 1s]' }),
     host: FILTER_FLAGS.host,

@@ -12,8 +12,8 @@ import { renderWritten } from '../cli/keys/render-written.js';
 import { readValue } from '../cli/keys/value-input.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { writeWarnings, writtenItem } from '../cli/output/results.js';
-import { isPrintable } from '../cli/output/show-key.js';
 import { ttlRefusal } from '../core/version/time-to-live.js';
+import { isPrintable } from '../stdx/inert-text.js';
 
 /** Writes one key. */
 export default class Put extends OperationCommand {

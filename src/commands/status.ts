@@ -48,6 +48,8 @@ export default class Status extends ClientCommand {
 
 A large cluster is summarised by rack, with the nodes that need attention. --host, --rack and --dc select the nodes and alerts to list; health is always that of the whole cluster.
 
+--routers lists the routers that have reported in the last minute. CACHED is the share of hits among the reads that allowed a cached value. CONNS and CMDS/s count the connections and commands of Redis clients. A silent router does not change the health.
+
 Exit code 0 means that the status was retrieved, not that the cluster is healthy. Use --fail-on to exit with 5 if it is unhealthy.
 
 --until judges only the nodes that have joined so far. Add --nodes to wait until that many are up and own data.
@@ -59,6 +61,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     '<%= config.bin %> <%= command.id %> -w --interval 1s',
     '<%= config.bin %> <%= command.id %> --host db7',
     '<%= config.bin %> <%= command.id %> --dc dc2',
+    '<%= config.bin %> <%= command.id %> --routers',
     '<%= config.bin %> <%= command.id %> --until healthy --nodes 3 --timeout 2m',
     '<%= config.bin %> <%= command.id %> --fail-on degraded -q --json',
   ];
@@ -66,6 +69,10 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
   static override readonly flags = {
     ...FILTER_FLAGS,
     all: Flags.boolean({ summary: 'list every node and alert of a large cluster' }),
+    routers: Flags.boolean({
+      summary: 'list the routers instead of the nodes',
+      exclusive: Object.keys(FILTER_FLAGS),
+    }),
     watch: Flags.boolean({ char: 'w', summary: 'refresh continuously' }),
     interval: durationFlag({ summary: 'polling interval for --watch and --until [default: 2s]' }),
     until: Flags.option({
@@ -86,7 +93,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     })(),
   };
 
-  #selection: NodeFilter & { readonly all?: boolean } = {};
+  #selection: NodeFilter & { readonly all?: boolean; readonly routers?: boolean } = {};
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Status);
@@ -179,7 +186,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     await this.print({
       ...facts,
       warnings: [...alerts, ...otherClusters(view, clusters), ...warnings],
-      text: (options) => place(renderStatus(view, options, { selected, all: this.#selection.all })),
+      text: (options) => place(renderStatus(view, options, { ...this.#selection, selected })),
       exit,
     });
   }

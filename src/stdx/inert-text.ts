@@ -1,8 +1,24 @@
+import { toHex, utf8DecodeStrict } from './bytes.js';
+
 /** Characters that end a line, control a terminal, or hide or reorder text. */
 const ACTIVE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** The same without those below U+0020, which JSON strings never hold raw. */
 const ACTIVE_IN_JSON = /[\u007f-\u009f\p{Cf}\p{Zl}\p{Zp}]/gu;
+
+/** Matches text with no control, invisible or reordering characters. */
+const PRINTABLE = /^[^\p{Cc}\p{Cf}\p{Co}\p{Cn}\p{Zl}\p{Zp}]+$/u;
+
+/** Whether text can be printed on one line and copied back unchanged. */
+export function isPrintable(text: string): boolean {
+  return PRINTABLE.test(text);
+}
+
+/** Returns a key as text if it is printable, or else as `0x` and hex. */
+export function keyText(key: Uint8Array): string {
+  const text = utf8DecodeStrict(key);
+  return text !== undefined && isPrintable(text) ? text : `0x${toHex(key)}`;
+}
 
 /** Makes untrusted text safe to print on one line, by writing active characters as `\uXXXX`. */
 export function inertLine(text: string): string {

@@ -2,7 +2,7 @@ import type { TopologyView } from '../core/rebalance/topology-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { Act, PendingAction } from './act.js';
 import type { RepairsResult } from './job-facts.js';
-import type { Link, Lookup, Moment, Prompt, Size, ViewName } from './state.js';
+import type { HotFacts, Link, Lookup, Moment, Prompt, Size, ViewName } from './state.js';
 
 /** How far the selection moves: rows, pages, or to an end. */
 export type Motion =
@@ -14,6 +14,7 @@ export type Motion =
 /** A state change. */
 export type Action =
   | { readonly type: 'tick'; readonly tick: WatchTick }
+  | { readonly type: 'hot'; readonly hot: HotFacts }
   | { readonly type: 'events'; readonly events: readonly EventView[] }
   | { readonly type: 'topology'; readonly topology: TopologyView }
   | { readonly type: 'repairs'; readonly results: readonly RepairsResult[] }
@@ -35,7 +36,7 @@ export type Action =
   | { readonly type: 'sort'; readonly column: string }
   | { readonly type: 'sort-reverse' }
   | { readonly type: 'interval'; readonly intervalMs: number }
-  | { readonly type: 'toggle'; readonly what: 'header' | 'wide' | 'matrix' | 'ages' }
+  | { readonly type: 'toggle'; readonly what: 'header' | 'wide' | 'matrix' | 'ages' | 'peaks' }
   | { readonly type: 'freeze' }
   | { readonly type: 'severity' }
   | { readonly type: 'follow' }

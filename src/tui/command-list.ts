@@ -23,6 +23,8 @@ export const COMMANDS: readonly CommandEntry[] = [
   entry('hints', 'hints for nodes that missed writes'),
   entry('jobs', 'topology changes and repairs'),
   entry('events', 'event log'),
+  entry('hot', 'the busiest keys'),
+  entry('routers', 'routers and their traffic'),
   entry('help', 'keys and commands'),
   entry('view NAME', 'view the cluster from a node', 'node'),
   entry('key KEY', "find a key's owners"),

@@ -2,10 +2,11 @@ import type { NodeView } from '../core/views/node-views.js';
 import { actOnHints } from './act-on-hints.js';
 import { actOnJob } from './act-on-job.js';
 import { commandLine, type Act, type ActEnd } from './act.js';
-import type { Command, Effect } from './actions.js';
+import type { Action, Command, Effect } from './actions.js';
 import { messageOf, withDeadline } from './deadline.js';
 import { Follower } from './follower.js';
 import { frame } from './frame.js';
+import { HotWatch } from './hot-watch.js';
 import { JobWatch } from './job-watch.js';
 import { commandsFor } from './keymap.js';
 import type { Keystroke } from './keys.js';
@@ -37,6 +38,7 @@ export class Dashboard {
   readonly #parts: DashboardParts;
   readonly #follower: Follower;
   readonly #jobs: JobWatch;
+  readonly #hot: HotWatch;
   /** The cluster command that is awaiting a reply. */
   #inFlight: string | undefined;
 
@@ -49,15 +51,17 @@ export class Dashboard {
       dispatch: (action) => {
         store.dispatch(action);
         // The viewed node is known only after its first tick.
-        if (action.type === 'tick' || action.type === 'link') this.#jobs.refresh();
+        if (action.type === 'tick' || action.type === 'link') this.#refresh();
       },
     });
-    this.#jobs = new JobWatch({
+    const watchParts = {
       source,
       state: () => store.state,
       target: () => this.#follower.target,
-      dispatch: (action) => store.dispatch(action),
-    });
+      dispatch: (action: Action) => store.dispatch(action),
+    };
+    this.#jobs = new JobWatch(watchParts);
+    this.#hot = new HotWatch(watchParts);
   }
 
   /** Follows the cluster until stopped. */
@@ -68,6 +72,7 @@ export class Dashboard {
   stop(): void {
     this.#follower.stop();
     this.#jobs.stop();
+    this.#hot.stop();
   }
 
   /** Applies keystrokes and renders the result before returning. */
@@ -77,8 +82,14 @@ export class Dashboard {
     for (const keystroke of keystrokes) {
       for (const command of commandsFor(this.#parts.store.state, keystroke)) this.#perform(command);
     }
-    this.#jobs.refresh();
+    this.#refresh();
   };
+
+  /** Fetches what the current view needs besides the ticks. */
+  #refresh(): void {
+    this.#jobs.refresh();
+    this.#hot.refresh();
+  }
 
   #perform(command: Command): void {
     if ('action' in command) this.#parts.store.dispatch(command.action, true);

@@ -4,6 +4,8 @@ import type { Keystroke } from './keys.js';
 import { quitBinding } from './quit.js';
 import { eventId } from './rows.js';
 import { TABBED_VIEWS, type State } from './state.js';
+import { hotRowText } from './views/hot.js';
+import { routerRowText } from './views/routers.js';
 
 const INTERVAL_STEP_MS = 250;
 
@@ -123,7 +125,7 @@ const actions: readonly Binding[] = [
     text: 'copy the row to the clipboard (OSC 52)',
     run: (state, id) => {
       if (id === undefined) return undefined;
-      return effect({ type: 'copy', text: state.view === 'events' ? eventText(state, id) : id });
+      return effect({ type: 'copy', text: rowText(state, id) });
     },
   },
   causes(
@@ -146,6 +148,12 @@ const actions: readonly Binding[] = [
 /** Keys that work in every view. */
 export function globalBindings(state: State): readonly Binding[] {
   return [...moving, ...searching, ...switching, ...display, ...actions, quitBinding(state)];
+}
+
+function rowText(state: State, id: string): string {
+  if (state.view === 'hot') return hotRowText(state, id);
+  if (state.view === 'routers') return routerRowText(state, id);
+  return state.view === 'events' ? eventText(state, id) : id;
 }
 
 function eventText(state: State, id: string): string {

@@ -10,7 +10,7 @@ import { clean, joinFitting, lineWidth, pad, span, justify, type Line, type Span
 import { factsAgeMs, isStale, shownFacts, type State } from './state.js';
 import type { Theme } from './theme.js';
 import { healthSpan } from './views/node-state.js';
-import { TABS } from './views/registry.js';
+import { tabsOf } from './views/registry.js';
 import { rule } from './widgets/rule.js';
 
 /** Minimum width for showing both plan progress and latencies. */
@@ -88,13 +88,22 @@ function clockParts({ now, frozen, intervalMs }: State): Line {
   return [...badge, span(formatClock(now.wallMs)), span(`  ${formatInterval(intervalMs)} `, 'dim')];
 }
 
-function tabsLine({ view }: State, width: number): Line {
-  const tabs = TABS.map((tab) => tabSpan(tab.label, tab.view === view));
+function tabsLine(state: State, width: number): Line {
+  const { view } = state;
+  const tabs = tabsOf(state).map((tab) => tabSpan(tab.label, tab.view === view));
   const help = tabSpan('?Help', view === 'help');
   if (lineWidth([...tabs, help]) <= width) return justify(tabs, [help], width);
-  // Separate tabs with one space instead of two.
-  const close = [...tabs, help].flatMap(({ text, role }) => [span(' '), span(text.trim(), role)]);
-  return pad(close, width);
+  // Separate tabs with one space instead of two, then drop the help, then shorten the names.
+  const close = (spans: readonly Span[], cells = width): Line =>
+    spans.flatMap(({ text, role }) => [
+      span(' '),
+      span(role === 'sel' ? text : text.trim().slice(0, cells), role),
+    ]);
+  const needed = view === 'help' ? [...tabs, help] : tabs;
+  const fitting = [close([...tabs, help]), close(needed), close(needed, 5)].find(
+    (line) => lineWidth(line) <= width,
+  );
+  return pad(fitting ?? close(needed, 4), width);
 }
 
 function tabSpan(label: string, selected: boolean): Span {

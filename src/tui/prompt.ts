@@ -84,6 +84,8 @@ function perform(name: string, argument: string, state: State): readonly Command
     case 'hints':
     case 'jobs':
     case 'events':
+    case 'hot':
+    case 'routers':
     case 'help':
       return act({ type: 'view', view: name });
     case 'gossip':

@@ -9,7 +9,7 @@ import { shownFacts, type Facts, type Place, type Severity, type State } from '.
 import { trackPlan, trackRepairs } from './tracks.js';
 import { matrixSubjects } from './views/matrix.js';
 import { subjectOf } from './views/node.js';
-import { currentView, TABS } from './views/registry.js';
+import { currentView, tabsOf } from './views/registry.js';
 import { selectedIndex, windowOf } from './views/view.js';
 
 const NOTICE_MS = 5000;
@@ -25,6 +25,8 @@ export function reduce(before: State, { action, now }: Timed): State {
         ...state,
         facts: { ...state.facts, events: merge(state.facts.events, action.events) },
       };
+    case 'hot':
+      return { ...state, facts: { ...state.facts, hot: action.hot } };
     case 'topology':
       return { ...state, facts: withJobs(state.facts, { topology: action.topology }) };
     case 'repairs': {
@@ -75,6 +77,7 @@ export function reduce(before: State, { action, now }: Timed): State {
 type Still =
   | 'tick'
   | 'events'
+  | 'hot'
   | 'topology'
   | 'repairs'
   | 'link'
@@ -126,6 +129,7 @@ function withTick(facts: Facts, tick: WatchTick, monoMs: number): Facts {
     history: remember(facts.history, tick.status),
     tracks: trackPlan(facts.tracks, tick.status, monoMs),
     jobs: facts.jobs,
+    hot: facts.hot,
     events: merge(facts.events, tick.events),
   };
 }
@@ -177,9 +181,10 @@ function withSubject(state: State, name: string | undefined): State {
 }
 
 function neighbour(state: State, count: 1 | -1): State['view'] {
-  const at = TABS.findIndex(({ view }) => view === state.view);
+  const tabs = tabsOf(state);
+  const at = tabs.findIndex(({ view }) => view === state.view);
   if (at === -1) return state.origins.help;
-  return TABS[(at + count + TABS.length) % TABS.length]!.view;
+  return tabs[(at + count + tabs.length) % tabs.length]!.view;
 }
 
 function nextNode(state: State, count: 1 | -1): string | undefined {

@@ -1,3 +1,4 @@
+import type { HotQuery, HotView } from '../core/hot/hot-views.js';
 import type { TopologyView } from '../core/rebalance/topology-views.js';
 import type { RepairJobView } from '../core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
@@ -35,6 +36,8 @@ export interface TickSource {
   watch(options: TickOptions, signal: AbortSignal): AsyncIterable<WatchTick>;
   /** Returns a key's owners and the record that each one holds. */
   owners(key: Uint8Array, node: SourceNode | undefined): Promise<OwnersView>;
+  /** Returns the busiest keys of the cluster. */
+  hot(query: HotQuery, node: SourceNode | undefined): Promise<HotView>;
   /** Applies an action to the hints that `node` stores for `target`. */
   hints(action: HintsAction, target: string, node: SourceNode): Promise<HintsDone>;
   /** Returns the running or staged topology change and each node's part in it. */

@@ -1,3 +1,4 @@
+import type { HotQuery, HotView } from '../core/hot/hot-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { OwnersView } from '../core/views/ring-views.js';
 import type { PendingAction } from './act.js';
@@ -14,6 +15,8 @@ export const TABBED_VIEWS = [
   'hints',
   'jobs',
   'events',
+  'hot',
+  'routers',
 ] as const;
 
 export type ViewName = (typeof TABBED_VIEWS)[number] | 'help';
@@ -37,8 +40,17 @@ export interface Facts {
   /** Progress history of plans and repairs. */
   readonly tracks: Tracks;
   readonly jobs: JobFacts;
+  /** Absent until the Hot view has been open. */
+  readonly hot?: HotFacts | undefined;
   /** Newest last, at most LIMITS.events. */
   readonly events: readonly EventView[];
+}
+
+/** The latest request for the busiest keys, and its reply or error. */
+export interface HotFacts {
+  readonly query: HotQuery;
+  readonly view: HotView | undefined;
+  readonly error: string | undefined;
 }
 
 /** Connection state of the tick stream, shown in the banner. */
@@ -122,6 +134,8 @@ export interface State {
   /** First visible column of the matrix. */
   readonly matrixLeft: number;
   readonly ages: boolean;
+  /** Whether the Hot view shows the peaks of the last hour. */
+  readonly peaks: boolean;
   readonly severity: Severity;
 }
 
@@ -177,6 +191,8 @@ export function initialState(
       hints: START,
       jobs: START,
       events: START,
+      hot: START,
+      routers: START,
       help: START,
     },
     node: undefined,
@@ -192,6 +208,7 @@ export function initialState(
     matrix: false,
     matrixLeft: 0,
     ages: false,
+    peaks: false,
     severity: 'info',
   };
 }

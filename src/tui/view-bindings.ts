@@ -201,6 +201,19 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
       { type: 'toggle', what: 'wide' },
     ),
   ],
+  hot: [
+    does(
+      {
+        keystrokes: ['t'],
+        label: 't',
+        text: 'show the last 10 seconds, or the peaks of the last hour',
+        hint: [2, 't now/peaks'],
+      },
+      { type: 'toggle', what: 'peaks' },
+    ),
+    ...sorting,
+  ],
+  routers: sorting,
   help: [],
 };
 

@@ -4,6 +4,7 @@ import type { NodeEndpoint } from '../../client/node-calls.js';
 import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
+import type { HotQuery, HotView } from '../../core/hot/hot-views.js';
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
 import type { RepairResult, RepairCall, RepairJobView } from '../../core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
@@ -12,6 +13,7 @@ import type { OwnersView } from '../../core/views/ring-views.js';
 import { parseAddress } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../../tui/source.js';
+import { fetchHot } from '../hot/fetch-hot.js';
 import { fetchOwners } from '../ring/fetch-owners.js';
 
 type Connect = (endpoints: readonly Endpoint[], onWarning: (warning: KvError) => void) => KvClient;
@@ -81,6 +83,10 @@ export class DashboardSource implements TickSource {
 
   async events(limit: number, node: SourceNode | undefined): Promise<readonly EventView[]> {
     return await this.#query(node, (one, ms) => one.events({ limit }, ms));
+  }
+
+  async hot(query: HotQuery, node: SourceNode | undefined): Promise<HotView> {
+    return await fetchHot(() => this.#query(node, (one, ms) => one.hot(query, ms)));
   }
 
   async hints(action: HintsAction, target: string, node: SourceNode): Promise<HintsDone> {

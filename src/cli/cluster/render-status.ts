@@ -27,6 +27,7 @@ import { cleanText } from '../output/show-key.js';
 import { renderTable, rightColumn, type Column } from '../output/table.js';
 import { planChangeCommands, planChangeLines } from '../rebalance/render-plan-change.js';
 import { securityLines } from '../security/render-security.js';
+import { entryLines, redisColumns, routerLines } from './render-routers.js';
 import { fewAlerts, summaryLines } from './status-summary.js';
 
 /** Which nodes and alerts to render. */
@@ -35,13 +36,15 @@ export interface StatusSelection {
   readonly selected?: StatusView | undefined;
   /** Lists every node, even in a large cluster. */
   readonly all?: boolean | undefined;
+  /** Lists the routers instead of the nodes. */
+  readonly routers?: boolean | undefined;
 }
 
 /** Renders cluster health, a row per node or a summary of many, alerts and next steps. */
 export function renderStatus(
   view: StatusView,
   options: RenderOptions,
-  { selected = view, all }: StatusSelection = {},
+  { selected = view, all, routers }: StatusSelection = {},
 ): string {
   const nodes = byHost(selected.nodes);
   const isSummary = all !== true && isTooLong(nodes.length, options);
@@ -49,12 +52,15 @@ export function renderStatus(
   const commands = [...alertCommands(selected.alerts, options), ...planChangeCommands(view)];
   const advice = adviceLines(commands, options);
   const columns = nodeColumns(view);
+  const table = (): readonly string[] => {
+    if (routers === true) return routerLines(view, options, all);
+    if (isSummary) return summaryLines({ nodes, alerts: selected.alerts }, columns, options);
+    return renderTable(columns, nodes, options);
+  };
   return document([
     ...verdictLines(view, options),
     '',
-    ...(isSummary
-      ? summaryLines({ nodes, alerts: selected.alerts }, columns, options)
-      : renderTable(columns, nodes, options)),
+    ...table(),
     ...(alerts.length + advice.length === 0 ? [] : ['', ...alerts, ...advice]),
   ]);
 }
@@ -102,6 +108,7 @@ function verdictLines(view: StatusView, options: RenderOptions): readonly string
       ],
       width,
     ),
+    ...entryLines(view, options),
     ...flow(dataTexts(view, options), width),
     ...flow(pinnedSpaceTexts(view), width, ', '),
     ...flow(repairTexts(view, paint), width),
@@ -205,6 +212,8 @@ function nodeColumns({ nodes }: StatusView): readonly Column<NodeView>[] {
         ]),
     { ...rightColumn('UP', upOf), drop: 2 },
     ...wideColumns(isGrouped ? [] : host),
+    ...redisColumns(nodes, (node) => node.report?.redis),
+    { title: 'ERROR', cell: (node) => node.error?.message ?? UNKNOWN, wide: true },
   ];
 }
 
@@ -223,7 +232,6 @@ function wideColumns(host: readonly Column<NodeView>[]): readonly Column<NodeVie
     rightColumn('PID', (node) => String(node.report?.pid ?? UNKNOWN)),
     rightColumn('RSS', (node) => formatKnownSize(node.report?.rssBytes)),
     { title: 'VERSION', cell: (node) => node.report?.release ?? UNKNOWN },
-    { title: 'ERROR', cell: (node) => node.error?.message ?? UNKNOWN },
   ];
   return columns.map((column) => ({ ...column, wide: true }));
 }

@@ -2,8 +2,9 @@ import type { KvError, ReplicaReport } from '../../core/errors.js';
 import { formatVersion } from '../../core/version/version.js';
 import { textWidth, wrapText } from '../../host/text-width.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { isPrintable } from '../../stdx/inert-text.js';
 import type { Paint, Role } from '../output/colour.js';
-import { cleanText, isPrintable } from '../output/show-key.js';
+import { cleanText } from '../output/show-key.js';
 import { advised, type Advise } from './advice.js';
 import { nextCommands } from './next-commands.js';
 

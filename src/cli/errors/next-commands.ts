@@ -23,6 +23,7 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_AWAITING_NODES: ['kv status --until healthy', 'kv help node start'],
   KV_FEWER_COPIES: ['kv help node start'],
   KV_RECOVERING: ['kv status --until healthy'],
+  KV_HOT_KEY: ['kv hot'],
   KV_REPAIR_LATE: ['kv repair list', 'kv repair'],
   KV_REPAIR_MARKED: ['kv repair'],
   KV_REPAIR_FAILED: ['kv status', 'kv repair'],

@@ -18,6 +18,7 @@ const COMMANDS: Readonly<Record<string, string>> = {
   info: 'status',
   dbsize: 'storage show',
   monitor: 'events',
+  hotkeys: 'hot',
   'cluster nodes': 'node list',
   'cluster info': 'status',
   'cluster slots': 'ring ranges',

@@ -3,11 +3,11 @@ import type { Sibling } from '../../core/operations.js';
 import { formatVersion } from '../../core/version/version.js';
 import { clipText, padText, textWidth } from '../../host/text-width.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
-import { inertJson } from '../../stdx/inert-text.js';
+import { inertJson, isPrintable } from '../../stdx/inert-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
-import { isPrintable, showKey } from '../output/show-key.js';
+import { showKey } from '../output/show-key.js';
 import { encodeKey, encodeValue, type KeyEncoding } from './keys.js';
 
 /** What `kv scan` shows of each key. */

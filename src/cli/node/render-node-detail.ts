@@ -6,6 +6,7 @@ import type {
   OperationView,
 } from '../../core/views/node-views.js';
 import { pinnedTexts } from '../../core/views/pinned-views.js';
+import { redisTrafficTexts } from '../../core/views/redis-views.js';
 import { wrapText } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatAge, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
@@ -129,6 +130,7 @@ function reportSections(
     ],
     ['metadata', [`epoch ${report.epoch}`, `ring ${report.ringHash.slice(0, 8)}`]],
     ['traffic', [operation('reads', report.reads), operation('writes', report.writes)]],
+    ['redis', report.redis ? [report.redis.address, ...redisTrafficTexts([report.redis])] : []],
     [
       'queues',
       [`${report.clientStreams} client streams`, `${formatSize(report.queuedBytes)} queued`],

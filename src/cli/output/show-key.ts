@@ -1,17 +1,10 @@
 import { clipText } from '../../host/text-width.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { isPrintable, keyText } from '../../stdx/inert-text.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 
 /** Maximum key width on a terminal. JSON output has the full key. */
 const KEY_CELLS = 60;
-
-/** Matches text with no control, invisible or reordering characters. */
-const PRINTABLE = /^[^\p{Cc}\p{Cf}\p{Co}\p{Cn}\p{Zl}\p{Zp}]+$/u;
-
-/** Whether text can be printed on one line and copied back unchanged. */
-export function isPrintable(text: string): boolean {
-  return PRINTABLE.test(text);
-}
 
 /**
  * Formats a key as text if it is printable, or else as `0x` and hex. Truncates it only if
@@ -21,9 +14,8 @@ export function showKey(
   key: Uint8Array,
   { bounded }: { readonly bounded: boolean } = { bounded: true },
 ): string {
-  const text = utf8DecodeStrict(key);
-  if (text === '') return '(empty key)';
-  const shown = text !== undefined && isPrintable(text) ? text : `0x${toHex(key)}`;
+  if (key.length === 0) return '(empty key)';
+  const shown = keyText(key);
   return bounded ? clipText(shown, KEY_CELLS) : shown;
 }
 

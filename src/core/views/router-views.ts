@@ -1,3 +1,4 @@
+import { formatElapsed } from '../../stdx/figures.js';
 import type { OperationView, RedisReport } from './node-views.js';
 
 export const ROUTER_REPORT_LIMITS = {
@@ -69,4 +70,15 @@ export interface RoutersView {
 export function routersText({ up, draining, silent }: RoutersView): string {
   const others = Object.entries({ draining, silent }).filter(([, count]) => count > 0);
   return [`${up} up`, ...others.map(([state, count]) => `${count} ${state}`)].join(', ');
+}
+
+/** Returns a router's state, and for how long a silent one has been so. */
+export function routerStateText({ state, ageMs }: RouterView): string {
+  return state === 'silent' ? `silent ${formatElapsed(ageMs)}` : state;
+}
+
+/** Returns the share of cache hits, or undefined if no read allowed a cached value. */
+export function cacheHitShare(report: RouterReport): number | undefined {
+  const reads = report.cacheHitsPerSecond + report.cacheMissesPerSecond;
+  return reads === 0 ? undefined : report.cacheHitsPerSecond / reads;
 }

@@ -3,6 +3,7 @@ import type { LivenessState, NodeReport, NodeView } from '../../core/views/node-
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { pinnedTexts } from '../../core/views/pinned-views.js';
+import { redisTrafficTexts } from '../../core/views/redis-views.js';
 import {
   formatCount,
   formatElapsed,
@@ -91,7 +92,13 @@ function reportFacts(report: NodeReport, elapsedMs: number): readonly Fact[] {
       'clients',
       `${formatCount(report.clientStreams)}, queued ${formatSize(report.queuedBytes)}`,
     ),
+    ...redisFacts(report),
   ];
+}
+
+function redisFacts({ redis }: NodeReport): readonly Fact[] {
+  if (redis === undefined) return [];
+  return [fact('redis', redis.address), fact('', redisTrafficTexts([redis]).join(', '))];
 }
 
 function pinnedFacts({ pinned }: NodeReport): readonly Fact[] {

@@ -1,4 +1,5 @@
 import type { NodeView } from '../../core/views/node-views.js';
+import { redisTrafficTexts } from '../../core/views/redis-views.js';
 import { formatAge, formatLatency, UNKNOWN } from '../../stdx/figures.js';
 import { pasted } from '../advice-line.js';
 import { trendOf } from '../history.js';
@@ -113,11 +114,19 @@ function draw(state: State, theme: Theme): Drawn {
 function titleLine(state: State, node: NodeView): Line {
   const nodes = shownFacts(state).tick?.status.nodes ?? [];
   const at = nodes.indexOf(node) + 1;
+  // The facts below have no room for it.
+  const redis = node.report?.redis;
   return [
     span(' '),
     nodeMark(node),
     span(` ${clean(node.name)}`, 'bold'),
     span(`   ${at} of ${nodes.length}`, 'dim'),
+    ...(redis === undefined
+      ? []
+      : [
+          span('   redis ', 'dim'),
+          span([clean(redis.address), ...redisTrafficTexts([redis])].join(', ')),
+        ]),
   ];
 }
 

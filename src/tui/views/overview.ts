@@ -20,6 +20,7 @@ import { nodeMark } from './node-state.js';
 import { nodeColumns } from './overview-columns.js';
 import { trendLines, TREND_ROWS } from './overview-trends.js';
 import { planLine } from './plan-line.js';
+import { entryLines } from './routers.js';
 import { verdictLines, verdictRows } from './verdict.js';
 import {
   ordered,
@@ -79,6 +80,7 @@ function heights(state: State, area: Area): Heights {
   const usage = usageLines(status?.usage, area.width).length;
   const fixed =
     verdictRows(status) +
+    entryLines(status, area.width).length +
     usage +
     backupLines(status).length +
     changes +
@@ -120,6 +122,7 @@ function draw(state: State, theme: Theme): Drawn {
   );
   const lines = [
     ...verdictLines(status, area.width, theme),
+    ...entryLines(status, area.width),
     ...usageLines(status.usage, area.width),
     ...backupLines(status),
     ...(change === undefined ? [] : [change]),

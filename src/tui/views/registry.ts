@@ -1,12 +1,14 @@
-import { TABBED_VIEWS, type State, type ViewName } from '../state.js';
+import { shownFacts, TABBED_VIEWS, type State, type ViewName } from '../state.js';
 import { eventsView } from './events.js';
 import { gossipView } from './gossip.js';
 import { helpView } from './help.js';
 import { hintsView } from './hints.js';
+import { hotView } from './hot.js';
 import { jobsView } from './jobs.js';
 import { nodeView } from './node.js';
 import { overviewView } from './overview.js';
 import { ringView } from './ring.js';
+import { routersView } from './routers.js';
 import { selectedIndex, type View } from './view.js';
 
 const VIEWS: Readonly<Record<ViewName, View>> = {
@@ -17,15 +19,24 @@ const VIEWS: Readonly<Record<ViewName, View>> = {
   hints: hintsView,
   jobs: jobsView,
   events: eventsView,
+  hot: hotView,
+  routers: routersView,
   help: helpView,
 };
 
 /** The tabs in order, labelled with their shortcut keys. */
-export const TABS: readonly { readonly view: ViewName; readonly label: string }[] =
-  TABBED_VIEWS.map((view, i) => ({
+const TABS: readonly { readonly view: ViewName; readonly label: string }[] = TABBED_VIEWS.map(
+  (view, i) => ({
     view,
     label: `${i + 1}${view.slice(0, 1).toUpperCase()}${view.slice(1)}`,
-  }));
+  }),
+);
+
+/** Returns the tabs to show. A cluster without routers has no tab for them. */
+export function tabsOf(state: State): typeof TABS {
+  const hasRouters = shownFacts(state).tick?.status.routers !== undefined;
+  return TABS.filter(({ view }) => view !== 'routers' || hasRouters || state.view === view);
+}
 
 export function currentView(state: State): View {
   return VIEWS[state.view];

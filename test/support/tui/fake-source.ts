@@ -1,9 +1,11 @@
+import type { HotView } from '../../../src/core/hot/hot-views.js';
 import type { TopologyView } from '../../../src/core/rebalance/topology-views.js';
 import type { RepairJobView } from '../../../src/core/repair/repair-views.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../../../src/core/views/hint-views.js';
 import type { OwnersView } from '../../../src/core/views/ring-views.js';
 import type { SourceNode, TickOptions, TickSource } from '../../../src/tui/source.js';
+import { HOT_VIEW } from '../views/traffic-views.js';
 import { fakeTick, type FakeCluster } from './fake-cluster.js';
 import { fakeTopology } from './fake-plan.js';
 
@@ -89,6 +91,10 @@ export class LivingSource implements TickSource {
 
   async hints(_action: HintsAction, _target: string, node: SourceNode): Promise<HintsDone> {
     return { node: node.name, hints: 1 };
+  }
+
+  async hot(): Promise<HotView> {
+    return HOT_VIEW;
   }
 
   async topology(): Promise<TopologyView> {

@@ -135,6 +135,8 @@ describe('every frame', () => {
       '!',
       '6',
       '7',
+      '8',
+      '9',
       'tab',
       'enter',
       'esc',

@@ -3,9 +3,10 @@ import { frame } from '../../../src/tui/frame.js';
 import { plain } from '../../../src/tui/line.js';
 import { missedEvents } from '../../../src/tui/rows.js';
 import { makeTheme } from '../../../src/tui/theme.js';
-import { currentView, selectedId, TABS } from '../../../src/tui/views/registry.js';
+import { currentView, selectedId, tabsOf } from '../../../src/tui/views/registry.js';
+import { TABBED_VIEWS } from '../../../src/tui/state.js';
 import { fakeEvent, fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
-import { Bench, MANY_NODES, seasoned } from './states.js';
+import { Bench, MANY_NODES, seasoned, busy } from './states.js';
 
 const theme = makeTheme({ color: false, ascii: true });
 const text = ({ state }: Bench): string => frame(state, theme).map(plain).join('\n');
@@ -13,8 +14,9 @@ const visible = ({ state }: Bench): number => currentView(state).visible(state);
 
 describe('the sort column', () => {
   it.each([60, 80, 120])('shows its full title at %i columns', (columns) => {
-    for (const { view } of TABS) {
-      const bench = seasoned([columns, 24], view);
+    for (const view of TABBED_VIEWS) {
+      const isTraffic = view === 'hot' || view === 'routers';
+      const bench = (isTraffic ? busy : seasoned)([columns, 24], view);
       for (const { id } of currentView(bench.state).sorts(bench.state)) {
         bench.do({ type: 'sort', column: id });
         // A truncated title ends in `~` instead of the arrow.
@@ -117,12 +119,13 @@ describe('views', () => {
     expect(after('tab', 'tab')).toBe('hints');
     expect(after('tab')).toBe('jobs');
     expect(after('tab')).toBe('events');
+    expect(after('tab')).toBe('hot');
     expect(after('tab')).toBe('overview');
-    expect(after('shift-tab')).toBe('events');
-    expect(['1', '2', '3', '4', '5', '6', '7'].map((key) => after(key))).toEqual(
-      TABS.map(({ view }) => view),
+    expect(after('shift-tab')).toBe('hot');
+    expect(['1', '2', '3', '4', '5', '6', '7', '8', '9'].map((key) => after(key))).toEqual(
+      tabsOf(bench.state).map(({ view }) => view),
     );
-    expect(after('8')).toBe('events');
+    expect(after('7')).toBe('events');
     expect(after('?')).toBe('help');
     expect(after('?')).toBe('events');
   });

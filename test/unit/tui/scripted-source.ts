@@ -1,3 +1,4 @@
+import type { HotQuery, HotView } from '../../../src/core/hot/hot-views.js';
 import type { TopologyView } from '../../../src/core/rebalance/topology-views.js';
 import type { RepairJobView } from '../../../src/core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../../../src/core/views/event-views.js';
@@ -6,6 +7,7 @@ import type { OwnersView } from '../../../src/core/views/ring-views.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../../../src/tui/source.js';
 import { fakeRepair, fakeTopology } from '../../support/tui/fake-plan.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
+import { HOT_VIEW } from '../../support/views/traffic-views.js';
 
 interface Stream {
   readonly node: string;
@@ -21,6 +23,7 @@ export class ScriptedSource implements TickSource {
   readonly intervals: number[] = [];
   /** Nodes that refuse connections. */
   readonly refusing = new Set<string>();
+  readonly hotQueries: HotQuery[] = [];
   past: readonly EventView[] = [];
   ownersError: Error | undefined;
   hasKeys = true;
@@ -54,6 +57,11 @@ export class ScriptedSource implements TickSource {
       else yield tick;
     }
     signal.removeEventListener('abort', wake);
+  }
+
+  async hot(query: HotQuery): Promise<HotView> {
+    this.hotQueries.push(query);
+    return HOT_VIEW;
   }
 
   /** Sends a tick on the open stream. */

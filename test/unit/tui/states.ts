@@ -6,6 +6,7 @@ import { reduce } from '../../../src/tui/reducer.js';
 import { initialState, type State, type ViewName } from '../../../src/tui/state.js';
 import { fakeTick, SIX_NODES, START_MS, type FakeCluster } from '../../support/tui/fake-cluster.js';
 import { fakeRepair, fakeTopology, LEAVES, JOINS } from '../../support/tui/fake-plan.js';
+import { HOT_VIEW, withRouters } from '../../support/views/traffic-views.js';
 
 /** Dashboard state without a terminal. The test applies actions and keys and controls the clock. */
 export class Bench {
@@ -126,4 +127,12 @@ export function atJobs(
   const second = 32;
   bench.tick(fakeTick({ ...cluster, second, events: [] }));
   return bench.wait(0.4);
+}
+
+/** A dashboard with hot keys, routers and Redis listeners. */
+export function busy([columns, rows]: readonly [number, number], view: ViewName): Bench {
+  const tick = fakeTick(SIX_NODES);
+  return new Bench(columns, rows, view)
+    .tick({ ...tick, status: withRouters(tick.status) })
+    .do({ type: 'hot', hot: { query: {}, view: HOT_VIEW, error: undefined } });
 }

@@ -1,0 +1,98 @@
+import { HOT_LIMITS } from '../../core/hot/hot-limits.js';
+import { hotKeyText, isHot, noKeysText, uncountedGroups } from '../../core/hot/hot-text.js';
+import type { HotKeyView, HotQuery, HotView } from '../../core/hot/hot-views.js';
+import { formatRate, formatShare } from '../../stdx/figures.js';
+import { namesText } from '../../stdx/wording.js';
+import { encodeKey, type KeyEncoding } from '../keys/keys.js';
+import type { Facts } from '../output/envelope.js';
+import { adviceLines, document, timeText } from '../output/lines.js';
+import { noteLines } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
+import { showKey } from '../output/show-key.js';
+import { renderTable, rightColumn, type Column } from '../output/table.js';
+
+/** The reply to a query, and the encoding of its keys in the output. */
+export interface ShownHot {
+  readonly view: HotView;
+  readonly query: HotQuery;
+  readonly encoding: KeyEncoding;
+}
+
+/** Builds the JSON of `kv hot`, and the warnings about nodes that it does not include. */
+export function hotFacts({ view, query, encoding }: ShownHot): Facts {
+  const keys = view.keys.map((row) => {
+    const { key, peakAtMs, ...rest } = row;
+    const named = key && encodeKey(key, encoding);
+    return {
+      key: named?.text ?? null,
+      encoding: named?.encoding,
+      hidden: key === undefined,
+      hot: isHot(row),
+      ...rest,
+      peakAt: peakAtMs === undefined ? undefined : new Date(peakAtMs).toISOString(),
+    };
+  });
+  const groups = uncountedGroups(view).map(({ cause, ...group }) => ({
+    code: cause === 'too-old' ? 'KV_MIXED_RELEASES' : 'KV_UNREACHABLE',
+    ...group,
+  }));
+  return {
+    viewedFrom: view.viewedFrom,
+    atMs: view.atMs,
+    result: { periodMs: HOT_LIMITS.periodMs, sinceMs: query.sinceMs, nodes: view.nodes, keys },
+    warnings: groups.map(({ code, text }) => ({ code, message: text })),
+    partial: groups.flatMap(({ code, nodes, reason }) =>
+      nodes.map((node) => ({ node, error: { code, message: reason } })),
+    ),
+  };
+}
+
+/** Renders the busiest keys, and explains the rows that need it. */
+export function renderHot(shown: ShownHot, options: RenderOptions): string {
+  const { view, query } = shown;
+  const { keys } = view;
+  const table = renderTable(columnsOf(shown, options), keys, options);
+  if (!options.header) return document(table);
+  if (keys.length === 0) {
+    const earlier = query.sinceMs === undefined ? ['kv hot --since 1h'] : [];
+    return document([noKeysText(query), ...adviceLines(earlier, options)]);
+  }
+  const notes = [
+    keys.some(isHot)
+      ? []
+      : `no key is hot: each has fewer than ${HOT_LIMITS.hotPerSecond} operations a second`,
+    keys.some(({ isTag, key }) => isTag && key !== undefined)
+      ? '{TAG}* stands for all keys with that hash tag'
+      : [],
+    keys.some(({ key }) => key === undefined)
+      ? 'to see a hidden key, you need the reader role for its namespace'
+      : [],
+  ].flat();
+  return document([...table, ...notes.flatMap((note) => noteLines(note, options))]);
+}
+
+function columnsOf(
+  { query, encoding }: ShownHot,
+  { bounded, wide }: RenderOptions,
+): Column<HotKeyView>[] {
+  const show = (key: Uint8Array): string =>
+    encoding === 'utf8'
+      ? showKey(key, { bounded: bounded && !wide })
+      : encodeKey(key, encoding).text;
+  const peak: Column<HotKeyView> = { title: 'PEAK AT', cell: (row) => timeText(row.peakAtMs ?? 0) };
+  return [
+    {
+      title: 'KEY',
+      cell: (row) => hotKeyText(row, show),
+      role: (row) => (isHot(row) ? 'warn' : undefined),
+    },
+    { title: 'NAMESPACE', cell: (row) => row.namespace },
+    rightColumn('READS/S', (row) => formatRate(row.readsPerSecond)),
+    rightColumn('WRITES/S', (row) => formatRate(row.writesPerSecond)),
+    { ...rightColumn('SHARE', (row) => formatShare(row.share)), drop: 2 },
+    { title: 'REPLICAS', cell: (row) => namesText(row.replicas), drop: 3 },
+    { ...rightColumn('LIMITED/S', (row) => formatRate(row.limitedPerSecond)), drop: 1 },
+    { ...rightColumn('LOAD/S', (row) => formatRate(row.loadPerSecond)), wide: true },
+    ...(query.sinceMs === undefined ? [] : [peak]),
+  ];
+}

@@ -1,0 +1,49 @@
+import { formatDuration } from '../../stdx/duration.js';
+import { namesText } from '../../stdx/wording.js';
+import { HOT_LIMITS } from './hot-limits.js';
+import type { HotKeyView, HotQuery, HotView } from './hot-views.js';
+
+/** Whether a row's key is hot, and not merely among the busiest. */
+export function isHot({ loadPerSecond }: HotKeyView): boolean {
+  return loadPerSecond >= HOT_LIMITS.hotPerSecond;
+}
+
+/** Names a row's key: `post:9`, `{cart}*` or `(hidden)`. `show` makes bytes safe to print. */
+export function hotKeyText({ key, isTag }: HotKeyView, show: (key: Uint8Array) => string): string {
+  if (key === undefined) return isTag ? '(hidden tag)' : '(hidden)';
+  return isTag ? `{${show(key)}}*` : show(key);
+}
+
+/** Says that a query found nothing. */
+export function noKeysText({ sinceMs = HOT_LIMITS.periodMs, namespace }: HotQuery): string {
+  const where = namespace === undefined ? '' : ` in namespace ${namespace}`;
+  return `no hot keys${where} in the last ${formatDuration(sinceMs).replace('.0s', 's')}`;
+}
+
+/** The nodes that a view lacks for one cause. */
+export interface UncountedGroup {
+  readonly cause: string;
+  readonly nodes: readonly string[];
+  readonly reason: string;
+  /** One line with the names and the reason. */
+  readonly text: string;
+}
+
+const REASONS: ReadonlyMap<string, string> = new Map([
+  ['down', 'down'],
+  ['too-old', 'an older version of kv does not count hot keys'],
+]);
+
+/** Groups the nodes whose operations a view does not include. */
+export function uncountedGroups({ uncounted }: HotView): UncountedGroup[] {
+  return [...new Set(uncounted.map(({ cause }) => cause))].map((cause) => {
+    const nodes = uncounted.filter((one) => one.cause === cause).map(({ node }) => node);
+    const reason = REASONS.get(cause) ?? 'no response';
+    return {
+      cause,
+      nodes,
+      reason,
+      text: `the rates do not include ${namesText(nodes)}: ${reason}`,
+    };
+  });
+}

@@ -1,0 +1,125 @@
+import { HOT_LIMITS } from '../../core/hot/hot-limits.js';
+import { hotKeyText, isHot, noKeysText, uncountedGroups } from '../../core/hot/hot-text.js';
+import type { HotKeyView } from '../../core/hot/hot-views.js';
+import { formatShare } from '../../stdx/figures.js';
+import { keyText } from '../../stdx/inert-text.js';
+import { countOf, namesText } from '../../stdx/wording.js';
+import { formatClock, formatRate } from '../format.js';
+import { bodyArea } from '../layout.js';
+import { clean, joinFitting, span, type Line } from '../line.js';
+import { matches } from '../rows.js';
+import { shownFacts, type HotFacts, type State } from '../state.js';
+import { drawTable, figureColumn, textColumn, type Column } from '../widgets/table.js';
+import { ordered, selectedIndex, sortShown, sortsOf, windowOf, type View } from './view.js';
+
+interface Row extends HotKeyView {
+  readonly id: string;
+  readonly text: string;
+}
+
+/** Lists the busiest keys of the last 10 seconds, or the peaks of the last hour. */
+export const hotView: View = {
+  ids: (state) => sorted(state).map(({ id }) => id),
+  visible: (state) => Math.max(1, bodyArea(state).height - headLines(state).length - 1),
+  sorts: (state) => sortsOf(columnsOf(state, [])),
+  draw(state, theme) {
+    const place = state.places.hot;
+    const rows = sorted(state);
+    const ids = rows.map(({ id }) => id);
+    const window = windowOf(place, ids, hotView.visible(state));
+    const head = headLines(state);
+    if (rows.length === 0) return { lines: [...head, [], emptyLine(state)], window };
+    const table = drawTable(
+      {
+        columns: columnsOf(state, rows),
+        rows: rows.slice(window.top, window.top + window.visible),
+        window,
+        selected: selectedIndex(place, ids),
+        sort: sortShown(place),
+        mark: (row) => (isHot(row) ? span('!', 'warn') : span(' ')),
+      },
+      bodyArea(state).width,
+      theme,
+    );
+    return { lines: [...head, ...table], window };
+  },
+};
+
+/** Returns the key of a row as it is shown. */
+export function hotRowText(state: State, id: string): string {
+  return sorted(state).find((row) => row.id === id)?.text ?? id;
+}
+
+/** Ignores the reply to a query for the other span of time. */
+function factsOf(state: State): HotFacts | undefined {
+  const { hot } = shownFacts(state);
+  return state.peaks === (hot?.query.sinceMs !== undefined) ? hot : undefined;
+}
+
+function sorted(state: State): readonly Row[] {
+  const place = state.places.hot;
+  const rows = (factsOf(state)?.view?.keys ?? [])
+    .map((row, at) => {
+      const text = hotKeyText(row, keyText);
+      return { id: `${row.namespace} ${row.key === undefined ? at : text}`, text, ...row };
+    })
+    .filter((row) => matches(place.filter, [row.text, row.namespace, ...row.replicas]));
+  return ordered(rows, columnsOf(state, rows), place);
+}
+
+function headLines(state: State): readonly Line[] {
+  const view = factsOf(state)?.view;
+  const hot = view?.keys.filter(isHot).length ?? 0;
+  const parts: readonly Line[] = [
+    [span(state.peaks ? 'peaks of the last hour' : 'last 10 seconds', 'bold')],
+    view === undefined ? [] : [span(`${hot} hot`, hot === 0 ? 'ok' : 'warn')],
+    view === undefined ? [] : [span(`counted on ${countOf(view.nodes, 'node')}`)],
+    [span(`a key is hot from ${HOT_LIMITS.hotPerSecond}/s`, 'dim')],
+  ];
+  return [
+    [span(' '), ...joinFitting(parts, bodyArea(state).width - 2)],
+    ...(view === undefined ? [] : uncountedGroups(view)).map(({ text }) => [
+      span(` ${clean(text)}`, 'warn'),
+    ]),
+  ];
+}
+
+function emptyLine(state: State): Line {
+  const facts = factsOf(state);
+  if (facts === undefined) return [span(' loading', 'dim')];
+  if (facts.view === undefined) return [span(` cannot load: ${clean(facts.error ?? '')}`, 'bad')];
+  const isFiltered = facts.view.keys.length > 0;
+  return [span(` ${isFiltered ? 'no keys match the filter' : noKeysText(facts.query)}`, 'dim')];
+}
+
+function columnsOf({ peaks }: State, rows: readonly Row[]): readonly Column<Row>[] {
+  const rate = (id: string, value: (row: Row) => number): Column<Row> =>
+    figureColumn({ id, title: `${id.toUpperCase()}/S`, value, show: formatRate });
+  const peak = figureColumn<Row>({
+    id: 'peak',
+    title: 'PEAK AT',
+    value: ({ peakAtMs }) => peakAtMs,
+    show: formatClock,
+  });
+  return [
+    textColumn(rows, { id: 'key', max: 60, text: ({ text }) => text }),
+    textColumn(rows, { id: 'namespace', max: 24, text: ({ namespace }) => namespace }),
+    rate('reads', ({ readsPerSecond }) => readsPerSecond),
+    rate('writes', ({ writesPerSecond }) => writesPerSecond),
+    {
+      ...figureColumn<Row>({
+        id: 'share',
+        title: 'SHARE',
+        value: ({ share }) => share,
+        show: formatShare,
+      }),
+      drop: 2,
+    },
+    {
+      ...textColumn(rows, { id: 'replicas', max: 40, text: ({ replicas }) => namesText(replicas) }),
+      drop: 3,
+    },
+    { ...rate('limited', ({ limitedPerSecond }) => limitedPerSecond), drop: 1 },
+    ...(peaks ? [{ ...peak, min: 8, max: 8 }] : []),
+  ];
+}

@@ -1,0 +1,145 @@
+import {
+  redisAddressText,
+  redisListeners,
+  redisTrafficTexts,
+} from '../../core/views/redis-views.js';
+import {
+  cacheHitShare,
+  routersText,
+  routerStateText,
+  type RouterReport,
+  type RouterView,
+} from '../../core/views/router-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import {
+  formatCount,
+  formatElapsed,
+  formatLatency,
+  formatShare,
+  UNKNOWN,
+} from '../../stdx/figures.js';
+import { formatRate } from '../format.js';
+import { bodyArea } from '../layout.js';
+import { clean, joinFitting, span, type Line } from '../line.js';
+import { matches } from '../rows.js';
+import { shownFacts, type State } from '../state.js';
+import { drawTable, figureColumn, textColumn, type Column } from '../widgets/table.js';
+import { ordered, selectedIndex, sortShown, sortsOf, windowOf, type View } from './view.js';
+
+/** The summary and the titles. */
+const HEAD_ROWS = 2;
+
+/** Lists the routers that have reported within the last minute. */
+export const routersView: View = {
+  ids: (state) => sorted(state).map(({ report }) => report.routerId),
+  visible: (state) => Math.max(1, bodyArea(state).height - HEAD_ROWS),
+  sorts: (state) => sortsOf(columnsOf(sorted(state))),
+  draw(state, theme) {
+    const { width } = bodyArea(state);
+    const place = state.places.routers;
+    const rows = sorted(state);
+    const ids = rows.map(({ report }) => report.routerId);
+    const window = windowOf(place, ids, routersView.visible(state));
+    const status = shownFacts(state).tick?.status;
+    if (status?.routers === undefined)
+      return { lines: [[span(' no router has reported in the last minute', 'dim')]], window };
+    const head = entryLines(status, width);
+    if (rows.length === 0)
+      return { lines: [...head, [], [span(' no routers match the filter', 'dim')]], window };
+    const table = drawTable(
+      {
+        columns: columnsOf(rows),
+        rows: rows.slice(window.top, window.top + window.visible),
+        window,
+        selected: selectedIndex(place, ids),
+        sort: sortShown(place),
+        mark: (row) => span({ up: ' ', draining: '-', silent: '?' }[row.state], 'warn'),
+      },
+      width,
+      theme,
+    );
+    return { lines: [...head, ...table], window };
+  },
+};
+
+/** Returns the address of a row's router. */
+export function routerRowText(state: State, id: string): string {
+  return clean(sorted(state).find(({ report }) => report.routerId === id)?.report.address ?? id);
+}
+
+/** Summarises the routers and the Redis listeners on one line. Returns none if there are neither. */
+export function entryLines(status: StatusView | undefined, width: number): readonly Line[] {
+  if (status === undefined) return [];
+  const { routers } = status;
+  const redis = redisListeners(status);
+  const parts: Line[] = [];
+  if (routers !== undefined)
+    parts.push([
+      span('routers: '),
+      span(routersText(routers), routers.silent > 0 ? 'warn' : undefined),
+    ]);
+  if (redis.length > 0)
+    parts.push(
+      [span(`redis: ${redisTrafficTexts(redis).join(', ')}`)],
+      [span(`at ${clean(redisAddressText(redis))}`, 'dim')],
+    );
+  return parts.length === 0 ? [] : [[span(' '), ...joinFitting(parts, width - 2)]];
+}
+
+function sorted(state: State): readonly RouterView[] {
+  const place = state.places.routers;
+  const rows = (shownFacts(state).tick?.status.routers?.rows ?? []).filter((row) =>
+    matches(place.filter, [row.report.address, row.report.name, row.report.release, row.state]),
+  );
+  return ordered(rows, columnsOf(rows), place);
+}
+
+/** An id, a title, the priority with which the column is dropped, its value and its format. */
+type Figure = readonly [
+  id: string,
+  title: string,
+  drop: number,
+  value: (report: RouterReport) => number | undefined,
+  show: (value: number) => string,
+];
+
+const FIGURES: readonly Figure[] = [
+  ['clients', 'CLIENTS', 0, ({ clients }) => clients, formatCount],
+  ['reads', 'READS', 0, ({ reads }) => reads.perSecond, formatRate],
+  ['writes', 'WRITES', 0, ({ writes }) => writes.perSecond, formatRate],
+  ['rp99', 'R p99', 1, ({ reads }) => reads.p99Ms, formatLatency],
+  ['wp99', 'W p99', 2, ({ writes }) => writes.p99Ms, formatLatency],
+  ['cached', 'CACHED', 3, cacheHitShare, formatShare],
+  ['up', 'UP', 8, ({ uptimeMs }) => uptimeMs, formatElapsed],
+];
+
+const REDIS_FIGURES: readonly Figure[] = [
+  ['conns', 'CONNS', 6, ({ redis }) => redis?.connections, formatCount],
+  ['cmds', 'CMDS', 5, ({ redis }) => redis?.commandsPerSecond, formatRate],
+];
+
+function figureOf([id, title, drop, pick, show]: Figure): Column<RouterView> {
+  // The figures of a silent router are out of date.
+  const value = ({ state, report }: RouterView): number | undefined =>
+    state === 'silent' ? undefined : pick(report);
+  return { ...figureColumn({ id, title, value, show }), drop };
+}
+
+function columnsOf(rows: readonly RouterView[]): readonly Column<RouterView>[] {
+  const redis = textColumn(rows, {
+    id: 'redis',
+    max: 40,
+    text: ({ report }) => report.redis?.address ?? UNKNOWN,
+  });
+  const hasRedis = rows.some(({ report }) => report.redis !== undefined);
+  return [
+    textColumn(rows, { id: 'router', max: 40, text: ({ report }) => report.address }),
+    textColumn(rows, { id: 'state', max: 12, text: routerStateText }),
+    {
+      ...textColumn(rows, { id: 'version', max: 12, text: ({ report }) => report.release }),
+      drop: 4,
+    },
+    ...FIGURES.map(figureOf),
+    ...(hasRedis ? [{ ...redis, drop: 7 }, ...REDIS_FIGURES.map(figureOf)] : []),
+  ];
+}
