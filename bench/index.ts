@@ -25,6 +25,7 @@ const ALL = [
   'peers',
   'hot-key',
   'cache',
+  'router',
   'limits',
   'paused',
   'serial',

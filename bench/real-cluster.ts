@@ -11,6 +11,7 @@ import { KvClient } from '../src/client/client.js';
 import { GrpcClientTransport } from '../src/client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../src/client/grpc/system-env.js';
 import type { Endpoint } from '../src/client/transport.js';
+import { formatAddress } from '../src/stdx/address.js';
 
 const LAUNCHER = fileURLToPath(new URL('../bin/run.js', import.meta.url));
 /** Start-up may include an index rebuild. */
@@ -22,7 +23,12 @@ const NODE_ARGS = process.env.BENCH_NODE_ARGS?.split(' ') ?? [];
 export interface RealCluster {
   readonly endpoints: readonly Endpoint[];
   readonly pids: readonly number[];
-  client(): KvClient;
+  /** Connects to the nodes, or to a router. */
+  client(router?: Endpoint): KvClient;
+  /** Starts a router, which stops with the cluster. */
+  addRouter(
+    flags?: readonly string[],
+  ): Promise<{ readonly endpoint: Endpoint; readonly pid: number }>;
   directoryOf(name: string): string;
   /** Starts another node, which is staged to join. */
   add(name: string): Promise<void>;
@@ -44,6 +50,7 @@ export async function startRealCluster(
 ): Promise<RealCluster> {
   const dir = keptIn ?? mkdtempSync(join(tmpdir(), 'kv-bench-'));
   const nodes = new Map<string, StartedNode>();
+  const routers: StartedNode[] = [];
   const start = async (name: string, flags: readonly string[]): Promise<void> => {
     const listen = ['--listen', `127.0.0.1:${nodes.get(name)?.endpoint.port ?? 0}`];
     const ports = ['--peer-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'];
@@ -55,15 +62,15 @@ export async function startRealCluster(
     start(name, ['--join', `127.0.0.1:${nodes.get('n1')?.endpoint.port}`]);
   // A benchmark that dies must not leave nodes behind.
   process.once('exit', () => {
-    for (const { child } of nodes.values()) child.kill('SIGKILL');
+    for (const { child } of [...nodes.values(), ...routers]) child.kill('SIGKILL');
   });
   await start('n1', ['--init']);
   for (let i = 2; i <= count; i++) await add(`n${i}`);
   const endpoints = [...nodes.values()].map(({ endpoint }) => endpoint);
-  const client = (): KvClient => {
+  const client = (router?: Endpoint): KvClient => {
     const env = systemEnv();
     const transport = new GrpcClientTransport(env, { tls: loadTls(devLogin(dir)) });
-    return new KvClient({ ...env, endpoints, transport });
+    return new KvClient({ ...env, endpoints: router ? [router] : endpoints, transport });
   };
   await agreed(client(), count);
   return {
@@ -72,12 +79,21 @@ export async function startRealCluster(
       return [...nodes.values()].flatMap(({ child }) => child.pid ?? []);
     },
     client,
+    addRouter: async (flags = []) => {
+      const own = ['--listen', '127.0.0.1:0', '--drain-delay', '0s', ...flags];
+      const command = [launcher, 'router', '--join', endpoints.map(formatAddress).join(), ...own];
+      const router = await startServer(command, join(dir, `router${routers.length}`));
+      routers.push(router);
+      return { endpoint: router.endpoint, pid: router.child.pid ?? 0 };
+    },
     directoryOf: (name) => join(dir, name),
     add,
     kill: (name, signal) => ended(nodes.get(name)?.child, signal),
     restart: (name, flags = []) => start(name, flags),
     stop: async () => {
-      await Promise.all([...nodes.values()].map(({ child }) => ended(child, 'SIGTERM')));
+      await Promise.all(
+        [...routers, ...nodes.values()].map(({ child }) => ended(child, 'SIGTERM')),
+      );
       if (keptIn === undefined) rmSync(dir, { recursive: true, force: true });
     },
   };
@@ -88,21 +104,20 @@ interface StartedNode {
   readonly endpoint: Endpoint;
 }
 
-async function startNode(
-  launcher: string,
-  dir: string,
-  flags: readonly string[],
-): Promise<StartedNode> {
-  const ready = `${dir}.json`;
+function startNode(launcher: string, dir: string, flags: readonly string[]): Promise<StartedNode> {
   const name = basename(dir);
+  const own = ['--name', name, '--host', name, '--data-dir', dir];
+  return startServer([launcher, 'node', 'start', ...own, ...flags], dir);
+}
+
+/** Starts a node or router, and waits for its ready file beside `path`. */
+async function startServer(command: readonly string[], path: string): Promise<StartedNode> {
+  const ready = `${path}.json`;
+  const name = basename(path);
   rmSync(ready, { force: true });
   const child = spawn(
     process.execPath,
-    [
-      ...NODE_ARGS,
-      ...[launcher, 'node', 'start', '--name', name, '--host', name, '--data-dir', dir],
-      ...['--ready-file', ready, '--log-level', 'error', ...flags],
-    ],
+    [...NODE_ARGS, ...command, '--ready-file', ready, '--log-level', 'error'],
     { stdio: ['ignore', 'inherit', 'inherit'] },
   );
   const deadlineMs = performance.now() + START_MS;

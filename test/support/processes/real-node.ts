@@ -64,6 +64,16 @@ export async function whenReady(
   name: string,
   process: StagedProcess,
 ): Promise<RealNode> {
+  const ready = (await readyFacts(stage, name, process)) as ReadyFacts;
+  return { process, ready, client: endpointOf(ready.listen) };
+}
+
+/** Waits for the ready file of a node or router, and parses it. */
+export async function readyFacts(
+  stage: Stage,
+  name: string,
+  process: StagedProcess,
+): Promise<unknown> {
   const file = readyFile(stage, name);
   const abort = new AbortController();
   const early = process.ended.then(({ code, signal }) => {
@@ -77,9 +87,7 @@ export async function whenReady(
     abort.abort();
     early.catch(() => undefined);
   }
-  // The node writes this file atomically, in this shape.
-  const ready = JSON.parse(readFileSync(file, 'utf8')) as ReadyFacts;
-  return { process, ready, client: endpointOf(ready.listen) };
+  return JSON.parse(readFileSync(file, 'utf8'));
 }
 
 export function endpointOf(address: string): Endpoint {
@@ -87,7 +95,7 @@ export function endpointOf(address: string): Endpoint {
   return { host, port: Number(port) };
 }
 
-function readyFile(stage: Stage, name: string): string {
+export function readyFile(stage: Stage, name: string): string {
   return join(stage.dir, `${name}.ready`);
 }
 
