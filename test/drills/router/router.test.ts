@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../src/client/grpc/connect.js';
 import { AdminService } from '../../../src/generated/kv/v1/admin.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
@@ -65,7 +65,8 @@ describe('a router', () => {
       kv('get', 'cli:1'),
     ]);
     expect(ends.map(({ code, stderr }) => (code === 0 ? '' : stderr))).toEqual(['', '', '', '']);
-    await using client = await connect(router.ready.listen);
+    const client = await connect(router.ready.listen);
+    onTestFinished(async () => await client.close());
     const listed = async () => (await client.status()).routers?.rows.map(({ report }) => report);
     await expect.poll(listed, SOON).toMatchObject([{ address: router.ready.listen, workers: 2 }]);
   });
