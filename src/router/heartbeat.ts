@@ -138,8 +138,7 @@ async function send(
   timeoutMs: number,
 ): Promise<RouterReported> {
   try {
-    const reported = report && (await node.reportRouter?.(report, timeoutMs));
-    if (reported !== undefined) return reported;
+    if (report !== undefined) return await node.reportRouter(report, timeoutMs);
   } catch (error) {
     // Release 0.2.0 takes no reports.
     if (!isMissingMethod(error)) throw error;

@@ -1,4 +1,3 @@
-import '../../../rpc/load-grpc.js';
 import type { ServerHttp2Session } from 'node:http2';
 import type { Clock } from '../../../env/clock.js';
 import type { Logger } from '../../../env/log.js';
