@@ -14,7 +14,7 @@ const BURSTS_MIN = 4;
 const VOLLEYS = 8;
 const VOLLEY_MS = 3;
 const VOLLEY_OPERATIONS_MAX = 3;
-const GAP_MAX_MS = 400;
+const GAP_MAX_MS = 500;
 /** A burst that meets a fault starts this long before it at most, or twice as long after it. */
 const LEAD_MS = 500;
 /** The share of bursts in which one node has enough reads to make clients spread theirs. */
@@ -62,18 +62,20 @@ export class HotBursts {
     const busiest = random.nextFloat() < SPREAD_SHARE ? pick(nodes, random) : undefined;
     for (const run of nodes)
       heat(run, key, run === busiest ? LIMITS.spreadFromPerSecond : HOT_LIMITS.hotPerSecond);
+    // Copies grow old only while nobody writes.
+    const writingVolleys = 1 + (random.nextU32() % VOLLEYS);
     let atMs = 0;
     for (let volley = 0; volley < VOLLEYS; volley++) {
       atMs += random.nextFloat() ** 2 * GAP_MAX_MS;
-      this.#volley(key, atMs);
+      this.#volley(key, atMs, volley < writingVolleys);
     }
   }
 
-  #volley(key: SimKey, atMs: number): void {
+  #volley(key: SimKey, atMs: number, mayWrite: boolean): void {
     const { clients, random } = this.#parts;
     for (const client of clients)
       for (let left = random.nextU32() % VOLLEY_OPERATIONS_MAX; left >= 0; left--)
-        this.#after(atMs + random.nextFloat() * VOLLEY_MS, () => client.startOn(key));
+        this.#after(atMs + random.nextFloat() * VOLLEY_MS, () => client.startOn(key, { mayWrite }));
   }
 
   #after(delayMs: number, run: () => void): void {

@@ -119,6 +119,8 @@ const TTL_MAX_MS = 60_000;
 
 /** Fraction of reads that accept a copy, and their bounds. */
 const CACHED = 0.35;
+/** Values must often expire while a copy of them is young enough. */
+const CACHED_TTL_MAX_MS = 1_000;
 const STALE_MS = [0, 20, 200, 2_000, 20_000];
 
 /** Chooses a client's next operation on a key. */
@@ -128,8 +130,9 @@ export function chooseOperation(chooser: Chooser, random: Random): Intent {
   const level = (dcs === 1 ? levelOf : dcLevelOf)(key, kind, random);
   const value = kind === 'put' ? `${client}.${number}` : undefined;
   const expires = kind === 'put' && key.class === 'mixed' && random.nextFloat() < WITH_TTL;
+  const ttlMaxMs = caches && random.nextFloat() < 0.6 ? CACHED_TTL_MAX_MS : TTL_MAX_MS;
   const ttlMs = expires
-    ? TTL_MIN_MS + Math.floor(random.nextFloat() * (TTL_MAX_MS - TTL_MIN_MS))
+    ? TTL_MIN_MS + Math.floor(random.nextFloat() * (ttlMaxMs - TTL_MIN_MS))
     : undefined;
   const intent = { client, kind, key: key.name, level, value, ttlMs };
   const isCached = caches && (kind === 'get' || kind === 'exists') && random.nextFloat() < CACHED;

@@ -78,9 +78,13 @@ export class SimClient {
   }
 
   /** Starts an operation on this key beside the pending ones. */
-  startOn(key: SimKey): void {
+  startOn(key: SimKey, { mayWrite }: { readonly mayWrite: boolean }): void {
     this.#parts.process.run(() => {
-      if (!this.#stopped) void this.run(this.#choose(key));
+      if (this.#stopped) return;
+      let intent = this.#choose(key);
+      while (!mayWrite && (intent.kind === 'put' || intent.kind === 'delete'))
+        intent = this.#choose(key);
+      void this.run(intent);
     });
   }
 

@@ -43,7 +43,14 @@ const ignoresExpiry = inMethod(
 );
 
 describe('the simulator detects a cache that', () => {
-  const run = { nodes: 3, routers: 1, hotKeys: true, faults: 'none', minutes: 0.3 } as const;
+  const run = {
+    nodes: 3,
+    clients: 16,
+    routers: 1,
+    hotKeys: true,
+    faults: 'none',
+    minutes: 0.3,
+  } as const;
 
   it('keeps copies beyond their bound', async () => {
     const rule = 'acknowledged-write-lost';
@@ -56,6 +63,6 @@ describe('the simulator detects a cache that', () => {
 
   it('returns a value that has expired', async () => {
     const rule = 'expired-value-returned';
-    await expectCaught({ plant: ignoresExpiry, rule, seeds: 8, ...run, minutes: 2 });
+    await expectCaught({ plant: ignoresExpiry, rule, seeds: 8, ...run });
   });
 });

@@ -37,7 +37,15 @@ describe('the simulator detects a router that', () => {
 
   it("replaces its client's version, so that a paused copy overwrites later writes", async () => {
     const rule = 'acknowledged-write-lost';
-    await expectCaught({ plant: replacesVersions, rule, minutes: 0.7, faults: [], ...run });
+    await expectCaught({
+      plant: replacesVersions,
+      rule,
+      minutes: 0.3,
+      faults: [],
+      ...run,
+      clients: 24,
+      routers: 6,
+    });
   });
 
   it('reports a write without a reply as not applied', async () => {
