@@ -17,8 +17,8 @@ import { DataSet } from './steady-load.js';
  */
 const { values: flags } = parseArgs({
   options: {
-    seconds: { type: 'string', default: '1' },
-    rounds: { type: 'string', default: '4' },
+    seconds: { type: 'string', default: '0.75' },
+    rounds: { type: 'string', default: '3' },
     clients: { type: 'string', default: '64' },
     'value-size': { type: 'string', default: '10KiB' },
     json: { type: 'boolean', default: false },
@@ -27,7 +27,7 @@ const { values: flags } = parseArgs({
 const durationMs = positiveOf('--seconds', flags.seconds) * 1_000;
 const rounds = Math.ceil(positiveOf('--rounds', flags.rounds));
 const clientCount = Math.ceil(positiveOf('--clients', flags.clients));
-const data = new DataSet('user', 10_000, sizeOf('--value-size', flags['value-size']));
+const data = new DataSet('user', 4_000, sizeOf('--value-size', flags['value-size']));
 
 /** The share of writes in each load. */
 const LOADS = { reads: 0, writes: 1, mixed: 0.5 };
