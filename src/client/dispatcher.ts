@@ -9,6 +9,7 @@ import { readU32be } from '../stdx/bytes.js';
 import { ClusterPin } from './cluster-pin.js';
 import { Connections } from './connections.js';
 import { HotReads } from './hot-reads.js';
+import { HotWrites } from './hot-writes.js';
 import { LimitGates } from './limit-gates.js';
 import { NodeCalls } from './node-calls.js';
 import { NodeRanking } from './node-ranking.js';
@@ -51,6 +52,7 @@ export class Dispatcher {
   readonly #options: ClientOptions;
   readonly #connections: Connections;
   readonly #hotReads: HotReads;
+  readonly #hotWrites: HotWrites;
   readonly #hlc = new Hlc({ ms: 0, logical: 0 });
   readonly #writerHi: number;
   readonly #writerLo: number;
@@ -123,6 +125,7 @@ export class Dispatcher {
       isClosed: () => this.calls.isClosed,
     };
     this.#hotReads = new HotReads(this.context);
+    this.#hotWrites = new HotWrites(this.context);
   }
 
   /** Runs one operation. @throws KvError */
@@ -173,12 +176,18 @@ export class Dispatcher {
   }
 
   #sendUncached(call: OperationCall, done: (result: ClientResult | KvError) => void): void {
-    this.#hotReads.send(call, (result) => {
+    const observed = (result: ClientResult | KvError): void => {
       // Order this client's next write after every version it has read or written.
       const version = result instanceof KvError ? undefined : highestVersionIn(result);
       if (version !== undefined) this.#hlc.observe(version);
       done(result);
-    });
+    };
+    const { request } = call;
+    if (request.kind === 'get' || request.kind === 'exists')
+      this.#hotReads.send(request, call, observed);
+    else if (request.kind === 'put' || request.kind === 'delete')
+      this.#hotWrites.send(call, observed);
+    else runOperation(this.context, call, observed);
   }
 
   #issue(): Version {

@@ -5,33 +5,26 @@ import { resultValueBytes, type ClientResult, type KeyRead } from '../core/opera
 import type { Timer } from '../env/clock.js';
 import { byteText } from '../stdx/byte-text.js';
 import { readU32be } from '../stdx/bytes.js';
-import { LruCache } from '../stdx/lru-cache.js';
 import { onAbort } from '../stdx/on-abort.js';
+import { KeyMarks, type Mark } from './key-marks.js';
 import { clientClosed } from './open-calls.js';
 import { runOperation, type OperationCall, type OperationContext } from './operation.js';
-import { spreadRoute } from './policies/route-policy.js';
+import { steadyRoute } from './policies/route-policy.js';
 import type { RoutedNode, TokenMap } from './token-map.js';
 import type { ClientConnection } from './transport.js';
 
 type End = ClientResult | KvError;
 type Done = (result: End) => void;
 
-/** How long a reply's mark lasts, and the keys that can have one. */
-const MARK_MS = 10_000;
-const MAX_MARKS = 1_024;
 /** Further reads wait in the client's window, like those of other keys. */
 const MAX_READERS = 65_536;
 /** The bytes that a flight copies for its readers before it lets the first of them continue. */
 const COPY_BYTES = 16 * 1024 * 1024;
 
-/** A key that a node has reported as hot. */
-interface Mark {
-  readonly name: string;
-  readonly namespace: string;
-  /** A copy, because a flight outlives a cancelled caller's bytes. */
-  readonly key: Uint8Array;
-  untilMs: number;
-  spreaders: { readonly map: TokenMap; readonly nodes: readonly RoutedNode[] } | undefined;
+/** The nodes that share a key's reads, according to one map. */
+interface Spreaders {
+  readonly map: TokenMap;
+  readonly nodes: readonly RoutedNode[];
 }
 
 class Reader implements Passenger {
@@ -77,7 +70,7 @@ class Reader implements Passenger {
 }
 
 /**
- * Runs a client's operations, and spreads the reads of keys that a node has marked as hot.
+ * Runs a client's reads, and spreads those of keys that a node has marked as hot.
  *
  * Those reads share flights, so that a client sends few of them. They go to a node that is no
  * replica, which shares flights between clients in turn. Each client keeps to one such node.
@@ -85,8 +78,8 @@ class Reader implements Passenger {
 export class HotReads {
   readonly #context: OperationContext;
   readonly #flights: Flights<Reader>;
-  readonly #marks = new LruCache<string, Mark>({ maxEntries: MAX_MARKS });
-  #markedUntilMs = -Infinity;
+  readonly #marks: KeyMarks;
+  readonly #spreaders = new WeakMap<Mark, Spreaders>();
   /** Chooses this client's node among those that a key's reads are spread over. */
   #turn: number | undefined;
   #readers = 0;
@@ -94,6 +87,7 @@ export class HotReads {
 
   constructor(context: OperationContext) {
     this.#context = context;
+    this.#marks = new KeyMarks(context.clock);
     this.#flights = new Flights({
       clock: context.clock,
       fly: (readers, land) => {
@@ -110,22 +104,17 @@ export class HotReads {
     return this.#shared;
   }
 
-  /** Runs any operation. Calls `done` exactly once. */
-  send(call: OperationCall, done: Done): void {
-    const { request, timeoutMs } = call;
-    if (request.kind !== 'get' && request.kind !== 'exists') {
-      runOperation(this.#context, call, done);
-      return;
-    }
-    const mark = this.#marks.size === 0 ? undefined : this.#markOf(request);
+  /** Calls `done` exactly once. */
+  send(request: KeyRead, call: OperationCall, done: Done): void {
+    const mark = this.#marks.find(request);
     if (mark === undefined || !mayShare(call) || this.#readers >= MAX_READERS) {
       runOperation(this.#context, call, (result) => {
-        if (isMarked(result)) this.#mark(request);
+        if (isMarked(result)) this.#marks.add(request);
         done(result);
       });
       return;
     }
-    const deadlineMs = this.#context.clock.monotonicMs() + timeoutMs;
+    const deadlineMs = this.#context.clock.monotonicMs() + call.timeoutMs;
     this.#readers += 1;
     const reader = new Reader({ request, mark, deadlineMs }, call, (result) => {
       this.#readers -= 1;
@@ -136,23 +125,6 @@ export class HotReads {
 
   close(): void {
     this.#flights.close();
-  }
-
-  #markOf(request: KeyRead): Mark | undefined {
-    const nowMs = this.#context.clock.monotonicMs();
-    if (nowMs >= this.#markedUntilMs) this.#marks.clear();
-    const mark = this.#marks.get(nameOf(request));
-    return mark !== undefined && nowMs < mark.untilMs ? mark : undefined;
-  }
-
-  #mark({ namespace, key }: Pick<KeyRead, 'namespace' | 'key'>): void {
-    const name = nameOf({ namespace, key });
-    const untilMs = this.#context.clock.monotonicMs() + MARK_MS;
-    const known = this.#marks.get(name);
-    this.#markedUntilMs = untilMs;
-    if (known !== undefined) known.untilMs = untilMs;
-    else
-      this.#marks.set(name, { name, namespace, key: copyOf(key), untilMs, spreaders: undefined });
   }
 
   #fly(readers: readonly Reader[], land: Land<Reader>): void {
@@ -185,7 +157,7 @@ export class HotReads {
     };
     runOperation(this.#context, call, (result) => {
       timer?.cancel();
-      if (isMarked(result)) this.#mark(mark);
+      if (isMarked(result)) this.#marks.add(mark);
       land();
       this.#deliver(readers, result);
     });
@@ -221,11 +193,15 @@ export class HotReads {
 
   #spreadRoute(mark: Mark): ClientConnection | undefined {
     const { sources, random } = this.#context;
-    const { map, dc, routers } = sources;
-    if (map === undefined || dc === undefined || routers !== undefined) return undefined;
-    if (mark.spreaders?.map !== map) mark.spreaders = { map, nodes: map.spreadersOf(mark, dc) };
+    const { map, dc } = sources;
+    if (map === undefined || dc === undefined) return undefined;
+    let spreaders = this.#spreaders.get(mark);
+    if (spreaders?.map !== map) {
+      spreaders = { map, nodes: map.spreadersOf(mark, dc) };
+      this.#spreaders.set(mark, spreaders);
+    }
     this.#turn ??= readU32be(random.bytes(4), 0);
-    return spreadRoute(mark.spreaders.nodes, sources, this.#turn);
+    return steadyRoute(spreaders.nodes, sources, this.#turn);
   }
 }
 
@@ -236,10 +212,6 @@ function mayShare({ request, timeoutMs, signal }: OperationCall): boolean {
 
 function isMarked(result: End): boolean {
   return !(result instanceof KvError) && result.kind === 'read' && result.isHot === true;
-}
-
-function nameOf({ namespace, key }: Pick<KeyRead, 'namespace' | 'key'>): string {
-  return `${namespace.length} ${namespace}${byteText(key)}`;
 }
 
 /** Reads share a flight only if one reply answers them all, and one caller's rights decide it. */

@@ -120,6 +120,8 @@ export type ClientResult =
        * before that write, which has this higher version, and `acks` are those of that write.
        */
       readonly overwrittenBy?: Version | undefined;
+      /** `lww` only: the write shared a flight with others, whether it was stored or merged. */
+      readonly isHot?: true | undefined;
       /** Names of the replicas that had acknowledged when the response was sent. */
       readonly acks: readonly string[];
       readonly coordinator: string;

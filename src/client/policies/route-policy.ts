@@ -83,13 +83,13 @@ export function hedgeRoute(
   return connections.works(route) ? route : undefined;
 }
 
-/** Picks one of the nodes that share a hot key's reads: the same for one `turn`, while it responds. */
-export function spreadRoute(
+/** Picks a node for a hot key: the same for one `turn`, while it responds. A router picks its own. */
+export function steadyRoute(
   nodes: readonly RoutedNode[],
   sources: RouteSources,
   turn: number,
 ): ClientConnection | undefined {
-  return nodeInTurn(nodes, sources, turn);
+  return sources.routers === undefined ? nodeInTurn(nodes, sources, turn) : undefined;
 }
 
 /** Operations that follow the first one to its node. Further ones go to another replica. */

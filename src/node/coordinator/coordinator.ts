@@ -350,7 +350,7 @@ export class Coordinator {
 
   #written(
     running: Running,
-    { version, acks, warnings, route, context, overwrittenBy }: WriteResult,
+    { version, acks, warnings, route, context, overwrittenBy, isHot }: WriteResult,
   ): ClientResult {
     const written: ClientResult = {
       kind: 'written',
@@ -362,7 +362,8 @@ export class Coordinator {
       context,
       trace: this.#trace(running, { route, readRepair: 'none' }),
     };
-    return overwrittenBy === undefined ? written : { overwrittenBy, ...written };
+    if (isHot === undefined) return written;
+    return overwrittenBy ? { isHot, overwrittenBy, ...written } : { isHot, ...written };
   }
 
   #read(running: Running, done: Done): void {

@@ -160,9 +160,9 @@ export class WriteFlights {
     for (const follower of followers) {
       const { version } = follower;
       assert(version !== undefined, 'a follower has a version');
-      follower.end({ version, overwrittenBy, acks, warnings, route });
+      follower.end({ version, overwrittenBy, isHot: true, acks, warnings, route });
     }
-    leader.end(result);
+    leader.end({ isHot: true, ...result });
   }
 
   #failed({ leader, followers, land }: WriteFlight, error: KvError): void {

@@ -46,6 +46,8 @@ export interface WriteResult {
   readonly isNew?: boolean | undefined;
   /** The higher version that was stored in place of a merged write. */
   readonly overwrittenBy?: Version | undefined;
+  /** The write shared a flight with others. */
+  readonly isHot?: true | undefined;
 }
 
 export interface WriteTask {

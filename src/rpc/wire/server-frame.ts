@@ -87,7 +87,6 @@ function writeResult(writer: ProtoWriter, result: ClientResult): void {
       writer.uint(18, result.ageMs ?? 0);
       if (result.lifeMs !== undefined) writer.uintAlways(19, result.lifeMs);
     }
-    writer.bool(21, result.isHot === true);
   } else {
     writer.uint(2, WRITTEN);
     writer.version(5, result.version);
@@ -98,6 +97,7 @@ function writeResult(writer: ProtoWriter, result: ClientResult): void {
     if (result.overwrittenBy !== undefined) writer.version(20, result.overwrittenBy);
   }
   if (result.context !== undefined) writer.bytesAlways(13, result.context);
+  writer.bool(21, result.isHot === true);
   writer.string(7, result.coordinator);
   writer.double(8, result.tookMs);
   if (result.trace !== undefined) writer.bytesAlways(11, Trace.encode(result.trace).finish());
@@ -317,8 +317,8 @@ function withFlightFields(
   { overwrittenBy, isHot }: ResultFields,
 ): ClientResult | KvError {
   if (result instanceof KvError) return result;
-  if (result.kind === 'read') return isHot ? { isHot, ...result } : result;
-  return overwrittenBy === undefined ? result : { overwrittenBy, ...result };
+  const marked = isHot ? { isHot, ...result } : result;
+  return overwrittenBy && marked.kind === 'written' ? { overwrittenBy, ...marked } : marked;
 }
 
 const decodeTrace = (bytes: Uint8Array) => traceFromMessage(Trace.decode(bytes));

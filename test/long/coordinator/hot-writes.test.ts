@@ -16,6 +16,24 @@ describe('10,000 writes a second to one key', { timeout: 60_000 }, () => {
   });
 });
 
+describe('64 clients that write one key in loops', { timeout: 60_000 }, () => {
+  it('meet on one coordinator, so that uneven delays cause few restamps', async () => {
+    const cluster = await BootedCluster.of(3);
+    const load = await HotLoad.start(cluster, 64);
+    cluster.diskDelayMs = () => 0.3;
+    cluster.network.options = {
+      loss: () => 0,
+      latencyMs: (from, to) => (from.startsWith('c') ? 2 * Number(to.slice(1)) : 0.2),
+    };
+    await load.writeInLoops(10);
+    load.writeAttempts = 0;
+    await load.writeInLoops(50);
+    expect(load.failures).toEqual([]);
+    expect(load.writeAttempts / (64 * 50)).toBeLessThanOrEqual(1.2);
+    expect(behindEarlier(load.history)).toEqual([]);
+  });
+});
+
 describe('writes of a hot key to two data centres', { timeout: 60_000 }, () => {
   it('are merged although a forwarder returns the replies', async () => {
     const cluster = await LinkedCentres.open(6);

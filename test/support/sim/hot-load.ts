@@ -65,6 +65,14 @@ export class HotLoad {
     await this.#cluster.until(() => ended === count);
   }
 
+  /** Lets each client write this often, each time after its last result. */
+  async writeInLoops(times: number): Promise<void> {
+    const loop = async (client: KvClient): Promise<void> => {
+      for (let i = 0; i < times; i++) await this.#operate(client, true);
+    };
+    await this.#cluster.run(Promise.all(this.#clients.map(loop)));
+  }
+
   /** Runs the traffic, and returns the messages per second that the key's busiest replica received. */
   async replicaRate(traffic: Traffic): Promise<number> {
     const { network } = this.#cluster;

@@ -406,7 +406,13 @@ export interface OpResult {
   readonly notModified: boolean;
   readonly ageMs: number;
   readonly lifeMs?: number | undefined;
-  readonly overwrittenBy?: Uint8Array | undefined;
+  readonly overwrittenBy?:
+    | Uint8Array
+    | undefined;
+  /**
+   * For a read, as in ReadResponse. For a write: it shared a flight, so clients should send the
+   * key's next writes to its first replica.
+   */
   readonly hot?: boolean | undefined;
 }
 
