@@ -10,7 +10,7 @@ import { hotQueryRefusal } from '../core/hot/hot-views.js';
 export default class Hot extends ClientCommand {
   static override readonly summary = 'show the busiest keys of the cluster';
 
-  static override readonly description = `Lists the keys with at least ${HOT_LIMITS.listedPerSecond} operations a second over all nodes, as an average of the last 10 seconds. A key is hot from ${HOT_LIMITS.hotPerSecond}. An operation counts once more for each 16 KiB.
+  static override readonly description = `Lists the keys with at least ${HOT_LIMITS.listedPerSecond} operations a second over all nodes, as an average of the last 10 seconds. A key is hot from ${HOT_LIMITS.hotPerSecond}. In LOAD/S, which decides that, an operation counts once more for each 16 KiB.
 
 SHARE is the key's part of all operations. LIMITED/S is how many of its operations a limit refused. {TAG}* stands for all keys with that hash tag. A key is shown as (hidden) unless you have the reader role for its namespace.
 

@@ -1,5 +1,11 @@
 import { HOT_LIMITS } from '../../core/hot/hot-limits.js';
-import { hotKeyText, isHot, noKeysText, uncountedGroups } from '../../core/hot/hot-text.js';
+import {
+  hasLargeValues,
+  hotKeyText,
+  isHot,
+  noKeysText,
+  uncountedGroups,
+} from '../../core/hot/hot-text.js';
 import type { HotKeyView, HotQuery, HotView } from '../../core/hot/hot-views.js';
 import { formatRate, formatShare } from '../../stdx/figures.js';
 import { namesText } from '../../stdx/wording.js';
@@ -67,12 +73,13 @@ export function renderHot(shown: ShownHot, options: RenderOptions): string {
     keys.some(({ key }) => key === undefined)
       ? 'to see a hidden key, you need the reader role for its namespace'
       : [],
+    keys.some(hasLargeValues) ? 'LOAD/S counts an operation once more for each 16 KiB' : [],
   ].flat();
   return document([...table, ...notes.flatMap((note) => noteLines(note, options))]);
 }
 
 function columnsOf(
-  { query, encoding }: ShownHot,
+  { view, query, encoding }: ShownHot,
   { bounded, wide }: RenderOptions,
 ): Column<HotKeyView>[] {
   const show = (key: Uint8Array): string =>
@@ -92,7 +99,10 @@ function columnsOf(
     { ...rightColumn('SHARE', (row) => formatShare(row.share)), drop: 2 },
     { title: 'REPLICAS', cell: (row) => namesText(row.replicas), drop: 3 },
     { ...rightColumn('LIMITED/S', (row) => formatRate(row.limitedPerSecond)), drop: 1 },
-    { ...rightColumn('LOAD/S', (row) => formatRate(row.loadPerSecond)), wide: true },
+    {
+      ...rightColumn('LOAD/S', (row) => formatRate(row.loadPerSecond)),
+      wide: !view.keys.some(hasLargeValues),
+    },
     ...(query.sinceMs === undefined ? [] : [peak]),
   ];
 }

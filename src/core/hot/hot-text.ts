@@ -8,6 +8,11 @@ export function isHot({ loadPerSecond }: HotKeyView): boolean {
   return loadPerSecond >= HOT_LIMITS.hotPerSecond;
 }
 
+/** Whether large values make up much of a row's load, so that its rates do not explain its rank. */
+export function hasLargeValues(row: HotKeyView): boolean {
+  return row.loadPerSecond > 1.5 * (row.readsPerSecond + row.writesPerSecond);
+}
+
 /** Names a row's key: `post:9`, `{cart}*` or `(hidden)`. `show` makes bytes safe to print. */
 export function hotKeyText({ key, isTag }: HotKeyView, show: (key: Uint8Array) => string): string {
   if (key === undefined) return isTag ? '(hidden tag)' : '(hidden)';

@@ -16,8 +16,7 @@ export interface HeatCounts {
   forwardedLoad: number;
 }
 
-/** Returns counts of zero. */
-export function noCounts(): HeatCounts {
+function noCounts(): HeatCounts {
   return {
     reads: 0,
     writes: 0,

@@ -1,5 +1,11 @@
 import { HOT_LIMITS } from '../../core/hot/hot-limits.js';
-import { hotKeyText, isHot, noKeysText, uncountedGroups } from '../../core/hot/hot-text.js';
+import {
+  hasLargeValues,
+  hotKeyText,
+  isHot,
+  noKeysText,
+  uncountedGroups,
+} from '../../core/hot/hot-text.js';
 import type { HotKeyView } from '../../core/hot/hot-views.js';
 import { formatShare } from '../../stdx/figures.js';
 import { keyText } from '../../stdx/inert-text.js';
@@ -120,6 +126,9 @@ function columnsOf({ peaks }: State, rows: readonly Row[]): readonly Column<Row>
       drop: 3,
     },
     { ...rate('limited', ({ limitedPerSecond }) => limitedPerSecond), drop: 1 },
+    ...(rows.some(hasLargeValues)
+      ? [{ ...rate('load', (row) => row.loadPerSecond), drop: 1 }]
+      : []),
     ...(peaks ? [{ ...peak, min: 8, max: 8 }] : []),
   ];
 }

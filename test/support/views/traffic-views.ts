@@ -34,9 +34,17 @@ export const HOT_VIEW: HotView = {
       readsPerSecond: 40,
       writesPerSecond: 3100,
       limitedPerSecond: 600,
+      loadPerSecond: 3140,
       share: 0.005,
     },
-    { ...HOT_KEY, key: utf8Encode('cart'), isTag: true, readsPerSecond: 900, share: 0.0015 },
+    {
+      ...HOT_KEY,
+      key: utf8Encode('cart'),
+      isTag: true,
+      readsPerSecond: 900,
+      loadPerSecond: 912,
+      share: 0.0015,
+    },
     {
       ...HOT_KEY,
       key: utf8Encode('\x1b[2J'),

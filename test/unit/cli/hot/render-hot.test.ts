@@ -20,6 +20,12 @@ describe('kv hot', () => {
     `);
   });
 
+  it('shows the load if large values make a key hot', () => {
+    const keys = [{ ...HOT_VIEW.keys[0]!, readsPerSecond: 60, loadPerSecond: 780 }];
+    const text = renderHot({ ...SHOWN, view: { ...HOT_VIEW, keys } }, PLAIN_OPTIONS);
+    expect(text).toMatch(/LOAD\/S\n.* 780\n.*16 KiB/);
+  });
+
   it('says what it looked for if it found nothing', () => {
     const empty = { ...SHOWN, view: { ...HOT_VIEW, keys: [] } };
     expect(renderHot(empty, PLAIN_OPTIONS)).toBe(
