@@ -79,8 +79,8 @@ for the rules and the scenario file syntax.`);
       default: 'heavy',
     }),
     mode: Flags.option({
-      summary: 'namespace mode of the workload',
-      options: ['lww', 'serial', 'siblings'] as const,
+      summary: 'namespace mode of the workload; redis uses the Redis protocol',
+      options: ['lww', 'serial', 'siblings', 'redis'] as const,
       default: 'lww',
     })(),
     'ring-changes': Flags.boolean({

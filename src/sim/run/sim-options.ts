@@ -3,8 +3,8 @@ import type { Intensity } from '../faults/random-schedule.js';
 import type { Turns } from '../scheduler.js';
 import type { ViewCodecs } from './view-reader.js';
 
-/** The namespace modes that have a workload of their own. */
-type SimMode = 'serial' | 'siblings';
+/** The workloads other than `lww`. Each uses a namespace of its name. */
+type SimMode = 'serial' | 'siblings' | 'redis';
 
 /** The inputs of a simulation. Equal options produce identical runs. */
 export interface SimOptions {

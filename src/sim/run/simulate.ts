@@ -11,6 +11,7 @@ import type { DiskStep } from '../memory-storage.js';
 import type { NetworkOptions } from '../network.js';
 import { Scheduler } from '../scheduler.js';
 import { SerialWorkload } from '../serial/serial-workload.js';
+import { RedisWorkload } from '../redis/redis-workload.js';
 import { SiblingsWorkload } from '../siblings/siblings-workload.js';
 import { SimCluster } from '../sim-cluster.js';
 import type { SimProcess } from '../sim-process.js';
@@ -51,7 +52,7 @@ import { ViewReader } from './view-reader.js';
 import { WatermarkWatch } from './watermark-watch.js';
 import { chanceOf, type World } from './world.js';
 
-const WORKLOADS = { serial: SerialWorkload, siblings: SiblingsWorkload };
+const WORKLOADS = { serial: SerialWorkload, siblings: SiblingsWorkload, redis: RedisWorkload };
 
 const MINUTE_MS = 60_000;
 /** Mean time between a client's operations, per data centre: each adds as much work again. */
