@@ -11,7 +11,7 @@ import { utf8Encode } from '../../stdx/bytes.js';
 import { additionOf } from './counter-batch.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { Draft, NEVER, type Change, type DraftBasis, type Entry } from './draft.js';
-import { fail, finish, isOpen, onlySets, type Job, type JobResult } from './job.js';
+import { fail, finish, isOpen, onlySets, writes, type Job, type JobResult } from './job.js';
 import {
   execute,
   readRequest,
@@ -106,7 +106,7 @@ export class Batch {
     const addition = additionOf(this.#jobs, this.#options.isContended);
     if (addition === undefined) return undefined;
     for (const job of this.#jobs) {
-      if (job.steps.some(({ access }) => access !== 'read')) job.state = 'committing';
+      if (writes(job.steps)) job.state = 'committing';
       this.#provisional.push({ job, result: [] });
     }
     const result = await this.#execute(transactRequest(this.#namespace, addition.transaction));
@@ -176,7 +176,7 @@ export class Batch {
     const { clock, mode } = this.#options;
     const endMs = clock.monotonicMs() + DATA_LIMITS.batchMs;
     let workBytes = 0;
-    for (const job of this.#jobs) {
+    for (const job of readsFirst(this.#jobs)) {
       if (!isOpen(job)) continue;
       const draft = new Draft(basis);
       const running = this.#hasChanged(job) ? 'changed' : runSteps(job, draft, clock);
@@ -292,6 +292,19 @@ export class Batch {
     if (job !== undefined && remainingMs > 0) return await execute(job.login, request, remainingMs);
     return new KvError('KV_UNAVAILABLE', 'the command timed out before it was sent');
   }
+}
+
+/** A read needs no commit if it runs before all writes. It may pass those of other connections. */
+function readsFirst(jobs: readonly Job[]): readonly Job[] {
+  if (jobs.length < 2) return jobs;
+  const writers = new Set<number>();
+  const early: Job[] = [];
+  const late: Job[] = [];
+  for (const job of jobs) {
+    if (writes(job.steps)) writers.add(job.connection);
+    (writers.has(job.connection) ? late : early).push(job);
+  }
+  return [...early, ...late];
 }
 
 function entryOf({ found, value, expiresAtMs }: KeyState): Entry | undefined {

@@ -49,6 +49,8 @@ export type JobResult = Reply[] | Failure | 'changed';
 
 /** Steps on one partition that apply together, or not at all. */
 export interface Job extends Target {
+  /** The jobs of one connection keep their order. */
+  readonly connection: number;
   readonly steps: readonly Step[];
   /** The distinct keys of the steps, and the watched ones. A script may add more. */
   keys: readonly Uint8Array[];
@@ -114,9 +116,18 @@ export function distinct(keys: readonly Uint8Array[]): readonly Uint8Array[] {
   return keys.length < 2 ? keys : [...new Map(keys.map((key) => [byteText(key), key])).values()];
 }
 
-export function jobOf({ login, namespace }: Target, content: JobContent, deadlineMs: number): Job {
-  const { steps, keys, watched, halve, done } = content;
-  return { login, namespace, steps, keys, watched, halve, done, deadlineMs, state: 'waiting' };
+export function jobOf(
+  { login, namespace }: Target,
+  { steps, keys, watched, halve, done }: JobContent,
+  { connection, deadlineMs }: Pick<Job, 'connection' | 'deadlineMs'>,
+): Job {
+  const state = 'waiting';
+  return { login, namespace, connection, steps, keys, watched, halve, done, deadlineMs, state };
+}
+
+/** Whether any of the steps may write. */
+export function writes(steps: readonly Step[]): boolean {
+  return steps.some(({ access }) => access !== 'read');
 }
 
 /** Ends a job, unless its deadline already has. */

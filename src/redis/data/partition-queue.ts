@@ -221,7 +221,7 @@ export class PartitionQueue {
     else if (jobs.length > 1) this.#batchJobs = Math.ceil(jobs.length / 2);
     else if (error.code === 'KV_VALUE_TOO_LARGE' && first.halve !== undefined) {
       first.state = 'done';
-      const halves = first.halve().map((half) => jobOf(first, half, first.deadlineMs));
+      const halves = first.halve().map((half) => jobOf(first, half, first));
       this.#jobs.splice(this.#jobs.indexOf(first), 1, ...halves);
     } else fail(first, error);
     return 0;

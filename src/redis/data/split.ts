@@ -6,7 +6,7 @@ import { errorReply, OK, type ErrorReply, type Reply } from '../reply.js';
 import { isValidKey } from './command.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
-import type { Failure, JobContent, Step } from './job.js';
+import { writes, type Failure, type JobContent, type Step } from './job.js';
 import { replyBytes, replySizeRefusal } from './run-steps.js';
 
 /** The part of a step that concerns one key. */
@@ -36,10 +36,6 @@ const ESCAPE_BYTES = 9;
 /** Whether a command may be split by key. */
 export function isBulk({ spec, keys }: Step): boolean {
   return BULK.has(spec.name) && keys.length > 0;
-}
-
-export function writes(steps: readonly Step[]): boolean {
-  return steps.some(({ access }) => access !== 'read');
 }
 
 /** Whether a transaction only reads, only deletes, or only sets values and their expiries. */

@@ -6,13 +6,14 @@ import { failureReply } from './failure-reply.js';
 import {
   distinct,
   jobOf,
+  writes,
   type JobContent,
   type Step,
   type Target,
   type WatchedKey,
 } from './job.js';
 import type { PartitionQueues, Scope } from './partition-queues.js';
-import { groupsOf, isBulk, isSplittable, SplitRun, writes } from './split.js';
+import { groupsOf, isBulk, isSplittable, SplitRun } from './split.js';
 import { atomicRefusal } from './watch.js';
 
 /** A command, or the commands of a transaction. */
@@ -89,9 +90,10 @@ export class StepRunner {
   #submit(target: Target, content: JobContent): void {
     const { clock, timeoutMs } = this.#queues.options;
     const scope = this.#scopeOf(target);
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
     this.#queues.submit(
       scope,
-      jobOf(target, this.#counted(content), clock.monotonicMs() + timeoutMs),
+      jobOf(target, this.#counted(content), { connection: this.#id, deadlineMs }),
     );
   }
 

@@ -1,0 +1,114 @@
+import { expect, it, vi } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
+import type { Login } from '../../../src/env/login.js';
+import { NodeLogins } from '../../../src/node/login/node-logins.js';
+import type * as Batches from '../../../src/redis/data/batch.js';
+import { writes, type Job } from '../../../src/redis/data/job.js';
+import { PartitionQueues } from '../../../src/redis/data/partition-queues.js';
+import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { equalBytes } from '../../../src/stdx/bytes.js';
+import { inMethod, named } from '../../support/sim/find-violation.js';
+import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
+
+const planted = vi.hoisted(() => ({
+  mistake: undefined as 'reorders' | undefined,
+  /** The jobs of each batch that has started. */
+  running: new Set<Job[]>(),
+}));
+
+vi.mock('../../../src/redis/data/batch.js', async (original) => {
+  const { Batch } = await original<typeof Batches>();
+  return {
+    Batch: class extends Batch {
+      readonly #jobs: Job[];
+
+      constructor(given: readonly Job[], options: Batches.BatchOptions) {
+        const jobs = planted.mistake === 'reorders' ? given.toReversed() : [...given];
+        super(jobs, options);
+        this.#jobs = jobs;
+      }
+
+      override async run(): Promise<Batches.BatchEnd> {
+        planted.running.add(this.#jobs);
+        return await super.run().finally(() => planted.running.delete(this.#jobs));
+      }
+    },
+  };
+});
+
+/** Changes what the listeners ask of the engine, or what they learn from it. */
+function inExecute(wrong: (right: Login['execute']) => Login['execute']) {
+  return inMethod(
+    NodeLogins.prototype,
+    'open',
+    (right) =>
+      function (this: NodeLogins, caller) {
+        const login = right.call(this, caller);
+        login.execute = wrong(login.execute.bind(login));
+        return login;
+      },
+  );
+}
+
+/** It gives up on a commit early enough to run the batch again. */
+const rerunsAfterUnknown = inExecute((right) => (request, remainingMs, done) => {
+  right(request, Math.min(remainingMs, 300), (result) => {
+    const isUnknown = result instanceof KvError && result.outcome === 'unknown';
+    done(
+      isUnknown && request.kind === 'transact'
+        ? new KvError('KV_CONDITION_FAILED', 'planted')
+        : result,
+    );
+  });
+});
+
+const dropsConditions = inExecute((right) => (request, remainingMs, done) => {
+  if (request.kind !== 'transact') return right(request, remainingMs, done);
+  const conditions = request.conditions.filter(({ kind }) => kind === 'present');
+  right({ ...request, conditions }, remainingMs, done);
+});
+
+const listenerOf = new WeakMap<Job, PartitionQueues>();
+
+/** A read joins a batch of reads that has already asked for its keys. */
+const joinsAfterRead = inMethod(
+  PartitionQueues.prototype,
+  'submit',
+  (right) =>
+    function (this: PartitionQueues, scope, job) {
+      listenerOf.set(job, this);
+      for (const jobs of planted.running) {
+        const keys = jobs.flatMap((one) => one.keys);
+        const isCovered = job.keys.every((key) => keys.some((read) => equalBytes(key, read)));
+        const onlyReads = ![job, ...jobs].some(({ steps }) => writes(steps));
+        if (listenerOf.get(jobs[0]!) === this && isCovered && onlyReads) jobs.push(job);
+      }
+      right.call(this, scope, job);
+    },
+);
+
+/** Every second, another node gets its replies late. */
+const SLOW_REPLIES = Array.from({ length: 11 }, (_, second): ScheduledFault => {
+  const nodes = ['n1', 'n2', 'n3'];
+  const slow = nodes[second % nodes.length]!;
+  const links = nodes.filter((node) => node !== slow).map((node) => [node, slow] as const);
+  return { atMs: 1_000 * second + 500, fault: { kind: 'clog', links, forMs: 700 } };
+});
+
+const RUN = { mode: 'redis', nodes: 3, clients: 6, minutes: 0.2, faults: SLOW_REPLIES } as const;
+const SEED = 1;
+
+it('finds nothing without a planted mistake', async () => {
+  expect(brokenRules(await runSeed(SEED, RUN))).toEqual([]);
+});
+
+it.each([
+  ['runs again after an unknown outcome', rerunsAfterUnknown],
+  ['takes a command after its read has started', joinsAfterRead],
+  ['reorders the commands of a partition', named(planted, 'reorders')],
+  ['commits without conditions', dropsConditions],
+])('catches a batch that %s', async (_, plant) => {
+  const takeOut = plant();
+  const { violations } = await runSeed(SEED, RUN).finally(takeOut);
+  expect(violations.map(({ rule }) => rule)).toContain('not-linearizable');
+});

@@ -1,0 +1,366 @@
+import { beforeAll, describe, expect, it } from 'vitest';
+import { KvError } from '../../../../src/core/errors.js';
+import { isWrite } from '../../../../src/core/operations.js';
+import { DATA_COMMANDS } from '../../../../src/redis/data/command-table.js';
+import { Draft } from '../../../../src/redis/data/draft.js';
+import { callFromScript } from '../../../../src/redis/data/script-call.js';
+import type { PrepareScript } from '../../../../src/redis/data/script-step.js';
+import { OK, type Reply } from '../../../../src/redis/reply.js';
+import { assert } from '../../../../src/stdx/assert.js';
+import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
+import { BootedCluster } from '../../../support/cluster/booted-cluster.js';
+import {
+  addNamespace,
+  DataStage,
+  type StageClient,
+  type StageOptions,
+} from '../../../support/redis/data-stage.js';
+
+const TOO_LARGE = 'x'.repeat(1024 * 1024 + 1);
+const LOST = new KvError('KV_WRITE_TIMEOUT', 'no reply', { outcome: 'unknown' });
+
+let cluster: BootedCluster;
+
+beforeAll(async () => {
+  cluster = await BootedCluster.of(1);
+  await addNamespace(cluster, { name: 'redis' });
+  await addNamespace(cluster, { name: 'cache', defaultTtlMs: 60_000 });
+  await addNamespace(cluster, { name: 'carts', mode: 'siblings' });
+});
+
+function open(options?: StageOptions): { stage: DataStage; client: StageClient } {
+  const stage = new DataStage(cluster, options);
+  return { stage, client: stage.connect() };
+}
+
+function error(start: string): unknown {
+  return expect.stringMatching(new RegExp(`^-${start}`));
+}
+
+function delay(ms: number): Promise<void> {
+  return new Promise((resolve) => cluster.scheduler.after(ms, resolve));
+}
+
+function numbered(count: number, make: (i: number) => string): string[] {
+  return Array.from({ length: count }, (_, i) => make(i));
+}
+
+/** Runs another listener's command between the next read and its commit. */
+function interfere(stage: DataStage, line: string): void {
+  const { route } = stage;
+  stage.route = async (request, send) => {
+    if (!isWrite(request)) return await send();
+    stage.route = route;
+    await open().client.start(line);
+    return await send();
+  };
+}
+
+describe('a queue', () => {
+  it('sends GET and SET directly, and what waits behind them as one batch', async () => {
+    const { stage, client } = open();
+    expect(await client.pipeline('SET a 1', 'APPEND a 2', 'GET a', 'DEL a')).toEqual([
+      'OK',
+      2,
+      '12',
+      1,
+    ]);
+    expect(await client.call('GET a')).toBeNull();
+    expect(stage.takeKinds()).toEqual(['put', 'snapshot', 'transact', 'get']);
+  });
+
+  it('adds increments and expiries of one key without a read', async () => {
+    const { stage, client } = open();
+    const lines = ['INCR n', 'GET n', 'INCRBY n 10', 'EXPIRE n 50', 'DECRBY n -100'];
+    expect(await client.pipeline(...lines)).toEqual([1, '1', 11, 1, 111]);
+    expect(stage.takeKinds()).toEqual(['transact', 'transact']);
+    expect(await client.call('TTL n')).toBe(50);
+    expect(await client.pipeline('DEL n', 'EXPIRE n 50', 'INCR n')).toEqual([1, 0, 1]);
+    expect(await client.call('TTL n')).toBe(-1);
+  });
+
+  it('fails only the increments that overflow', async () => {
+    const { client } = open();
+    const overflow = error('ERR increment or decrement would overflow');
+    const max = 9223372036854775807n;
+    expect(await client.pipeline(`SET m ${max - 1n}`, 'INCR m', 'INCR m')).toEqual([
+      'OK',
+      max,
+      overflow,
+    ]);
+    expect(await client.pipeline('GET m', 'INCR m', 'DECR m')).toEqual([
+      `${max}`,
+      overflow,
+      max - 1n,
+    ]);
+  });
+
+  it('runs again after another listener changed a key', async () => {
+    const { stage, client } = open();
+    interfere(stage, 'SET lock theirs');
+    expect(await client.call('SET lock ours NX')).toBeNull();
+    expect(stage.metrics.value('kv_redis_batch_conflicts_total')).toBe(1);
+  });
+
+  it('never runs again after an unknown outcome, and answers the reads of other connections', async () => {
+    const { stage, client } = open();
+    stage.route = async (request, send) => {
+      const result = await send();
+      return isWrite(request) ? LOST : result;
+    };
+    const own = client.start('GET u', 'APPEND u x', 'GET u');
+    expect(await stage.connect().call('GET u')).toBeNull();
+    expect(await cluster.run(own)).toEqual([
+      null,
+      error('ERR KV_WRITE_TIMEOUT outcome unknown'),
+      error('ERR KV_UNAVAILABLE not applied'),
+    ]);
+    expect(await client.call('GET u')).toBe('x');
+  });
+
+  it('fails a value that is too large, and not its neighbours', async () => {
+    const { client } = open();
+    const lines = ['GET {v}1', 'SET {v}1 a', ['SET', '{v}2', TOO_LARGE], 'INCR {v}3', 'GET {v}2'];
+    const refused = error('ERR KV_VALUE_TOO_LARGE not applied');
+    expect(await client.pipeline(...lines)).toEqual([null, 'OK', refused, 1, null]);
+  });
+
+  it('refuses the writes of a reader, and its whole transaction', async () => {
+    const { stage, client } = open();
+    stage.isReader = true;
+    expect(await client.pipeline('GET r', 'DEL r', 'GET r')).toEqual([null, error('NOPERM'), null]);
+    expect(await client.transaction('GET r', 'SET r 1')).toEqual(error('EXECABORT'));
+  });
+
+  it('fails all its commands within one timeout while the replicas are silent', async () => {
+    const { stage, client } = open();
+    stage.route = (request, send) => (isWrite(request) ? delay(10_000).then(() => LOST) : send());
+    const startMs = cluster.scheduler.nowMs();
+    expect(await client.pipeline('APPEND s x', 'SET s y')).toEqual([
+      error('ERR KV_WRITE_TIMEOUT outcome unknown'),
+      error('ERR KV_UNAVAILABLE not applied'),
+    ]);
+    expect(cluster.scheduler.nowMs() - startMs).toBeLessThan(2_600);
+  });
+
+  it('does not time out while it moves', async () => {
+    const stage = new DataStage(cluster);
+    stage.route = (_, send) => delay(400).then(send);
+    const replies = await stage
+      .connect('default')
+      .pipeline(...numbered(10, (i) => `SET {slow}${i} v`));
+    expect(replies).toEqual(numbered(10, () => 'OK'));
+  });
+});
+
+describe('a transaction', () => {
+  it('applies the commands that succeed, with the replies of commands without keys between', async () => {
+    const { client } = open();
+    await client.pipeline('MULTI', 'SET {t}a x');
+    client.session.queue(() => OK);
+    const [, , reply] = await client.pipeline('INCR {t}a', 'INCR {t}b', 'EXEC');
+    expect(reply).toEqual(['OK', 'OK', error('ERR value is not an integer'), 1]);
+  });
+
+  it.each([
+    ['a wrong arity', 'GET', 'EXECABORT'],
+    ['another hash tag', 'INCR other', 'CROSSSLOT .*\\{tag\\}'],
+    [
+      'a value that is too large',
+      ['SET', '{x}big', TOO_LARGE],
+      'ERR KV_VALUE_TOO_LARGE not applied',
+    ],
+    [
+      'too many keys',
+      `MSET ${numbered(128, (i) => `{x}${i} v`).join(' ')}`,
+      'ERR KV_USAGE not applied',
+    ],
+  ])('with %s writes nothing', async (_, line, start) => {
+    const { client } = open();
+    expect(await client.transaction('INCR {x}n', line)).toEqual(error(start));
+    expect(await client.call('EXISTS {x}n')).toBe(0);
+  });
+
+  it('fails if a watched key came and went, even within one batch', async () => {
+    const { stage, client } = open();
+    await client.call('WATCH w1');
+    await open().client.transaction('SET w1 x', 'DEL w1');
+    expect(await client.transaction('SET w1 mine')).toBeNull();
+    await client.call('WATCH w1');
+    void stage.connect().start('GET w1', 'SET w1 x', 'DEL w1');
+    expect(await client.transaction('SET w1 mine')).toBeNull();
+    await client.call('WATCH w1');
+    expect(await client.transaction('SET w1 mine')).toEqual(['OK']);
+  });
+
+  it('fails if a watched key expires, or changes just before the commit', async () => {
+    const { stage, client } = open();
+    await client.call('SET {w}a x PX 100');
+    await client.call('WATCH {w}a');
+    await cluster.scheduler.advance(200);
+    expect(await client.transaction('SET {w}b 1')).toBeNull();
+    await client.call('WATCH {w}a');
+    interfere(stage, 'SET {w}a y');
+    expect(await client.transaction('SET {w}b 1')).toBeNull();
+  });
+
+  it('does not run after a failed WATCH, unless its keys are watched again', async () => {
+    const { stage, client } = open();
+    expect(await client.call('WATCH g1 g2')).toEqual(error('CROSSSLOT'));
+    expect(await client.transaction('SET g1 x')).toEqual(error('EXECABORT'));
+    const { route } = stage;
+    stage.route = async () => new KvError('KV_UNAVAILABLE', 'no quorum');
+    expect(await client.call('WATCH g1')).toEqual(error('ERR KV_UNAVAILABLE'));
+    stage.route = route;
+    await client.call('WATCH g1');
+    expect(await client.transaction('SET g1 x')).toEqual(['OK']);
+  });
+});
+
+describe('across hash tags', () => {
+  it('bulk commands are split, and their replies merged', async () => {
+    const { stage, client } = open();
+    const lines = ['MSET b1 1 b2 2 b1 3', 'MGET b2  b9 b1', 'EXISTS b1 b1 b9', 'DEL b1 b2 b1 b9'];
+    expect(await client.pipeline(...lines)).toEqual(['OK', ['2', null, null, '3'], 2, 2]);
+    expect(stage.metrics.value('kv_redis_split_writes_total')).toBe(2);
+  });
+
+  it('a large bulk command is a barrier, and runs in groups of 128 keys', async () => {
+    const { stage, client } = open();
+    const words = ['MSET', ...numbered(1_300, (i) => `{many}${i}`).flatMap((key) => [key, 'v'])];
+    const spec = DATA_COMMANDS.get('mset');
+    assert(spec !== undefined, 'MSET is a command');
+    expect(client.session.isBarrier(spec, words.map(utf8Encode))).toBe(true);
+    expect(await client.call(words)).toBe('OK');
+    expect(stage.takeKinds()).toEqual(numbered(11, () => 'transact'));
+  });
+
+  it('a group whose values do not fit one snapshot is halved', async () => {
+    const { stage, client } = open();
+    stage.route = async (request, send) =>
+      request.kind === 'snapshot' && request.keys.length > 2
+        ? new KvError('KV_VALUE_TOO_LARGE', 'read fewer keys')
+        : await send();
+    const lines = ['MSET {h}1 a {h}4 d', 'MGET {h}1 {h}2 {h}3 {h}4 {h}5', 'DEL {h}4'];
+    expect(await client.pipeline(...lines)).toEqual(['OK', ['a', null, null, 'd', null], 1]);
+  });
+
+  it('a transaction that sets values and their expiries is split without a read', async () => {
+    const { stage, client } = open();
+    expect(await client.transaction('MSET e1 a e2 b', 'EXPIRE e1 50', 'EXPIRE e2 70')).toEqual([
+      'OK',
+      1,
+      1,
+    ]);
+    expect(stage.takeKinds()).toEqual(['put', 'put']);
+    expect(await client.transaction('TTL e1', 'TTL e2')).toEqual([50, 70]);
+  });
+
+  it.each([
+    [['RENAME c1 c2']],
+    [['MSETNX c1 1 c2 2']],
+    [['SET c1 1', 'DEL c2']],
+    [['SET c1 1', 'GET c2']],
+    [['SET c1 1', 'SET c2 1 NX']],
+    [['SET c1 1', 'EXPIRE c2 5']],
+  ])('%j is refused before any request', async (lines) => {
+    const { stage, client } = open();
+    expect(await client.transaction(...lines)).toEqual(error('CROSSSLOT'));
+    expect(stage.takeKinds()).toEqual([]);
+  });
+
+  it('a failed group is reported as partly applied', async () => {
+    const { stage, client } = open();
+    const refused = 'ERR KV_VALUE_TOO_LARGE';
+    expect(await client.call(['MSET', 'p1', 'a', 'p2', TOO_LARGE])).toEqual(
+      error(`${refused} partly applied`),
+    );
+    expect(await client.call(['MSET', '{p}1', 'a', '{p}2', TOO_LARGE])).toEqual(
+      error(`${refused} not applied`),
+    );
+    expect(await client.call('MGET p1 {p}1')).toEqual(['a', null]);
+    expect(stage.metrics.value('kv_redis_partial_writes_total')).toBe(1);
+  });
+
+  it('strict mode splits reads, and no writes', async () => {
+    const { stage, client } = open({ isStrict: true });
+    const lines = ['MSET s1 1 s2 2', 'DEL s1 s2', 'MGET s1 s2', 'MSET {s}1 1 {s}2 2'];
+    const refused = error('CROSSSLOT');
+    expect(await client.pipeline(...lines)).toEqual([refused, refused, [null, null], 'OK']);
+    expect(await stage.connect('default').call(lines[3]!)).toEqual(error('ERR KV_WRONG_MODE'));
+  });
+});
+
+describe('namespaces', () => {
+  it('a missing one reads as empty, and the first write creates it', async () => {
+    const stage = new DataStage(cluster);
+    const client = stage.connect('fresh');
+    expect(await client.pipeline('GET k', 'DEL k', 'EXPIRE k 5')).toEqual([null, 0, 0]);
+    expect(stage.login.modeOf('fresh')).toBeUndefined();
+    expect(await client.pipeline('GET k', 'INCR k', 'GET k')).toEqual([null, 1, '1']);
+    expect(stage.login.modeOf('fresh')).toBe('serial');
+  });
+
+  it('PERSIST overrides the default time to live, and later changes keep that', async () => {
+    const client = new DataStage(cluster).connect('cache');
+    const replies = [];
+    for (const line of ['SET k 1', 'TTL k', 'PERSIST k', 'APPEND k 0', 'INCR k', 'TTL k'])
+      replies.push(await client.call(line));
+    expect(replies).toEqual(['OK', 60, 1, 2, 11, -1]);
+  });
+
+  it('lww mode takes reads, plain sets and deletes, and siblings mode nothing', async () => {
+    const stage = new DataStage(cluster);
+    const client = stage.connect('default');
+    const refused = error('ERR KV_WRONG_MODE not applied');
+    const lines = ['SET {l}a 1 EX 50', 'INCR {l}a', 'SET {l}a 2 NX', 'EXPIRE {l}a 1', 'TTL {l}a'];
+    expect(await client.pipeline(...lines)).toEqual(['OK', refused, refused, refused, 50]);
+    expect(await client.transaction('SET {l}a 3')).toEqual(refused);
+    expect(await client.call('GET {l}a')).toBe('1');
+    stage.takeKinds();
+    expect(await client.call('DEL {l}a {l}b')).toBe(1);
+    expect(stage.takeKinds()).toEqual(['exists', 'exists', 'delete', 'delete']);
+    expect(await client.call('WATCH {l}a')).toEqual(refused);
+    expect(await stage.connect('carts').call('GET k')).toEqual(refused);
+  });
+});
+
+describe('a script', () => {
+  /** The source is a list of commands, and the last one gives the reply. */
+  const prepareScript: PrepareScript = (args) => async (basis) => {
+    const draft = new Draft(structuredClone(basis));
+    let reply: Reply = null;
+    for (const line of utf8Decode(args[1]!).split(';')) {
+      const result = callFromScript(draft, line.split(' ').map(utf8Encode), { isReadOnly: false });
+      if (
+        typeof result === 'object' &&
+        result !== null &&
+        'kind' in result &&
+        result.kind === 'missing-keys'
+      )
+        return result;
+      reply = result;
+    }
+    return { kind: 'done', reply, changes: [...draft.changes.values()] };
+  };
+
+  it('gets the undeclared keys of its partition, and applies once', async () => {
+    const { client } = open({ prepareScript });
+    const script = ['EVAL', 'INCR {z}a;INCR {z}b', '1', '{z}a'];
+    expect(await client.pipeline('GET {z}a', 'INCR {z}b', script, 'GET {z}a')).toEqual([
+      null,
+      1,
+      2,
+      '1',
+    ]);
+    expect(await client.call(['EVAL', 'INCR {z}b', '0'])).toBe(3);
+    expect(await client.call(['EVAL', 'GET {z}b;GET other', '0'])).toEqual(error('CROSSSLOT'));
+  });
+
+  it('of a reader may read, and writes nothing', async () => {
+    const { stage, client } = open({ prepareScript });
+    stage.isReader = true;
+    expect(await client.call(['EVAL', 'SET y 1', '1', 'y'])).toEqual(error('NOPERM'));
+    expect(await client.call(['EVAL', 'EXISTS y', '1', 'y'])).toBe(0);
+  });
+});
