@@ -15,7 +15,8 @@ import {
   type ConnectionContext,
   type RedisSocket,
 } from './connection.js';
-import { DataCommands, type DataOptions } from './data/data-commands.js';
+import { DataCommands } from './data/data-commands.js';
+import type { DataOptions } from './data/partition-queues.js';
 import { LISTENER_LIMITS } from './listener-limits.js';
 import { errorReply } from './reply.js';
 import { CommandLookup } from './server/command-lookup.js';

@@ -25,8 +25,8 @@ import { changeBytes, runCommand, runSteps } from './run-steps.js';
 
 /** How a batch ended. The jobs that it did not finish had no effect, and may run again. */
 export type BatchEnd =
-  /** `committed`: with conditions, which a batch of another listener could have broken. */
-  | { readonly kind: 'done' | 'committed' | 'conflict' }
+  /** `read` wrote nothing. `committed` had conditions, and `written` had none that compete. */
+  | { readonly kind: 'read' | 'written' | 'committed' | 'conflict' }
   /** The outcome of the commit is unknown, or only some keys were written. */
   | { readonly kind: 'failed' }
   /** The jobs write, and the namespace does not exist. */
@@ -50,7 +50,7 @@ interface Provisional {
   readonly result: JobResult;
 }
 
-const DONE: BatchEnd = { kind: 'done' };
+const WRITTEN: BatchEnd = { kind: 'written' };
 const NO_VALUE = new Uint8Array(0);
 const MISSING: KeyState = {
   found: false,
@@ -96,7 +96,7 @@ export class Batch {
     const basis = await this.#read();
     if (basis instanceof KvError) return { kind: 'refused', error: basis, jobs: this.#jobs };
     await this.#runJobs(basis);
-    if (this.#changes.size === 0) return DONE;
+    if (this.#changes.size === 0) return { kind: 'read' };
     if (this.#options.mode === undefined) return { kind: 'needs-namespace' };
     return await (this.#options.mode === 'lww' ? this.#writeEach() : this.#commit());
   }
@@ -125,7 +125,7 @@ export class Batch {
         job,
         job.steps.map((step) => runCommand(step, draft)),
       );
-    return DONE;
+    return WRITTEN;
   }
 
   /** Reads the keys of all jobs but those that only set. */
@@ -233,7 +233,7 @@ export class Batch {
         : transactRequest(this.#namespace, { conditions, writes: changes.map(transactionWriteOf) }),
     );
     if (result instanceof KvError) return this.#failCommit(result);
-    return this.#succeed(conditions.length === 0 ? DONE : { kind: 'committed' });
+    return this.#succeed(conditions.length === 0 ? WRITTEN : { kind: 'committed' });
   }
 
   /** Requires that every key that a provisional result may depend on is as it was read. */
@@ -255,7 +255,7 @@ export class Batch {
     );
     const errors = results.filter((result) => result instanceof KvError);
     const error = errors.find(({ outcome }) => outcome !== 'not_applied') ?? errors[0];
-    if (error === undefined) return this.#succeed(DONE);
+    if (error === undefined) return this.#succeed(WRITTEN);
     if (errors.length === results.length) return this.#failCommit(error);
     finish(this.#provisional[0]!.job, { error, isPartial: true });
     return { kind: 'failed' };

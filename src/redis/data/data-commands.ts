@@ -1,8 +1,6 @@
 import { DataSession } from './data-session.js';
-import { PartitionQueues, type QueueOptions } from './partition-queues.js';
+import { PartitionQueues, type DataOptions } from './partition-queues.js';
 import { StepRunner } from './step-runner.js';
-
-export type DataOptions = QueueOptions;
 
 /** Runs the commands on keys for all connections of one listener. */
 export class DataCommands {

@@ -24,4 +24,6 @@ export const DATA_LIMITS = {
   turnWorkBytes: 8 * MIB,
   /** The longest wait between two batches of a contended partition. */
   backoffMs: 200,
+  /** The longest that a busy queue waits for more commands. */
+  gatherMs: 2,
 } as const;

@@ -14,7 +14,7 @@ import { integerOf, NOT_AN_INTEGER } from './commands/arguments.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
 import { stepOf, type Step, type Target } from './job.js';
-import type { QueueOptions } from './partition-queues.js';
+import type { DataOptions } from './partition-queues.js';
 import type { StepRunner } from './step-runner.js';
 import { extendWatch, OTHER_DATABASE, type Watch } from './watch.js';
 
@@ -47,13 +47,13 @@ const NO_SCRIPTS = errorReply('ERR scripts are not available on this listener');
 /** Runs the commands on keys of one connection, and holds its MULTI and WATCH state. */
 export class DataSession {
   readonly #runner: StepRunner;
-  readonly #options: QueueOptions;
+  readonly #options: DataOptions;
   #transaction: Transaction | undefined;
   #watch: Watch | undefined;
   /** The keys of WATCH commands that failed. A transaction must not run without their guard. */
   readonly #unguarded = new Set<string>();
 
-  constructor(runner: StepRunner, options: QueueOptions) {
+  constructor(runner: StepRunner, options: DataOptions) {
     this.#runner = runner;
     this.#options = options;
   }
@@ -81,19 +81,12 @@ export class DataSession {
    * of these calls. `done` is called exactly once, possibly before this returns.
    */
   run(call: DataCall, done: Done): void {
-    const { spec, args, login, namespace } = call;
-    if (!hasValidArity(spec, args)) return done(this.refuseArity(spec));
-    if (spec.group === 'transactions') return this.#control(call, done);
-    const refusal = login.refusal(spec.isWrite ? 'write' : 'read', namespace);
-    if (refusal !== undefined) return done(this.#refuse(failureReply(refusal)));
-    if (this.#transaction !== undefined) return done(this.#enqueue(call));
-    const step = this.#stepOf(call);
-    if (isErrorReply(step.script)) return done(step.script);
-    this.#runner.run(call, {
-      steps: [step],
-      watched: undefined,
-      done: (result) => done(Array.isArray(result) ? result[0]! : replyOf(result)),
-    });
+    const { spec, args } = call;
+    if (!hasValidArity(spec, args)) done(this.refuseArity(spec));
+    else if (spec.group !== 'transactions') this.#runOnKeys(call, done);
+    else if (this.#transaction !== undefined) this.#controlInside(this.#transaction, call, done);
+    else if (spec.name === 'watch') void this.#startWatch(call).then(done);
+    else done(this.#controlOutside(spec));
   }
 
   /** Queues a command without keys inside MULTI. EXEC calls `run` once, if the transaction applies. */
@@ -128,35 +121,53 @@ export class DataSession {
     return error;
   }
 
-  #control(call: DataCall, done: Done): void {
-    const { name } = call.spec;
-    const transaction = this.#transaction;
-    if (transaction === undefined) {
-      if (name === 'watch') return void this.#startWatch(call).then(done);
-      if (name === 'multi')
-        this.#transaction = {
-          commands: [],
-          bytes: 0,
-          keyCount: 0,
-          isBarrier: false,
-          isAborted: false,
-        };
-      else if (name === 'unwatch') this.reset();
-      else return done(errorReply(`ERR ${name.toUpperCase()} without MULTI`));
-      return done(OK);
+  #runOnKeys(call: DataCall, done: Done): void {
+    const { spec, login, namespace } = call;
+    const refusal = login.refusal(spec.isWrite ? 'write' : 'read', namespace);
+    if (refusal !== undefined || this.#transaction !== undefined) {
+      done(refusal === undefined ? this.#enqueue(call) : this.#refuse(failureReply(refusal)));
+      return;
     }
-    if (name === 'unwatch') return done(this.queue(() => OK));
-    if (name === 'multi' || name === 'watch')
-      return done(
-        this.#refuse(errorReply(`ERR Command '${name}' not allowed inside a transaction`)),
-      );
+    const step = this.#stepOf(call);
+    if (isErrorReply(step.script)) {
+      done(step.script);
+      return;
+    }
+    this.#runner.run(call, {
+      steps: [step],
+      watched: undefined,
+      done: (result) => done(Array.isArray(result) ? result[0]! : replyOf(result)),
+    });
+  }
+
+  #controlOutside({ name }: CommandSpec): Reply {
+    if (name === 'multi')
+      this.#transaction = {
+        commands: [],
+        bytes: 0,
+        keyCount: 0,
+        isBarrier: false,
+        isAborted: false,
+      };
+    else if (name === 'unwatch') this.reset();
+    else return errorReply(`ERR ${name.toUpperCase()} without MULTI`);
+    return OK;
+  }
+
+  #controlInside({ commands, isAborted }: Transaction, call: DataCall, done: Done): void {
+    const { name } = call.spec;
+    if (name !== 'exec' && name !== 'discard') {
+      const nested = errorReply(`ERR Command '${name}' not allowed inside a transaction`);
+      done(name === 'unwatch' ? this.queue(() => OK) : this.#refuse(nested));
+      return;
+    }
     const watch = this.#watch;
     const isUnguarded = this.#unguarded.size > 0;
     this.reset();
     if (name === 'discard') done(OK);
-    else if (transaction.isAborted) done(ABORTED);
+    else if (isAborted) done(ABORTED);
     else if (isUnguarded) done(errorReply('EXECABORT Transaction discarded because WATCH failed.'));
-    else this.#exec(call, { commands: transaction.commands, watch }, done);
+    else this.#exec(call, { commands, watch }, done);
   }
 
   async #startWatch({ spec, args, login, namespace }: DataCall): Promise<Reply> {
@@ -211,7 +222,10 @@ export class DataSession {
       .map((one) => this.#stepOf(one));
     const watched = watch?.keys ?? [];
     const home = watched.length > 0 ? (watch?.namespace ?? namespace) : namespace;
-    if (home !== namespace && steps.length > 0) return done(OTHER_DATABASE);
+    if (home !== namespace && steps.length > 0) {
+      done(OTHER_DATABASE);
+      return;
+    }
     const end = (result: Reply[] | ErrorReply | 'changed'): void => {
       if (!Array.isArray(result)) done(replyOf(result));
       else if (steps.length === commands.length) done(result);

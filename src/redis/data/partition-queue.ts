@@ -48,6 +48,8 @@ const REQUEST_MARGIN = 0.02;
 const START_MARGIN = 0.1;
 /** A batch that takes a larger share of the timeout does not count as progress. */
 const SLOW_BATCH = 0.25;
+/** After a write, a queue waits this share of the batch's time for the next commands of its clients. */
+const GATHER_SHARE = 0.25;
 /** One in this many commits of a busy queue is followed by a pause, in which another listener can win. */
 const COMMITS_PER_TURN = 8;
 
@@ -65,6 +67,7 @@ export class PartitionQueue {
   #conflicts = 0;
   #commits = 0;
   #isModeStale = false;
+  #onArrival: (() => void) | undefined;
 
   constructor(first: Job, parts: QueueParts, owner: QueueOwner) {
     this.#jobs = [first];
@@ -85,6 +88,7 @@ export class PartitionQueue {
   add(job: Job): void {
     this.#jobs.push(job);
     this.#setTimer(job);
+    this.#onArrival?.();
   }
 
   #endDirect(job: Job, result: ClientResult | KvError): void {
@@ -159,11 +163,31 @@ export class PartitionQueue {
     const end = await new Batch(jobs, { clock, mode, deadlineMs, isContended }).run();
     if (end.kind === 'needs-namespace') return await this.#createNamespace(jobs);
     const tookMs = Math.max(1, clock.monotonicMs() - startMs);
-    if ((end.kind === 'done' || end.kind === 'committed') && !isOpen(jobs[0]!))
-      this.#extendDeadlines(tookMs);
+    const answered = jobs.filter((job) => !isOpen(job)).length;
+    const hasWritten = end.kind === 'written' || end.kind === 'committed';
+    if ((hasWritten || end.kind === 'read') && answered > 0) this.#extendDeadlines(tookMs);
     const waitMs = this.#waitAfter(end, tookMs);
-    if (waitMs > 0 && this.#jobs.some(isOpen))
-      await new Promise<void>((resolve) => clock.after(waitMs, resolve));
+    if (waitMs > 0 && this.#jobs.some(isOpen)) await this.#pause(waitMs, Infinity);
+    // Busy clients send their next commands at once. Those would just miss the next batch, and each
+    // command would take the time of two.
+    else if (hasWritten && answered > 1)
+      await this.#pause(Math.min(GATHER_SHARE * tookMs, DATA_LIMITS.gatherMs), answered);
+  }
+
+  /** Waits for some time, or until so many jobs have arrived. */
+  #pause(waitMs: number, arrivals: number): Promise<void> {
+    return new Promise((resolve) => {
+      let missing = arrivals;
+      const end = (): void => {
+        timer.cancel();
+        this.#onArrival = undefined;
+        resolve();
+      };
+      const timer = this.#parts.clock.after(waitMs, end);
+      this.#onArrival = () => {
+        if (--missing === 0) end();
+      };
+    });
   }
 
   /** Creates the namespace for the first open job, which writes. If that fails, only it fails. */

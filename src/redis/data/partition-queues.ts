@@ -8,7 +8,7 @@ import type { Job } from './job.js';
 import { PartitionQueue, type QueueParts } from './partition-queue.js';
 import type { PrepareScript } from './script-step.js';
 
-export interface QueueOptions {
+export interface DataOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly metrics: Metrics;
@@ -30,13 +30,13 @@ export interface Scope {
 
 /** The queues of one listener. A queue exists only while it has jobs. */
 export class PartitionQueues {
-  readonly options: QueueOptions;
+  readonly options: DataOptions;
   readonly splitWrites: Counter;
   readonly partialWrites: Counter;
   readonly #parts: QueueParts;
   readonly #queues = new ChurnMap<string, PartitionQueue>();
 
-  constructor(options: QueueOptions) {
+  constructor(options: DataOptions) {
     const counter = (name: string, help: string): Counter =>
       options.metrics.counter({ name, help });
     this.options = options;
@@ -64,7 +64,10 @@ export class PartitionQueues {
     const key = job.keys[0];
     const name = key === undefined ? scope.keyless : scope.prefix + byteText(partitionOf(key));
     const busy = this.#queues.get(name);
-    if (busy !== undefined) return busy.add(job);
+    if (busy !== undefined) {
+      busy.add(job);
+      return;
+    }
     const queue = new PartitionQueue(job, this.#parts, {
       onIdle: () => this.#queues.delete(name),
       onPlaced: (placed) => this.submit(scope, placed),

@@ -54,7 +54,10 @@ export class StepRunner {
     if (maySplit && this.#split(target, work)) return;
     const keys = keysOfWork(work);
     const refusal = atomicRefusal(keys);
-    if (refusal !== undefined) return done(refusal);
+    if (refusal !== undefined) {
+      done(refusal);
+      return;
+    }
     this.#submit(target, {
       steps,
       keys,

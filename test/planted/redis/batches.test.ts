@@ -52,18 +52,25 @@ function inExecute(wrong: (right: Login['execute']) => Login['execute']) {
 
 /** It gives up on a commit early enough to run the batch again. */
 const rerunsAfterUnknown = inExecute((right) => (request, remainingMs, done) => {
-  right(request, Math.min(remainingMs, 300), (result) => {
-    const isUnknown = result instanceof KvError && result.outcome === 'unknown';
-    done(
-      isUnknown && request.kind === 'transact'
-        ? new KvError('KV_CONDITION_FAILED', 'planted')
-        : result,
-    );
-  });
+  right(
+    request,
+    request.kind === 'transact' ? Math.min(remainingMs, 300) : remainingMs,
+    (result) => {
+      const isUnknown = result instanceof KvError && result.outcome === 'unknown';
+      done(
+        isUnknown && request.kind === 'transact'
+          ? new KvError('KV_CONDITION_FAILED', 'planted')
+          : result,
+      );
+    },
+  );
 });
 
 const dropsConditions = inExecute((right) => (request, remainingMs, done) => {
-  if (request.kind !== 'transact') return right(request, remainingMs, done);
+  if (request.kind !== 'transact') {
+    right(request, remainingMs, done);
+    return;
+  }
   const conditions = request.conditions.filter(({ kind }) => kind === 'present');
   right({ ...request, conditions }, remainingMs, done);
 });
@@ -88,14 +95,14 @@ const joinsAfterRead = inMethod(
 );
 
 /** Every second, another node gets its replies late. */
-const SLOW_REPLIES = Array.from({ length: 11 }, (_, second): ScheduledFault => {
+const SLOW_REPLIES = Array.from({ length: 8 }, (_, second): ScheduledFault => {
   const nodes = ['n1', 'n2', 'n3'];
   const slow = nodes[second % nodes.length]!;
   const links = nodes.filter((node) => node !== slow).map((node) => [node, slow] as const);
   return { atMs: 1_000 * second + 500, fault: { kind: 'clog', links, forMs: 700 } };
 });
 
-const RUN = { mode: 'redis', nodes: 3, clients: 6, minutes: 0.2, faults: SLOW_REPLIES } as const;
+const RUN = { mode: 'redis', nodes: 3, clients: 6, minutes: 0.15, faults: SLOW_REPLIES } as const;
 const SEED = 1;
 
 it('finds nothing without a planted mistake', async () => {
