@@ -82,7 +82,7 @@ export class DataSession {
    */
   run(call: DataCall, done: Done): void {
     const { spec, args } = call;
-    if (!hasValidArity(spec, args)) done(this.refuseArity(spec));
+    if (!hasValidArity(spec, args)) done(this.#refuseArity(spec));
     else if (spec.group !== 'transactions') this.#runOnKeys(call, done);
     else if (this.#transaction !== undefined) this.#controlInside(this.#transaction, call, done);
     else if (spec.name === 'watch') void this.#startWatch(call).then(done);
@@ -102,7 +102,7 @@ export class DataSession {
   }
 
   /** Returns the reply for a wrong number of arguments, which for EXEC ends the transaction. */
-  refuseArity({ name }: CommandSpec): ErrorReply {
+  #refuseArity({ name }: CommandSpec): ErrorReply {
     const error = this.#refuse(arityError(name));
     if (name !== 'exec') return error;
     this.reset();

@@ -20,7 +20,7 @@ export interface Target {
  * What a step does to its keys. A `set` does not depend on what they hold, and a `delete` does only
  * for its reply. An `update` may write what depends on them, so it needs serial mode.
  */
-export type Access = 'read' | 'set' | 'delete' | 'update';
+type Access = 'read' | 'set' | 'delete' | 'update';
 
 /** One command of a job. */
 export interface Step {
