@@ -58,7 +58,7 @@ const OVERSIZED = {
   argument: tooLarge('an argument', LISTENER_LIMITS.argumentBytes),
   command: tooLarge('the command', LISTENER_LIMITS.unfinishedBytes),
 };
-/** A connection with less than this unsent is not the cause of a full listener. */
+/** What a connection may leave unread without a login, or while the listener is full. */
 const FEW_UNSENT_BYTES = 16 * 1024;
 const FIRST_REPLY_BYTES = 1024 * 1024;
 const COMMANDS_AT_ONCE_MIN = 16;
@@ -213,7 +213,8 @@ export class Connection {
 
   #isBackedUp(): boolean {
     const isListenerFull = this.#context.metrics.unsentBytes >= LISTENER_LIMITS.listenerUnsentBytes;
-    return this.#unsentBytes >= (isListenerFull ? FEW_UNSENT_BYTES : LISTENER_LIMITS.unsentBytes);
+    const mayHoldFew = isListenerFull || !this.#client.hasLogin;
+    return this.#unsentBytes >= (mayHoldFew ? FEW_UNSENT_BYTES : LISTENER_LIMITS.unsentBytes);
   }
 
   /** Starts a command, or holds it if it is a barrier and earlier ones are running. */
@@ -222,13 +223,10 @@ export class Connection {
     const client = this.#client;
     const named = commands.named(parsed.args[0]);
     if (named === undefined && this.#closesOnHttp(parsed)) return;
-    const refusal = client.hasLogin ? undefined : this.#context.refusal();
-    if (refusal !== undefined) {
-      this.closeWith(failureReply(refusal), 'not_ready');
-      return;
-    }
+    if (!client.hasLogin && this.#closesOnRefusal()) return;
     const command = parsed.oversized ? OVERSIZED[parsed.oversized] : resolve(named, parsed.args);
-    const isBarrier = !isErrorReply(command) && this.#isBarrier(command, parsed);
+    const isBarrier =
+      !client.hasLogin || (!isErrorReply(command) && this.#isBarrier(command, parsed));
     if (isBarrier && this.#slots.size > 0) {
       this.#held = parsed;
       return;
@@ -236,34 +234,41 @@ export class Connection {
     const slot = this.#addSlot(parsed.sizeBytes);
     metrics.received(slot.startMs, named?.name);
     client.lastCommandMs = slot.startMs;
-    if (isErrorReply(command)) {
-      this.#refuse(slot, command);
+    this.#isInBarrier = isBarrier;
+    if (client.hasLogin || named?.flags.includes('no_auth') === true) {
+      this.#run(command, parsed, slot);
       return;
     }
-    client.lastCommand = command.name;
-    this.#isInBarrier = isBarrier;
-    if (client.hasLogin || command.flags.includes('no_auth')) this.#run(command, parsed, slot);
-    else
-      client.logIn().then(
-        () => this.#run(command, parsed, slot),
-        (error: unknown) => this.#refuse(slot, loginFailure(asKvError(error), NO_LOGIN)),
-      );
+    // Logins are lazy, so that a client which starts with AUTH is never audited as refused.
+    client.logIn().then(
+      () => this.#run(command, parsed, slot),
+      (error: unknown) =>
+        this.#refuse(
+          slot,
+          isErrorReply(command) ? command : loginFailure(asKvError(error), NO_LOGIN),
+        ),
+    );
   }
 
   #isBarrier(command: Command, { args }: ParsedCommand): boolean {
     const client = this.#client;
-    if (!client.hasLogin || this.#context.listener.settings.isStrict) return true;
+    if (this.#context.listener.settings.isStrict) return true;
     if ('run' in command) return command.isBarrier === true;
     // A partition's commands keep their order only within one identity.
     const hasChanged = this.#slots.size > 0 && client.login.identity !== this.#identity;
     return hasChanged || client.parts.session.isBarrier(command, args);
   }
 
-  #run(command: Command, { args }: ParsedCommand, slot: Slot): void {
+  #run(command: Command | ErrorReply, { args }: ParsedCommand, slot: Slot): void {
+    if (isErrorReply(command)) {
+      this.#refuse(slot, command);
+      return;
+    }
     const { listener } = this.#context;
     const client = this.#client;
     const { session } = client.parts;
     const done = (reply: Reply): void => this.#finish(slot, reply);
+    client.lastCommand = command.name;
     try {
       if (!('run' in command)) {
         const { login, database } = client;
@@ -306,13 +311,20 @@ export class Connection {
     return true;
   }
 
+  #closesOnRefusal(): boolean {
+    const refusal = this.#context.refusal();
+    if (refusal !== undefined) this.closeWith(failureReply(refusal), 'not_ready');
+    return refusal !== undefined;
+  }
+
   #stopAt({ kind, problem }: ParseProblem): void {
     const protocolError = errorReply(`ERR Protocol error: ${problem}`);
     if (kind === 'malformed') {
       this.closeWith(protocolError, 'protocol');
       return;
     }
-    // Logins are lazy, so that a client which starts with AUTH is never audited as refused.
+    if (this.#closesOnRefusal()) return;
+    // The connection may not need a password, and has not tried yet.
     this.#isInBarrier = true;
     void this.#client
       .logIn()

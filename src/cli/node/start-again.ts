@@ -18,7 +18,10 @@ export function startAgain(
     ...(file === undefined ? [] : ['--config', file]),
     // The default directory depends on the node name and working directory, so make it explicit.
     ...(given.some(([name]) => name === 'data-dir') ? [] : ['--data-dir', dataDir]),
-    ...flags.flatMap(([name, { text }]) => [`--${name}`, text]),
+    ...flags.flatMap(([name, { text, value }]) => {
+      if (typeof value !== 'boolean') return [`--${name}`, text];
+      return value ? [`--${name}`] : [];
+    }),
   ];
   return ['kv node start', ...words.map(shellQuote)].join(' ');
 }

@@ -26,6 +26,8 @@ export const SERVER_COMMANDS: readonly ListenerCommand[] = [
   { name: 'time', arity: 1, group, flags: ['fast'], run: time },
   { name: 'role', arity: 1, group, flags: ['fast'], run: () => [utf8Encode('master'), 0, []] },
   { name: 'cluster', arity: -2, group: 'cluster', flags: [], run: () => NO_CLUSTER },
+  // `redis-cli --bigkeys` sends it, and accepts only this error.
+  { name: 'readonly', arity: 1, group: 'cluster', flags: ['fast'], run: () => NO_CLUSTER },
   container({ name: 'config', group }, [{ name: 'get', arity: -3, run: getConfig }]),
 ];
 

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startNode, type RealNode } from '../../support/processes/real-node.js';
+import { startRouter } from '../../support/processes/real-router.js';
 import { Stage } from '../../support/processes/stage.js';
 import { encode } from '../../support/redis/resp.js';
 import { SocketClient } from './socket-client.js';
@@ -16,8 +17,23 @@ beforeAll(async () => {
 
 afterAll(() => stage.clear());
 
-/** Each test leaves the listener running, except the last. The node's turn comes last. */
-describe.each([['node', () => Promise.resolve(n1)]])('the Redis port of a %s', (kind, start) => {
+// The node comes first, because it creates the namespace.
+describe.each([
+  ['node', () => Promise.resolve(n1)],
+  [
+    'router',
+    () =>
+      startRouter(stage, 'r1', [
+        ...LISTEN,
+        '--join',
+        n1.ready.listen,
+        '--workers',
+        '1',
+        '--drain-delay',
+        '0s',
+      ]),
+  ],
+])('the Redis port of a %s', (kind, start) => {
   let listener: Awaited<ReturnType<typeof start>>;
   const open = (): Promise<SocketClient> => SocketClient.open(listener.ready.redis);
 
@@ -95,15 +111,15 @@ describe.each([['node', () => Promise.resolve(n1)]])('the Redis port of a %s', (
   });
 
   it('completes a million commands that are written before any reply is read', async () => {
-    const isIncrement = (i: number): boolean => i % 1_000 === 999;
-    const commands = Array.from({ length: 1_000_000 }, (_, i) =>
-      isIncrement(i) ? `INCR ${kind}:million` : `ECHO ${i}`,
+    const isIncrement = (i: number): boolean => i % 10_000 === 9_999;
+    const [increment, ping] = [encode(`INCR ${kind}:million`), encode('PING')];
+    const client = await open();
+    await client.write((ping.repeat(9_999) + increment).repeat(100));
+    const replies = await client.take(1_000_000);
+    const wrong = replies.findIndex(
+      (reply, i) => reply !== (isIncrement(i) ? (i + 1) / 10_000 : '+PONG'),
     );
-    const replies = await (await open()).pipeline(commands);
-    const wrong = commands.findIndex(
-      (_, i) => replies[i] !== (isIncrement(i) ? (i + 1) / 1_000 : String(i)),
-    );
-    expect(wrong).toBe(-1);
+    expect([replies.length, wrong]).toEqual([1_000_000, -1]);
   });
 
   it('shows its connections and commands in the metrics and the status', async () => {

@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
 import type { Login } from '../../../src/env/login.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { MemoryListener, overriding } from '../../support/redis/memory-client.js';
@@ -120,6 +121,17 @@ describe('a client that does not read', () => {
     expect(client).toMatchObject({ state: 'open', isServerReading: false });
     await cluster.scheduler.advance(22_000);
     expect([client.state, unsent(listener)]).toEqual(['destroyed', 0]);
+  });
+
+  it('may leave little unread without a login', async () => {
+    const listener = new MemoryListener(cluster, 'n1');
+    const client = listener.connect(() => {
+      throw new KvError('KV_FORBIDDEN', 'this node requires a login');
+    });
+    client.setReading(false);
+    client.send(repeated(2_000, 'NOPE'));
+    await cluster.scheduler.advance(50);
+    expect(unsent(listener)).toBeLessThan(20_000);
   });
 
   it('is held back when the listener is full, unlike a client that reads', async () => {

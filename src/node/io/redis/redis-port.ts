@@ -1,4 +1,5 @@
 import { createServer, type Server } from 'node:net';
+import { expected, KvError } from '../../../core/errors.js';
 import type { RedisReport } from '../../../core/views/node-views.js';
 import type { Timer } from '../../../env/clock.js';
 import type { LogIn } from '../../../env/login.js';
@@ -73,7 +74,10 @@ export class RedisPort {
 
   /** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
   async listen(): Promise<number> {
-    const port = await listenOn(this.#listening, this.#bound);
+    const port = await listenOn(this.#listening, this.#bound).catch((cause: unknown) => {
+      const { code, message } = expected(cause);
+      throw new KvError(code, `${message} (--redis-listen)`, { cause });
+    });
     this.#bound = { host: this.#bound.host, port };
     this.#watchExpiry();
     return port;

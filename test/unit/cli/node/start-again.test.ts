@@ -23,6 +23,11 @@ describe('the suggested restart command', () => {
     );
   });
 
+  it('gives a switch no value', () => {
+    expect(again({ 'redis-strict': true })).toMatch(/ --redis-strict$/);
+    expect(again({}, { KV_NODE_REDIS_STRICT: 'no' })).not.toContain('strict');
+  });
+
   it('quotes arguments for the shell', () => {
     expect(again({ 'data-dir': "/it's/my data" })).toBe(
       `kv node start --data-dir '/it'\\''s/my data'`,
