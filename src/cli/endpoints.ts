@@ -29,13 +29,15 @@ export function chooseEndpoints(
   return { endpoints: parseEndpoints(given), named: true };
 }
 
-/** Returns the client addresses of the local cluster, if its supervisor is running. */
+/** Returns the client addresses of the local cluster's nodes, if its supervisor is running. */
 export function devEndpoints(
   env: Readonly<Record<string, string | undefined>>,
+  { withRouter = false } = {},
 ): readonly Endpoint[] {
   const state = readDevState(devPaths(devDir(undefined, env)).stateFile);
   if (state === undefined || !isAlive(state.pid)) return [];
-  return state.nodes.flatMap(({ pid, listen }) => {
+  const { nodes, router } = state;
+  return (withRouter && router ? [...nodes, router] : nodes).flatMap(({ pid, listen }) => {
     const address = parseAddress(listen);
     const reachable = pid !== undefined && isAlive(pid) && !('wanted' in address);
     return reachable ? [address] : [];

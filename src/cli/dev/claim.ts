@@ -5,9 +5,9 @@ import { KvError } from '../../core/errors.js';
 import { LevelDisk } from '../../node/io/level/level-disk.js';
 import { errorMessage } from '../../stdx/as-error.js';
 import { callSupervisor, serveControl, type ControlRequest } from './control-socket.js';
-import { nodePaths, type DevPaths } from './dev-dir.js';
+import { DEV_ROUTER, nodePaths, type DevPaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
-import { isAlive, readDevState, type DevNode, type DevState } from './dev-state.js';
+import { isAlive, readDevState, signalGroup, type DevState } from './dev-state.js';
 
 /** Exclusive ownership of a local cluster's directory and control socket. */
 export interface Claim {
@@ -35,7 +35,7 @@ export async function claim(
     refuseForeign(paths);
     mkdirSync(lockDir, { recursive: true });
     await lock(dir, disk);
-    await endLeftovers(readDevState(stateFile)?.nodes ?? []);
+    await endLeftovers(readDevState(stateFile));
     if (how.fresh) await deleteOld(paths);
     const server = await serveControl(socket, how.handle);
     return {
@@ -90,8 +90,11 @@ const POLL_MS = 50;
  * Waits for the orphaned nodes of a killed supervisor to exit. They exit on their own, but paused
  * nodes must be resumed first.
  */
-async function endLeftovers(nodes: readonly DevNode[]): Promise<void> {
-  const pids = nodes.flatMap(({ pid }) => (pid !== undefined && letGoOn(pid) ? pid : []));
+async function endLeftovers(state: DevState | undefined): Promise<void> {
+  const { nodes = [], router } = state ?? {};
+  const pids = [...nodes.map(({ pid }) => pid), router?.pid].flatMap((pid) =>
+    pid !== undefined && letGoOn(pid) ? pid : [],
+  );
   const deadlineMs = performance.now() + END_MS;
   while (pids.some(isAlive) && performance.now() < deadlineMs) await sleep(POLL_MS);
 }
@@ -104,6 +107,7 @@ async function deleteOld({ dir, stateFile, certsDir }: DevPaths): Promise<void> 
   const old = readDevState(stateFile)?.nodes ?? [];
   for (const { name } of old) await refuseInUse(nodePaths(dir, name).dataDir);
   for (const { name } of old) rmSync(join(dir, name), { recursive: true, force: true });
+  rmSync(join(dir, DEV_ROUTER), { recursive: true, force: true });
   rmSync(certsDir, { recursive: true, force: true });
   rmSync(stateFile, { force: true });
 }
@@ -122,7 +126,7 @@ async function refuseInUse(dataDir: string): Promise<void> {
  */
 function letGoOn(pid: number): boolean {
   try {
-    return process.kill(pid, 'SIGCONT');
+    return signalGroup(pid, 'SIGCONT') || process.kill(pid, 'SIGCONT');
   } catch {
     return false;
   }

@@ -6,7 +6,7 @@ import type { DevState } from './dev-state.js';
 
 /** A request from `kv dev ...` to the running supervisor. */
 export type ControlRequest =
-  | { readonly op: 'status' | 'down' }
+  | { readonly op: 'status' | 'down' | 'add-router' }
   | { readonly op: 'grow'; readonly nodes: number }
   | { readonly op: 'start' | 'kill' | 'pause' | 'resume'; readonly node: string };
 
@@ -115,7 +115,7 @@ function parseRequest(line: string): ControlRequest {
   const value: unknown = JSON.parse(line);
   if (typeof value === 'object' && value !== null && 'op' in value) {
     const { op } = value;
-    if (op === 'status' || op === 'down') return { op };
+    if (op === 'status' || op === 'down' || op === 'add-router') return { op };
     if (op === 'grow' && 'nodes' in value && typeof value.nodes === 'number')
       return { op, nodes: value.nodes };
     const node = 'node' in value && typeof value.node === 'string' ? value.node : undefined;

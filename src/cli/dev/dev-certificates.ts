@@ -2,26 +2,26 @@ import { join } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import { ADMIN_USER } from '../../core/security/security-state.js';
 import { Authority, type Holder } from '../security/authority.js';
-import { DEV_CLUSTER, devPaths, isSecure } from './dev-dir.js';
+import { DEV_CLUSTER, DEV_ROUTER, devPaths, isSecure } from './dev-dir.js';
 
 /** Creates the local cluster's authority if needed, and issues missing or expiring certificates. */
-export async function prepareCertificates(dir: string, nodes: readonly string[]): Promise<void> {
+export async function prepareCertificates(dir: string, names: readonly string[]): Promise<void> {
   const { certsDir } = devPaths(dir);
   const authority = isSecure(dir)
     ? new Authority(certsDir)
     : await Authority.create(certsDir, DEV_CLUSTER);
   const holders: readonly Holder[] = [
     { kind: 'user', name: ADMIN_USER },
-    ...nodes.map((name) => ({ kind: 'node', name }) as const),
+    ...names.map((name) => ({ kind: kindOf(name), name })),
   ];
   for (const holder of holders)
     if (authority.latest(holder)?.state !== 'valid')
       await authority.issue({ ...holder, nowMs: Date.now() });
 }
 
-/** Returns the flags that give a local node its certificate, if the cluster is secure. */
+/** Returns the flags that give a local node or router its certificate, if the cluster is secure. */
 export function tlsFlags(dir: string, name: string): readonly string[] {
-  return isSecure(dir) ? ['--tls-dir', join(devPaths(dir).certsDir, 'nodes', name)] : [];
+  return isSecure(dir) ? ['--tls-dir', join(devPaths(dir).certsDir, `${kindOf(name)}s`, name)] : [];
 }
 
 /** Checks an existing cluster for `--secure`. @throws KvError KV_USAGE if it has no TLS */
@@ -31,4 +31,8 @@ export function requireSecure(dir: string): void {
     'KV_USAGE',
     `the local cluster in ${dir} was created without --secure: choose another --dir, or stop it and add --fresh, which deletes its data`,
   );
+}
+
+function kindOf(name: string): 'node' | 'router' {
+  return name === DEV_ROUTER ? 'router' : 'node';
 }

@@ -8,7 +8,7 @@ import { renderTable, type Column } from '../output/table.js';
 import { callSupervisor, type ControlRequest } from './control-socket.js';
 import { devDir, devPaths, isSecure } from './dev-dir.js';
 import { devHint, nodesHint } from './dev-hint.js';
-import { readDevState, type DevNode, type DevState } from './dev-state.js';
+import { readDevState, type DevProcessView, type DevState } from './dev-state.js';
 
 /** Selects the local cluster's directory. */
 export const DIR_FLAG = {
@@ -32,19 +32,23 @@ export const UP_FLAGS = {
   secure: Flags.boolean({
     summary: 'create the cluster with TLS and logins; commands log in as admin',
   }),
+  router: Flags.boolean({
+    allowNo: true,
+    summary: 'also run a router [default: same as the last run]',
+  }),
 };
 
-const COLUMNS: readonly Column<DevNode>[] = [
+const COLUMNS: readonly Column<DevProcessView & { readonly peer?: string }>[] = [
   { title: 'NODE', cell: (node) => node.name },
   { title: 'STATE', cell: (node) => node.state, role: (node) => roleOf(node) },
   { title: 'PID', align: 'right', cell: (node) => String(node.pid ?? '-') },
   { title: 'CLIENTS', cell: (node) => node.listen },
-  { title: 'PEERS', cell: (node) => node.peer },
+  { title: 'PEERS', cell: (node) => node.peer ?? '-' },
   { title: 'HTTP', cell: (node) => node.http },
   { title: 'REDIS', cell: (node) => node.redis ?? '-' },
 ];
 
-function roleOf({ state }: DevNode): 'ok' | 'warn' | 'bad' {
+function roleOf({ state }: DevProcessView): 'ok' | 'warn' | 'bad' {
   if (state === 'running') return 'ok';
   return state === 'killed' || state === 'exited' ? 'bad' : 'warn';
 }
@@ -76,37 +80,45 @@ export abstract class DevCommand extends BaseCommand {
   /** Returns the recorded state of a cluster that is not running, with all nodes stopped. */
   protected recorded(dirFlag: string | undefined): DevState {
     const { dir, stateFile } = devPaths(devDir(dirFlag, process.env));
-    const nodes = readDevState(stateFile)?.nodes ?? [];
+    const { nodes = [], router } = readDevState(stateFile) ?? {};
+    const stopped = { pid: undefined, state: 'stopped' } as const;
     return {
       version: 1,
       dir,
       pid: 0,
       mode: 'background',
-      nodes: nodes.map((node) => ({ ...node, pid: undefined, state: 'stopped' })),
+      nodes: nodes.map((node) => ({ ...node, ...stopped })),
+      router: router && { ...router, ...stopped },
     };
   }
 
   protected async printState(state: DevState): Promise<void> {
-    const { dir, nodes } = state;
+    const { dir, nodes, router } = state;
     await this.print({
-      result: { dir, running: state.pid !== 0, secure: isSecure(dir), nodes: nodes.map(withPid) },
+      result: {
+        dir,
+        running: state.pid !== 0,
+        secure: isSecure(dir),
+        nodes: nodes.map(withPid),
+        router: router && withPid(router),
+      },
       text: (options) => `${[...lines(state, options)].join('\n')}\n`,
     });
   }
 }
 
 /** Sets `"pid": null` for a node without a process, so that the key is always present. */
-function withPid(node: DevNode): object {
+function withPid(node: DevProcessView): object {
   return { ...node, pid: node.pid ?? null };
 }
 
 function* lines(state: DevState, options: RenderOptions): Iterable<string> {
-  const { dir, pid, mode, nodes } = state;
+  const { dir, pid, mode, nodes, router } = state;
   yield pid === 0
     ? `local cluster in ${dir}: not running`
     : `local cluster in ${dir}: process ${pid}, ${mode}`;
   if (isSecure(dir)) yield `secure: certificates are in ${devPaths(dir).certsDir}`;
-  if (nodes.length > 0) yield* renderTable(COLUMNS, nodes, options);
+  if (nodes.length > 0) yield* renderTable(COLUMNS, router ? [...nodes, router] : nodes, options);
   const next =
     pid === 0
       ? [devHint(dir, 'kv dev up')]

@@ -10,6 +10,9 @@ import { adminFiles } from '../security/config-dir.js';
 /** The name of every local cluster. */
 export const DEV_CLUSTER = 'dev';
 
+/** The name of a local cluster's router, in commands, in its certificate and of its folder. */
+export const DEV_ROUTER = 'router';
+
 /** Unix socket paths are limited to 107 bytes, and some systems silently truncate longer ones. */
 const SOCKET_PATH_MAX = 100;
 
@@ -60,7 +63,7 @@ export function devLogin(dir: string): Partial<ReturnType<typeof adminFiles>> {
   return isSecure(dir) ? adminFiles(devPaths(dir).certsDir) : {};
 }
 
-/** Files of one node in a local cluster. */
+/** Files of one node or router in a local cluster. */
 export interface NodePaths {
   readonly dataDir: string;
   readonly readyFile: string;
@@ -71,7 +74,7 @@ export function nodePaths(dir: string, name: string): NodePaths {
   return {
     dataDir: join(dir, name, 'data'),
     readyFile: join(dir, name, 'ready.json'),
-    logFile: join(dir, name, 'node.log'),
+    logFile: join(dir, name, name === DEV_ROUTER ? 'router.log' : 'node.log'),
   };
 }
 

@@ -2,17 +2,20 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 
 export type DevNodeState = 'starting' | 'running' | 'paused' | 'stopped' | 'killed' | 'exited';
 
-/** One node process of the local cluster. */
-export interface DevNode {
+/** A node or router of the local cluster. */
+export interface DevProcessView {
   readonly name: string;
-  /** Undefined if the node is not running. */
+  /** Undefined if it is not running. */
   readonly pid: number | undefined;
   readonly state: DevNodeState;
   readonly listen: string;
-  readonly peer: string;
   readonly http: string;
   /** Absent if an older release runs the cluster. */
   readonly redis?: string | undefined;
+}
+
+export interface DevNode extends DevProcessView {
+  readonly peer: string;
 }
 
 /** The state that the supervisor publishes in `state.json` and over its socket. */
@@ -23,6 +26,8 @@ export interface DevState {
   readonly pid: number;
   readonly mode: 'foreground' | 'background';
   readonly nodes: readonly DevNode[];
+  /** Absent unless the cluster runs with `--router`. */
+  readonly router?: DevProcessView | undefined;
 }
 
 /** Returns the recorded state, or undefined if it is missing or invalid. */
@@ -56,6 +61,16 @@ export function isAlive(pid: number): boolean {
     return true;
   } catch (error) {
     return error instanceof Error && 'code' in error && error.code === 'EPERM';
+  }
+}
+
+/** Signals the group that a process leads. Returns false if this user has no such group. */
+export function signalGroup(pid: number, signal: NodeJS.Signals): boolean {
+  try {
+    // Zero would name this process's own group, and one every process.
+    return pid > 1 && process.kill(-pid, signal);
+  } catch {
+    return false;
   }
 }
 

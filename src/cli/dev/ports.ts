@@ -22,9 +22,30 @@ export async function freePorts(wanted: NodePorts): Promise<NodePorts> {
   return { client: client ?? 0, peer: peer ?? 0, http: http ?? 0 };
 }
 
+/**
+ * Returns the router's previous addresses, or at first ports 7500 and 9500, or else free ones. Port
+ * 7400 would send every command to the router, which refuses those that change the cluster.
+ */
+export async function routerAddresses(
+  previous: { readonly listen: string; readonly http: string } | undefined,
+): Promise<{ readonly listen: string; readonly http: string }> {
+  const wanted = previous ? [portOf(previous.listen), portOf(previous.http)] : [7500, 9500];
+  const areFree = (await Promise.all(wanted.map(isFree))).every(Boolean);
+  const [client = 0, http = 0] = areFree ? wanted : await anyPorts(2);
+  return { listen: loopback(client), http: loopback(http) };
+}
+
+export function loopback(port: number): string {
+  return `127.0.0.1:${port}`;
+}
+
 /** Hands out the ports for Redis clients: 6379, where they look by default, then the next free ones. */
 export class RedisPorts {
-  #next = 6379;
+  #next: number;
+
+  constructor(first = 6379) {
+    this.#next = first;
+  }
 
   async take(): Promise<number> {
     while (this.#next < LAST_REDIS_PORT) {
@@ -58,8 +79,11 @@ export async function samePorts(name: string, ports: NodePorts): Promise<NodePor
 
 /** Returns a node's previous ports. */
 export function recordedPorts(node: { listen: string; peer: string; http: string }): NodePorts {
-  const port = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
-  return { client: port(node.listen), peer: port(node.peer), http: port(node.http) };
+  return { client: portOf(node.listen), peer: portOf(node.peer), http: portOf(node.http) };
+}
+
+function portOf(address: string): number {
+  return Number(address.slice(address.lastIndexOf(':') + 1));
 }
 
 async function isFree(port: number): Promise<boolean> {

@@ -9,22 +9,36 @@ import type { ControlRequest } from './control-socket.js';
 import { prepareCertificates, requireSecure, tlsFlags } from './dev-certificates.js';
 import {
   DEV_CLUSTER,
+  DEV_ROUTER,
   devPaths,
   hasIdentity,
   isSecure,
   nodeName,
   nodeNumber,
+  nodePaths,
   type DevPaths,
 } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
-import { readDevState, writeDevState, type DevState } from './dev-state.js';
-import { NodeProcess } from './node-process.js';
-import { freePorts, recordedPorts, RedisPorts, samePorts, defaultPorts } from './ports.js';
+import { DevProcess } from './dev-process.js';
+import { readDevState, writeDevState, type DevNode, type DevState } from './dev-state.js';
+import {
+  defaultPorts,
+  freePorts,
+  loopback,
+  recordedPorts,
+  RedisPorts,
+  routerAddresses,
+  samePorts,
+} from './ports.js';
 
 const DEFAULT_NODES = 3;
 const STOP_MS = 12_000;
+const ROUTER_STOP_MS = 5_000;
+const ROUTER_REDIS_PORT = 6479;
 const AGREE_MS = 30_000;
 const MOVING_MS = 600_000;
+
+type NodeProcess = DevProcess<Pick<DevNode, 'listen' | 'peer' | 'http'>>;
 
 /** The cluster queries that the supervisor needs. Supplied by the command, which has a client. */
 export interface ClusterProbe {
@@ -55,6 +69,8 @@ export interface SupervisorOptions {
   readonly fresh: boolean;
   /** Creates the cluster with TLS. It then stays secure until `fresh`. */
   readonly secure?: boolean | undefined;
+  /** Also runs a router. Defaults to what the previous run did. */
+  readonly router?: boolean | undefined;
   readonly mode: DevState['mode'];
   readonly binary: string;
   readonly probe: ClusterProbe;
@@ -62,12 +78,13 @@ export interface SupervisorOptions {
   readonly onDown: () => void;
 }
 
-/** Starts, monitors and stops the node processes of one local cluster. */
+/** Starts, monitors and stops the processes of one local cluster. */
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #paths: DevPaths;
   readonly #redisPorts = new RedisPorts();
   #nodes: readonly NodeProcess[] = [];
+  #router: DevProcess | undefined;
   #claim: Claim | undefined;
   readonly #abort = new AbortController();
   /** True during startup and while nodes are being added. */
@@ -104,13 +121,14 @@ export class Supervisor {
   state(): DevState {
     const { dir, mode } = this.#options;
     const nodes = this.#nodes.map((node) => node.describe());
-    return { version: 1, dir, pid: process.pid, mode, nodes };
+    return { version: 1, dir, pid: process.pid, mode, nodes, router: this.#router?.describe() };
   }
 
-  /** Drains and stops all nodes within 12 s. Idempotent. */
+  /** Drains and stops the router, then all nodes, within 17 s. Idempotent. */
   async stop(): Promise<void> {
     this.#stopping = true;
     this.#abort.abort();
+    await this.#router?.stop(ROUTER_STOP_MS);
     await Promise.all(this.#nodes.map((node) => node.stop(STOP_MS)));
     const claimed = this.#claim;
     // Without the claim, the directory and its state may belong to another supervisor.
@@ -120,14 +138,17 @@ export class Supervisor {
     await claimed.release();
   }
 
-  /** Kills all nodes immediately, without draining. */
+  /** Kills all processes immediately, without draining. */
   async killAll(): Promise<void> {
-    await Promise.all(this.#nodes.map((node) => node.kill()));
+    await Promise.all(this.#processes().map((one) => one.kill()));
   }
 
   async #up(): Promise<void> {
     const { dir, nodes: wanted = 0 } = this.#options;
-    const old = readDevState(this.#paths.stateFile)?.nodes ?? [];
+    const previous = readDevState(this.#paths.stateFile);
+    const old = previous?.nodes ?? [];
+    // Made first, so that a start that fails keeps it in the recorded state.
+    if (this.#options.router ?? previous?.router !== undefined) await this.#makeRouter(previous);
     const known = old.filter((node) => hasIdentity(dir, node.name));
     if (this.#options.secure === true && known.length > 0) requireSecure(dir);
     // A node that exited on its own may have left the cluster. Restarting it reveals that.
@@ -140,6 +161,30 @@ export class Supervisor {
     const joiners = await this.#make(this.#freeNames((wanted === 0 ? fallback : wanted) - members));
     await this.#add(joiners);
     await this.#agreed();
+    if (this.#router !== undefined) await this.#startRouter(this.#router);
+  }
+
+  async #makeRouter(previous: DevState | undefined): Promise<DevProcess> {
+    const addresses = await routerAddresses(previous?.router);
+    const command = ['router', '--workers', '1', '--drain-delay', '0s'];
+    const redis = {
+      port: await new RedisPorts(ROUTER_REDIS_PORT).take(),
+      others: this.#redisPorts,
+    };
+    return (this.#router ??= new DevProcess({
+      ...this.#shared(),
+      name: DEV_ROUTER,
+      command,
+      addresses,
+      redis,
+    }));
+  }
+
+  async #startRouter(router: DevProcess): Promise<void> {
+    await this.#certify([DEV_ROUTER]);
+    this.#refuseWhileStopping();
+    const nodes = this.#nodes.map((node) => node.describe().listen);
+    await router.start(['--join', nodes.join(','), ...tlsFlags(this.#options.dir, DEV_ROUTER)]);
   }
 
   /**
@@ -200,19 +245,37 @@ export class Supervisor {
       const recorded = old.find((node) => node.name === name);
       const wanted =
         recorded === undefined ? defaultPorts(nodeNumber(name)) : recordedPorts(recorded);
-      const { dir, binary } = this.#options;
-      const changed = (): void => {
-        if (!this.#stopping) this.#record();
-      };
+      const { dir } = this.#options;
       const ports = hasIdentity(dir, name)
         ? await samePorts(name, wanted)
         : await freePorts(wanted);
       const redis = { port: await this.#redisPorts.take(), others: this.#redisPorts };
-      nodes.push(new NodeProcess({ dir, name, binary, changed, ports, redis }));
+      const [listen, peer, http] = [
+        loopback(ports.client),
+        loopback(ports.peer),
+        loopback(ports.http),
+      ];
+      const command = [
+        ...['node', 'start', '--name', name, '--data-dir', nodePaths(dir, name).dataDir],
+        // Treat each node as a separate host, or all replicas would share one.
+        ...['--peer-listen', peer, '--host', name],
+        // A development cluster can grow without operator approval.
+        '--commit',
+      ];
+      const addresses = { listen, peer, http };
+      nodes.push(new DevProcess({ ...this.#shared(), name, command, addresses, redis }));
     }
     this.#nodes = [...this.#nodes, ...nodes];
     await this.#certify(names);
     return nodes;
+  }
+
+  #shared(): { readonly dir: string; readonly binary: string; readonly changed: () => void } {
+    const { dir, binary } = this.#options;
+    const changed = (): void => {
+      if (!this.#stopping) this.#record();
+    };
+    return { dir, binary, changed };
   }
 
   async #certify(names: readonly string[]): Promise<void> {
@@ -259,12 +322,13 @@ export class Supervisor {
     await Promise.all(rest.map((node) => this.#start(node, ['--join', seeds])));
   }
 
-  /**
-   * Starts a node.
-   * @throws KvError KV_NOT_READY during shutdown, when nothing would stop the node again
-   */
-  async #start(node: NodeProcess, extra: readonly string[]): Promise<void> {
+  /** @throws KvError KV_NOT_READY during shutdown, when nothing would stop a new process */
+  #refuseWhileStopping(): void {
     if (this.#stopping) throw new KvError('KV_NOT_READY', 'this local cluster is stopping');
+  }
+
+  async #start(node: DevProcess, extra: readonly string[]): Promise<void> {
+    this.#refuseWhileStopping();
     const memory = String(sharedMemoryBytes(this.#nodes.length, machineMemoryBytes()));
     await node.start([...extra, '--memory', memory, ...tlsFlags(this.#options.dir, node.name)]);
   }
@@ -299,31 +363,47 @@ export class Supervisor {
       case 'grow':
         await this.#grow(request.nodes);
         break;
-      case 'start':
-        this.#node(request.node).mustNotRun();
-        await this.#start(this.#node(request.node), []);
+      case 'add-router':
+        if (this.#isGrowing)
+          throw new KvError('KV_NOT_READY', 'nodes are still being added to this local cluster');
+        await this.#startRouter(this.#router ?? (await this.#makeRouter(undefined)));
         break;
+      case 'start': {
+        const named = this.#named(request.node);
+        named.mustNotRun();
+        await (named === this.#router ? this.#startRouter(named) : this.#start(named, []));
+        break;
+      }
       case 'kill':
-        this.#node(request.node).mustRun();
-        await this.#node(request.node).kill();
+        this.#named(request.node).mustRun();
+        await this.#named(request.node).kill();
         break;
       case 'pause':
-        this.#node(request.node).pause();
+        this.#named(request.node).pause();
         break;
       case 'resume':
-        this.#node(request.node).resume();
+        this.#named(request.node).resume();
         break;
     }
     return this.state();
   }
 
-  #node(name: string): NodeProcess {
-    const node = this.#nodes.find((one) => one.name === name);
-    if (node !== undefined) return node;
-    throw unknownNode(
-      name,
-      this.#nodes.map((one) => one.name),
-    );
+  #processes(): readonly DevProcess[] {
+    return [...this.#nodes, ...(this.#router === undefined ? [] : [this.#router])];
+  }
+
+  #named(name: string): DevProcess {
+    const all = this.#processes();
+    const found = all.find((one) => one.name === name);
+    if (found !== undefined) return found;
+    if (name !== DEV_ROUTER)
+      throw unknownNode(
+        name,
+        all.map((one) => one.name),
+      );
+    throw new KvError('KV_USAGE', 'this local cluster has no router', {
+      hints: [devHint(this.#options.dir, 'kv dev up --router')],
+    });
   }
 
   #record(): void {

@@ -55,7 +55,9 @@ function localCluster(given: string | undefined, env: Variables): Destination | 
   // Explicit endpoints must work without a home directory.
   const hasHome = ['HOME', 'XDG_STATE_HOME'].some((name) => readVariable(env, name) !== undefined);
   const nodes = hasHome ? devEndpoints(env) : [];
-  if (nodes.length === 0 || (given !== undefined && !covers(nodes, given))) return undefined;
+  if (nodes.length === 0) return undefined;
+  if (given !== undefined && !covers(devEndpoints(env, { withRouter: true }), given))
+    return undefined;
   const login = devLogin(devDir(undefined, env));
   const own = login.ca === undefined ? undefined : nodes.map(formatAddress).join(',');
   return { endpoint: given ?? own, login };

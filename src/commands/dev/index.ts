@@ -23,6 +23,7 @@ interface DevRequest {
   readonly dir: string;
   readonly nodes: number | undefined;
   readonly fresh: boolean;
+  readonly router: boolean | undefined;
   readonly dashboard: boolean;
 }
 
@@ -32,7 +33,7 @@ interface DevRequest {
 export default class Dev extends DevCommand {
   static override readonly summary = 'run a local three-node cluster until Ctrl-C';
 
-  static override readonly description = `Starts node processes on loopback, waits until they agree on the ring, and opens the dashboard. Without a terminal, it prints the status and runs until it receives a signal. Data is kept for the next run. In another terminal, try \`kv status\`, \`kv put\`, \`kv dev kill n2\` and \`kv dev start n2\`. Each node also serves Redis clients, on port 6379 or the next free one; \`kv dev status\` lists the ports.
+  static override readonly description = `Starts node processes on loopback, waits until they agree on the ring, and opens the dashboard. Without a terminal, it prints the status and runs until it receives a signal. Data is kept for the next run. In another terminal, try \`kv status\`, \`kv put\`, \`kv dev kill n2\` and \`kv dev start n2\`. Each node also serves Redis clients, on port 6379 or the next free one; \`kv dev status\` lists the ports. With --router, a router serves port 7500.
 
 If the local cluster is already running, this command opens its dashboard and leaves it running when you quit. Without a terminal, it prints the status and exits.`;
 
@@ -40,6 +41,7 @@ If the local cluster is already running, this command opens its dashboard and le
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> -n 5 --fresh',
     '<%= config.bin %> <%= command.id %> --secure',
+    '<%= config.bin %> <%= command.id %> --router',
     '<%= config.bin %> <%= command.id %> --no-dashboard',
   ];
 
@@ -57,8 +59,8 @@ If the local cluster is already running, this command opens its dashboard and le
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Dev);
-    const { nodes, fresh, secure, dashboard } = flags;
-    const wanted = { dir: devDir(flags.dir, process.env), nodes, fresh, dashboard };
+    const { nodes, fresh, secure, router, dashboard } = flags;
+    const wanted = { dir: devDir(flags.dir, process.env), nodes, fresh, router, dashboard };
     const closing = new AbortController();
     let stopped: Promise<void> | undefined;
     const stop = (): void => {
@@ -78,6 +80,7 @@ If the local cluster is already running, this command opens its dashboard and le
       nodes,
       fresh,
       secure,
+      router,
       mode: 'foreground',
       binary: LAUNCHER,
       probe: clusterProbe(wanted.dir),
@@ -95,7 +98,7 @@ If the local cluster is already running, this command opens its dashboard and le
     try {
       await supervisor.start();
       if (signal.aborted) return;
-      await this.#noteRedis(supervisor.state());
+      await this.#noteAddresses(supervisor.state());
       await this.#show(supervisor, wanted.dashboard, signal);
     } catch (error) {
       // Ctrl-C during startup is expected to make the start fail.
@@ -112,8 +115,10 @@ If the local cluster is already running, this command opens its dashboard and le
       await this.note('adding nodes and streaming their data');
       state = await callSupervisor(devPaths(dir).socket, { op: 'grow', nodes: count }, signal);
     }
+    if (state !== undefined && wanted.router === true && state.router?.pid === undefined)
+      state = await callSupervisor(devPaths(dir).socket, { op: 'add-router' }, signal);
     if (state === undefined || signal.aborted) return;
-    await this.#noteRedis(state);
+    await this.#noteAddresses(state);
     if (await this.#wantsDashboard(wanted.dashboard)) {
       await this.#dashboard(state, { signal, stopsCluster: false });
       await this.note('the local cluster is still running');
@@ -124,9 +129,13 @@ If the local cluster is already running, this command opens its dashboard and le
     await this.#adviseStop(dir);
   }
 
-  async #noteRedis({ nodes }: DevState): Promise<void> {
+  async #noteAddresses({ nodes, router }: DevState): Promise<void> {
     const addresses = nodes.flatMap(({ redis }) => redis ?? []);
     if (addresses.length > 0) await this.note(`Redis clients connect to ${addresses.join(', ')}`);
+    if (router !== undefined)
+      await this.note(
+        `the router serves ${router.listen}, and Redis clients at ${router.redis ?? '-'}`,
+      );
   }
 
   /** Points to the help for stopping the cluster, so that pasting the advice is harmless. */

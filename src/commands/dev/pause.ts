@@ -1,15 +1,15 @@
 import { Args } from '@oclif/core';
 import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
 
-/** Asks the supervisor to pause one node. */
+/** Asks the supervisor to pause one node or the router. */
 export default class DevPause extends DevCommand {
-  static override readonly summary = 'pause a local node to simulate a stall (SIGSTOP)';
+  static override readonly summary = 'pause a local node or router to simulate a stall (SIGSTOP)';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
 
   static override readonly args = {
     node: Args.string({
-      description: 'node name, such as n2',
+      description: 'node name, such as n2, or router',
       required: true,
       ignoreStdin: true,
     }),

@@ -1,15 +1,15 @@
 import { Args } from '@oclif/core';
 import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
 
-/** Asks the supervisor to start one node. */
+/** Asks the supervisor to start one node or the router. */
 export default class DevStart extends DevCommand {
-  static override readonly summary = 'start a stopped local node';
+  static override readonly summary = 'start a stopped local node or router';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
 
   static override readonly args = {
     node: Args.string({
-      description: 'node name, such as n2',
+      description: 'node name, such as n2, or router',
       required: true,
       ignoreStdin: true,
     }),

@@ -24,6 +24,7 @@ export default class DevSupervise extends DevCommand {
         nodes: flags.nodes,
         fresh: flags.fresh,
         secure: flags.secure,
+        router: flags.router,
         mode: 'background',
         binary: LAUNCHER,
         probe: clusterProbe(dir),

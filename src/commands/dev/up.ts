@@ -10,16 +10,22 @@ import type { UpReport } from '../../cli/dev/up-report.js';
 import { KvError } from '../../core/errors.js';
 import { errorMessage } from '../../stdx/as-error.js';
 
+interface Wanted {
+  readonly nodes: number | undefined;
+  readonly secure: boolean;
+  readonly router: boolean | undefined;
+}
+
 /** Starts the local cluster in the background. */
 export default class DevUp extends DevCommand {
-  static override readonly summary =
-    'start the local cluster in the background, or add nodes to it';
+  static override readonly summary = 'start the local cluster in the background, or add to it';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> -n 5',
     '<%= config.bin %> <%= command.id %> -n 3 --fresh',
     '<%= config.bin %> <%= command.id %> --secure',
+    '<%= config.bin %> <%= command.id %> --router',
   ];
 
   static override readonly flags = UP_FLAGS;
@@ -27,7 +33,7 @@ export default class DevUp extends DevCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(DevUp);
     const dir = devDir(flags.dir, process.env);
-    const grown = flags.fresh ? undefined : await this.#grow(dir, flags.nodes ?? 0, flags.secure);
+    const grown = flags.fresh ? undefined : await this.#grow(dir, flags);
     if (grown !== undefined) {
       await this.printState(grown);
       return;
@@ -35,21 +41,32 @@ export default class DevUp extends DevCommand {
     const nodes = flags.nodes === undefined ? [] : ['--nodes', String(flags.nodes)];
     const fresh = flags.fresh ? ['--fresh'] : [];
     const secure = flags.secure ? ['--secure'] : [];
-    await this.printState(await startSupervisor(dir, [...nodes, ...fresh, ...secure]));
+    const router = routerFlags(flags.router);
+    await this.printState(await startSupervisor(dir, [...nodes, ...fresh, ...secure, ...router]));
   }
 
   /**
-   * Grows the running cluster to `nodes`. Returns undefined if none is running, or if it is already
-   * that large, in which case the new supervisor reports the conflict.
+   * Grows the running cluster to `nodes`, and adds a router. Returns undefined if none is running, or
+   * if there is nothing to add, in which case the new supervisor reports the conflict.
    */
-  async #grow(dir: string, nodes: number, secure: boolean): Promise<DevState | undefined> {
+  async #grow(dir: string, { nodes = 0, secure, router }: Wanted): Promise<DevState | undefined> {
     const { socket } = devPaths(dir);
     const running = await callSupervisor(socket, { op: 'status' });
     if (running !== undefined && secure) requireSecure(dir);
-    if (running === undefined || nodes <= running.nodes.length) return undefined;
-    await this.note('adding nodes to the running cluster and streaming their data');
-    return await callSupervisor(socket, { op: 'grow', nodes });
+    if (running === undefined) return undefined;
+    let state: DevState | undefined;
+    if (nodes > running.nodes.length) {
+      await this.note('adding nodes to the running cluster and streaming their data');
+      state = await callSupervisor(socket, { op: 'grow', nodes });
+    }
+    const lacksRouter = router === true && running.router?.pid === undefined;
+    return lacksRouter ? await callSupervisor(socket, { op: 'add-router' }) : state;
   }
+}
+
+function routerFlags(router: boolean | undefined): readonly string[] {
+  if (router === undefined) return [];
+  return [router ? '--router' : '--no-router'];
 }
 
 /** Spawns a detached supervisor and resolves once the cluster is ready. */

@@ -13,6 +13,7 @@ export interface RecordedState {
     readonly state: string;
     readonly listen: string;
   }[];
+  readonly router?: RecordedState['nodes'][number];
 }
 
 /** The state that the supervisor of a directory has recorded. */
@@ -21,9 +22,9 @@ export function recordedState(dir: string): RecordedState {
   return JSON.parse(readFileSync(join(dir, 'state.json'), 'utf8')) as RecordedState;
 }
 
-/** Returns the process ids of the supervisor and the nodes. */
-export function processesOf({ pid, nodes }: RecordedState): readonly number[] {
-  return [pid, ...nodes.flatMap((node) => node.pid ?? [])];
+/** Returns the process ids of the supervisor, the nodes and the router. */
+export function processesOf({ pid, nodes, router }: RecordedState): readonly number[] {
+  return [pid, ...[...nodes, router].flatMap((one) => one?.pid ?? [])];
 }
 
 /**

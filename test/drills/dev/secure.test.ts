@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Stage } from '../../support/processes/stage.js';
-import { endLocalCluster, recordedState } from './local-cluster.js';
+import { endLocalCluster, gone, processesOf, recordedState } from './local-cluster.js';
 
 const stage = new Stage();
 const dir = join(stage.dir, 'kv/dev');
@@ -18,14 +18,22 @@ async function kv(line: string, exit = 0): Promise<string> {
 }
 
 describe('the local cluster', () => {
-  it('stays secure when it restarts and grows, and needs no login flags', async () => {
+  it('stays secure and keeps its router when it restarts and grows, and needs no login flags', async () => {
     await kv('dev up -n 1 --secure');
     await kv('user create ana --role reader --cert');
+    expect(await kv('dev kill router', 2)).toContain('has no router');
+    await kv('dev up --router');
     await kv('dev down');
-    await kv('dev up -n 2');
+    expect(await kv('dev up -n 2')).toMatch(/^ *router +running/m);
     expect(await kv('status')).toMatch(/2 up[^]*security: required/);
     await kv(`put k v --cert ${dir}/certs/users/ana.crt`, 77);
+    expect(await kv('dev kill router')).toMatch(/^ *router +killed/m);
+    await kv('dev start router');
+    const state = recordedState(dir);
+    expect(await kv(`whoami -e ${state.router!.listen}`)).toMatch(/^admin\n/);
+    await kv('dev pause router');
     await kv('dev down');
+    await gone(processesOf(state));
   });
 
   it('works without TLS while a context with TLS is selected', async () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { callSupervisor, serveControl } from '../../../src/cli/dev/control-socket.js';
 import { nodePaths } from '../../../src/cli/dev/dev-dir.js';
-import { NodeProcess } from '../../../src/cli/dev/node-process.js';
+import { DevProcess } from '../../../src/cli/dev/dev-process.js';
 import { RedisPorts } from '../../../src/cli/dev/ports.js';
 import { failureOf } from '../../../src/cli/errors/exit-codes.js';
 import { errorEnvelope } from '../../../src/cli/output/envelope.js';
@@ -39,9 +39,10 @@ async function startThatPrints(lines: readonly string[], exit: number): Promise<
   const binary = join(dir, 'launcher.mjs');
   const text = JSON.stringify(lines.map((line) => `${line}\n`).join(''));
   writeFileSync(binary, `process.stdout.write(${text}, () => process.exit(${exit}));\n`);
-  const node = new NodeProcess({
+  const node = new DevProcess({
     ...{ dir, name: 'n2', binary, changed: () => undefined },
-    ports: { client: 1, peer: 2, http: 3 },
+    command: ['node', 'start'],
+    addresses: { listen: '127.0.0.1:1', http: '127.0.0.1:3' },
     redis: { port: 4, others: new RedisPorts() },
   });
   return await node.start([]).catch((error: unknown) => error);

@@ -4,17 +4,21 @@ import { basename, dirname } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import { nodePaths, type NodePaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
-import type { DevNode, DevNodeState } from './dev-state.js';
+import { signalGroup, type DevNodeState, type DevProcessView } from './dev-state.js';
 import { endOfLog, failedStart } from './failed-start.js';
-import type { NodePorts, RedisPorts } from './ports.js';
+import type { RedisPorts } from './ports.js';
 
 const READY_MS = 30_000;
 const REDIS_PORT_ATTEMPTS = 8;
 
-export interface NodeProcessOptions {
+export type OwnAddresses = Pick<DevProcessView, 'listen' | 'http'>;
+
+export interface DevProcessOptions<Addresses extends OwnAddresses> {
   readonly dir: string;
   readonly name: string;
-  readonly ports: NodePorts;
+  /** The arguments of `kv`, without those that nodes and routers share. */
+  readonly command: readonly string[];
+  readonly addresses: Addresses;
   /** The port for Redis clients, and the source of another if a process takes it. */
   readonly redis: { readonly port: number; readonly others: RedisPorts };
   /** The launcher that starts `kv`. */
@@ -24,12 +28,12 @@ export interface NodeProcessOptions {
 }
 
 /**
- * One `kv node start` process of the local cluster. It has its own process group, so Ctrl-C reaches
- * only the supervisor.
+ * One node or router of the local cluster. It has its own process group, so Ctrl-C reaches only the
+ * supervisor.
  */
-export class NodeProcess {
+export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
   readonly name: string;
-  readonly #options: NodeProcessOptions;
+  readonly #options: DevProcessOptions<Addresses>;
   readonly #paths: NodePaths;
   #redisAddress: string;
   #isWanted = false;
@@ -37,22 +41,19 @@ export class NodeProcess {
   #state: DevNodeState = 'stopped';
   #exited: Promise<void> = Promise.resolve();
 
-  constructor(options: NodeProcessOptions) {
+  constructor(options: DevProcessOptions<Addresses>) {
     this.name = options.name;
     this.#options = options;
     this.#redisAddress = `127.0.0.1:${options.redis.port}`;
     this.#paths = nodePaths(options.dir, options.name);
   }
 
-  describe(): DevNode {
-    const { ports } = this.#options;
+  describe(): DevProcessView & Addresses {
     return {
       name: this.name,
       pid: this.#child?.pid,
       state: this.#state,
-      listen: `127.0.0.1:${ports.client}`,
-      peer: `127.0.0.1:${ports.peer}`,
-      http: `127.0.0.1:${ports.http}`,
+      ...this.#options.addresses,
       redis: this.#redisAddress,
     };
   }
@@ -61,7 +62,7 @@ export class NodeProcess {
     return this.#child !== undefined;
   }
 
-  /** @throws KvError KV_USAGE if the node is not running */
+  /** @throws KvError KV_USAGE if it is not running */
   mustRun(): void {
     if (this.#child !== undefined) return;
     throw new KvError('KV_USAGE', `${this.name} is not running`, {
@@ -69,7 +70,7 @@ export class NodeProcess {
     });
   }
 
-  /** @throws KvError KV_USAGE if the node is already running */
+  /** @throws KvError KV_USAGE if it is already running */
   mustNotRun(): void {
     if (this.#child === undefined) return;
     const paused = this.#state === 'paused';
@@ -78,7 +79,7 @@ export class NodeProcess {
     });
   }
 
-  /** Starts the node and waits until it is ready. @throws KvError the node's startup error */
+  /** Starts the process and waits until it is ready. @throws KvError its startup error */
   async start(extra: readonly string[]): Promise<void> {
     if (this.#child !== undefined) return;
     mkdirSync(dirname(this.#paths.logFile), { recursive: true });
@@ -97,38 +98,44 @@ export class NodeProcess {
     this.#enter('running');
   }
 
-  /** Drains the node, and kills it after `graceMs`. */
+  /** Drains the process, and kills it after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     this.#isWanted = false;
     const child = this.#child;
     if (child === undefined) return;
     // A paused process handles no signals until it resumes.
-    if (this.#state === 'paused') child.kill('SIGCONT');
+    if (this.#state === 'paused') this.#signalAll('SIGCONT');
     this.#state = 'stopped';
     child.kill('SIGTERM');
-    const timer = setTimeout(() => child.kill('SIGKILL'), graceMs);
+    const timer = setTimeout(() => this.#signalAll('SIGKILL'), graceMs);
     await this.#exited;
     clearTimeout(timer);
   }
 
-  /** Kills the node without draining, like a crash. */
+  /** Kills the process without draining, like a crash. */
   async kill(): Promise<void> {
     if (this.#child === undefined) return;
     this.#state = 'killed';
-    this.#child.kill('SIGKILL');
+    this.#signalAll('SIGKILL');
     await this.#exited;
   }
 
   pause(): void {
     this.mustRun();
-    this.#child?.kill('SIGSTOP');
+    this.#signalAll('SIGSTOP');
     this.#enter('paused');
   }
 
   resume(): void {
     this.mustRun();
-    this.#child?.kill('SIGCONT');
+    this.#signalAll('SIGCONT');
     this.#enter('running');
+  }
+
+  /** Signals the process group, which includes a router's workers. */
+  #signalAll(signal: NodeJS.Signals): void {
+    const pid = this.#child?.pid;
+    if (pid !== undefined && !signalGroup(pid, signal)) this.#child?.kill(signal);
   }
 
   /** No peer knows the Redis port, so a node may take another. Returns whether to start again. */
@@ -140,25 +147,20 @@ export class NodeProcess {
   }
 
   #spawn(extra: readonly string[]): void {
-    const { name, ports, binary } = this.#options;
+    const { command, addresses, binary } = this.#options;
+    const { listen, http } = addresses;
     const log = openSync(this.#paths.logFile, 'a');
-    const at = (port: number): string => `127.0.0.1:${port}`;
     const child = spawn(
       process.execPath,
       [
         binary,
-        ...['node', 'start', '--name', name, '--data-dir', this.#paths.dataDir],
-        ...['--listen', at(ports.client), '--peer-listen', at(ports.peer)],
-        ...['--http-listen', at(ports.http), '--ready-file', this.#paths.readyFile],
-        ...['--redis-listen', this.#redisAddress],
-        // Treat each node as a separate host, or all replicas would share one.
-        ...['--host', name, '--log-format', 'json', ...extra],
-        // A development cluster can grow without operator approval.
-        '--commit',
+        ...command,
+        ...['--listen', listen, '--http-listen', http, '--redis-listen', this.#redisAddress],
+        ...['--ready-file', this.#paths.readyFile, '--log-format', 'json', ...extra],
         // Write a startup error as one log line that the supervisor can parse.
         ...['--output', 'ndjson'],
       ],
-      { detached: true, stdio: ['ignore', log, log, 'ipc'], env: nodeEnvironment(process.env) },
+      { detached: true, stdio: ['ignore', log, log, 'ipc'], env: withoutSettings(process.env) },
     );
     closeSync(log);
     this.#child = child;
@@ -208,9 +210,11 @@ export class NodeProcess {
   }
 }
 
-/** Removes node settings from the environment, because every node would inherit the same values. */
-function nodeEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(env).filter(([name]) => !name.startsWith('KV_NODE_')));
+/** Removes the settings of nodes and routers, because every process would inherit the same values. */
+function withoutSettings(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  return Object.fromEntries(
+    Object.entries(env).filter(([name]) => !/^KV_(NODE|ROUTER)_/.test(name)),
+  );
 }
 
 /** Resolves once the file exists, including when it is renamed into place. */
