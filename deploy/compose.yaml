@@ -1,4 +1,4 @@
-# Three nodes on one machine, without TLS, so their ports are published only on loopback.
+# Three nodes and a router on one machine, without TLS, so their ports are published only on loopback.
 #
 #     docker build -t kv -f deploy/Dockerfile .
 #     docker compose -f deploy/compose.yaml up --wait
@@ -45,5 +45,17 @@ services:
     environment: { <<: *settings, KV_NODE_ADVERTISE: n3 }
     ports: ['127.0.0.1:7420:7400']
     volumes: ['n3:/data']
+  # Programs outside Compose cannot dial the nodes by name, so this is the best address for them.
+  router:
+    <<: *node
+    hostname: router
+    command: [kv, router]
+    environment:
+      KV_ROUTER_JOIN: n1:7400,n2:7400,n3:7400
+      KV_ROUTER_LISTEN: 0.0.0.0:7400
+    mem_limit: 1g
+    ports: ['127.0.0.1:7500:7400']
+    # It stores nothing. Without this, Docker would create a volume for it.
+    tmpfs: [/tmp, /data]
 
 volumes: { n1: {}, n2: {}, n3: {} }

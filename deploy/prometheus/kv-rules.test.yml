@@ -402,3 +402,45 @@ tests:
               summary: A certificate of c expires soon or cannot be loaded
               description: 'KV_CERT_EXPIRING: node n1; node n2; see kv status.'
               runbook_url: docs/incidents.md#certificates-expire-or-are-refused
+
+  - name: one router is refused, and then the other dies
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x200' }
+      - { series: 'kv_router_ready{instance="r1", cluster="c"}', values: '0x29 1x10' }
+      - { series: 'kv_router_ready{instance="r2", cluster="c"}', values: '1x19 stale _x8 1x10' }
+      - { series: 'up{instance="r2", cluster="c"}', values: '1x19 0x9 1x10' }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m }
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="KvRouterNotReady"}', value: 1 }
+      - expr: *firing
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="KvNoRouterReady"}', value: 1 }
+      - { expr: *firing, eval_time: 31m }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: KvRouterNotReady
+        exp_alerts:
+          - exp_labels: { cluster: c, severity: warning }
+            exp_annotations:
+              summary: A router of c is not ready
+              description: 'Not ready or not scraped: r1; see /readyz there.'
+              runbook_url: docs/incidents.md#a-router-is-not-ready
+
+  - name: the workers of a router keep ending
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x200' }
+      - series: 'kv_router_worker_restarts_total{instance="r1", cluster="c"}'
+        values: 0x15 1+1x5 6x30
+    promql_expr_test:
+      - { expr: *firing, eval_time: 16m }
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KvRouterWorkersFail"}', value: 1 }
+      - { expr: *firing, eval_time: 40m }

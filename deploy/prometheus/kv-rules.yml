@@ -1,4 +1,4 @@
-# Alert rules for kv. They need no particular job name or target labels.
+# Alert rules for kv. They need no particular job name. Only routers need a target label, `cluster`.
 #
 # - Every alert is about a whole cluster, and its description names the nodes. A fault therefore
 #   raises one alert, however many nodes report it.
@@ -41,6 +41,11 @@ groups:
               * on (job, instance) group_left (cluster) kv_node_info
           )
 
+      # Whether each router is ready. It is 0 while the target is down.
+      - record: instance:kv_router_ready:last
+        expr: |
+          kv_router_ready or on (job, instance) (0 * instance:kv_router_ready:last and on (job, instance) up)
+
       # Critical alerts.
 
       - alert: KvNoMetrics
@@ -60,6 +65,17 @@ groups:
           summary: No node of {{ $labels.cluster }} responds
           description: Prometheus gets no metrics from any of its {{ $value }} nodes.
           runbook_url: docs/incidents.md#prometheus-cannot-scrape-a-node
+
+      - alert: KvNoRouterReady
+        expr: |
+          max by (cluster) (instance:kv_router_ready:last) == 0
+            unless on (cluster) ALERTS{alertname="KvClusterUnreachable"}
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: No router of {{ $labels.cluster }} is ready
+          description: Programs that connect through a router cannot reach the cluster.
+          runbook_url: docs/incidents.md#a-router-is-not-ready
 
       - alert: KvDataCentreUnreachable
         expr: sum by (cluster, code) (cluster:kv_alerts:agreed{code="KV_NODE_DOWN", scope="dc"})
@@ -361,6 +377,28 @@ groups:
           description: >-
             {{ $value | humanize }} extra copies are sent each second, because forwarders fail or are slow.
           runbook_url: docs/incidents.md#a-node-is-slow
+
+      - alert: KvRouterNotReady
+        expr: |
+          count by (cluster) (instance:kv_router_ready:last == 0)
+            unless on (cluster) ALERTS{alertname=~"KvNoRouterReady|KvClusterUnreachable"}
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A router of {{ $labels.cluster }} is not ready
+          description: >-
+            Not ready or not scraped:
+            {{- range query (printf "topk(10, instance:kv_router_ready:last{cluster=%q} == 0)" $labels.cluster) | sortByLabel "instance" }}
+            {{ .Labels.instance }};{{ end }} see /readyz there.
+          runbook_url: docs/incidents.md#a-router-is-not-ready
+
+      - alert: KvRouterWorkersFail
+        expr: sum by (cluster) (increase(kv_router_worker_restarts_total[15m])) > 2
+        labels: { severity: warning }
+        annotations:
+          summary: Workers of the routers of {{ $labels.cluster }} keep ending
+          description: Routers replaced {{ $value | printf "%.0f" }} workers in 15 minutes; see their logs.
+          runbook_url: docs/incidents.md#a-router-is-not-ready
 
       # Set the limit to your own target. Operations across data centres take a round trip or more.
       - alert: KvOperationsSlow

@@ -29,3 +29,10 @@ scrape_configs:
       - source_labels: [__name__]
         regex: kv_gossip_phi
         action: drop
+
+  # Remove this job if you run no routers. Their /metrics needs neither TLS nor a login.
+  - job_name: kv-router
+    static_configs:
+      - targets: [r1.example.com:9400, r2.example.com:9400]
+        # The name that kv status shows. A router that cannot reach its cluster would not know it.
+        labels: { cluster: prod }

@@ -11,7 +11,7 @@ interface Service {
   readonly hostname: string;
   readonly command?: readonly string[];
   readonly environment: Variables;
-  readonly volumes: readonly string[];
+  readonly volumes?: readonly string[];
   readonly tmpfs: readonly string[];
   readonly ports: readonly string[];
 }
@@ -22,7 +22,7 @@ export const { services: SERVICES } = parse(textOf(COMPOSE_FILE), { merge: true 
   readonly services: Readonly<Record<string, Service>>;
 };
 
-/** Returns the containers of the Compose file. */
+/** Returns the containers of the Compose file: three nodes, and then the router. */
 export function composeMembers(site: Site): readonly Member[] {
   const { image } = site;
   const volumes = new Map<string, string>();
@@ -43,7 +43,7 @@ export function composeMembers(site: Site): readonly Member[] {
         user: image.user,
         hostname: service.hostname,
         writable: Object.fromEntries([
-          ...service.volumes.map(mount),
+          ...(service.volumes ?? []).map(mount),
           ...service.tmpfs.map((path) => [path, site.directory(0o1777)] as const),
         ]),
       });

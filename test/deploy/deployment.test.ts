@@ -6,16 +6,9 @@ import { Stage } from '../support/processes/stage.js';
 import { ROOT } from '../support/processes/staged-process.js';
 import { COMPOSE_FILE, composeMembers, SERVICES } from './compose.js';
 import { buildImage, buildsParent, type Image } from './image.js';
-import {
-  CONTAINER,
-  MANIFEST_FILE,
-  Pod,
-  RESOURCES,
-  SecretVolume,
-  STATEFUL_SET,
-} from './kubernetes.js';
+import { NODES, Pod, ROUTERS, SecretVolume } from './kubernetes.js';
 import { endOf, mainPid, outputOf } from './sandbox.js';
-import { commandsOf, expectCluster, Site, stop } from './site.js';
+import { commandsOf, expectCluster, expectRouter, Site, stop } from './site.js';
 import { Machine, unitSetting } from './systemd.js';
 import { tool } from './tools.js';
 
@@ -74,53 +67,67 @@ describe('the Compose file', () => {
     const schema = ['--builtin-schema', 'vendor.compose-spec'];
     await outputOf(stage.run([tool('check-jsonschema'), ...schema, COMPOSE_FILE]));
     const ports = Object.values(SERVICES).flatMap((service) => service.ports);
-    expect(new Set(ports).size).toBe(3);
+    expect(new Set(ports).size).toBe(4);
     for (const port of ports) expect(port).toMatch(/^127\.0\.0\.1:\d+:7400$/);
   });
 
-  it('forms a cluster that survives the restart of a container', async () => {
-    await expectCluster(site, composeMembers(site), 'n1:7400,n2:7400,n3:7400');
+  it('forms a cluster that survives the restart of a container, and a router for it', async () => {
+    const members = composeMembers(site);
+    const router = members[3]!;
+    const started = router.start();
+    await started.line(/not ready/);
+    expect(await router.isReady()).toBe(false);
+    await expectCluster(site, members.slice(0, 3), 'n1:7400,n2:7400,n3:7400');
+    expect(await router.isReady()).toBe(true);
+    await expectRouter(site, started, '-e router:7400');
   });
 });
 
 describe('the Kubernetes manifests', () => {
   const validate = (file: string) => stage.run([tool('kubernetes-validate'), '--strict', file]);
 
-  it('match the schemas, and select the pods and ports that they define', async () => {
-    const report = await outputOf(validate(MANIFEST_FILE));
-    expect(report.match(/^INFO .* passed /gm)).toHaveLength(RESOURCES.length);
+  it.for([NODES, ROUTERS])(
+    'match the schemas, and select the pods and ports that they define: $file',
+    async ({ file, resources, workload, container }) => {
+      const report = await outputOf(validate(file));
+      expect(report.match(/^INFO .* passed /gm)).toHaveLength(resources.length);
 
-    const { labels } = STATEFUL_SET.spec.template.metadata;
-    const text = JSON.stringify(RESOURCES);
-    const selectors = text.match(/(?<="(?:selector|matchLabels)":)\{[^{}]*\}/g);
-    expect(new Set(selectors)).toEqual(new Set([JSON.stringify(labels)]));
-    const targets = text.match(/(?<="targetPort":")\w+/g);
-    expect(new Set(targets)).toEqual(new Set(CONTAINER.ports.map(({ name }) => name)));
-    expect(CONTAINER.ports.map(({ containerPort }) => containerPort)).toEqual(image.ports);
-  });
+      const { labels } = workload.spec.template.metadata;
+      const text = JSON.stringify(resources);
+      const selectors = text.match(/(?<="(?:selector|matchLabels)":)\{[^{}]*\}/g);
+      expect(new Set(selectors)).toEqual(new Set([JSON.stringify(labels)]));
+      const targets = text.match(/(?<="targetPort":")\w+/g);
+      expect(container.ports.map(({ name }) => name)).toEqual(expect.arrayContaining(targets!));
+      expect(image.ports).toEqual(
+        expect.arrayContaining(container.ports.map((one) => one.containerPort)),
+      );
+    },
+  );
 
   it('let the first pods find each other before they are ready', () => {
-    const { serviceName } = STATEFUL_SET.spec;
-    expect(STATEFUL_SET.spec).toMatchObject({ podManagementPolicy: 'Parallel' });
+    const { serviceName } = NODES.workload.spec;
+    expect(NODES.workload.spec).toMatchObject({ podManagementPolicy: 'Parallel' });
     expect(
-      RESOURCES.find(({ kind, metadata }) => kind === 'Service' && metadata.name === serviceName),
+      NODES.resources.find(
+        ({ kind, metadata }) => kind === 'Service' && metadata.name === serviceName,
+      ),
     ).toMatchObject({ spec: { clusterIP: 'None', publishNotReadyAddresses: true } });
   });
 
   it('form a cluster with TLS that survives a moved pod, grows, and renews a certificate', async () => {
-    const secret = new SecretVolume(site);
+    const secret = new SecretVolume(site, NODES);
     const secretFile = join(site.home, 'secret.yaml');
-    const apply = async (commands: string): Promise<void> => {
+    const apply = async (commands: string, volume = secret): Promise<void> => {
       const kubectl = 'kubectl() { [ "${*: -1}" != - ] || cat > ~/secret.yaml; }';
       await site.shell(`${kubectl}\n${commands}`);
-      secret.apply(readFileSync(secretFile, 'utf8'));
+      volume.apply(readFileSync(secretFile, 'utf8'));
     };
     await apply(commandsOf('docs/deployment.md#kubernetes'));
     await outputOf(validate(secretFile));
     expect(readdirSync(secret.dir)).not.toContain('ca.key');
 
     const pod = (ordinal: number): Pod => new Pod(site, ordinal, { namespace: 'storage', secret });
-    const pods = Array.from({ length: STATEFUL_SET.spec.replicas }, (_, ordinal) => pod(ordinal));
+    const pods = Array.from({ length: NODES.workload.spec.replicas }, (_, ordinal) => pod(ordinal));
     const endpoints = pods.map(({ host }) => `${host}:7400`).join();
     await site.shell(`kv context add prod -e ${endpoints}`);
     const [first] = await expectCluster(site, pods, endpoints);
@@ -128,11 +135,23 @@ describe('the Kubernetes manifests', () => {
     site.network.publish('kv-client.storage.svc', pods[1]!.address);
     await site.shell('kv get before --context prod -e kv-client.storage.svc:7400');
 
+    const routerSecret = new SecretVolume(site, ROUTERS);
+    await apply(commandsOf('docs/deployment.md#routers-in-kubernetes'), routerSecret);
+    expect(readdirSync(routerSecret.dir).filter((file) => file.endsWith('.key'))).toEqual([
+      'router.key',
+    ]);
+    const router = new Pod(site, 0, { namespace: 'storage', secret: routerSecret });
+    const started = router.start();
+    await started.line(/listening for clients on/);
+    expect(await router.isReady()).toBe(true);
+    site.network.publish('kv-router.storage.svc', router.address);
+    await expectRouter(site, started, '--context prod -e kv-router.storage.svc:7400');
+
     await apply(commandsOf('docs/deployment.md#more-pods-and-new-certificates'));
     const added = pod(3);
     await added.start().line(/waiting to join/);
-    expect(await added.passes(CONTAINER.startupProbe)).toBe(true);
-    expect(await added.passes(CONTAINER.livenessProbe)).toBe(true);
+    expect(await added.passes(NODES.container.startupProbe)).toBe(true);
+    expect(await added.passes(NODES.container.livenessProbe)).toBe(true);
     await first?.line(/loaded the certificates/);
   });
 
@@ -152,13 +171,17 @@ describe('the systemd unit', () => {
     return members;
   };
 
-  it('runs three nodes on a machine, which restart, reload and make backups', async () => {
+  it('runs three nodes on a machine, which restart, reload and make backups, and a router', async () => {
     const machine = new Machine(site);
     const members = await install(machine, ['n1', 'n2', 'n3']);
     const endpoints = 'n1.example.com:7400,n2.example.com:7400,n3.example.com:7400';
     await site.shell(`kv context add prod -e ${endpoints}`);
     const [n1] = await expectCluster(site, members, endpoints);
     if (n1 === undefined) throw new Error('there is no node');
+
+    await site.shell('kv cert router edge kv.example.com --out ~/router');
+    const router = await machine.installRouter('kv.example.com');
+    await expectRouter(site, router, '--context prod -e kv.example.com:7400');
 
     const reload = unitSetting('ExecReload').map((word) =>
       word.replace('$MAINPID', String(mainPid(n1))),
@@ -174,14 +197,17 @@ describe('the systemd unit', () => {
     expect(unitSetting('RestartPreventExitStatus')).toContain(String(code));
   });
 
-  it('passes the checks of systemd-analyze, with an exposure of at most 1.5', async () => {
-    const analyze = tool('systemd-analyze');
-    const machine = new Machine(site);
-    await machine.shell('cp deploy/systemd/kv@.service /etc/systemd/system');
-    // `verify` only warns of a setting that it does not know.
-    expect(await machine.shell(`${analyze} verify kv@n1.service 2>&1`)).toBe('');
-    await machine.shell(
-      `${analyze} security --offline=true --threshold=15 /etc/systemd/system/kv@n1.service`,
-    );
-  });
+  it.for(['kv@n1', 'kv-router'])(
+    '%s passes the checks of systemd-analyze, with an exposure of at most 1.5',
+    async (unit) => {
+      const analyze = tool('systemd-analyze');
+      const machine = new Machine(site);
+      await machine.shell('cp deploy/systemd/*.service /etc/systemd/system');
+      // `verify` only warns of a setting that it does not know.
+      expect(await machine.shell(`${analyze} verify ${unit}.service 2>&1`)).toBe('');
+      await machine.shell(
+        `${analyze} security --offline=true --threshold=15 /etc/systemd/system/${unit}.service`,
+      );
+    },
+  );
 });

@@ -1,9 +1,11 @@
-import { cpSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { SocketClient } from '../drills/redis/socket-client.js';
 import { DASHBOARD, PANEL_QUERIES } from '../support/docs/grafana-dashboard.js';
 import { RealCluster } from '../support/processes/real-cluster.js';
 import { FAST_GOSSIP, type RealNode } from '../support/processes/real-node.js';
+import { startRouter, type RealRouter } from '../support/processes/real-router.js';
 import { Stage } from '../support/processes/stage.js';
 import { Prometheus } from './prometheus.js';
 
@@ -11,12 +13,12 @@ const POLL = { timeout: 40_000, interval: 250 };
 const stage = new Stage();
 const cluster = new RealCluster(stage, FAST_GOSSIP);
 let prometheus: Prometheus;
+let router: RealRouter;
 
 afterAll(() => stage.clear());
 
-async function kv(line: string, exit = 0): Promise<void> {
-  const [node] = cluster.running();
-  const login = node === undefined ? [] : ['-e', node.ready.listen, '--context', 'prod'];
+async function kv(line: string, exit = 0, to = cluster.running()[0]?.ready.listen): Promise<void> {
+  const login = to === undefined ? [] : ['-e', to, '--context', 'prod'];
   const { code, stderr } = await stage.command([...line.split(' '), ...login]);
   expect(code, `${line}\n${stderr}`).toBe(exit);
 }
@@ -51,7 +53,10 @@ async function alerts(): Promise<Record<string, string | undefined>> {
 }
 
 async function load(): Promise<void> {
-  await Promise.all([kv('put k v -n carts'), kv('get k -n carts --consistency serial', 2)]);
+  await Promise.all([
+    kv('put k v -n carts', 0, router.ready.listen),
+    kv('get k -n carts --consistency serial', 2),
+  ]);
 }
 
 describe('a Prometheus that scrapes a secured cluster', () => {
@@ -65,13 +70,16 @@ describe('a Prometheus that scrapes a secured cluster', () => {
     await Promise.all(['n2', 'n3'].map((name) => start(name, '--dc', 'east', ...seed)));
     await start('n4', '--dc', 'west', ...seed);
     await kv('namespace create carts');
+    await kv('cert router edge');
+    const tls = ['--tls-dir', join(certs, 'routers/edge')];
+    router = await startRouter(stage, 'r1', [...seed, ...tls, '--redis-listen', '127.0.0.1:0']);
     await kv('user create prometheus --role reader --cert');
     for (const file of ['ca.crt', 'users/prometheus.crt', 'users/prometheus.key'])
       cpSync(join(certs, file), join(stage.dir, 'tls', file.replace('users/', '')));
-    prometheus = await Prometheus.start(
-      stage,
-      cluster.running().map(({ ready }) => ready.http),
-    );
+    prometheus = await Prometheus.start(stage, {
+      nodes: cluster.running().map(({ ready }) => ready.http),
+      routers: [router.ready.http],
+    });
     await load();
   });
 
@@ -93,8 +101,12 @@ describe('a Prometheus that scrapes a secured cluster', () => {
 
   it('returns data for every query of the dashboard', async () => {
     await load();
+    const pem = (file: string): string => readFileSync(join(stage.dir, 'tls', file), 'utf8');
+    const tls = { ca: pem('ca.crt'), cert: pem('prometheus.crt'), key: pem('prometheus.key') };
+    const redis = await SocketClient.open(router.ready.redis, tls);
     const empty = async (): Promise<readonly string[]> => {
       const titles: string[] = [];
+      await redis.pipeline(['GET k', 'NO-SUCH-COMMAND']);
       for (const { title, expr } of PANEL_QUERIES) {
         const samples = await prometheus.query(filled(expr));
         if (samples.every(({ value }) => value[1] === 'NaN')) titles.push(title);

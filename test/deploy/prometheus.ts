@@ -31,11 +31,15 @@ export class Prometheus {
     this.#address = address;
   }
 
-  /** Scrapes `targets` over TLS, with the files in `tls/` of the stage's directory. */
-  static async start(stage: Stage, targets: readonly string[]): Promise<Prometheus> {
+  /** Scrapes routers, and nodes over TLS with the files in `tls/` of the stage's directory. */
+  static async start(
+    stage: Stage,
+    targets: Readonly<Record<'nodes' | 'routers', readonly string[]>>,
+  ): Promise<Prometheus> {
     const config = textOf('deploy/prometheus/prometheus.yml')
       .replaceAll('15s', '500ms')
-      .replace(/^( +- targets: ).*/m, `$1${JSON.stringify(targets)}`)
+      .replace(/\[n1\.example.*/, JSON.stringify(targets.nodes))
+      .replace(/\[r1\.example.*/, JSON.stringify(targets.routers))
       .replace(/^( +)# (?=scheme:|tls_config:| +\w+_file:)/gm, '$1');
     assert(!/^[^#\n]*example\.com/m.test(config), "Prometheus contacts only the test's nodes");
     const rules = textOf('deploy/prometheus/kv-rules.yml').replace(/ for: \w+/g, ' for: 1s');

@@ -113,3 +113,14 @@ export async function expectCluster(
   expect(await first.isReady()).toBe(true);
   return [again, ...rest];
 }
+
+/** Expects a router to serve the cluster of `expectCluster`, and then to drain. */
+export async function expectRouter(
+  site: Site,
+  router: StagedProcess,
+  flags: string,
+): Promise<void> {
+  await router.line(/listening for clients on/);
+  expect(await site.shell(`kv put routed 3 ${flags} >&2; kv get before ${flags}`)).toBe('1');
+  await stop(router);
+}

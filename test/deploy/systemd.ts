@@ -5,9 +5,15 @@ import type { StagedProcess } from '../support/processes/staged-process.js';
 import { createEtc, endOf } from './sandbox.js';
 import { commandsOf, type Member, type Site } from './site.js';
 
+/** The name that stands for `kv-router.service`. Any other is an instance of `kv@.service`. */
+const ROUTER = 'router';
+
 /** Returns the words of a setting of the unit, for one instance. */
 export function unitSetting(key: string, instance = ''): readonly string[] {
-  const lines = textOf('deploy/systemd/kv@.service').matchAll(new RegExp(`^${key}=(.*)$`, 'gm'));
+  const unit = instance === ROUTER ? 'kv-router' : 'kv@';
+  const lines = textOf(`deploy/systemd/${unit}.service`).matchAll(
+    new RegExp(`^${key}=(.*)$`, 'gm'),
+  );
   return [...lines].flatMap(([, value = '']) => value.replaceAll('%i', instance).split(' '));
 }
 
@@ -18,6 +24,7 @@ export class Machine {
   /** The directories that the unit may write to. */
   readonly #writable: Record<string, string> = {};
   #user = '';
+  #routerUser = '';
 
   constructor(site: Site) {
     this.#site = site;
@@ -49,23 +56,40 @@ export class Machine {
     };
   }
 
+  /** Follows the manual for the router, whose certificates must be in the operator's home. */
+  async installRouter(host: string): Promise<StagedProcess> {
+    await this.shell(
+      `systemctl() { :; }\n${commandsOf('docs/deployment.md#routers-with-systemd')}`,
+    );
+    const file = join(this.#etc, 'kv/router.toml');
+    const address = this.#site.network.publish(host);
+    writeFileSync(file, readFileSync(file, 'utf8').replace('0.0.0.0', address));
+    this.#routerUser = (await this.#idsOf(ROUTER)).join(':');
+    return this.run(ROUTER, unitSetting('ExecStart', ROUTER));
+  }
+
   /** Runs a command with an instance's user, variables, umask and directories. */
   run(name: string, command: readonly string[]): StagedProcess {
     const pairs = unitSetting('Environment', name).map((one) => one.split('=') as [string, string]);
-    const prepare = `umask ${unitSetting('UMask').join()} && exec "$@"`;
+    const prepare = `umask ${unitSetting('UMask', name).join()} && exec "$@"`;
     return this.#site.run(['sh', '-c', prepare, 'sh', ...command], {
       env: Object.fromEntries(pairs),
-      user: this.#user,
+      user: name === ROUTER ? this.#routerUser : this.#user,
       cwd: unitSetting('WorkingDirectory', name).join(),
       writable: { '/tmp': this.#site.directory(0o1777), ...this.#writable },
       readable: { '/etc': this.#etc },
     });
   }
 
-  async #createDirectories(): Promise<void> {
-    const [user, group] = [unitSetting('User').join(), unitSetting('Group').join()];
+  async #idsOf(name: string): Promise<readonly [number, number]> {
+    const [user, group] = [unitSetting('User', name).join(), unitSetting('Group', name).join()];
     const ids = await this.shell(`id -u ${user}; getent group ${group} | cut -d: -f3`);
     const [uid = NaN, gid = NaN] = ids.split('\n').map(Number);
+    return [uid, gid];
+  }
+
+  async #createDirectories(): Promise<void> {
+    const [uid, gid] = await this.#idsOf('');
     this.#user = `${uid}:${gid}`;
     const state = unitSetting('StateDirectory').map((name) => `/var/lib/${name}`);
     for (const path of [...state, ...unitSetting('ReadWritePaths')]) {
