@@ -3,7 +3,6 @@ import { KvError } from '../core/errors.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { LoginCalls } from '../core/security/login-calls.js';
-import type { RoutedCaller } from '../core/security/routed-caller.js';
 
 /** The address of a node's client listener. */
 export interface Endpoint {
@@ -50,8 +49,6 @@ export interface ClientConnection extends AdminCalls {
    * forward.
    */
   through?(node: string): AdminCalls;
-  /** For a router: returns admin calls that have the rights of its client, if one is given. */
-  actingFor?(caller: RoutedCaller | undefined): AdminCalls & Pick<ClientConnection, 'through'>;
   /** For a router. Absent if the transport has no logins. */
   readonly logins?: LoginCalls;
   /** Fetches one page of a scan. Absent if the transport cannot scan. */

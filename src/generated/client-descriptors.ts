@@ -2604,6 +2604,17 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"proof","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"proof"},
             {"name":"user","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"user"},
             {"name":"password","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"password"},
+            {"name":"refused","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RefusedOperation","oneofIndex":0,"jsonName":"refused","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_refused"},
+          ],
+        },
+        {
+          name: "RefusedOperation",
+          field: [
+            {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"is_write","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"isWrite"},
           ],
         },
         {

@@ -3,7 +3,7 @@ import { UsersService } from '../generated/kv/v1/users.js';
 import type { Connection } from './connection.js';
 
 /** Implements UserCalls over kv.v1.Users. */
-export function userCalls(connection: Pick<Connection, 'unary' | 'mutate'>): UserCalls {
+export function userCalls(connection: Connection): UserCalls {
   return {
     whoAmI: (timeoutMs) => connection.unary(UsersService.whoAmI, {}, timeoutMs),
     list: (timeoutMs) => connection.unary(UsersService.listUsers, {}, timeoutMs),

@@ -3,7 +3,7 @@ import { KvError } from '../../core/errors.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { AdminService, type ForwardResponse } from '../../generated/kv/v1/admin.js';
-import type { Target } from '../../rpc/connection.js';
+import type { Connection, Target } from '../../rpc/connection.js';
 import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
 import { errorFromMessage } from '../../rpc/wire/error-message.js';
 import { formatAddress } from '../../stdx/address.js';
@@ -13,11 +13,11 @@ import { pollTicks } from './poll-ticks.js';
 /** Sends kv.v1.Admin calls to a target node by forwarding them through the connected node. */
 export class ForwardingCaller implements AdminCaller {
   readonly target: Target;
-  readonly #connection: Omit<AdminCaller, 'watch'>;
+  readonly #connection: Connection;
   readonly #node: string;
   readonly #clock: Clock;
 
-  constructor(connection: Omit<AdminCaller, 'watch'>, node: string, clock: Clock) {
+  constructor(connection: Connection, node: string, clock: Clock) {
     this.target = connection.target;
     this.#connection = connection;
     this.#node = node;

@@ -168,17 +168,6 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     );
   }
 
-  actingFor(caller: RoutedCaller | undefined): AdminCalls & Pick<ClientConnection, 'through'> {
-    const { clock } = this.#env;
-    const acting = actingCaller(this.#connection, caller, clock);
-    return Object.assign(new GrpcAdminCalls(acting, this.#tokens), {
-      users: userCalls(acting),
-      through: (node: string) =>
-        new GrpcAdminCalls(new ForwardingCaller(acting, node, clock), this.#tokens),
-    });
-  }
-
-  /** Like `actingFor`, for calls whose messages are passed on as they are. */
   callerFor(caller: RoutedCaller | undefined): AdminCaller {
     return actingCaller(this.#connection, caller, this.#env.clock);
   }
@@ -190,7 +179,10 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
 }
 
 /** Returns the gRPC calls of a connection, with the rights of a router's client if one is given. */
-export function grpcCallerOf(node: ClientConnection, caller: RoutedCaller | undefined): AdminCaller {
+export function grpcCallerOf(
+  node: ClientConnection,
+  caller: RoutedCaller | undefined,
+): AdminCaller {
   assert(node instanceof GrpcClientConnection, 'the connection is a gRPC connection');
   return node.callerFor(caller);
 }

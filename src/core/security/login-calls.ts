@@ -10,6 +10,8 @@ export interface LoginRequest {
   readonly proof: string;
   readonly user: string;
   readonly password: string;
+  /** An operation that the router has refused itself, for the audit log. */
+  readonly refused?: { readonly namespace: string; readonly isWrite: boolean } | undefined;
 }
 
 export interface CheckedLogin {

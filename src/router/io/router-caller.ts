@@ -1,7 +1,8 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import type { ClientRequest } from '../../core/operations.js';
 import { missingRole } from '../../core/security/authorize.js';
 import { Caller } from '../../core/security/caller.js';
+import type { LoginRequest } from '../../core/security/login-calls.js';
 import {
   ADMIN_BITS,
   permits,
@@ -23,6 +24,7 @@ export class RouterCaller extends Caller {
   readonly #all: ClientRights;
   /** Undefined on a router without a certificate, whose clients are all anonymous. */
   readonly #reported: ProofRights | undefined;
+  #isAuditing = false;
 
   constructor(
     { proof, address }: { readonly proof: RoutedProof; readonly address: string },
@@ -44,11 +46,12 @@ export class RouterCaller extends Caller {
       : uniformRights(0, rights.refusal);
   }
 
-  /** Returns the error that a node would give, by the rights that it last reported. */
+  /** Returns the error that a node would give, by the rights that it last reported, and audits it. */
   refusalOf(action: 'read' | 'write', namespace: string): KvError | undefined {
     const { refusal } = this.rights();
     const rights = this.#reported?.rights ?? EVERYTHING;
     if (refusal !== undefined || permits(rights, action, namespace)) return refusal;
+    void this.#audit({ namespace, isWrite: action === 'write' });
     return missingRole(this, action, namespace);
   }
 
@@ -57,6 +60,18 @@ export class RouterCaller extends Caller {
     const reported = this.#reported;
     if (reported === undefined) return true;
     return permits(reported.rights, 'read', namespace) && this.#all.isCurrent(reported);
+  }
+
+  /** One at a time for each login: the audit log would only count the repeats. */
+  async #audit(refused: LoginRequest['refused']): Promise<void> {
+    if (this.routed === undefined || this.#isAuditing) return;
+    const { address, key: proof } = this.routed;
+    this.#isAuditing = true;
+    // The client is refused either way. A router that reaches no node says so itself.
+    await this.#all
+      .check({ address, proof, user: '', password: '', refused }, address)
+      .catch(expected);
+    this.#isAuditing = false;
   }
 }
 

@@ -23,6 +23,12 @@ const N1 = {
   hosts: ['n1.example.org', '10.0.0.11', 'fd00::1'],
   nowMs: Date.now(),
 } as const;
+const EDGE = {
+  kind: 'router',
+  name: 'edge',
+  hosts: ['kv.example.org'],
+  nowMs: Date.now(),
+} as const;
 const APP = { kind: 'user', name: 'app', nowMs: Date.now() } as const;
 
 const created = (): Promise<Authority> => Authority.create(temporaryDir(), 'prod');
@@ -84,11 +90,13 @@ describe('a rotation', () => {
     const now = (): Authority => new Authority(old.dir);
     const node = await old.issue(N1);
     const user = await old.issue({ ...APP, lifetimeMs: 7 * DAY_MS });
+    const router = await old.issue(EDGE);
     const oldText = readFileSync(user.file);
     copyFileSync(user.file, join(old.dir, 'users', 'copy.crt'));
 
     await advanceRotation(now());
     expect(readCertificates(node.caFile)).toHaveLength(2);
+    expect(readCertificates(router.caFile)).toHaveLength(2);
     expect(now().pair).toEqual(old.pair);
 
     await advanceRotation(now());
@@ -99,6 +107,7 @@ describe('a rotation', () => {
     const authority = now().view.name;
     expect(authority).not.toBe(old.view.name);
     expect(now().latest(N1)).toMatchObject({ authority, hosts: node.hosts, state: 'valid' });
+    expect(now().latest(EDGE)).toMatchObject({ authority, kind: 'router', hosts: EDGE.hosts });
     expect(now().latest(APP)).toMatchObject({ authority, state: 'expires soon' });
 
     await advanceRotation(now());

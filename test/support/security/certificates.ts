@@ -12,7 +12,7 @@ export interface TlsFiles extends KeyPair {
   readonly ca: string;
 }
 
-type Options = Partial<Pick<CertificateRequest, 'hosts' | 'nowMs' | 'lifetimeMs'>>;
+type Options = Partial<Pick<CertificateRequest, 'cluster' | 'hosts' | 'nowMs' | 'lifetimeMs'>>;
 
 export interface TestAuthority {
   readonly ca: string;

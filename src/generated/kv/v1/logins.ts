@@ -32,6 +32,13 @@ export interface CheckLoginRequest {
   readonly proof: string;
   readonly user: string;
   readonly password: string;
+  /** Set to audit an operation that the router has refused itself, by the rights that it was given. */
+  readonly refused?: RefusedOperation | undefined;
+}
+
+export interface RefusedOperation {
+  readonly namespace: string;
+  readonly isWrite: boolean;
 }
 
 export interface CheckLoginResponse {
@@ -73,7 +80,7 @@ export interface Rights_ByNamespaceEntry {
 }
 
 function createBaseCheckLoginRequest(): CheckLoginRequest {
-  return { address: "", proof: "", user: "", password: "" };
+  return { address: "", proof: "", user: "", password: "", refused: undefined };
 }
 
 export const CheckLoginRequest: MessageFns<CheckLoginRequest> = {
@@ -89,6 +96,9 @@ export const CheckLoginRequest: MessageFns<CheckLoginRequest> = {
     }
     if (message.password !== "") {
       writer.uint32(34).string(message.password);
+    }
+    if (message.refused !== undefined) {
+      RefusedOperation.encode(message.refused, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -136,6 +146,71 @@ export const CheckLoginRequest: MessageFns<CheckLoginRequest> = {
             }
 
             message.password = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.refused = RefusedOperation.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRefusedOperation(): RefusedOperation {
+  return { namespace: "", isWrite: false };
+}
+
+export const RefusedOperation: MessageFns<RefusedOperation> = {
+  encode(message: RefusedOperation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.isWrite !== false) {
+      writer.uint32(16).bool(message.isWrite);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RefusedOperation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRefusedOperation() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isWrite = reader.bool();
             continue;
           }
         }

@@ -1,5 +1,5 @@
 import { KvError } from '../../../core/errors.js';
-import { authorize } from '../../../core/security/authorize.js';
+import { authorize, authorizeNeed } from '../../../core/security/authorize.js';
 import { Caller, type MetadataSource } from '../../../core/security/caller.js';
 import { RECHECK_PROOFS_MAX, type LoginRequest } from '../../../core/security/login-calls.js';
 import { proofText } from '../../../core/security/routed-caller.js';
@@ -10,6 +10,7 @@ import { rightsToMessage } from '../../../rpc/login-calls.js';
 import type { Authenticator } from '../../security/io/authenticator.js';
 import { noteRouter } from '../../security/io/router-sightings.js';
 import type { ClientServiceEnv } from './client-env.js';
+import type { RequestedCall } from './forwarded-call.js';
 import { unary } from './unary-handler.js';
 
 interface LoginsParts {
@@ -40,9 +41,9 @@ export function addLoginsService(env: ClientServiceEnv, parts: LoginsParts): voi
   listener.server.addService(LoginsService, {
     checkLogin: unary(env, async (request, _ms, by) => {
       const { proof, caller } = await logIn(env, parts, { request, sender: by.caller });
-      const refusal = authorize(caller, VIEW.action);
-      if (refusal !== undefined)
-        gate.refused(caller, { method: 'CheckLogin', need: VIEW }, refusal);
+      const call = requestedIn(request);
+      const refusal = authorizeNeed(caller, call.need);
+      if (refusal !== undefined) gate.refused(caller, call, refusal);
       return { epoch: epoch(), proof, rights: rightsToMessage(caller.rights()) };
     }),
     recheckLogins: (call, respond) => {
@@ -52,6 +53,15 @@ export function addLoginsService(env: ClientServiceEnv, parts: LoginsParts): voi
       recheck(call, respond);
     },
   } satisfies LoginsServer);
+}
+
+function requestedIn({ refused }: LoginRequest): RequestedCall {
+  if (refused === undefined) return { method: 'CheckLogin', need: VIEW };
+  const { namespace, isWrite } = refused;
+  return {
+    method: isWrite ? 'Put' : 'Get',
+    need: { action: isWrite ? 'write' : 'read', namespace },
+  };
 }
 
 /** @throws KvError KV_USAGE */
