@@ -29,6 +29,8 @@ const versions: fc.Arbitrary<Version> = fc.record({
 const maybe = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> =>
   fc.option(arbitrary, { nil: undefined });
 
+const flag = maybe(fc.constant(true as const));
+
 /** Request ids and remaining times, in their wire ranges. */
 export const numbers = { id: u53, remainingMs: u32 };
 
@@ -43,13 +45,22 @@ export const dataRequests: fc.Arbitrary<DataRequest> = fc.oneof(
     repair: fc.boolean(),
   }),
   fc.record({
+    kind: fc.constant('write' as const),
+    epoch: u53,
+    namespace: u53,
+    key: bytes,
+    record: records,
+    repair: fc.constant(false),
+    reportsNew: fc.constant(true as const),
+  }),
+  fc.record({
     kind: fc.constant('read' as const),
     epoch: u53,
     namespace: u53,
     key: bytes,
     mode: fc.constantFrom('value' as const, 'digest' as const),
     stamp: stamps,
-    skipsCache: maybe(fc.constant(true as const)),
+    skipsCache: flag,
   }),
   fc.record({
     kind: fc.constant('discard' as const),
@@ -72,6 +83,11 @@ const codes = fc.constantFrom(...(Object.keys(ERRORS) as ErrorCode[]));
 /** Replies from replicas. */
 export const dataReplies: fc.Arbitrary<DataReply> = fc.oneof(
   fc.record({ kind: fc.constant('written' as const), stamp: stamps }),
+  fc.record({
+    kind: fc.constant('written' as const),
+    stamp: stamps,
+    isNew: fc.constant(true as const),
+  }),
   fc.record({ kind: fc.constant('superseded' as const), version: versions, stamp: stamps }),
   fc.record({ kind: fc.constant('value' as const), record: maybe(bytes), stamp: stamps }),
   fc.record({ kind: fc.constant('digest' as const), digest: maybe(digests), stamp: stamps }),
@@ -139,11 +155,14 @@ export const clientResults: fc.Arbitrary<ClientResult | KvError> = fc.oneof(
     value: maybe(bytes),
     version: maybe(versions),
     expiresAtMs: maybe(u53),
+    isHot: flag,
     ...reported,
   }),
   fc.record({
     kind: fc.constant('written' as const),
     version: versions,
+    overwrittenBy: maybe(versions),
+    isHot: flag,
     acks: fc.array(text, { maxLength: 4 }),
     warnings: fc.array(text, { maxLength: 2 }),
     ...reported,

@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { Dispatcher } from '../../../src/client/dispatcher.js';
 import type { GetResult } from '../../../src/client/get-result.js';
 import type { ClientResult } from '../../../src/core/operations.js';
+import { routedCaller } from '../../../src/core/security/routed-caller.js';
+import { SeededRandom } from '../../../src/sim/seeded-random.js';
+import { get } from '../node/coordinator/requests.js';
 import { acknowledged, ScriptedNodes, type ScriptedOptions } from './scripted-nodes.js';
 
 /** A client whose key `k` is marked. Each value is the number of its request. */
@@ -12,7 +16,7 @@ async function marked(options: ScriptedOptions = {}, valueBytes = 1): Promise<Sc
       value: new Uint8Array(valueBytes).fill(number),
       version: undefined,
       expiresAtMs: undefined,
-      isHot: number === 0 || undefined,
+      isHot: number === 0 || node === 'hot' || undefined,
       coordinator: node,
       tookMs: 1,
       trace: undefined,
@@ -44,6 +48,28 @@ describe('the reads of a key that a node has marked as hot', () => {
     const reads = [client.get('k'), client.get('k'), client.get('k', { level: 'all' })];
     await requestNumbers(nodes, [...reads, client.get('k', { trace: true }), client.get('j')]);
     expect(nodes.requests).toHaveLength(6);
+  });
+
+  it("share nothing between a router's callers", async () => {
+    const nodes = await marked();
+    const dispatcher = new Dispatcher({
+      endpoints: [{ host: 'hot', port: 1 }],
+      transport: nodes.transport,
+      clock: nodes.process,
+      random: new SeededRandom(1),
+      routing: 'any',
+      clusterChoice: 'first',
+    });
+    const readAs = async (user: string): Promise<unknown> => {
+      const caller = routedCaller({ kind: 'password', user, salt: 's' }, 'address');
+      const result = await dispatcher.run(get('k', 'quorum', { caller }), {});
+      return result.kind === 'read' && nodes.requests[result.value?.[0] ?? 0]?.request.caller?.key;
+    };
+    await nodes.end(readAs('ada'));
+    const users = ['ada', 'ada', 'bob', 'ada', 'bob', 'bob'];
+    const sentFor = await nodes.end(Promise.all(users.map(readAs)));
+    expect(sentFor).toEqual(users.map((user): unknown => expect.stringContaining(user)));
+    expect(dispatcher.stats().sharedReads).toBe(2);
   });
 
   it('each get their own bytes, also of a large value', async () => {
