@@ -60,7 +60,7 @@ describe('a router', () => {
     writeFileSync(file, (await kv('export', '--prefix', 'cli:')).stdout);
     const ends = await Promise.all([
       kv('import', file),
-      kv('ring', 'show'),
+      kv('hot'),
       kv('storage', 'show'),
       kv('get', 'cli:1'),
     ]);

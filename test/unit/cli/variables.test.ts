@@ -43,7 +43,7 @@ describe('CLI environment variables', () => {
   it('include every variable that a flag refers to', () => {
     const manifest = readFileSync(new URL('../../../oclif.manifest.json', import.meta.url), 'utf8');
     const named = [...manifest.matchAll(/"env": "(\w+)"/g)].map(([, name = '']) => name);
-    const known = [...CLI_VARIABLES, 'KV_NODE_CONFIG'];
+    const known = [...CLI_VARIABLES, 'KV_NODE_CONFIG', 'KV_ROUTER_CONFIG'];
     expect(new Set(named).size).toBeGreaterThan(4);
     expect(named.filter((name) => !known.includes(name))).toEqual([]);
   });

@@ -33,7 +33,7 @@ function flagsWithVariable(): readonly Flag[] {
     readonly commands: Readonly<Record<string, { readonly flags: Readonly<Record<string, Flag>> }>>;
   };
   const flags = Object.values(commands).flatMap((command) => Object.values(command.flags));
-  return flags.filter(({ env = 'KV_NODE_CONFIG' }) => env !== 'KV_NODE_CONFIG');
+  return flags.filter(({ env }) => env !== undefined && !env.endsWith('_CONFIG'));
 }
 
 describe('docs/configuration.md', () => {
