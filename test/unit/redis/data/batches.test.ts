@@ -93,6 +93,7 @@ describe('a queue', () => {
       overflow,
       max - 1n,
     ]);
+    expect(await client.call('GET m')).toBe(`${max - 1n}`);
   });
 
   it('runs again after another listener changed a key', async () => {
