@@ -51,8 +51,7 @@ export class HotSketch {
     const changes = request.kind === 'transact' ? request.writes.length > 0 : isWrite(request);
     for (let one: KeyHeat | undefined = heat; one !== undefined; one = one.tag) {
       const { counts } = one;
-      if (isForwarded && changes) counts.forwardedWrites++;
-      else if (isForwarded) counts.forwardedReads++;
+      if (isForwarded) counts.forwardedReads += changes ? 0 : 1;
       else if (changes) counts.writes++;
       else counts.reads++;
     }

@@ -5,12 +5,11 @@ export interface HeatCounts {
   /** Operations from clients, including those that were refused. */
   reads: number;
   writes: number;
-  /** Serial operations that another node has already counted. */
+  /** Serial reads that another node has already counted. */
   forwardedReads: number;
-  forwardedWrites: number;
   /** Operations that a limit refused. */
   limited: number;
-  /** One for each operation of any of these kinds, and one more for each 16 KiB. */
+  /** One for each operation, forwarded or not, and one more for each 16 KiB. */
   load: number;
   /** The part of the load that was forwarded. */
   forwardedLoad: number;
@@ -21,7 +20,6 @@ function noCounts(): HeatCounts {
     reads: 0,
     writes: 0,
     forwardedReads: 0,
-    forwardedWrites: 0,
     limited: 0,
     load: 0,
     forwardedLoad: 0,

@@ -79,14 +79,26 @@ describe('the busiest keys', () => {
   });
 
   it('count a forwarded serial operation once, and are dropped with their namespace', async () => {
-    const cluster = await BootedCluster.of(3);
+    const cluster = await BootedCluster.of(4);
     await createNamespace(cluster);
     await cluster.scheduler.advance(1000);
+    // The node that is no replica forwards its operations.
+    const remove = {
+      kind: 'delete',
+      namespace: NAMESPACE,
+      key: utf8Encode('lock'),
+      level: '',
+      trace: false,
+      version: undefined,
+    } as const;
     for (const { node } of cluster.running())
-      for (let i = 0; i < 107; i++) node.execute(get('lock', NAMESPACE), 2000, () => undefined);
+      for (let i = 0; i < 107; i++) node.execute(remove, 2000, () => undefined);
     await count(cluster, [[get('a'), { n1: 307 }]], 1);
     await cluster.scheduler.advance(1000);
-    expect(await rows(cluster, { namespace: NAMESPACE })).toEqual([['lock', 30]]);
+    const { keys } = await cluster.run(
+      cluster.at('n1').node.admin.hot.view({ namespace: NAMESPACE }),
+    );
+    expect(keys).toMatchObject([{ writesPerSecond: 40, loadPerSecond: 40 }]);
     const { namespaces } = cluster.at('n1').node.admin;
     await cluster.run(namespaces.change({ action: 'drop', name: NAMESPACE }, 5000));
     await createNamespace(cluster);
