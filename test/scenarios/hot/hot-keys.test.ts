@@ -79,10 +79,12 @@ describe('the busiest keys', () => {
   });
 
   it('count a forwarded serial operation once, and are dropped with their namespace', async () => {
-    const cluster = await BootedCluster.of(4);
-    await createNamespace(cluster);
+    const cluster = await BootedCluster.of(2, 1, (empty) => {
+      empty.locationOf = (name) => ({ host: name, rack: 'a', dc: name === 'n1' ? 'dc1' : 'dc2' });
+    });
+    await createNamespace(cluster, { home: 'dc1' });
     await cluster.scheduler.advance(1000);
-    // The node that is no replica forwards its operations.
+    // n2 forwards its operations to the home data centre.
     const remove = {
       kind: 'delete',
       namespace: NAMESPACE,
@@ -98,7 +100,7 @@ describe('the busiest keys', () => {
     const { keys } = await cluster.run(
       cluster.at('n1').node.admin.hot.view({ namespace: NAMESPACE }),
     );
-    expect(keys).toMatchObject([{ writesPerSecond: 40, loadPerSecond: 40 }]);
+    expect(keys).toMatchObject([{ writesPerSecond: 20, loadPerSecond: 20 }]);
     const { namespaces } = cluster.at('n1').node.admin;
     await cluster.run(namespaces.change({ action: 'drop', name: NAMESPACE }, 5000));
     await createNamespace(cluster);
