@@ -192,7 +192,8 @@ export const ALERTS = {
     next: 'Install certificates and change the security stage to required, or keep the nodes behind a firewall.',
   },
   KV_CERT_EXPIRING: {
-    means: 'A node certificate expires within 30 days, or an authority within 180 days.',
+    means:
+      "A node's or router's certificate expires within 30 days, or an authority within 180 days.",
     next: 'Issue and install a new one; nodes load it without a restart.',
   },
   KV_CERT_NOT_LOADED: {

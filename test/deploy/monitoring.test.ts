@@ -63,6 +63,7 @@ describe('a Prometheus that scrapes a secured cluster', () => {
   beforeAll(async () => {
     const certs = join(stage.dir, '.config/kv/certs/prod');
     await kv('cert init --name prod');
+    await kv('cert router edge');
     for (const name of ['n1', 'n2', 'n3', 'n4']) await kv(`cert node ${name}`);
     const start = (name: string, ...flags: string[]): Promise<RealNode> =>
       cluster.startNode(name, ['--tls-dir', join(certs, 'nodes', name), ...flags]);
@@ -70,7 +71,6 @@ describe('a Prometheus that scrapes a secured cluster', () => {
     await Promise.all(['n2', 'n3'].map((name) => start(name, '--dc', 'east', ...seed)));
     await start('n4', '--dc', 'west', ...seed);
     await kv('namespace create carts');
-    await kv('cert router edge');
     const tls = ['--tls-dir', join(certs, 'routers/edge')];
     router = await startRouter(stage, 'r1', [...seed, ...tls, '--redis-listen', '127.0.0.1:0']);
     await kv('user create prometheus --role reader --cert');

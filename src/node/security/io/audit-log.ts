@@ -164,7 +164,7 @@ export class AuditLog implements CallObserver, AuditSink {
     return {
       user: caller.user,
       address: caller.address,
-      router: caller.router,
+      router: caller.router ?? caller.asRouter()?.name,
       action: callName(call),
       target: call.action === 'login' ? undefined : this.#known(call.namespace),
       outcome: outcomeOf(error),
