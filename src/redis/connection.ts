@@ -303,8 +303,8 @@ export class Connection {
   }
 
   /** A web page can make a browser post to this port, and the body would run as inline commands. */
-  #closesOnHttp({ args }: ParsedCommand): boolean {
-    const word = wordOf(args[0]!);
+  #closesOnHttp({ args: [name] }: ParsedCommand): boolean {
+    const word = name && wordOf(name);
     if (word !== 'post' && word !== 'host:') return false;
     this.#context.metrics.closed('protocol');
     this.#client.isClosing = true;

@@ -70,7 +70,11 @@ export class RedisServer {
       listener,
       log: parts.log.child('redis'),
       commands: new CommandLookup(parts.commands ?? []),
-      data: new DataCommands({ ...parts, ...settings }),
+      data: new DataCommands({
+        ...parts,
+        ...settings,
+        isDraining: () => this.#drained !== undefined,
+      }),
       metrics: new ListenerMetrics(parts.metrics, listener),
       refusal: () => (this.#drained === undefined ? parts.refusal?.() : stopping()),
       later: (run) => this.#later(run),

@@ -8,7 +8,7 @@ export interface ParsedCommand {
   readonly kind: 'command';
   readonly args: Uint8Array[];
   readonly sizeBytes: number;
-  /** Set if the command was too large. `args` then ends before the part that was discarded. */
+  /** Set if the command was too large. `args` then lacks the discarded part, and may be empty. */
   readonly oversized: 'argument' | 'command' | undefined;
 }
 

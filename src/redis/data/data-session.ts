@@ -15,6 +15,7 @@ import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
 import { stepOf, type Step, type Target } from './job.js';
 import type { DataOptions } from './partition-queues.js';
+import { replyBytes, replySizeRefusal } from './run-steps.js';
 import type { StepRunner } from './step-runner.js';
 import { extendWatch, OTHER_DATABASE, type Watch } from './watch.js';
 
@@ -172,7 +173,7 @@ export class DataSession {
 
   async #startWatch({ spec, args, login, namespace }: DataCall): Promise<Reply> {
     const keys = keysOf(spec, args);
-    // Only as many keys can be watched, so with one more the set can never become empty.
+    // The set stops at one key more than can be watched. It then never empties, so EXEC fails.
     for (const key of keys)
       if (this.#unguarded.size <= DATA_LIMITS.keys) this.#unguarded.add(byteText(key));
     const refusal = login.refusal('read', namespace);
@@ -254,21 +255,38 @@ function replyOf(result: ErrorReply | 'changed'): Reply {
   return result === 'changed' ? { kind: 'null-array' } : result;
 }
 
-/** Runs the commands without keys, and puts their replies between those of the others. */
+/**
+ * Runs the commands without keys, and puts their replies between those of the others. Once they
+ * exceed the limit of a reply, the rest fail one by one, because the transaction has applied.
+ */
 async function withLocalReplies(
   commands: Transaction['commands'],
   replies: readonly Reply[],
 ): Promise<Reply> {
   const all: Reply[] = [];
   let next = 0;
+  let bytes = 0;
+  let refusal: ErrorReply | undefined;
   for (const command of commands) {
-    try {
-      all.push(typeof command === 'function' ? await command() : replies[next++]!);
-    } catch (error) {
-      all.push(failureReply(asKvError(error)));
+    if (typeof command !== 'function') all.push(replies[next++]!);
+    else if (refusal !== undefined) all.push(refusal);
+    else {
+      const reply = await localReply(command);
+      all.push(reply);
+      bytes += replyBytes(reply);
+      const error = replySizeRefusal(bytes);
+      refusal = error && failureReply(error);
     }
   }
   return all;
+}
+
+async function localReply(command: LocalCommand): Promise<Reply> {
+  try {
+    return await command();
+  } catch (error) {
+    return failureReply(asKvError(error));
+  }
 }
 
 function keyCountOf({ keys: [, last, step] }: CommandSpec, args: Args): number {

@@ -19,6 +19,7 @@ export interface QueueParts {
   readonly random: Random;
   readonly timeoutMs: number;
   readonly isStrict: boolean;
+  readonly isDraining?: (() => boolean) | undefined;
   readonly batches: Counter;
   readonly conflicts: Counter;
 }
@@ -225,11 +226,12 @@ export class PartitionQueue {
 
   /**
    * The time of a job counts from its turn, so a long queue that moves does not time out. In an
-   * outage it does not move, and all its jobs fail within one timeout.
+   * outage it does not move, and all its jobs fail within one timeout. A draining listener extends
+   * nothing, because it must answer every job before it closes the connections.
    */
   #extendDeadlines(tookMs: number): void {
-    const { clock, timeoutMs } = this.#parts;
-    if (tookMs > SLOW_BATCH * timeoutMs) return;
+    const { clock, timeoutMs, isDraining } = this.#parts;
+    if (tookMs > SLOW_BATCH * timeoutMs || isDraining?.() === true) return;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     for (const job of this.#jobs) job.deadlineMs = deadlineMs;
   }

@@ -16,6 +16,8 @@ export interface DataOptions {
   readonly timeoutMs: number;
   /** Refuses to split a write over several partitions. */
   readonly isStrict: boolean;
+  /** Whether the listener will soon close its connections. */
+  readonly isDraining?: (() => boolean) | undefined;
   /** Without it, scripts are refused. */
   readonly prepareScript?: PrepareScript | undefined;
 }

@@ -3,7 +3,7 @@ import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { formatSize } from '../../stdx/size.js';
-import { isErrorReply, OK, type Reply } from '../reply.js';
+import { OK, type Reply } from '../reply.js';
 import { DATA_LIMITS } from './data-limits.js';
 import type { Change, Draft } from './draft.js';
 import { failureReply } from './failure-reply.js';
@@ -98,8 +98,8 @@ function writeSizeRefusal(draft: Draft): KvError | undefined {
 export function replyBytes(reply: Reply): number {
   if (reply instanceof Uint8Array) return DATA_LIMITS.replyItemBytes + reply.length;
   if (typeof reply !== 'object' || reply === null) return DATA_LIMITS.replyItemBytes;
-  if (isErrorReply(reply)) return reply.text.length;
-  const items = 'kind' in reply ? (reply.kind === 'map' ? reply.items : []) : reply;
+  if ('text' in reply) return DATA_LIMITS.replyItemBytes + reply.text.length;
+  const items = 'kind' in reply ? ('items' in reply ? reply.items : []) : reply;
   return items.reduce((sum: number, item) => sum + replyBytes(item), DATA_LIMITS.replyItemBytes);
 }
 

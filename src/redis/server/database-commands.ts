@@ -37,7 +37,8 @@ async function listKeys(call: Call): Promise<Reply> {
   for await (const { entries } of (await KeyPages.open(call, 'read')).all({ prefix: glob.prefix }))
     for (const { key } of entries) {
       if (!glob.matches(key)) continue;
-      keys.push(key);
+      // A copy frees the page.
+      keys.push(new Uint8Array(key));
       bytes += key.length + KEY_OVERHEAD_BYTES;
       if (bytes > LISTENER_LIMITS.unsentBytes)
         return errorReply(`ERR over ${keys.length - 1} keys match, too many for KEYS: use SCAN`);

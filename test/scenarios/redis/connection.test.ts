@@ -1,9 +1,10 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
+import type { ScannedKey } from '../../../src/core/scan/scan-messages.js';
 import type { Login } from '../../../src/env/login.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { MemoryListener, overriding } from '../../support/redis/memory-client.js';
-import { encode, textOf } from '../../support/redis/resp.js';
+import { bytesOf, encode, textOf } from '../../support/redis/resp.js';
 
 const MIB = 1024 * 1024;
 
@@ -183,6 +184,23 @@ describe('closing', () => {
     expect([client.replies, client.state]).toEqual([['2'], 'ended']);
   });
 
+  it('answers a long queue before a draining listener closes', async () => {
+    const listener = new MemoryListener(cluster, 'n1');
+    const slowLogin = (): Login => {
+      const login = listener.openLogin();
+      const execute: Login['execute'] = (request, ms, done) =>
+        void cluster.scheduler.after(250, () => login.execute(request, ms, done));
+      return overriding(login, { execute });
+    };
+    const clients = [listener.connect(slowLogin), listener.connect(slowLogin)];
+    for (const client of clients) await client.pipeline(repeated(50, 'PING'));
+    for (const [at, client] of clients.entries())
+      client.send(Array.from({ length: 1_000 }, (_, i) => `SETNX {queue}${at}.${i} 1`));
+    await cluster.run(listener.server.drain());
+    expect(clients.map(({ replies }) => replies.length)).toEqual([1_000, 1_000]);
+    expect(clients[1]?.replies.at(-1)).toMatch(/^-ERR KV_UNAVAILABLE not applied/);
+  });
+
   it('moves clients away from a drained node, and tells new ones why', async () => {
     const listener = new MemoryListener(cluster, 'n1');
     const { readiness } = cluster.at('n1').node;
@@ -205,6 +223,15 @@ describe('closing', () => {
     expect(await clients[9_999]?.call('PING')).toBe('+PONG');
   });
 
+  it('stays open after a command whose name is too large', async () => {
+    const client = new MemoryListener(cluster, 'n1').connect();
+    await client.call('PING');
+    expect(await client.pipeline(['x'.repeat(4 * MIB + 1), 'PING'])).toEqual([
+      expect.stringMatching(/^-ERR KV_VALUE_TOO_LARGE not applied/),
+      '+PONG',
+    ]);
+  });
+
   it('stays open after a bug, which is an unknown outcome', async () => {
     const listener = new MemoryListener(cluster, 'n1');
     const scan = (): never => {
@@ -216,6 +243,25 @@ describe('closing', () => {
       '+PONG',
     ]);
   });
+});
+
+it('KEYS keeps no view of a page, which would hold the whole page in memory', async () => {
+  const listener = new MemoryListener(cluster, 'n1');
+  const page = bytesOf('ab');
+  const client = listener.connect(() => {
+    const login = listener.openLogin();
+    const scan: Login['scan'] = async (request, ms) => {
+      const real = await login.scan({ ...request, cursor: '' }, ms);
+      if (request.cursor === '') {
+        const entry = { key: page.subarray(0, 1), value: page } as ScannedKey;
+        return { ...real, entries: [entry], cursor: 'next' };
+      }
+      page.fill(0);
+      return { ...real, entries: [], cursor: '' };
+    };
+    return overriding(login, { scan });
+  });
+  expect(await client.call('KEYS *')).toEqual(['a']);
 });
 
 it('counts commands by name, and all unknown names as one', async () => {

@@ -326,6 +326,33 @@ describe('namespaces', () => {
   });
 });
 
+describe('the reply of EXEC', () => {
+  const text = 'x'.repeat(1024 * 1024);
+  const tooLarge = error('ERR KV_VALUE_TOO_LARGE not applied');
+
+  it('stops the commands without keys at its limit', async () => {
+    const { client } = open();
+    let runs = 0;
+    await client.call('MULTI');
+    for (let i = 0; i < 100; i++)
+      client.session.queue(() => {
+        runs += 1;
+        return { kind: 'verbatim', text };
+      });
+    const [, replies] = await client.pipeline('INCR limited', 'EXEC');
+    expect(runs).toBe(64);
+    expect((replies as unknown[]).slice(-2)).toEqual([tooLarge, 1]);
+  });
+
+  it('counts the sets and texts that scripts return', async () => {
+    const reply: Reply = { kind: 'set', items: [{ kind: 'status', text }] };
+    const prepareScript: PrepareScript = () => async () => ({ kind: 'done', reply, changes: [] });
+    const { client } = open({ prepareScript });
+    const result = await client.transaction(...numbered(65, () => 'EVAL s 1 k'));
+    expect(Array.isArray(result) ? 'replies' : result).toEqual(tooLarge);
+  });
+});
+
 describe('a script', () => {
   /** The source is a list of commands, and the last one gives the reply. */
   const prepareScript: PrepareScript = (args) => async (basis) => {
