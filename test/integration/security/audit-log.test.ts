@@ -184,6 +184,20 @@ describe('data auditing', () => {
     expect(await records()).toEqual([]);
   });
 
+  it('records each key of a snapshot as a read', async () => {
+    const keys = [KEY, utf8Encode('{cart:9}:total')];
+    const snapshot = { ...GET, kind: 'snapshot', keys, keysOnly: false } as const;
+    for (const data of ['writes', 'all'] as const) {
+      set({ data, keys: 'plain' });
+      operate(snapshot, { ...snapshot, keys: [KEY], keysOnly: true });
+    }
+    expect((await records({ data: true })).map(({ action, key }) => [action, key])).toEqual([
+      ['data.get', 'text:cart:9'],
+      ['data.get', 'text:{cart:9}:total'],
+      ['data.exists', 'text:cart:9'],
+    ]);
+  });
+
   it('hashes keys with the secret unless asked, and finds them either way', async () => {
     set({ secret: 'b'.repeat(64) });
     operate(PUT);
