@@ -54,6 +54,8 @@ const DRAIN_STEP_MS = 10;
 const STARTING = new KvError('KV_NOT_READY', 'it has not reached a node yet');
 /** What a request may hold beside the largest value, and still fit the frame of a session. */
 const BESIDE_VALUE_BYTES = 52 * 1024;
+/** A session decodes this many conditions and writes, beside a transaction's id and retry flag. */
+const PARTS_MAX = LIMITS.frameFields - 2;
 
 /**
  * Passes the operations of many clients to the nodes that should coordinate them. It stores
@@ -190,7 +192,10 @@ export class Router {
   }
 
   /** Returns a node's description of the cluster, marked as a router's. @throws KvError */
-  async describe<T extends Pick<DescribeView, 'clusterId'>>(query: NodeRequest<T>, remainingMs: number): Promise<T> {
+  async describe<T extends Pick<DescribeView, 'clusterId'>>(
+    query: NodeRequest<T>,
+    remainingMs: number,
+  ): Promise<T> {
     const { pin } = this.dispatcher;
     const view = await this.view(
       async (node, ms) => await pin.admitReply(node.endpoint, await query(node, ms)),
@@ -289,13 +294,17 @@ export class Router {
     }
   }
 
-  /** Nodes validate requests. But one that no frame can hold would close a session that all share. */
+  /**
+   * Refuses a request that a session cannot carry, because the node would close the connection that
+   * all clients share. Nodes do the rest of the validation.
+   */
   #sizeRefusal(request: ClientRequest, bytes: number): KvError | undefined {
     const idLength = request.kind === 'transact' ? (request.id?.length ?? 0) : 0;
     const wordBytes = 3 * (request.namespace.length + request.level.length + idLength);
     const parts =
       request.kind === 'transact' ? request.conditions.length + request.writes.length : 0;
-    if (bytes + wordBytes + 64 * parts > LIMITS.valueBytesHard + BESIDE_VALUE_BYTES)
+    const frameBytes = bytes + wordBytes + 64 * parts;
+    if (parts > PARTS_MAX || frameBytes > LIMITS.valueBytesHard + BESIDE_VALUE_BYTES)
       return (
         requestRefusal(request, this.#options.clock) ??
         new KvError('KV_VALUE_TOO_LARGE', 'the request is too large for a router to pass on')
@@ -348,7 +357,8 @@ export class Router {
     const before = this.#problem;
     this.#problem = problem;
     if (problem === undefined) {
-      if (before !== undefined) log.info(`routing to cluster ${this.#clusterId} from data centre ${this.dc}`);
+      if (before !== undefined)
+        log.info(`routing to cluster ${this.#clusterId} from data centre ${this.dc}`);
     } else if (before === STARTING || problem.code !== before?.code) {
       log.error(`not ready: ${problem.message}`, { code: problem.code });
     }

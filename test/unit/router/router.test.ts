@@ -5,6 +5,8 @@ import { routedCaller } from '../../../src/core/security/routed-caller.js';
 import type { Version } from '../../../src/core/version/version.js';
 import type { DescribeView } from '../../../src/core/views/describe-views.js';
 import { Router, type RouterOptions } from '../../../src/router/router.js';
+import { BadFrame } from '../../../src/rpc/wire/bad-frame.js';
+import { decodeTransaction, encodeTransaction } from '../../../src/rpc/wire/mode-message.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
@@ -159,6 +161,17 @@ describe("a router's retries", () => {
     const stage = new Stage();
     const request = { ...put(OWN), namespace: 'n'.repeat(6 * 2 ** 20) };
     expect(await stage.execute(request)).toMatchObject({ code: 'KV_VALUE_TOO_LARGE' });
+    expect(stage.nodes.requests).toEqual([]);
+  });
+
+  it('never send a transaction with more parts than a session can decode', async () => {
+    const stage = new Stage();
+    const write = { kind: 'delete', key: COMMON.key } as const;
+    const writes = Array.from({ length: 20_000 }, () => write);
+    const parts = { version: undefined, id: undefined, conditions: [], writes };
+    const request = { ...COMMON, kind: 'transact', ...parts } as const;
+    expect(() => decodeTransaction(encodeTransaction(request))).toThrow(BadFrame);
+    expect(await stage.execute(request)).toMatchObject({ code: 'KV_USAGE' });
     expect(stage.nodes.requests).toEqual([]);
   });
 });
