@@ -55,7 +55,7 @@ class Reader implements Passenger {
       });
   }
 
-  /** Its timeout is longer than any wait for a flight. */
+  /** The deadline needs no check: `mayShare` admits only timeouts that outlast the wait. */
   isWaiting(): boolean {
     return this.#done !== undefined;
   }
@@ -163,7 +163,10 @@ export class HotReads {
     });
   }
 
-  /** Called at the first deadline. Readers with about the last one get the flight's own error. */
+  /**
+   * Called at the earliest deadline of a flight. Readers whose deadline is close to the latest need no
+   * timer, because the flight itself times out then.
+   */
   #startTimers(readers: readonly Reader[], firstMs: number, lastMs: number): void {
     const message = 'read timeout: the shared read of this hot key got no reply in time';
     for (const reader of readers) {

@@ -386,7 +386,8 @@ class Operation implements Sendable, AttemptOwner {
 
   /**
    * Restamps a superseded write above the newer version and resends it to the same node, or fails
-   * with the reason it cannot. Holds back an operation that a rate limit refused. Leaves other errors to the retry policy.
+   * with the reason it cannot. Holds back an operation that a rate limit refused. Leaves other errors
+   * to the retry policy.
    */
   #continueAfter({ connection, request }: Attempt, error: KvError): void {
     const { gates, isClosed } = this.#context;

@@ -16,7 +16,7 @@ export interface CountedOperation {
   readonly isForwarded: boolean;
 }
 
-/** A window as it ends; the first is empty. The heats' `counts` are those of the window only during the call. */
+/** A window that has ended. Read the heats' `counts` during the callback: they are reset after it. */
 export interface SketchWindow {
   readonly startMs: number;
   /** All operations from clients, on any key. */
