@@ -247,6 +247,8 @@ module.exports = {
   forbidden: [...layerRules, ...packageRules, ...otherRules],
   options: {
     doNotFollow: { path: 'node_modules' },
+    // A package of its own, which only `npm run test:redis` installs.
+    exclude: { path: '^test/redis/clients/' },
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },
     enhancedResolveOptions: {

@@ -11,8 +11,8 @@ const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 
 /**
  * The folder under `test/` decides the project, and a project's name starts with its tier:
- * `npm run test:quick` runs `quick`, `npm test` adds `main`, and `full`, `deploy` and `slow` have
- * their own scripts.
+ * `npm run test:quick` runs `quick`, `npm test` adds `main`, and `full`, `deploy`, `redis` and `slow`
+ * have their own scripts.
  */
 const PROJECTS: readonly (readonly [name: string, options: Options, folders: string])[] = [
   ['quick', SHARED, '{unit,property}'],
@@ -24,6 +24,7 @@ const PROJECTS: readonly (readonly [name: string, options: Options, folders: str
   ['full-drills', WAITING, 'drills/!(dev|timed)'],
   ['full-exclusive', EXCLUSIVE, 'drills/{dev,timed}'],
   ['deploy', WAITING, 'deploy'],
+  ['redis', { ...WAITING, maxWorkers: 1, sequence: { groupOrder: 3 } }, 'redis'],
   ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, 'slow'],
 ];
 

@@ -29,6 +29,7 @@ const ALL = [
   'limits',
   'paused',
   'serial',
+  'redis',
   'import',
   'backup',
   'scan',

@@ -29,6 +29,8 @@ export interface RealCluster {
   addRouter(
     flags?: readonly string[],
   ): Promise<{ readonly endpoint: Endpoint; readonly pid: number }>;
+  /** Empty without the option `redis`. */
+  readonly redisPorts: readonly number[];
   directoryOf(name: string): string;
   /** Starts another node, which is staged to join. */
   add(name: string): Promise<void>;
@@ -46,7 +48,7 @@ export interface RealCluster {
 export async function startRealCluster(
   count: number,
   launcher = LAUNCHER,
-  { secure = false, keptIn }: { readonly secure?: boolean; readonly keptIn?: string } = {},
+  { secure = false, keptIn, redis = false }: { readonly secure?: boolean; readonly keptIn?: string; readonly redis?: boolean } = {},
 ): Promise<RealCluster> {
   const dir = keptIn ?? mkdtempSync(join(tmpdir(), 'kv-bench-'));
   const nodes = new Map<string, StartedNode>();
@@ -54,6 +56,7 @@ export async function startRealCluster(
   const start = async (name: string, flags: readonly string[]): Promise<void> => {
     const listen = ['--listen', `127.0.0.1:${nodes.get(name)?.endpoint.port ?? 0}`];
     const ports = ['--peer-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'];
+    if (redis) ports.push('--redis-listen', '127.0.0.1:0');
     if (secure) await prepareCertificates(dir, [name]);
     const all = [...listen, ...ports, ...tlsFlags(dir, name), ...flags];
     nodes.set(name, await startNode(launcher, join(dir, name), all));
@@ -78,6 +81,7 @@ export async function startRealCluster(
     get pids() {
       return [...nodes.values()].flatMap(({ child }) => child.pid ?? []);
     },
+    redisPorts: [...nodes.values()].flatMap(({ redisPort }) => redisPort ?? []),
     client,
     addRouter: async (flags = []) => {
       const own = ['--listen', '127.0.0.1:0', '--drain-delay', '0s', ...flags];
@@ -102,6 +106,7 @@ export async function startRealCluster(
 interface StartedNode {
   readonly child: ChildProcess;
   readonly endpoint: Endpoint;
+  readonly redisPort: number | undefined;
 }
 
 function startNode(launcher: string, dir: string, flags: readonly string[]): Promise<StartedNode> {
@@ -126,9 +131,10 @@ async function startServer(command: readonly string[], path: string): Promise<St
       throw new Error(`${name} did not start`);
     await sleep(20);
   }
-  const { listen } = JSON.parse(readFileSync(ready, 'utf8')) as { listen: string };
+  const { listen, redis } = JSON.parse(readFileSync(ready, 'utf8')) as { listen: string; redis?: string };
   const [host = '', port = ''] = listen.split(':');
-  return { child, endpoint: { host, port: Number(port) } };
+  const redisPort = redis === undefined ? undefined : Number(redis.split(':')[1]);
+  return { child, endpoint: { host, port: Number(port) }, redisPort };
 }
 
 async function agreed(client: KvClient, count: number): Promise<void> {

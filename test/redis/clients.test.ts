@@ -1,0 +1,141 @@
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { RealCluster } from '../support/processes/real-cluster.js';
+import { endpointOf, FAST_GOSSIP } from '../support/processes/real-node.js';
+import { startRouter } from '../support/processes/real-router.js';
+import { Stage } from '../support/processes/stage.js';
+import { ROOT, type StagedProcess } from '../support/processes/staged-process.js';
+import { RawClient } from './raw-client.js';
+import { tool } from './tools.js';
+
+/**
+ * Each program has a worker for a node, one for a router and one for the node that dies. It prints
+ * a line for each event: its kind, the worker and some words.
+ * - `set KEY`: the key was set to its own name.
+ * - `counting COUNTER` and `count COUNTER VALUE`: an increment starts, and is acknowledged.
+ * - `holders COUNT`: the worker has the lock, which this many workers now think they have.
+ * - `admitted KEY` and `limited KEY`: the verdict of a rate limiter that allows five.
+ * - `views COUNT`: a page view in one session.
+ */
+const CLIENTS = join(ROOT, 'test/redis/clients');
+const PROGRAMS = {
+  ioredis: () => [process.execPath, join(CLIENTS, 'ioredis.mjs')],
+  'node-redis': () => [process.execPath, join(CLIENTS, 'node-redis.mjs')],
+  'redis-py': () => [tool('python'), join(CLIENTS, 'redis_py.py')],
+  'go-redis': () => [tool('go-redis')],
+};
+const NAMES = Object.keys(PROGRAMS);
+const LOCKERS = NAMES.filter((name) => name !== 'node-redis');
+const DYING = '2';
+/** The events of each kind that every phase waits for. */
+const PROGRESS = 20;
+
+const stage = new Stage();
+const programs = new Map<string, StagedProcess>();
+let cli: StagedProcess;
+let reader: RawClient;
+
+function events(name: string, kind: string): readonly (readonly string[])[] {
+  // The last line may be incomplete.
+  const lines = programs.get(name)?.stdout.split('\n').slice(0, -1) ?? [];
+  return lines.filter((line) => line.startsWith(`${kind} `)).map((line) => line.split(' ').slice(1));
+}
+
+/** Waits until the given workers of every program have done more work. */
+async function progress(workers: readonly string[]): Promise<void> {
+  const counts = (): readonly (readonly [string, number])[] => [
+    ...NAMES.flatMap((name) =>
+      workers.map((worker) => {
+        const own = events(name, 'count').filter(([by]) => by === worker);
+        return [`${name} ${worker}`, own.length] as const;
+      }),
+    ),
+    ...LOCKERS.map((name) => [`${name} locks`, events(name, 'holders').length] as const),
+    ['views', events('node-redis', 'views').length],
+    ['redis-cli', cli.stdout.split('\n').length],
+  ];
+  const before = new Map(counts());
+  await vi.waitFor(
+    () => expect(counts().filter(([what, n]) => n < (before.get(what) ?? 0) + PROGRESS)).toEqual([]),
+    { timeout: 40_000, interval: 200 },
+  );
+}
+
+async function valuesOf(keys: readonly string[]): Promise<readonly string[]> {
+  const replies = await reader.pipeline(keys.map((key) => ['GET', key]));
+  return replies.map((reply) => String(reply).slice(1));
+}
+
+beforeAll(async () => {
+  const cluster = await RealCluster.start(stage, 3, [...FAST_GOSSIP, '--redis-listen', '127.0.0.1:0']);
+  const router = await startRouter(stage, 'r1', ['--join', cluster.endpoints(), '--redis-listen', '127.0.0.1:0']);
+  const [live, routed, dying] = [cluster.node('n1'), router, cluster.node('n3')].map(
+    ({ ready }) => `${endpointOf(ready.redis ?? '').port}`,
+  );
+  // A router cannot create the namespace.
+  reader = await RawClient.connect(Number(live));
+  expect(await reader.pipeline([['SET', 'first', '1']])).toEqual(['+OK']);
+  for (const [name, command] of Object.entries(PROGRAMS))
+    programs.set(name, stage.run([...command(), live!, routed!, dying!]));
+  cli = stage.run([tool('redis-cli'), '-p', live!, '-r', '-1', '-i', '0.04', 'incr', 'visits']);
+
+  await progress(['0', '1', DYING]);
+  const { process, ready } = cluster.node('n3');
+  await process.kill();
+  await progress(['0', '1']);
+  const again = new RealCluster(stage, FAST_GOSSIP);
+  await again.startNode('n3', ['--listen', ready.listen, '--redis-listen', ready.redis ?? '']);
+  await progress(['0', '1', DYING]);
+  await Promise.all([cli, ...programs.values()].map((program) => program.kill()));
+  reader.close();
+  reader = await RawClient.connect(Number(dying));
+}, 200_000);
+
+afterAll(() => stage.clear());
+
+describe('while a node is killed and restarted', () => {
+  it.each(NAMES)('%s loses no acknowledged write', async (name) => {
+    const keys = events(name, 'set').map(([, key]) => key!);
+    expect(await valuesOf(keys)).toEqual(keys);
+  });
+
+  it.each(NAMES)('%s counts no increment twice, and loses none', async (name) => {
+    for (const counter of [`${name}:shared`, `${name}:resent`]) {
+      const own = (kind: string) => events(name, kind).filter((words) => words[1] === counter);
+      const counts = own('count').map(([, , count]) => Number(count));
+      expect(new Set(counts).size).toBe(counts.length);
+      const total = Number((await valuesOf([counter]))[0]);
+      expect(total).toBeGreaterThanOrEqual(Math.max(...counts));
+      // A client resends the command that was in flight when its own listener died.
+      const resent = counter.endsWith('resent') ? 1 : 0;
+      expect(total).toBeLessThanOrEqual(own('counting').length + resent);
+    }
+  });
+
+  it.each(NAMES)('%s gets no error from a listener that stays up', (name) => {
+    expect(events(name, 'error').filter(([worker]) => worker !== DYING)).toEqual([]);
+  });
+
+  it.each(LOCKERS)('the lock of %s never has two holders', (name) => {
+    const locks = events(name, 'holders');
+    expect(new Set(locks.map(([worker]) => worker)).size).toBeGreaterThan(1);
+    expect(locks.filter(([, holders]) => holders !== '1')).toEqual([]);
+  });
+
+  it('redis-cli counts without a gap', () => {
+    const counts = cli.stdout.split('\n').slice(0, -1);
+    expect(counts).toEqual(counts.map((_, i) => `${i + 1}`));
+  });
+
+  it('a session of connect-redis keeps every view, on two web servers', () => {
+    const views = events('node-redis', 'views').map(([, count]) => Number(count));
+    expect(views).toEqual(views.map((_, i) => i + 1));
+  });
+
+  it('a rate limiter admits no more than its limit', () => {
+    const admitted = events('ioredis', 'admitted').map(([, key]) => key);
+    const counts = [...new Set(admitted)].map((key) => admitted.filter((one) => one === key).length);
+    expect(Math.max(...counts)).toBe(5);
+    expect(events('ioredis', 'limited').length).toBeGreaterThan(0);
+  });
+});

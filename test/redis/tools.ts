@@ -1,0 +1,19 @@
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { ROOT } from '../support/processes/staged-process.js';
+
+const TOOLS = join(ROOT, '.cache/redis-tools');
+
+/**
+ * Returns the path of a program that `scripts/install-redis-tools.sh` has installed or found.
+ * @throws Error with one line that says what to run
+ */
+export function tool(name: string): string {
+  const own = [TOOLS, join(TOOLS, 'conda/bin'), join(TOOLS, 'venv/bin')];
+  const found = [...own, ...(process.env['PATH'] ?? '').split(delimiter)]
+    .map((folder) => join(folder, name))
+    .find((path) => existsSync(path));
+  if (found === undefined || !existsSync(TOOLS))
+    throw new Error(`${name} is missing: run scripts/install-redis-tools.sh`);
+  return found;
+}
