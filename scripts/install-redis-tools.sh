@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs what `npm run test:redis` needs besides Node.js: Valkey, and Redis clients in three
 # languages. It needs Python 3, and either micromamba or both Valkey 9 and Go on the PATH.
+# Run it again after changing a program in test/redis/clients.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 tools=$PWD/.cache/redis-tools
@@ -20,5 +21,7 @@ fi
 
 [ -x "$tools/venv/bin/pip" ] || python3 -m venv "$tools/venv"
 "$tools/venv/bin/pip" install --quiet --only-binary :all: -r $clients/requirements.txt
-npm ci --prefix $clients --ignore-scripts --no-audit --no-fund --loglevel error
+mkdir -p "$tools/js"
+cp $clients/{*.mjs,package.json,package-lock.json} "$tools/js"
+npm ci --prefix "$tools/js" --ignore-scripts --no-audit --no-fund --loglevel error
 CGO_ENABLED=0 go -C $clients/go build -buildvcs=false -o "$tools/go-redis" .

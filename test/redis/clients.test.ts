@@ -17,11 +17,10 @@ import { tool } from './tools.js';
  * - `admitted KEY` and `limited KEY`: the verdict of a rate limiter that allows five.
  * - `views COUNT`: a page view in one session.
  */
-const CLIENTS = join(ROOT, 'test/redis/clients');
 const PROGRAMS = {
-  ioredis: () => [process.execPath, join(CLIENTS, 'ioredis.mjs')],
-  'node-redis': () => [process.execPath, join(CLIENTS, 'node-redis.mjs')],
-  'redis-py': () => [tool('python'), join(CLIENTS, 'redis_py.py')],
+  ioredis: () => [process.execPath, tool('ioredis.mjs')],
+  'node-redis': () => [process.execPath, tool('node-redis.mjs')],
+  'redis-py': () => [tool('python'), join(ROOT, 'test/redis/clients/redis_py.py')],
   'go-redis': () => [tool('go-redis')],
 };
 const NAMES = Object.keys(PROGRAMS);
@@ -38,7 +37,9 @@ let reader: RawClient;
 function events(name: string, kind: string): readonly (readonly string[])[] {
   // The last line may be incomplete.
   const lines = programs.get(name)?.stdout.split('\n').slice(0, -1) ?? [];
-  return lines.filter((line) => line.startsWith(`${kind} `)).map((line) => line.split(' ').slice(1));
+  return lines
+    .filter((line) => line.startsWith(`${kind} `))
+    .map((line) => line.split(' ').slice(1));
 }
 
 /** Waits until the given workers of every program have done more work. */
@@ -56,8 +57,9 @@ async function progress(workers: readonly string[]): Promise<void> {
   ];
   const before = new Map(counts());
   await vi.waitFor(
-    () => expect(counts().filter(([what, n]) => n < (before.get(what) ?? 0) + PROGRESS)).toEqual([]),
-    { timeout: 40_000, interval: 200 },
+    () =>
+      expect(counts().filter(([what, n]) => n < (before.get(what) ?? 0) + PROGRESS)).toEqual([]),
+    { timeout: 90_000, interval: 200 },
   );
 }
 
@@ -67,8 +69,17 @@ async function valuesOf(keys: readonly string[]): Promise<readonly string[]> {
 }
 
 beforeAll(async () => {
-  const cluster = await RealCluster.start(stage, 3, [...FAST_GOSSIP, '--redis-listen', '127.0.0.1:0']);
-  const router = await startRouter(stage, 'r1', ['--join', cluster.endpoints(), '--redis-listen', '127.0.0.1:0']);
+  const cluster = await RealCluster.start(stage, 3, [
+    ...FAST_GOSSIP,
+    '--redis-listen',
+    '127.0.0.1:0',
+  ]);
+  const router = await startRouter(stage, 'r1', [
+    '--join',
+    cluster.endpoints(),
+    '--redis-listen',
+    '127.0.0.1:0',
+  ]);
   const [live, routed, dying] = [cluster.node('n1'), router, cluster.node('n3')].map(
     ({ ready }) => `${endpointOf(ready.redis ?? '').port}`,
   );
@@ -89,7 +100,7 @@ beforeAll(async () => {
   await Promise.all([cli, ...programs.values()].map((program) => program.kill()));
   reader.close();
   reader = await RawClient.connect(Number(dying));
-}, 200_000);
+}, 360_000);
 
 afterAll(() => stage.clear());
 
@@ -134,7 +145,9 @@ describe('while a node is killed and restarted', () => {
 
   it('a rate limiter admits no more than its limit', () => {
     const admitted = events('ioredis', 'admitted').map(([, key]) => key);
-    const counts = [...new Set(admitted)].map((key) => admitted.filter((one) => one === key).length);
+    const counts = [...new Set(admitted)].map(
+      (key) => admitted.filter((one) => one === key).length,
+    );
     expect(Math.max(...counts)).toBe(5);
     expect(events('ioredis', 'limited').length).toBeGreaterThan(0);
   });

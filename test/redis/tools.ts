@@ -9,7 +9,7 @@ const TOOLS = join(ROOT, '.cache/redis-tools');
  * @throws Error with one line that says what to run
  */
 export function tool(name: string): string {
-  const own = [TOOLS, join(TOOLS, 'conda/bin'), join(TOOLS, 'venv/bin')];
+  const own = ['', 'js', 'conda/bin', 'venv/bin'].map((folder) => join(TOOLS, folder));
   const found = [...own, ...(process.env['PATH'] ?? '').split(delimiter)]
     .map((folder) => join(folder, name))
     .find((path) => existsSync(path));

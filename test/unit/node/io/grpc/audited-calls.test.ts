@@ -13,6 +13,8 @@ const UNRECORDED = [
   // Audited as data, or as the method that they carry.
   ...['Session', 'Get', 'Exists', 'Put', 'Delete', 'Transact', 'Scan', 'Owners', 'Forward'],
   ...['Describe', 'Tick', 'Watch', 'Audit', 'ChangeAudit', 'WhoAmI', 'ListUsers'],
+  // A router's own calls. A failed login is audited as one.
+  ...['CheckLogin', 'RecheckLogins', 'ReportRouter'],
   // Their rows say twice that they only read: any user may call them, and a client may resend them.
   ...ADMIN_METHODS.filter(
     (row) => row.access === 'view-cluster' && 'repeatable' in row && row.repeatable === true,
