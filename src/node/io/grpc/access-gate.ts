@@ -30,6 +30,7 @@ interface GateParts {
   readonly metrics: Metrics;
   readonly metadata: MetadataSource;
   readonly notStarted?: (() => KvError | undefined) | undefined;
+  readonly isRouter?: boolean;
   readonly authenticator: CallerSource;
   readonly observer: CallObserver | undefined;
 }
@@ -137,7 +138,7 @@ export class AccessGate {
 
   /** Bounds the streams of a standard gRPC service. Each kv service has limits of its own. */
   #bounded(handler: Handler): Handler {
-    const quota = new StreamQuota();
+    const quota = new StreamQuota(this.#parts.isRouter === true ? 'router' : 'node');
     const take = (call: AnyCall): KvError | undefined => {
       const connection = this.#parts.listener.connectionOf(call);
       return connection === undefined ? closed() : quota.take(connection, call);

@@ -1,8 +1,4 @@
-import type {
-  ServerWritableStream,
-  ServiceDefinition,
-  UntypedHandleCall,
-} from '@grpc/grpc-js';
+import type { ServerWritableStream, ServiceDefinition, UntypedHandleCall } from '@grpc/grpc-js';
 import { asKvError, KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
 import { authorOf } from '../../../core/security/caller.js';
@@ -25,7 +21,7 @@ import { Watches } from './watch-serving.js';
 
 /** Serves kv.v1.Admin on the listener. */
 export function addAdminService(env: ClientServiceEnv): Watches {
-  const watches = new Watches();
+  const watches = new Watches('node');
   const { admin } = env.facade;
   const handlers = ADMIN_METHODS.map((method): [string, UntypedHandleCall] => [
     method.name,

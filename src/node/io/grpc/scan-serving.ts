@@ -21,7 +21,8 @@ export function scanHandler(
   let streams = 0;
   return (call) => {
     if (streams >= SCAN_LIMITS.streams) {
-      call.emit('error', failure(new KvError('KV_OVERLOADED', 'the node has too many open scans')));
+      const message = `the ${env.facade.router === undefined ? 'node' : 'router'} has too many open scans`;
+      call.emit('error', failure(new KvError('KV_OVERLOADED', message)));
       return;
     }
     streams += 1;

@@ -6,11 +6,16 @@ import type { Inbound } from '../../security/io/tls-inbound.js';
 /** Bounds the open streams of one method, so that a single connection cannot take them all. */
 export class StreamQuota {
   readonly #ofConnection = new WeakMap<Inbound, number>();
+  readonly #holder: string;
   #open = 0;
+
+  constructor(holder: 'node' | 'router') {
+    this.#holder = holder;
+  }
 
   /** Counts a stream until it closes, or returns the error to refuse it with. */
   take(connection: Inbound, call: EventEmitter): KvError | undefined {
-    if (this.#open >= LIMITS.clientStreams) return tooMany('node');
+    if (this.#open >= LIMITS.clientStreams) return tooMany(this.#holder);
     if ((this.#ofConnection.get(connection) ?? 0) >= LIMITS.standardStreams)
       return tooMany('connection');
     this.#count(connection, 1);

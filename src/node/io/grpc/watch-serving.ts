@@ -18,6 +18,11 @@ type TickSource = Pick<ServedAdminCalls, 'watch'>;
 /** The open watch streams of a node or router. */
 export class Watches {
   readonly #open = new Set<WatchServing>();
+  readonly #holder: string;
+
+  constructor(holder: 'node' | 'router') {
+    this.#holder = holder;
+  }
 
   get size(): number {
     return this.#open.size;
@@ -25,7 +30,7 @@ export class Watches {
 
   serve(call: WatchCall, source: TickSource): void {
     if (this.#open.size >= LIMITS.watchStreams) {
-      const refusal = new KvError('KV_OVERLOADED', 'the node has too many open watches');
+      const refusal = new KvError('KV_OVERLOADED', `the ${this.#holder} has too many open watches`);
       call.emit('error', failure(refusal));
       return;
     }

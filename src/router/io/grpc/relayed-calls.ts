@@ -34,10 +34,15 @@ const asIs = (bytes: Buffer): Buffer => bytes;
  */
 export function addRelayedServices(env: DataServiceEnv, router: Router): Watches {
   const { describe, watch, ...admin } = AdminService;
-  const services: readonly ServiceDefinition[] = [admin, UsersService, SecurityService, RestoreService];
+  const services: readonly ServiceDefinition[] = [
+    admin,
+    UsersService,
+    SecurityService,
+    RestoreService,
+  ];
   for (const method of services.flatMap((service) => Object.values(service)))
     addRelayed(env, router, method);
-  const watches = new Watches();
+  const watches = new Watches('router');
   env.listener.server.addService(
     { describe, watch },
     {

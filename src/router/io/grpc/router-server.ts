@@ -46,6 +46,7 @@ export class RouterServer {
       clock,
       metrics,
       metadata: () => undefined,
+      isRouter: true,
       authenticator: security.authenticator,
       notStarted: () => router.refusal(),
       observer: undefined,
