@@ -8,6 +8,7 @@ import { Client, loginFailure } from './client.js';
 import { wordOf } from './data/commands/arguments.js';
 import type { DataCommands } from './data/data-commands.js';
 import { failureReply } from './data/failure-reply.js';
+import { replyBytes } from './data/run-steps.js';
 import { LISTENER_LIMITS } from './listener-limits.js';
 import { ReplyWriter } from './reply-writer.js';
 import { errorReply, isErrorReply, type ErrorReply, type Reply } from './reply.js';
@@ -49,7 +50,11 @@ export interface ConnectionContext {
 interface Slot {
   readonly sizeBytes: number;
   readonly startMs: number;
+  readonly command: Command | undefined;
   reply: Reply | undefined;
+  /** The estimated size of the reply, if it is large, and whether an error has replaced it. */
+  largeBytes: number;
+  isDropped: boolean;
 }
 
 const NO_LOGIN = 'NOAUTH Authentication required.';
@@ -61,7 +66,8 @@ const OVERSIZED = {
 /** What a connection may leave unread without a login, or while the listener is full. */
 const FEW_UNSENT_BYTES = 16 * 1024;
 const FIRST_REPLY_BYTES = 1024 * 1024;
-const COMMANDS_AT_ONCE_MIN = 16;
+/** A reply of this size is never dropped. */
+const SMALL_REPLY_BYTES = 16 * 1024;
 const STALL_CHECK_MS = 1_000;
 
 /** How long a draining connection may still start the commands that it has received. */
@@ -82,6 +88,8 @@ export class Connection {
   readonly #writer = new ReplyWriter();
   readonly #slots = new FifoQueue<Slot>();
   #slotBytes = 0;
+  /** The large replies that wait for an earlier one. */
+  #waitingBytes = 0;
   /** The size of recent replies. It limits how many commands run at once, to bound their memory. */
   #replyBytes = FIRST_REPLY_BYTES;
   /** A barrier that waits for the earlier replies. */
@@ -206,15 +214,20 @@ export class Connection {
     if (this.#held !== undefined) return running === 0;
     if (running >= LISTENER_LIMITS.unfinishedCommands) return false;
     if (this.#slotBytes >= LISTENER_LIMITS.unfinishedBytes) return false;
-    return (
-      running < COMMANDS_AT_ONCE_MIN || running * this.#replyBytes < LISTENER_LIMITS.unsentBytes
-    );
+    return running * this.#replyBytes < LISTENER_LIMITS.unsentBytes;
   }
 
   #isBackedUp(): boolean {
     const isListenerFull = this.#context.metrics.unsentBytes >= LISTENER_LIMITS.listenerUnsentBytes;
     const mayHoldFew = isListenerFull || !this.#client.hasLogin;
     return this.#unsentBytes >= (mayHoldFew ? FEW_UNSENT_BYTES : LISTENER_LIMITS.unsentBytes);
+  }
+
+  /** Whether running commands have brought far more than `#hasRoom` expected. */
+  #isOverfull(): boolean {
+    const heldBytes = this.#unsentBytes + this.#waitingBytes;
+    const isListenerFull = this.#context.metrics.unsentBytes >= LISTENER_LIMITS.listenerHeldBytes;
+    return heldBytes >= (isListenerFull ? FEW_UNSENT_BYTES : LISTENER_LIMITS.heldBytes);
   }
 
   /** Starts a command, or holds it if it is a barrier and earlier ones are running. */
@@ -231,7 +244,7 @@ export class Connection {
       this.#held = parsed;
       return;
     }
-    const slot = this.#addSlot(parsed.sizeBytes);
+    const slot = this.#addSlot(parsed.sizeBytes, named);
     metrics.received(slot.startMs, named?.name);
     client.lastCommandMs = slot.startMs;
     this.#isInBarrier = isBarrier;
@@ -339,24 +352,33 @@ export class Connection {
       });
   }
 
-  #addSlot(sizeBytes: number): Slot {
+  #addSlot(sizeBytes: number, command?: Command): Slot {
     const startMs = this.#context.listener.clock.monotonicMs();
-    const slot = { sizeBytes, startMs, reply: undefined };
+    const slot = { sizeBytes, startMs, command, reply: undefined, largeBytes: 0, isDropped: false };
     this.#slots.push(slot);
     this.#slotBytes += sizeBytes;
     return slot;
   }
 
   /** Records a result, and encodes the replies that are now in order. It starts no command. */
-  #finish(slot: Slot, reply: Reply): void {
+  #finish(slot: Slot, result: Reply): void {
     if (slot.reply !== undefined) return;
     const { listener, metrics } = this.#context;
+    const bytes = replyBytes(result);
+    if (bytes > SMALL_REPLY_BYTES) {
+      slot.largeBytes = bytes;
+      slot.isDropped = this.#isOverfull();
+      if (!slot.isDropped) this.#waitingBytes += bytes;
+    }
+    const reply = slot.isDropped ? droppedReply(slot.command) : result;
     slot.reply = reply;
     metrics.finished(listener.clock.monotonicMs() - slot.startMs);
     if (isErrorReply(reply)) metrics.failed(reply);
     for (let first = this.#slots.peek(); first?.reply !== undefined; first = this.#slots.peek()) {
       this.#slots.shift();
       this.#slotBytes -= first.sizeBytes;
+      if (first.isDropped) this.#replyBytes = Math.max(this.#replyBytes, first.largeBytes);
+      else this.#waitingBytes -= first.largeBytes;
       if (this.#isOpen) this.#encode(first.reply);
     }
     if (this.#slots.size === 0) this.#isInBarrier = false;
@@ -424,6 +446,13 @@ export class Connection {
     this.#context.listener.clients.delete(this.#client);
     this.#schedule();
   }
+}
+
+function droppedReply(command: Command | undefined): ErrorReply {
+  const outcome = command?.flags.includes('readonly') === true ? 'not_applied' : 'unknown';
+  const message =
+    'the reply was dropped because too many large replies are unread; pipeline fewer such commands';
+  return failureReply(new KvError('KV_OVERLOADED', message, { outcome }));
 }
 
 function tooLarge(what: string, maxBytes: number): ErrorReply {

@@ -22,6 +22,9 @@ export const LISTENER_LIMITS = {
   /** Many clients write a whole pipeline before they read, so these must be generous. */
   unsentBytes: 64 * MIB,
   listenerUnsentBytes: 256 * MIB,
+  /** Commands that have started can exceed those. Beyond these, errors replace large replies. */
+  heldBytes: 128 * MIB,
+  listenerHeldBytes: 512 * MIB,
   /** How long a connection that waits only for its client to read may make no progress. */
   stallMs: 60_000,
 } as const;

@@ -20,8 +20,8 @@ export const DATA_LIMITS = {
   /** A batch takes no further job after this much work or time. */
   batchWorkBytes: 32 * MIB,
   batchMs: 50,
-  /** The work after which a transaction lets other connections run. */
-  turnWorkBytes: 8 * MIB,
+  /** The time after which a transaction lets other connections run. */
+  turnMs: 10,
   /** The longest wait between two batches of a contended partition. */
   backoffMs: 200,
   /** The longest that a busy queue waits for more commands. */

@@ -17,6 +17,7 @@ import { stepOf, type Step, type Target } from './job.js';
 import type { DataOptions } from './partition-queues.js';
 import { replyBytes, replySizeRefusal } from './run-steps.js';
 import type { StepRunner } from './step-runner.js';
+import { Turn } from './turn.js';
 import { extendWatch, OTHER_DATABASE, type Watch } from './watch.js';
 
 /** A command of the table, and where it runs. */
@@ -230,7 +231,7 @@ export class DataSession {
     const end = (result: Reply[] | ErrorReply | 'changed'): void => {
       if (!Array.isArray(result)) done(replyOf(result));
       else if (steps.length === commands.length) done(result);
-      else void withLocalReplies(commands, result).then(done);
+      else void withLocalReplies(commands, result, new Turn(this.#options.clock)).then(done);
     };
     if (steps.length === 0 && watched.length === 0) end([]);
     else this.#runner.run({ login, namespace: home }, { steps, watched, done: end });
@@ -262,6 +263,7 @@ function replyOf(result: ErrorReply | 'changed'): Reply {
 async function withLocalReplies(
   commands: Transaction['commands'],
   replies: readonly Reply[],
+  turn: Turn,
 ): Promise<Reply> {
   const all: Reply[] = [];
   let next = 0;
@@ -276,6 +278,7 @@ async function withLocalReplies(
       bytes += replyBytes(reply);
       const error = replySizeRefusal(bytes);
       refusal = error && failureReply(error);
+      if (turn.isOver()) await turn.next();
     }
   }
   return all;

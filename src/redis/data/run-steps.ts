@@ -9,6 +9,7 @@ import type { Change, Draft } from './draft.js';
 import { failureReply } from './failure-reply.js';
 import { distinct, isOpen, type Job, type Step } from './job.js';
 import type { ScriptStep } from './script-step.js';
+import { Turn } from './turn.js';
 
 /** The reply of each step, a limit that the job broke, or the news that a script needs more keys. */
 export type StepsResult = Reply[] | KvError | 'missing-keys';
@@ -31,7 +32,7 @@ export function runCommand({ spec, args }: Step, draft: Draft): Reply {
 async function runSlowly(job: Job, draft: Draft, clock: Clock): Promise<StepsResult> {
   const replies: Reply[] = [];
   let bytes = 0;
-  let turnEnd: number = DATA_LIMITS.turnWorkBytes;
+  const turn = new Turn(clock);
   for (const step of job.steps) {
     const { script } = step;
     const reply =
@@ -43,10 +44,7 @@ async function runSlowly(job: Job, draft: Draft, clock: Clock): Promise<StepsRes
     bytes += replyBytes(reply);
     const refusal = replySizeRefusal(bytes) ?? writeSizeRefusal(draft);
     if (refusal !== undefined) return refusal;
-    if (draft.workBytes >= turnEnd) {
-      turnEnd = draft.workBytes + DATA_LIMITS.turnWorkBytes;
-      await new Promise<void>((resolve) => clock.after(0, resolve));
-    }
+    if (turn.isOver()) await turn.next();
     if (!isOpen(job)) break;
   }
   return replies;

@@ -6,7 +6,8 @@ import { DATA_COMMANDS } from './command-table.js';
 import { hasValidArity, keysOf, type Args } from './command.js';
 import { wordOf } from './commands/arguments.js';
 import type { Draft } from './draft.js';
-import { crossSlotReply } from './failure-reply.js';
+import { crossSlotReply, failureReply } from './failure-reply.js';
+import { replyBytes, replySizeRefusal } from './run-steps.js';
 import type { MissingKeys } from './script-step.js';
 
 const WRONG_ARITY = errorReply('ERR Wrong number of args calling command from script');
@@ -34,7 +35,11 @@ export function callFromScript(
     if (!equalBytes(partitionOf(key), own)) return crossSlotReply(own, key);
   }
   const missing = keys.filter((key) => !entries.has(byteText(key)));
-  return missing.length > 0 ? { kind: 'missing-keys', keys: missing } : draft.run(spec.apply, args);
+  if (missing.length > 0) return { kind: 'missing-keys', keys: missing };
+  const reply = draft.run(spec.apply, args);
+  // A read can name one value many times, and Lua gets a copy of each.
+  const refusal = replySizeRefusal(replyBytes(reply));
+  return refusal === undefined ? reply : failureReply(refusal);
 }
 
 /** TIME is the cluster's, so that scripts on all listeners agree on it. */

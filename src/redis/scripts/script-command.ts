@@ -6,16 +6,19 @@ import type { Scripts } from './scripts.js';
 
 /** Builds `SCRIPT`, which manages the cache of one listener. */
 export function scriptCommand(scripts: Scripts): ListenerCommand {
-  const load = async ({ args, client }: Call): Promise<Reply> => {
+  const load = async (call: Call): Promise<Reply> => {
+    const { args, client } = call;
+    // A new script can push others out of the cache, so this needs the same role as EVAL.
+    requireRole(call, 'read');
     const sha = await scripts.load(args[2]!, client.parts.session);
     return typeof sha === 'string' ? utf8Encode(sha) : sha;
   };
-  const flush = ({ args, client, listener }: Call): Reply => {
+  const flush = (call: Call): Reply => {
+    const { args } = call;
     if (args.length > 3 || (args.length === 3 && !['sync', 'async'].includes(wordOf(args[2]!))))
       return errorReply('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
     // All users share the cache, so a reader must not empty it.
-    const refusal = client.login.refusal('write', listener.namespaces[client.database]!);
-    if (refusal !== undefined) throw refusal;
+    requireRole(call, 'write');
     scripts.flush();
     return OK;
   };
@@ -30,4 +33,10 @@ export function scriptCommand(scripts: Scripts): ListenerCommand {
     // A script stops by itself, and never makes the server busy.
     { name: 'kill', arity: 2, run: () => errorReply('NOTBUSY No scripts in execution right now.') },
   ]);
+}
+
+/** @throws KvError if the caller lacks the role in the selected database */
+function requireRole({ client, listener }: Call, action: 'read' | 'write'): void {
+  const refusal = client.login.refusal(action, listener.namespaces[client.database]!);
+  if (refusal !== undefined) throw refusal;
 }

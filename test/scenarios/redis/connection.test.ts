@@ -2,6 +2,9 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { ScannedKey } from '../../../src/core/scan/scan-messages.js';
 import type { Login } from '../../../src/env/login.js';
+import { scriptCommand } from '../../../src/redis/scripts/script-command.js';
+import { Scripts } from '../../../src/redis/scripts/scripts.js';
+import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { MemoryListener, overriding } from '../../support/redis/memory-client.js';
 import { bytesOf, encode, textOf } from '../../support/redis/resp.js';
@@ -124,6 +127,31 @@ describe('a client that does not read', () => {
     expect([client.state, unsent(listener)]).toEqual(['destroyed', 0]);
   });
 
+  it('gets errors in place of large replies that far exceed the limit', async () => {
+    const { listener, client, release } = withSlowKey();
+    await client.pipeline(repeated(100, 'GET a'));
+    client.setReading(false);
+    client.send(['GET slow', ...repeated(200, 'GET large'), 'GETEX large', 'GET a']);
+    await cluster.scheduler.advance(50);
+    release();
+    await cluster.scheduler.advance(50);
+    expect(unsent(listener)).toBeLessThan(130 * MIB);
+    expect(listener.metrics.value('kv_redis_errors_total', { code: 'KV_OVERLOADED' })).toBe(72);
+    expect(client.state).toBe('open');
+    client.connection.destroy();
+  });
+
+  it('cannot take the listener far beyond its limit with many connections', async () => {
+    const listener = new MemoryListener(cluster, 'n1');
+    for (const client of Array.from({ length: 12 }, () => listener.connect())) {
+      client.setReading(false);
+      client.send(repeated(60, 'GET large'));
+    }
+    await cluster.scheduler.advance(50);
+    expect(unsent(listener)).toBeLessThan(530 * MIB);
+    listener.server.close();
+  });
+
   it('may leave little unread without a login', async () => {
     const listener = new MemoryListener(cluster, 'n1');
     const client = listener.connect(() => {
@@ -150,6 +178,33 @@ describe('a client that does not read', () => {
     second?.connection.destroy();
     await cluster.scheduler.advance(1_100);
     expect(first?.isServerReading).toBe(true);
+  });
+});
+
+describe('the script cache', () => {
+  it.each([
+    { role: 'no role', may: [], refused: ['read', 'write'], exists: 0 },
+    { role: 'a reader', may: ['read'], refused: ['write'], exists: 1 },
+    { role: 'a writer', may: ['read', 'write'], refused: [], exists: 0 },
+  ])('checks LOAD and FLUSH for $role', async ({ may, refused, exists }) => {
+    const sha = 'a'.repeat(40);
+    const scripts = new Scripts({
+      clock: cluster.at('n1').process,
+      log: new LogRecorder().logger('test'),
+      metrics: new MetricsRecorder(),
+      runner: { run: async () => ({ kind: 'stopped', reason: 'busy' }), close: async () => {} },
+      sha1: () => sha,
+    });
+    const listener = new MemoryListener(cluster, 'n1', { commands: [scriptCommand(scripts)] });
+    const audited: string[] = [];
+    const refusal: Login['refusal'] = (action) => {
+      if (may.some((one) => one === action)) return undefined;
+      audited.push(action);
+      return new KvError('KV_FORBIDDEN', 'missing role');
+    };
+    const client = listener.connect(() => overriding(listener.openLogin(), { refusal }));
+    await client.pipeline(['SCRIPT LOAD return', 'SCRIPT FLUSH']);
+    expect([audited, Number(scripts.has(bytesOf(sha)))]).toEqual([refused, exists]);
   });
 });
 

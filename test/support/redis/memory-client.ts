@@ -2,7 +2,7 @@ import { Caller } from '../../../src/core/security/caller.js';
 import type { Login } from '../../../src/env/login.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import type { Connection } from '../../../src/redis/connection.js';
-import { RedisServer } from '../../../src/redis/redis-server.js';
+import { RedisServer, type RedisServerParts } from '../../../src/redis/redis-server.js';
 import type { RedisSettings } from '../../../src/redis/server/listener.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
@@ -10,6 +10,7 @@ import type { BootedCluster } from '../cluster/booted-cluster.js';
 import { bytesOf, encode, ReplyDecoder, type Decoded } from './resp.js';
 
 type Command = string | readonly string[];
+type ListenerOptions = Partial<RedisSettings> & Pick<RedisServerParts, 'commands'>;
 
 /** A listener on a simulated node. */
 export class MemoryListener {
@@ -18,7 +19,7 @@ export class MemoryListener {
   readonly metrics = new MetricsRecorder();
   readonly openLogin: () => Login;
 
-  constructor(cluster: BootedCluster, name: string, given: Partial<RedisSettings> = {}) {
+  constructor(cluster: BootedCluster, name: string, { commands, ...given }: ListenerOptions = {}) {
     const { node, process: clock } = cluster.at(name);
     const settings = { namespace: 'redis', timeoutMs: 2_500, isStrict: false, ...given };
     const env = { clock, random: new SeededRandom(Number(name.slice(1))) };
@@ -29,6 +30,7 @@ export class MemoryListener {
     this.server = new RedisServer({
       ...env,
       settings,
+      commands,
       release: '0.0.0',
       metrics: this.metrics,
       log: new LogRecorder().logger('test'),

@@ -146,9 +146,13 @@ export function delifeq(draft: Draft, args: Args): Reply {
 }
 
 export function mget(draft: Draft, args: Args): Reply {
+  // It takes a walk over all fields to recognize a hash, and a key may be named many times.
+  const strings = new Map<Uint8Array, Uint8Array | null>();
   return args.slice(1).map((key) => {
-    const entry = draft.get(key);
-    return (entry && stringIn(entry.stored)) ?? null;
+    const stored = draft.get(key)?.stored;
+    if (stored === undefined) return null;
+    if (!strings.has(stored)) strings.set(stored, stringIn(stored) ?? null);
+    return strings.get(stored) ?? null;
   });
 }
 

@@ -1,0 +1,23 @@
+import type { Clock } from '../../env/clock.js';
+import { DATA_LIMITS } from './data-limits.js';
+
+/** The time for which a transaction may hold the event loop. */
+export class Turn {
+  readonly #clock: Clock;
+  #endMs: number;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#endMs = clock.monotonicMs() + DATA_LIMITS.turnMs;
+  }
+
+  isOver(): boolean {
+    return this.#clock.monotonicMs() >= this.#endMs;
+  }
+
+  /** Lets other connections run, and starts the next turn. */
+  async next(): Promise<void> {
+    await new Promise<void>((resolve) => this.#clock.after(0, resolve));
+    this.#endMs = this.#clock.monotonicMs() + DATA_LIMITS.turnMs;
+  }
+}
