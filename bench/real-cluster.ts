@@ -48,7 +48,11 @@ export interface RealCluster {
 export async function startRealCluster(
   count: number,
   launcher = LAUNCHER,
-  { secure = false, keptIn, redis = false }: { readonly secure?: boolean; readonly keptIn?: string; readonly redis?: boolean } = {},
+  {
+    secure = false,
+    keptIn,
+    redis = false,
+  }: { readonly secure?: boolean; readonly keptIn?: string; readonly redis?: boolean } = {},
 ): Promise<RealCluster> {
   const dir = keptIn ?? mkdtempSync(join(tmpdir(), 'kv-bench-'));
   const nodes = new Map<string, StartedNode>();
@@ -131,7 +135,10 @@ async function startServer(command: readonly string[], path: string): Promise<St
       throw new Error(`${name} did not start`);
     await sleep(20);
   }
-  const { listen, redis } = JSON.parse(readFileSync(ready, 'utf8')) as { listen: string; redis?: string };
+  const { listen, redis } = JSON.parse(readFileSync(ready, 'utf8')) as {
+    listen: string;
+    redis?: string;
+  };
   const [host = '', port = ''] = listen.split(':');
   const redisPort = redis === undefined ? undefined : Number(redis.split(':')[1]);
   return { child, endpoint: { host, port: Number(port) }, redisPort };

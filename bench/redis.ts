@@ -42,14 +42,23 @@ async function casesOf(mode: Mode, cluster: RealCluster, kv: KvClient): Promise<
     defaultLevel: mode === 'serial' ? mode : 'quorum',
   };
   await kv.askAny((node, ms) => node.changeNamespace({ action: 'create', namespace }, ms));
-  const listeners = await Promise.all(cluster.redisPorts.map((port) => PipelinedClient.connect(port)));
+  const listeners = await Promise.all(
+    cluster.redisPorts.map((port) => PipelinedClient.connect(port)),
+  );
   for (const listener of listeners) {
     await listener.call('SELECT', mode === 'serial' ? '0' : '1');
     await listener.call('SET', 'ready', '1');
   }
-  await kv.putMany(Array.from({ length: KEYS }, (_, n) => [keyOf(n), VALUE_BYTES]), options);
+  await kv.putMany(
+    Array.from({ length: KEYS }, (_, n) => [keyOf(n), VALUE_BYTES]),
+    options,
+  );
   const { pids } = cluster;
-  const library = (name: string, operate: Case['operate']): Case => ({ name: `${mode} ${name}`, pids, operate });
+  const library = (name: string, operate: Case['operate']): Case => ({
+    name: `${mode} ${name}`,
+    pids,
+    operate,
+  });
   const command = (against: string, words: (n: number) => readonly string[]): Case => ({
     name: `${mode} ${words(0)[0]}`,
     against: `${mode} ${against}`,
@@ -73,7 +82,9 @@ async function casesOf(mode: Mode, cluster: RealCluster, kv: KvClient): Promise<
 
 /** WAIT blocks its connection, so each writer has its own. Readers share one. */
 async function peerCasesOf({ name, port, servers }: SyncedRedis): Promise<readonly Case[]> {
-  const clients = await Promise.all(Array.from({ length: IN_FLIGHT }, () => PipelinedClient.connect(port)));
+  const clients = await Promise.all(
+    Array.from({ length: IN_FLIGHT }, () => PipelinedClient.connect(port)),
+  );
   const shared = clients[0]!;
   await Promise.all(Array.from({ length: KEYS }, (_, n) => shared.call('SET', keyOf(n), VALUE)));
   const set: Case['operate'] = async (n, worker) => {
@@ -87,7 +98,12 @@ async function peerCasesOf({ name, port, servers }: SyncedRedis): Promise<readon
   const { pids } = servers;
   return [
     { name: `${name} SET, WAIT 1`, against: 'serial SET', pids, operate: set },
-    { name: `${name} GET`, against: 'serial GET', pids, operate: (n) => shared.call('GET', keyOf(n)) },
+    {
+      name: `${name} GET`,
+      against: 'serial GET',
+      pids,
+      operate: (n) => shared.call('GET', keyOf(n)),
+    },
   ];
 }
 
@@ -97,7 +113,11 @@ function median(numbers: readonly number[]): number {
 }
 
 /** Runs the cases in turn. The first two turns only warm the processes up. */
-async function measure(cases: readonly Case[], turns: number, durationMs: number): Promise<object[]> {
+async function measure(
+  cases: readonly Case[],
+  turns: number,
+  durationMs: number,
+): Promise<object[]> {
   const rounds = new Map<string, Round[]>(cases.map(({ name }) => [name, []]));
   for (let turn = -2; turn < turns; turn++)
     for (const { name, pids, operate } of cases) {
@@ -130,7 +150,8 @@ async function main(): Promise<void> {
   const durationMs = 1_000 * positiveOf('--seconds', flags.seconds);
   const turns = positiveOf('--rounds', flags.rounds);
   const peer = await startSyncedRedis();
-  if (peer === undefined) process.stderr.write('Redis is skipped: run scripts/install-redis-tools.sh\n');
+  if (peer === undefined)
+    process.stderr.write('Redis is skipped: run scripts/install-redis-tools.sh\n');
   const cluster = await startRealCluster(3, undefined, { redis: true });
   const kv = cluster.client();
   try {

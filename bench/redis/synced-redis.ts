@@ -5,7 +5,11 @@ import { fileURLToPath } from 'node:url';
 import { freePorts, Servers } from '../peers/contender.js';
 
 const INSTALLED = '../../.cache/redis-tools/conda/bin/valkey-server';
-const PROGRAMS = ['redis-server', 'valkey-server', fileURLToPath(new URL(INSTALLED, import.meta.url))];
+const PROGRAMS = [
+  'redis-server',
+  'valkey-server',
+  fileURLToPath(new URL(INSTALLED, import.meta.url)),
+];
 
 /** A primary and two replicas, each of which syncs every write. */
 export interface SyncedRedis {

@@ -36,7 +36,8 @@ export function variableNotes(env: Variables, endpoint: string | undefined): rea
   if (endpoint === undefined && env['KV_ENDPOINTS']?.trim() === '')
     notes.push('KV_ENDPOINTS is set but empty: using the default endpoint 127.0.0.1:7400');
   for (const [name, text = ''] of Object.entries(env)) {
-    const isOther = !name.startsWith('KV_') || name.startsWith(variableOf('')) || name.startsWith(ROUTER_PREFIX);
+    const isOther =
+      !name.startsWith('KV_') || name.startsWith(variableOf('')) || name.startsWith(ROUTER_PREFIX);
     if (isOther || CLI_VARIABLES.includes(name) || text.trim() === '' || isOfService(name, text))
       continue;
     const suggestion = nearest(name, CLI_VARIABLES);

@@ -1,5 +1,5 @@
 import { KvError } from '../core/errors.js';
-import { Flights, type Land, type Passenger } from '../core/flights.js';
+import { Flights, type Land, type Passenger } from '../env/flights.js';
 import { LIMITS } from '../core/limits.js';
 import { resultValueBytes, type ClientResult, type KeyRead } from '../core/operations.js';
 import type { Timer } from '../env/clock.js';

@@ -11,6 +11,7 @@ import { endOf, mainPid, outputOf } from './sandbox.js';
 import { commandsOf, expectCluster, expectRouter, Site, stop } from './site.js';
 import { Machine, unitSetting } from './systemd.js';
 import { tool } from './tools.js';
+import { defined } from '../support/defined.js';
 
 /** Long enough for a build that cannot reuse `dist/` or npm's cache. */
 const BUILD_MS = 600_000;
@@ -97,7 +98,9 @@ describe('the Kubernetes manifests', () => {
       const selectors = text.match(/(?<="(?:selector|matchLabels)":)\{[^{}]*\}/g);
       expect(new Set(selectors)).toEqual(new Set([JSON.stringify(labels)]));
       const targets = text.match(/(?<="targetPort":")\w+/g);
-      expect(container.ports.map(({ name }) => name)).toEqual(expect.arrayContaining(targets!));
+      expect(container.ports.map(({ name }) => name)).toEqual(
+        expect.arrayContaining(defined(targets)),
+      );
       expect(image.ports).toEqual(
         expect.arrayContaining(container.ports.map((one) => one.containerPort)),
       );

@@ -1,7 +1,7 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SocketClient } from '../drills/redis/socket-client.js';
+import { SocketClient } from '../support/redis/socket-client.js';
 import { DASHBOARD, PANEL_QUERIES } from '../support/docs/grafana-dashboard.js';
 import { RealCluster } from '../support/processes/real-cluster.js';
 import { FAST_GOSSIP, type RealNode } from '../support/processes/real-node.js';

@@ -7,6 +7,7 @@ import { Stage } from '../support/processes/stage.js';
 import { ROOT, type StagedProcess } from '../support/processes/staged-process.js';
 import { RawClient } from './raw-client.js';
 import { tool } from './tools.js';
+import { defined } from '../support/defined.js';
 
 /**
  * Each program has a worker for a node, one for a router and one for the node that dies. It prints
@@ -87,8 +88,18 @@ beforeAll(async () => {
   reader = await RawClient.connect(Number(live));
   expect(await reader.pipeline([['SET', 'first', '1']])).toEqual(['+OK']);
   for (const [name, command] of Object.entries(PROGRAMS))
-    programs.set(name, stage.run([...command(), live!, routed!, dying!]));
-  cli = stage.run([tool('redis-cli'), '-p', live!, '-r', '-1', '-i', '0.04', 'incr', 'visits']);
+    programs.set(name, stage.run([...command(), defined(live), defined(routed), defined(dying)]));
+  cli = stage.run([
+    tool('redis-cli'),
+    '-p',
+    defined(live),
+    '-r',
+    '-1',
+    '-i',
+    '0.04',
+    'incr',
+    'visits',
+  ]);
 
   await progress(['0', '1', DYING]);
   const { process, ready } = cluster.node('n3');
@@ -106,7 +117,7 @@ afterAll(() => stage.clear());
 
 describe('while a node is killed and restarted', () => {
   it.each(NAMES)('%s loses no acknowledged write', async (name) => {
-    const keys = events(name, 'set').map(([, key]) => key!);
+    const keys = events(name, 'set').map(([, key]) => defined(key));
     expect(await valuesOf(keys)).toEqual(keys);
   });
 

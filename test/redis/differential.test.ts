@@ -8,6 +8,7 @@ import { unusedAddress } from '../support/processes/unused-address.js';
 import { RandomCommands, type Command } from './random-commands.js';
 import { RawClient, type RawReply } from './raw-client.js';
 import { tool } from './tools.js';
+import { defined } from '../support/defined.js';
 
 const FIRST_SEED = Number(process.env['PROPERTY_SEED'] ?? 1);
 const SEEDS = [0, 1, 2, 3].map((n) => FIRST_SEED + n);
@@ -50,7 +51,7 @@ function aligned(command: Command, reply: RawReply, expected: RawReply | undefin
   const [time, other] = [reply, expected].map((text) =>
     /^:\d+$/.test(text) ? Number(text.slice(1)) : NaN,
   );
-  return Math.abs(time! - other!) <= slack ? expected : reply;
+  return Math.abs(defined(time) - defined(other)) <= slack ? expected : reply;
 }
 
 /** Aligns the replies to a pipeline, including those in the reply to EXEC. */
@@ -71,7 +72,7 @@ describe.each([2, 3])('in RESP%i, random commands', (version) => {
   it.each(SEEDS)('get the replies of Valkey with seed %i', async (seed) => {
     const [kv, valkey] = await Promise.all(ports.map((port) => RawClient.connect(port)));
     const both = (commands: readonly Command[]): Promise<[RawReply[], RawReply[]]> =>
-      Promise.all([kv!.pipeline(commands), valkey!.pipeline(commands)]);
+      Promise.all([defined(kv).pipeline(commands), defined(valkey).pipeline(commands)]);
     await both([['HELLO', `${version}`], ['FLUSHALL']]);
     const random = new RandomCommands(seed * 10 + version);
     const differences: string[] = [];

@@ -1,5 +1,9 @@
 import type { Interfaces } from '@oclif/core';
-import { gatherSettings, NODE_SCHEMA, type RawSettings } from '../../node/io/config/gather-settings.js';
+import {
+  gatherSettings,
+  NODE_SCHEMA,
+  type RawSettings,
+} from '../../node/io/config/gather-settings.js';
 import {
   NODE_SETTINGS,
   variableOf,

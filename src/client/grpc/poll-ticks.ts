@@ -23,7 +23,11 @@ export interface TickPosition {
 /** Polls for ticks. Each poll waits until the previous tick is consumed and the interval is over. */
 export async function* pollTicks(
   caller: AdminCaller,
-  options: TickPosition & { readonly clock: Clock; readonly intervalMs: number; readonly complete?: boolean | undefined },
+  options: TickPosition & {
+    readonly clock: Clock;
+    readonly intervalMs: number;
+    readonly complete?: boolean | undefined;
+  },
   signal: AbortSignal,
 ): AsyncGenerator<WatchTick> {
   const { clock, intervalMs } = options;

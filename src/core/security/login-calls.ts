@@ -14,14 +14,14 @@ export interface LoginRequest {
   readonly refused?: { readonly namespace: string; readonly isWrite: boolean } | undefined;
 }
 
-export interface CheckedLogin {
+interface CheckedLogin {
   readonly epoch: number;
   /** Empty if the password was not accepted. */
   readonly proof: string;
   readonly rights: Rights;
 }
 
-export interface RecheckRequest {
+interface RecheckRequest {
   readonly proofs: readonly string[];
   readonly anonymousClients: readonly AnonymousClient[];
 }

@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import type { Passenger } from '../../core/flights.js';
+import type { Passenger } from '../../env/flights.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { OperationTimer, type OperationTimers, type Timed } from './operation-timers.js';
 

@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import { Flights, type Land } from '../../core/flights.js';
+import { Flights, type Land } from '../../env/flights.js';
 import type { KeyHeat } from '../../core/hot/key-heat.js';
 import { LIMITS } from '../../core/limits.js';
 import { digestOf } from '../../core/version/record-codec.js';

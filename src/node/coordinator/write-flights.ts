@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import { Flights, type Land } from '../../core/flights.js';
+import { Flights, type Land } from '../../env/flights.js';
 import { LIMITS } from '../../core/limits.js';
 import { REPORTS_NEW_SINCE } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';

@@ -106,8 +106,13 @@ export class PartitionQueue {
     if (!isIdle) void this.#drain();
   }
 
+  #hasJobs(): boolean {
+    this.#prune();
+    return this.#jobs.length > 0;
+  }
+
   async #drain(): Promise<void> {
-    for (this.#prune(); this.#jobs.length > 0; this.#prune()) {
+    while (this.#hasJobs()) {
       this.#timer?.cancel();
       this.#timer = undefined;
       this.#setTimer(this.#jobs[0]!);
@@ -162,7 +167,10 @@ export class PartitionQueue {
     const deadlineMs = jobs[jobs.length - 1]!.deadlineMs - REQUEST_MARGIN * timeoutMs;
     const isContended = this.#conflicts > 0;
     const end = await new Batch(jobs, { clock, mode, deadlineMs, isContended }).run();
-    if (end.kind === 'needs-namespace') return await this.#createNamespace(jobs);
+    if (end.kind === 'needs-namespace') {
+      await this.#createNamespace(jobs);
+      return;
+    }
     const tookMs = Math.max(1, clock.monotonicMs() - startMs);
     const answered = jobs.filter((job) => !isOpen(job)).length;
     const hasWritten = end.kind === 'written' || end.kind === 'committed';

@@ -75,8 +75,9 @@ export function groupsOf(steps: readonly Step[]): Group[] {
       filling.set(partition, { group, bytes: work.bytes });
     }
   }
-  if (keyless.pieces.length > 0) (groups[0] ??= []).push(keyless);
-  return groups;
+  if (keyless.pieces.length === 0) return groups;
+  const [first = [], ...others] = groups;
+  return [[...first, keyless], ...others];
 }
 
 function workOf(steps: readonly Step[]): {

@@ -14,7 +14,10 @@ export function serveSocket(server: RedisServer, socket: Socket, logIn: LogIn): 
     address: formatAddress({ host: socket.remoteAddress ?? '?', port: socket.remotePort ?? 0 }),
     localAddress: formatAddress({ host: socket.localAddress ?? '?', port: socket.localPort ?? 0 }),
     write: (bytes, sent) => void socket.write(bytes, sent),
-    setReading: (isReading) => void (isReading ? socket.resume() : socket.pause()),
+    setReading: (isReading) => {
+      if (isReading) socket.resume();
+      else socket.pause();
+    },
     end: () => {
       socket.resume().end();
       linger = setTimeout(() => socket.destroy(), LINGER_MS);

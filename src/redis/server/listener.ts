@@ -17,7 +17,7 @@ export interface RedisSettings {
 }
 
 /** What a listener has done since it started. */
-export interface ListenerCounts {
+interface ListenerCounts {
   connections: number;
   rejectedConnections: number;
   commands: number;

@@ -10,7 +10,12 @@ import {
 } from '../../node/io/config/gather-settings.js';
 import { DEFAULT_LISTEN, httpListenOf, type NodeConfig } from '../../node/io/config/node-config.js';
 import { ROUTER_PREFIX, type Setting } from '../../node/io/config/node-settings.js';
-import { isWrong, parseSetting, wholeNumber, type Wrong } from '../../node/io/config/setting-values.js';
+import {
+  isWrong,
+  parseSetting,
+  wholeNumber,
+  type Wrong,
+} from '../../node/io/config/setting-values.js';
 import { REDIS_SETTINGS, redisConfig } from '../../node/io/redis/redis-settings.js';
 import { parseDuration } from '../../stdx/duration.js';
 import { ROUTER_LIMITS } from '../router-limits.js';
@@ -31,18 +36,81 @@ const DRAIN_DELAY_MAX_MS = 300_000;
 
 /** The single source for a router's flags, environment variables, file keys and their help. */
 const ROUTER_SETTINGS = [
-  { name: 'join', value: 'list', helpValue: 'HOST:PORT,..', help: 'client addresses of some nodes; required' },
-  { name: 'listen', value: 'text', helpValue: 'HOST:PORT', fallback: '127.0.0.1:7400', help: 'client address; port 0 picks free ports' },
-  { name: 'http-listen', value: 'text', helpValue: 'HOST:PORT', fallback: 'port + 2000', help: '/metrics, /livez and /readyz' },
+  {
+    name: 'join',
+    value: 'list',
+    helpValue: 'HOST:PORT,..',
+    help: 'client addresses of some nodes; required',
+  },
+  {
+    name: 'listen',
+    value: 'text',
+    helpValue: 'HOST:PORT',
+    fallback: '127.0.0.1:7400',
+    help: 'client address; port 0 picks free ports',
+  },
+  {
+    name: 'http-listen',
+    value: 'text',
+    helpValue: 'HOST:PORT',
+    fallback: 'port + 2000',
+    help: '/metrics, /livez and /readyz',
+  },
   ...REDIS_SETTINGS,
-  { name: 'workers', value: 'text', helpValue: 'N', fallback: '1', help: 'processes that share the ports, 1 to 64, or auto for one per core' },
-  { name: 'tls-dir', value: 'text', helpValue: 'DIR', help: "holds the router's certificate, its key and ca.crt" },
-  { name: 'cluster-id', value: 'text', helpValue: 'ID', fallback: 'that of --join', help: 'serve only this cluster' },
-  { name: 'dc', value: 'text', helpValue: 'NAME', fallback: 'that of the first node in --join', help: 'data centre to prefer, and to count for local- levels' },
-  { name: 'drain-delay', value: 'text', helpValue: 'DURATION', fallback: '5s', help: 'keep serving this long after SIGTERM, while health checks fail' },
-  { name: 'ready-file', value: 'text', helpValue: 'FILE', help: 'write the bound addresses to this JSON file once ready' },
-  { name: 'log-level', value: 'text', helpValue: 'LEVEL', fallback: 'info', help: 'debug, info, warn or error; reloaded on SIGHUP' },
-  { name: 'log-format', value: 'text', helpValue: 'FORMAT', fallback: 'auto', help: 'json, pretty or auto (pretty on a terminal)' },
+  {
+    name: 'workers',
+    value: 'text',
+    helpValue: 'N',
+    fallback: '1',
+    help: 'processes that share the ports, 1 to 64, or auto for one per core',
+  },
+  {
+    name: 'tls-dir',
+    value: 'text',
+    helpValue: 'DIR',
+    help: "holds the router's certificate, its key and ca.crt",
+  },
+  {
+    name: 'cluster-id',
+    value: 'text',
+    helpValue: 'ID',
+    fallback: 'that of --join',
+    help: 'serve only this cluster',
+  },
+  {
+    name: 'dc',
+    value: 'text',
+    helpValue: 'NAME',
+    fallback: 'that of the first node in --join',
+    help: 'data centre to prefer, and to count for local- levels',
+  },
+  {
+    name: 'drain-delay',
+    value: 'text',
+    helpValue: 'DURATION',
+    fallback: '5s',
+    help: 'keep serving this long after SIGTERM, while health checks fail',
+  },
+  {
+    name: 'ready-file',
+    value: 'text',
+    helpValue: 'FILE',
+    help: 'write the bound addresses to this JSON file once ready',
+  },
+  {
+    name: 'log-level',
+    value: 'text',
+    helpValue: 'LEVEL',
+    fallback: 'info',
+    help: 'debug, info, warn or error; reloaded on SIGHUP',
+  },
+  {
+    name: 'log-format',
+    value: 'text',
+    helpValue: 'FORMAT',
+    fallback: 'auto',
+    help: 'json, pretty or auto (pretty on a terminal)',
+  },
 ] as const satisfies readonly Setting[];
 
 type Name = (typeof ROUTER_SETTINGS)[number]['name'];

@@ -82,7 +82,8 @@ class Primary {
     this.#config = config;
     this.#log = log;
     this.#release = release;
-    this.workers = config.workers === 1 ? new OwnWorker(config, context) : new WorkerPool(config, context);
+    this.workers =
+      config.workers === 1 ? new OwnWorker(config, context) : new WorkerPool(config, context);
     this.#metrics.gaugeFrom(
       { name: 'kv_router_ready', help: "1 while a router's health checks pass." },
       () => Number(this.#unready() === undefined),
@@ -92,7 +93,10 @@ class Primary {
       () => this.workers.statuses().length,
     );
     this.#metrics.counterFrom(
-      { name: 'kv_router_worker_restarts_total', help: 'Workers that a router replaced after they ended.' },
+      {
+        name: 'kv_router_worker_restarts_total',
+        help: 'Workers that a router replaced after they ended.',
+      },
       () => this.workers.restarts,
     );
   }
@@ -116,7 +120,9 @@ class Primary {
     this.#phase = 'listening';
     const facts = this.#facts();
     const redis = facts.redis === undefined ? '' : `, Redis clients on ${facts.redis}`;
-    this.#log.info(`listening for clients on ${facts.listen}${redis}, http on ${facts.http}`, { ...facts });
+    this.#log.info(`listening for clients on ${facts.listen}${redis}, http on ${facts.http}`, {
+      ...facts,
+    });
     this.#announce();
   }
 

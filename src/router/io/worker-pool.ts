@@ -121,7 +121,8 @@ export class WorkerPool implements Workers {
     worker.on('message', (message: FromWorker) => this.#receive(member, message));
     worker.on('error', (error) => {
       // A message to a dying worker fails too, but that one has an exit.
-      if (worker.process.pid === undefined) this.#ended(member, `could not start: ${error.message}`);
+      if (worker.process.pid === undefined)
+        this.#ended(member, `could not start: ${error.message}`);
     });
     worker.process.once('close', (code, signal) => {
       this.#ended(member, signal === null ? `exited with code ${code ?? 0}` : `ended by ${signal}`);
@@ -142,7 +143,8 @@ export class WorkerPool implements Workers {
         return;
       case 'log': {
         const line = `${message.level} ${JSON.stringify(message.fields?.['code'])}`;
-        if (line !== this.#lastLine) this.#context.log[message.level](message.message, message.fields);
+        if (line !== this.#lastLine)
+          this.#context.log[message.level](message.message, message.fields);
         this.#lastLine = line;
         return;
       }
@@ -198,7 +200,9 @@ export class WorkerPool implements Workers {
     const count = this.#restartsMs.length;
     if (count > RESTARTS.perWorker * this.#config.workers) {
       const message = `workers ended ${count} times within a minute, last because: ${error.message}`;
-      void this.#stop().then(() => failed(new KvError(error.code, message, { hints: error.hints })));
+      void this.#stop().then(() =>
+        failed(new KvError(error.code, message, { hints: error.hints })),
+      );
       return;
     }
     log.error(`${error.message}; starting another worker`);
@@ -222,7 +226,8 @@ export class WorkerPool implements Workers {
 
   #sendReport(): void {
     const report = this.#context.report();
-    if (report !== undefined) for (const member of this.#members) send(member, { kind: 'report', report });
+    if (report !== undefined)
+      for (const member of this.#members) send(member, { kind: 'report', report });
   }
 }
 
@@ -234,7 +239,9 @@ function send({ worker }: Member, message: ToWorker): void {
 function sum(workers: readonly MetricValues[]): ReturnType<typeof AggregatorRegistry.aggregate> {
   return AggregatorRegistry.aggregate(
     workers.map((values) =>
-      values.map((one) => (one.name.endsWith('_timestamp_seconds') ? { ...one, aggregator: 'min' } : one)),
+      values.map((one) =>
+        one.name.endsWith('_timestamp_seconds') ? { ...one, aggregator: 'min' } : one,
+      ),
     ),
   );
 }

@@ -28,9 +28,19 @@ export type ToWorker =
 /** A message from a worker to the primary process. */
 export type FromWorker =
   | { readonly kind: 'hello' }
-  | { readonly kind: 'failed'; readonly code: ErrorCode; readonly message: string; readonly hints: readonly string[] }
+  | {
+      readonly kind: 'failed';
+      readonly code: ErrorCode;
+      readonly message: string;
+      readonly hints: readonly string[];
+    }
   | { readonly kind: 'status'; readonly status: WorkerStatus }
-  | { readonly kind: 'log'; readonly level: 'info' | 'error'; readonly message: string; readonly fields: LogFields | undefined }
+  | {
+      readonly kind: 'log';
+      readonly level: 'info' | 'error';
+      readonly message: string;
+      readonly fields: LogFields | undefined;
+    }
   | { readonly kind: 'metrics'; readonly values: MetricValues };
 
 /**

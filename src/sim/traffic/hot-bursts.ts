@@ -66,7 +66,8 @@ export class HotBursts {
     const writingVolleys = 1 + (random.nextU32() % VOLLEYS);
     let atMs = 0;
     for (let volley = 0; volley < VOLLEYS; volley++) {
-      atMs += random.nextFloat() ** 2 * GAP_MAX_MS;
+      const draw = random.nextFloat();
+      atMs += draw * draw * GAP_MAX_MS;
       this.#volley(key, atMs, volley < writingVolleys);
     }
   }

@@ -83,7 +83,8 @@ export class RouterOperator {
     const { world, random } = this.#parts;
     this.#undo.set(name, this.#begin(name, kind));
     // Most faults are short.
-    world.cluster.scheduler.after(random.nextFloat() ** 2 * FAULT_MAX_MS, () => {
+    const draw = random.nextFloat();
+    world.cluster.scheduler.after(draw * draw * FAULT_MAX_MS, () => {
       this.#heal(name);
       this.#scheduleFault(name);
     });

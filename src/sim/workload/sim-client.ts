@@ -1,6 +1,6 @@
 import type { ReadResult, WriteResult } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
-import { isWrite, type ClientRequest } from '../../core/operations.js';
+import type { ClientRequest } from '../../core/operations.js';
 import type { Random } from '../../env/random.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import type { EndedOperation } from '../data-centres/ended-operation.js';

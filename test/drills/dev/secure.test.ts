@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Stage } from '../../support/processes/stage.js';
 import { endLocalCluster, gone, processesOf, recordedState } from './local-cluster.js';
+import { defined } from '../../support/defined.js';
 
 const stage = new Stage();
 const dir = join(stage.dir, 'kv/dev');
@@ -30,7 +31,7 @@ describe('the local cluster', () => {
     expect(await kv('dev kill router')).toMatch(/^ *router +killed/m);
     await kv('dev start router');
     const state = recordedState(dir);
-    expect(await kv(`whoami -e ${state.router!.listen}`)).toMatch(/^admin\n/);
+    expect(await kv(`whoami -e ${defined(state.router).listen}`)).toMatch(/^admin\n/);
     await kv('dev pause router');
     await kv('dev down');
     await gone(processesOf(state));

@@ -3,7 +3,7 @@ import { startNode, type RealNode } from '../../support/processes/real-node.js';
 import { startRouter } from '../../support/processes/real-router.js';
 import { Stage } from '../../support/processes/stage.js';
 import { encode } from '../../support/redis/resp.js';
-import { SocketClient } from './socket-client.js';
+import { SocketClient } from '../../support/redis/socket-client.js';
 
 const LISTEN = ['--redis-listen', '127.0.0.1:0'];
 const MIB = 1024 * 1024;

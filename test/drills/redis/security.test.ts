@@ -5,7 +5,7 @@ import type { AuditRecord } from '../../../src/core/security/audit-views.js';
 import { startNode, type RealNode } from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
 import { testAuthority, writeTlsDir, type TlsFiles } from '../../support/security/certificates.js';
-import { SocketClient } from './socket-client.js';
+import { SocketClient } from '../../support/redis/socket-client.js';
 
 const PASSWORD = 'correct-horse-battery';
 
@@ -30,7 +30,9 @@ function open(tls?: Partial<TlsFiles>): Promise<SocketClient> {
 }
 
 function matching(...patterns: readonly (RegExp | string)[]): unknown[] {
-  return patterns.map((one): unknown => (typeof one === 'string' ? one : expect.stringMatching(one)));
+  return patterns.map((one): unknown =>
+    typeof one === 'string' ? one : expect.stringMatching(one),
+  );
 }
 
 beforeAll(async () => {

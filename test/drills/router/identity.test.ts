@@ -23,8 +23,9 @@ import {
   writeTlsDir,
   type TlsFiles,
 } from '../../support/security/certificates.js';
-import { SocketClient } from '../redis/socket-client.js';
+import { SocketClient } from '../../support/redis/socket-client.js';
 import { LocalRouter } from './local-router.js';
+import { defined } from '../../support/defined.js';
 
 const MS = 20_000;
 const POLL = { timeout: 30_000, interval: 50 };
@@ -83,11 +84,11 @@ async function warm(connection: ClientConnection): Promise<void> {
 }
 
 function change(user: UserChange): Promise<unknown> {
-  return admin.users!.change({ nowMs: Date.now(), ...user }, MS);
+  return defined(admin.users).change({ nowMs: Date.now(), ...user }, MS);
 }
 
 async function audited(data: boolean, user: string): Promise<readonly AuditRecord[]> {
-  return (await admin.audit!({ data, user, sinceMs: 0, forwards: false }, MS)).records;
+  return (await defined(admin.audit)({ data, user, sinceMs: 0, forwards: false }, MS)).records;
 }
 
 const messageOf = (error: unknown): string => asKvError(error).message;
@@ -184,7 +185,7 @@ describe('a caller behind a router', { timeout: 120_000 }, () => {
   });
 
   it('is audited with its address and the router, and ends its Redis connection', async () => {
-    await admin.changeAudit!({ data: 'all' }, MS);
+    await defined(admin.changeAudit)({ data: 'all' }, MS);
     await change({ action: 'create', name: 'app', roles: ['reader'], password: PASSWORD });
     const redis = await SocketClient.open(edge.redis, { ca });
     const commands = ['GET a', 'AUTH app wrong', `AUTH app ${PASSWORD}`, 'GET a', 'SET a 1'];
@@ -241,7 +242,7 @@ describe('a router', { timeout: 120_000 }, () => {
 
   it('keeps its clients while the stage changes, and shows the anonymous ones', async () => {
     const setStage = (to: 'off' | 'optional' | 'required'): Promise<unknown> =>
-      admin.security!.setStage({ stage: to, skipDown: false, dryRun: false }, MS);
+      defined(admin.security).setStage({ stage: to, skipDown: false, dryRun: false }, MS);
     const known = dial(edge.address, { tls: await authority.user('admin') });
     await setStage('optional');
     await setStage('off');
@@ -268,7 +269,7 @@ describe('a router', { timeout: 120_000 }, () => {
   it('stops serving its cache when it is revoked, and returns with a new certificate', async () => {
     const connection = dial(edge.address, { tls: await authority.user('admin') });
     await warm(connection);
-    await admin.security!.revokeRouter('edge', MS, Date.now());
+    await defined(admin.security).revokeRouter('edge', MS, Date.now());
     await expect.poll(edge.state, POLL).toContain('the certificate of router edge is revoked');
     expect(await cachedRead(connection)).not.toBe('found');
     dirWith(await authority.router('edge', { nowMs: Date.now() + 2_000 }), 'edge');

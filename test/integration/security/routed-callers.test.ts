@@ -19,6 +19,7 @@ import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 import type { TlsFiles } from '../../support/security/certificates.js';
 import { openSecuredPort, type SecuredPort } from '../../support/security/secured-port.js';
 import { cheapHash, putUser } from '../../support/security/users.js';
+import { defined } from '../../support/defined.js';
 
 const MS = 20_000;
 const CLIENT = '192.0.2.7:4000';
@@ -91,7 +92,7 @@ describe('a node that a router calls', () => {
 
   it('lets no caller change the cluster, or even their own password', async () => {
     const login = { address: CLIENT, proof: '', user: 'ana', password: 'right' };
-    const { proof } = await router.logins!.check(login, MS);
+    const { proof } = await defined(router.logins).check(login, MS);
     const ana = grpcCallerOf(router, routedCaller(parseProof(proof), CLIENT));
     const admin = grpcCallerOf(router, user('admin'));
     const change = { action: 'set-password', name: 'ana', password: 'a new password' };
@@ -133,7 +134,7 @@ describe('a node that a router calls', () => {
     expect(await run(router, 'get', ana)).toBe('ok');
     port.apply(putUser('ana', { disabled: true }));
     expect(await run(router, 'get', ana)).toContain('user ana is disabled');
-    const { rights } = await router.logins!.recheck(
+    const { rights } = await defined(router.logins).recheck(
       { proofs: [ana.key, user('admin').key], anonymousClients: [] },
       MS,
     );
@@ -154,7 +155,7 @@ describe('a node that a router calls', () => {
   it("limits failed logins by the client's address, and audits them", async () => {
     const logIn = async (password: string, address = CLIENT): Promise<string | undefined> => {
       const login = { address, proof: '', user: 'ana', password };
-      return (await router.logins!.check(login, MS)).rights.refusal?.message;
+      return (await defined(router.logins).check(login, MS)).rights.refusal?.message;
     };
     for (let guess = 0; guess < 5; guess++)
       expect(await logIn(`guess ${guess}`)).toBe('wrong user name or password');

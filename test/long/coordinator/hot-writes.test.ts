@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { LinkedCentres } from '../../support/cluster/linked-centres.js';
-import { written } from '../../unit/node/coordinator/requests.js';
+import { written } from '../../support/coordinator/requests.js';
 import { behindEarlier, HotLoad } from '../../support/sim/hot-load.js';
 
 describe('10,000 writes a second to one key', { timeout: 60_000 }, () => {

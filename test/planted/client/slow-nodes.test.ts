@@ -33,7 +33,7 @@ describe('the checks of slow nodes detect', () => {
       () => expectQuickThroughRouters('r1'),
       /less than 10/,
     ],
-  ])('%s', async (_, plant, check, failure) => {
+  ])('%s', async (_, ...[plant, check, failure]) => {
     const takeOut = plant();
     await expect(check().finally(takeOut)).rejects.toThrow(failure);
   });

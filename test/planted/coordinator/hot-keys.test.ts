@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import type * as FlightsModule from '../../../src/core/flights.js';
+import type * as FlightsModule from '../../../src/env/flights.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import type { Version } from '../../../src/core/version/version.js';
@@ -7,7 +7,7 @@ import type * as ReadFlightsModule from '../../../src/node/coordinator/read-flig
 import type * as WriteQuorumModule from '../../../src/node/coordinator/write-quorum.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { behindEarlier, HOT_KEY, HotLoad, type HotOperation } from '../../support/sim/hot-load.js';
-import { put } from '../../unit/node/coordinator/requests.js';
+import { put } from '../../support/coordinator/requests.js';
 
 type Mistake = 'already stored is enough' | 'joins a running flight' | 'marks no reply';
 
@@ -20,7 +20,7 @@ vi.mock('../../../src/node/coordinator/write-quorum.js', async (importOriginal) 
   return { ...original, isNewlyStored };
 });
 
-vi.mock('../../../src/core/flights.js', async (importOriginal) => {
+vi.mock('../../../src/env/flights.js', async (importOriginal) => {
   const original = await importOriginal<typeof FlightsModule>();
   class Flights<P extends FlightsModule.Passenger> extends original.Flights<P> {
     readonly #running: { passengers?: P[] | undefined };

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { KvError } from '../../../src/core/errors.js';
+import type { KvError } from '../../../src/core/errors.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { unchangedSince, type PartitionSnapshot } from '../../../src/core/snapshot.js';

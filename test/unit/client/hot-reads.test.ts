@@ -4,7 +4,7 @@ import type { GetResult } from '../../../src/client/get-result.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import { routedCaller } from '../../../src/core/security/routed-caller.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
-import { get } from '../node/coordinator/requests.js';
+import { get } from '../../support/coordinator/requests.js';
 import { acknowledged, ScriptedNodes, type ScriptedOptions } from './scripted-nodes.js';
 
 /** A client whose key `k` is marked. Each value is the number of its request. */

@@ -314,7 +314,7 @@ describe('reads during a refresh', () => {
 
   it('send their own if their bound is 0, or if it is late or fails', async () => {
     const stage = new Stage();
-    void [stage.get(0), stage.get(0), stage.get(500)];
+    for (const maxStaleMs of [0, 0, 500]) void stage.get(maxStaleMs);
     expect(stage.sent).toHaveLength(2);
     await stage.scheduler.advance(51);
     expect(stage.sent).toHaveLength(3);

@@ -25,7 +25,10 @@ function inPieces(text: string, length: number): string[] {
 }
 
 function expectAtEverySplit(text: string, expected: unknown): void {
-  const splits = Array.from({ length: text.length }, (_, at) => [text.slice(0, at), text.slice(at)]);
+  const splits = Array.from({ length: text.length }, (_, at) => [
+    text.slice(0, at),
+    text.slice(at),
+  ]);
   const results = [inPieces(text, 1), ...splits].map((pieces) => JSON.stringify(parse(pieces)));
   expect([...new Set(results)]).toEqual([JSON.stringify(expected)]);
 }
@@ -43,7 +46,10 @@ describe('RequestParser', () => {
   it('never throws on random input, and gives the same results wherever it is split', () => {
     const whole = ['*1\r\n', '*2\r\n', '$1\r\n', '$0\r\n', 'a\r\n', '\r\n', '*-1\r\n'];
     const broken = ['*', '$', '-', '0', '9', '\r', '\n', ' ', '"', "'", '\\', '\\x4', '\xff'];
-    const input = fc.string({ unit: fc.constantFrom(...whole, ...whole, ...broken), maxLength: 16 });
+    const input = fc.string({
+      unit: fc.constantFrom(...whole, ...whole, ...broken),
+      maxLength: 16,
+    });
     fc.assert(
       fc.property(input, (text) => expectAtEverySplit(text, parse([text]))),
       { numRuns: 300 },

@@ -4,7 +4,13 @@ import { ConfigFile, type FileEntry } from '../../../host/config-file.js';
 import { isOfService } from '../../../host/kubernetes.js';
 import { nearest } from '../../../stdx/nearest.js';
 import { readVariable, type Variables } from '../../../stdx/variables.js';
-import { NODE_PREFIX, NODE_SETTINGS, variableOf, type NodeSettingName, type Setting } from './node-settings.js';
+import {
+  NODE_PREFIX,
+  NODE_SETTINGS,
+  variableOf,
+  type NodeSettingName,
+  type Setting,
+} from './node-settings.js';
 import { isWrong, parseSetting, type SettingValue, type Wrong } from './setting-values.js';
 
 /** An explicit setting and its source, such as `--listen`, `KV_NODE_LISTEN` or `kv.toml:3`. */
@@ -137,7 +143,9 @@ function fromEnv(schema: SettingsSchema, env: Variables): Found {
     if (name === 'config' || text === undefined) continue;
     if (isSetting(schema, name)) settings[name] = candidate(variable, text);
     else if (!isOfService(variable, text))
-      problems.push({ text: `unknown setting: ${variable}: ${adviceFor(schema, name, (near) => variableOf(near, schema.prefix))}` });
+      problems.push({
+        text: `unknown setting: ${variable}: ${adviceFor(schema, name, (near) => variableOf(near, schema.prefix))}`,
+      });
   }
   return { settings, problems };
 }

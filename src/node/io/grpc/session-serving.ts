@@ -3,7 +3,12 @@ import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { METADATA_FORMAT, NAMESPACE_MODES } from '../../../core/metadata/cluster-metadata.js';
 import type { Caller } from '../../../core/security/caller.js';
-import { CLUSTER_HEADER, FORMAT_HEADER, MODES_HEADER, ROUTER_HEADER } from '../../../rpc/channel-options.js';
+import {
+  CLUSTER_HEADER,
+  FORMAT_HEADER,
+  MODES_HEADER,
+  ROUTER_HEADER,
+} from '../../../rpc/channel-options.js';
 import type { FrameFormat } from '../../../rpc/frame-sender.js';
 import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
 import {
@@ -12,7 +17,12 @@ import {
   SESSION_CHUNK_FIELD,
   type ClientOp,
 } from '../../../rpc/wire/client-frame.js';
-import { LEAVE_FRAME, opResultBytes, writeOpResult, type OpResult } from '../../../rpc/wire/server-frame.js';
+import {
+  LEAVE_FRAME,
+  opResultBytes,
+  writeOpResult,
+  type OpResult,
+} from '../../../rpc/wire/server-frame.js';
 import type { RoutedCallers } from '../../security/io/routed-callers.js';
 import { remainingFrom } from './call-deadline.js';
 import type { DataServiceEnv } from './client-env.js';

@@ -6,8 +6,7 @@ import { logLines } from './log-lines.js';
 /** Returns standard output as a stream for log lines. */
 export function logStream(format: 'auto' | 'json' | 'pretty'): DestinationStream {
   const lines = logLines(1);
-  const usePretty =
-    format === 'pretty' || (format === 'auto' && process.stdout.isTTY);
+  const usePretty = format === 'pretty' || (format === 'auto' && process.stdout.isTTY);
   return usePretty ? pretty(lines, process.stdout.isTTY) : lines;
 }
 

@@ -1,7 +1,15 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { CoordinatingNode } from './coordinating-node.js';
-import { failed, get, put, read, text, version, written } from './requests.js';
+import {
+  failed,
+  get,
+  put,
+  read,
+  text,
+  version,
+  written,
+} from '../../../support/coordinator/requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;

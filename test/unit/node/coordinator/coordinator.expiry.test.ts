@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { CoordinatingNode } from './coordinating-node.js';
-import { exists, failed, get, put, read, written } from './requests.js';
+import { exists, failed, get, put, read, written } from '../../../support/coordinator/requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;

@@ -3,7 +3,15 @@ import type { ClusterMetadata } from '../../../../src/core/metadata/cluster-meta
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import type { CoordinatingNode } from './coordinating-node.js';
-import { failed, get, put, read, text, version, written } from './requests.js';
+import {
+  failed,
+  get,
+  put,
+  read,
+  text,
+  version,
+  written,
+} from '../../../support/coordinator/requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;

@@ -13,7 +13,7 @@ import {
   version,
   written,
   type Written,
-} from './requests.js';
+} from '../../../support/coordinator/requests.js';
 import { TestCluster } from './test-cluster.js';
 
 /** A client that timestamps its own writes with a clock that may be ahead. */

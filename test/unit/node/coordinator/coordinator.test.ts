@@ -3,7 +3,7 @@ import { KvError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import type { CoordinatingNode } from './coordinating-node.js';
-import { failed, get, put, read, text, written } from './requests.js';
+import { failed, get, put, read, text, written } from '../../../support/coordinator/requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { CoordinatingNode } from './coordinating-node.js';
-import { get, put, read, text, version } from './requests.js';
+import { get, put, read, text, version } from '../../../support/coordinator/requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;

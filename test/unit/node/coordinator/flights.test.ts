@@ -5,8 +5,19 @@ import { LIMITS } from '../../../../src/core/limits.js';
 import type { DataRequest } from '../../../../src/core/messages.js';
 import type { ClientRequest, ClientResult } from '../../../../src/core/operations.js';
 import { compareVersions, type Version } from '../../../../src/core/version/version.js';
-import { exists, failed, get, put, read, remove, text, version, written } from './requests.js';
+import {
+  exists,
+  failed,
+  get,
+  put,
+  read,
+  remove,
+  text,
+  version,
+  written,
+} from '../../../support/coordinator/requests.js';
 import { TestCluster, type TestClusterOptions } from './test-cluster.js';
+import { defined } from '../../../support/defined.js';
 
 type End = ClientResult | KvError;
 
@@ -88,7 +99,7 @@ describe('the reads of a hot key', () => {
     const hot = await HotCluster.start();
     const traced = get('k', 'quorum', { trace: true });
     const [, , , last] = await hot.all([get('k'), get('k'), get('k', 'all'), traced]);
-    expect(read(last!).trace).toBeDefined();
+    expect(read(defined(last)).trace).toBeDefined();
     expect(hot.served()).toHaveLength(2 + 2 + 3 + 2);
   });
 
@@ -97,11 +108,11 @@ describe('the reads of a hot key', () => {
     hot.silence('n2', 'n3');
     const startMs = hot.cluster.scheduler.nowMs();
     const [, early, late] = [500, 100, 900].map((ms) => hot.begin(get('k'), ms));
-    const error = failed((await hot.ends([early!]))[0]!);
+    const error = failed((await hot.ends([defined(early)]))[0]!);
     expect(hot.cluster.scheduler.nowMs() - startMs).toBeLessThan(102);
     expect(error.code).toBe('KV_READ_TIMEOUT');
     expect(error.replicas.map(({ state }) => state)).toContain('no answer');
-    await hot.ends([late!]);
+    await hot.ends([defined(late)]);
     expect(hot.cluster.scheduler.nowMs() - startMs).toBeGreaterThanOrEqual(900);
     expect(hot.cluster.node('n1').budget.usedBytes).toBe(0);
   });
@@ -147,16 +158,16 @@ describe('the writes of a hot key', () => {
     await hot.all([hot.put(9)]);
     await hot.settle();
     const [, copy, slow] = await hot.all([hot.put(9), hot.put(9), hot.put(5)]);
-    expect(written(copy!).overwrittenBy).toBeUndefined();
+    expect(written(defined(copy)).overwrittenBy).toBeUndefined();
     const refusal = { code: 'KV_SUPERSEDED', outcome: 'not_applied', supersededBy: hot.at(9) };
-    expect(failed(slow!)).toMatchObject(refusal);
+    expect(failed(defined(slow))).toMatchObject(refusal);
   });
 
   it('do not lose to a late copy that shortens the life of its value', async () => {
     const hot = await HotCluster.start();
     const copy = (ttlMs: number): ClientRequest => put('k', 'v', { version: hot.at(9), ttlMs });
     const [, , slow] = await hot.all([copy(9_000), copy(5_000), hot.put(5)]);
-    expect(failed(slow!).code).toBe('KV_SUPERSEDED');
+    expect(failed(defined(slow)).code).toBe('KV_SUPERSEDED');
   });
 
   it('do not report one copy of a write as overwritten by another', async () => {
@@ -170,7 +181,7 @@ describe('the writes of a hot key', () => {
     for (const name of ['n1', 'n2', 'n3'])
       await hot.cluster.plant(name, 'k', { version: hot.at(5), value: 'v5' });
     const [first] = await hot.all([hot.put(1), hot.put(6)]);
-    expect(written(first!).overwrittenBy).toEqual(hot.at(6));
+    expect(written(defined(first)).overwrittenBy).toEqual(hot.at(6));
   });
 
   it('keep the outcome unknown only for the superseded write that was sent', async () => {
@@ -189,9 +200,12 @@ describe('the writes of a hot key', () => {
     const hot = await HotCluster.start();
     const ends = await hot.all([put('k', 'a'), put('k', 'b'), hot.put(500), remove('k')]);
     const [, b, ahead, last] = ends.map(written);
-    expect([b!.overwrittenBy, ahead!.overwrittenBy]).toEqual([last!.version, last!.version]);
-    expect(compareVersions(ahead!.version, last!.version)).toBeLessThan(0);
-    expect(compareVersions(b!.version, last!.version)).toBeLessThan(0);
+    expect([defined(b).overwrittenBy, defined(ahead).overwrittenBy]).toEqual([
+      defined(last).version,
+      defined(last).version,
+    ]);
+    expect(compareVersions(defined(ahead).version, defined(last).version)).toBeLessThan(0);
+    expect(compareVersions(defined(b).version, defined(last).version)).toBeLessThan(0);
     expect(await hot.value()).toBeUndefined();
   });
 
@@ -201,7 +215,7 @@ describe('the writes of a hot key', () => {
     const running = [hot.begin(hot.put(1)), hot.begin(hot.put(2), 100), hot.begin(hot.put(3), 200)];
     const [, follower, leader] = (await hot.ends(running)).map(failed);
     expect(follower).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'not_applied' });
-    expect(follower!.replicas).toHaveLength(3);
+    expect(defined(follower).replicas).toHaveLength(3);
     expect(leader).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
     expect(hot.cluster.node('n1').served).toHaveLength(2);
   });
@@ -213,7 +227,7 @@ describe('the writes of a hot key', () => {
     await hot.cluster.scheduler.advance(20);
     for (const node of hot.cluster.nodes) node.intercept = undefined;
     const [, follower] = await hot.ends(running);
-    expect(written(follower!).overwrittenBy).toBeUndefined();
+    expect(written(defined(follower)).overwrittenBy).toBeUndefined();
     expect(await hot.value()).toBe('v2');
   });
 
@@ -227,8 +241,8 @@ describe('the writes of a hot key', () => {
       };
     const large = put('k', 'x'.repeat(1_000), { version: hot.at(3) });
     const [, small, refused] = await hot.all([hot.put(1), hot.put(2), large]);
-    expect(written(small!).overwrittenBy).toBeUndefined();
-    expect(failed(refused!).code).toBe('KV_DISK_FULL');
+    expect(written(defined(small)).overwrittenBy).toBeUndefined();
+    expect(failed(defined(refused)).code).toBe('KV_DISK_FULL');
   });
 
   it.each([

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { ClientRequest } from '../../../../src/core/operations.js';
 import type { CoordinatingNode } from './coordinating-node.js';
-import { get, put, read, version, written } from './requests.js';
+import { get, put, read, version, written } from '../../../support/coordinator/requests.js';
 import { TestCluster, type TestClusterOptions } from './test-cluster.js';
 
 /** Starts a cluster in which n1 has measured all replicas. */

@@ -2,7 +2,16 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { DataReply } from '../../../../src/core/messages.js';
 import type { CoordinatingNode } from './coordinating-node.js';
-import { failed, get, put, remove, text, version, written, read } from './requests.js';
+import {
+  failed,
+  get,
+  put,
+  remove,
+  text,
+  version,
+  written,
+  read,
+} from '../../../support/coordinator/requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;

@@ -2,7 +2,15 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { DataRequest } from '../../../../src/core/messages.js';
 import type { CoordinatingNode } from './coordinating-node.js';
-import { exists, failed, get, put, read, text, version } from './requests.js';
+import {
+  exists,
+  failed,
+  get,
+  put,
+  read,
+  text,
+  version,
+} from '../../../support/coordinator/requests.js';
 import { TestCluster } from './test-cluster.js';
 
 let cluster: TestCluster;

@@ -5,7 +5,7 @@ import { HintDelivery, type Delivery } from '../../../../src/node/hints/hint-del
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import type { CoordinatingNode } from '../coordinator/coordinating-node.js';
-import { version } from '../coordinator/requests.js';
+import { version } from '../../../support/coordinator/requests.js';
 import { TestCluster } from '../coordinator/test-cluster.js';
 
 let cluster: TestCluster;

@@ -16,7 +16,7 @@ import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import type { CoordinatingNode } from '../coordinator/coordinating-node.js';
-import { version } from '../coordinator/requests.js';
+import { version } from '../../../support/coordinator/requests.js';
 import { TestCluster } from '../coordinator/test-cluster.js';
 
 let cluster: TestCluster;

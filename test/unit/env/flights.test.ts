@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Flights, type Passenger } from '../../../src/core/flights.js';
+import { Flights, type Passenger } from '../../../src/env/flights.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

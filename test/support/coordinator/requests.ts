@@ -1,7 +1,7 @@
-import { KvError } from '../../../../src/core/errors.js';
-import type { ClientRequest, ClientResult } from '../../../../src/core/operations.js';
-import type { Version } from '../../../../src/core/version/version.js';
-import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
+import type { Version } from '../../../src/core/version/version.js';
+import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 
 type Put = Extract<ClientRequest, { kind: 'put' }>;
 type Delete = Extract<ClientRequest, { kind: 'delete' }>;

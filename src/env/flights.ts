@@ -1,6 +1,6 @@
-import type { Clock, Timer } from '../env/clock.js';
+import type { Clock, Timer } from './clock.js';
 import { ChurnMap } from '../stdx/churn-map.js';
-import { LIMITS } from './limits.js';
+import { LIMITS } from '../core/limits.js';
 
 /** An operation that waits for a flight. It keeps its own timer and cancellation. */
 export interface Passenger {

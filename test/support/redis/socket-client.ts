@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { onTestFinished } from 'vitest';
-import { endpointOf } from '../../support/processes/real-node.js';
-import { encode, ReplyDecoder, type Decoded } from '../../support/redis/resp.js';
-import type { TlsFiles } from '../../support/security/certificates.js';
+import { endpointOf } from '../processes/real-node.js';
+import { encode, ReplyDecoder, type Decoded } from './resp.js';
+import type { TlsFiles } from '../security/certificates.js';
 
 type Command = string | readonly string[];
 
