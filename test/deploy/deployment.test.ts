@@ -99,7 +99,7 @@ describe('the Kubernetes manifests', () => {
       expect(new Set(selectors)).toEqual(new Set([JSON.stringify(labels)]));
       const targets = text.match(/(?<="targetPort":")\w+/g);
       expect(container.ports.map(({ name }) => name)).toEqual(
-        expect.arrayContaining(defined(targets)),
+        expect.arrayContaining(defined(targets ?? undefined)),
       );
       expect(image.ports).toEqual(
         expect.arrayContaining(container.ports.map((one) => one.containerPort)),
