@@ -10,7 +10,9 @@ const BUSY = pageBudget({ state: 'served', pressure: 1 });
 async function serve(cluster: ScanCluster, perSecond: number, key = 'k'): Promise<void> {
   await cluster.scheduler.advance(1_000);
   await cluster.keys('n1', { tag: 'none' });
-  const reads = cluster.via('n1').getMany(new Array<string>(perSecond).fill(key));
+  // The reads of a single key would share flights.
+  const keys = Array.from({ length: perSecond }, (_, i) => `${key}${i}`);
+  const reads = cluster.via('n1').getMany(keys);
   await cluster.scheduler.advance(1_000);
   await cluster.run(reads);
 }

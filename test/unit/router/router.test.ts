@@ -178,11 +178,15 @@ describe("a router's retries", () => {
 
 describe('a router is not ready, and says so in one line', () => {
   it.each([
-    ['without a node', {}, {}, 'scripted'],
-    ['if its nodes disagree', { n1: 'a', n2: 'a', n3: 'b' }, {}, 'different clusters'],
-    ['at another cluster', { n1: 'a' }, { clusterId: 'b' }, 'is for cluster b'],
-    ['in an unknown data centre', { n1: 'a' }, { dc: 'dc9' }, 'no node in data centre dc9'],
-  ] as const)('%s', async (_, ...[clusters, options, why]) => {
+    ['without a node', { clusters: {} }, 'scripted'],
+    ['if its nodes disagree', { clusters: { n1: 'a', n2: 'a', n3: 'b' } }, 'different clusters'],
+    ['at another cluster', { clusters: { n1: 'a' }, clusterId: 'b' }, 'is for cluster b'],
+    [
+      'in an unknown data centre',
+      { clusters: { n1: 'a' }, dc: 'dc9' },
+      'no node in data centre dc9',
+    ],
+  ])('%s', async (_, { clusters, ...options }, why) => {
     const stage = new Stage(acknowledged, options);
     stage.clusters = clusters;
     await stage.wait(20_000);
