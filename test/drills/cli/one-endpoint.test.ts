@@ -21,6 +21,7 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
     ['get k -c all', 0, /^v$/],
     ['exists k', 0, /^yes$/m],
     ['scan k --keys', 0, /^k$/m],
+    ['hot', 0, /key/i],
   ],
   [
     ['repair --key k --dry-run', 0, /range/],
@@ -140,11 +141,11 @@ const PLAN_ROWS: readonly Row[] = [
 ];
 
 /**
- * Commands that contact no cluster or run their own. The dashboard has its own test, and so have
- * user changes, which need TLS and are never forwarded.
+ * Commands that contact no cluster or run their own. The dashboard and the router have their own
+ * tests, and so have user changes, which need TLS and are never forwarded.
  */
 const ELSEWHERE =
-  /^(user:(?!list|show).*|dev(:.*)?|(cert|context|sim):.*|backup:(list|verify|delete)|node:(start|config|health)|version|explain|dashboard)$/;
+  /^(user:(?!list|show).*|dev(:.*)?|(cert|context|sim):.*|backup:(list|verify|delete)|node:(start|config|health)|version|explain|dashboard|router)$/;
 
 /** Concurrent commands compete for the CPU with each other and with the rest of the machine. */
 const TIMEOUT_MS = 240_000;

@@ -93,7 +93,9 @@ const lines = readdirSync(`${root}src`, { recursive: true, encoding: 'utf8' })
 const advice = lines.flatMap(({ place, line }) => {
   const command = COMMAND.exec(line)?.[1];
   // Skip `kv ${name}`, where the command is only known at run time.
-  return command === undefined || /^kv (?:help )?n1/.test(command) ? [] : [{ place, command }];
+  return command === undefined || /^kv (?:help (?:cert )?)?n1/.test(command)
+    ? []
+    : [{ place, command }];
 });
 
 describe('printed advice', () => {

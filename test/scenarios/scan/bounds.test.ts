@@ -7,11 +7,11 @@ const IDLE = pageBudget({ state: 'none', pressure: 0 });
 const BUSY = pageBudget({ state: 'served', pressure: 1 });
 
 /** Reads through n1 at the given rate for a second, after the node has forgotten earlier load. */
-async function serve(cluster: ScanCluster, perSecond: number, key = 'k'): Promise<void> {
+async function serve(cluster: ScanCluster, perSecond: number, key?: string): Promise<void> {
   await cluster.scheduler.advance(1_000);
   await cluster.keys('n1', { tag: 'none' });
   // The reads of a single key would share flights.
-  const keys = Array.from({ length: perSecond }, (_, i) => `${key}${i}`);
+  const keys = Array.from({ length: perSecond }, (_, i) => key ?? `k${i}`);
   const reads = cluster.via('n1').getMany(keys);
   await cluster.scheduler.advance(1_000);
   await cluster.run(reads);
