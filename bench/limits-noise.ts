@@ -21,10 +21,15 @@ export interface NoiseCounts {
 
 const VALUE = new Uint8Array(1_024);
 const endpoints = (JSON.parse(process.argv[2] ?? '[]') as Endpoint[]).map(formatAddress);
-const clients = await Promise.all(Array.from({ length: 8 }, () => connect(endpoints)));
-const refusals = (): number => clients.reduce((sum, one) => sum + one.stats().rateLimited, 0);
+const everywhere = await Promise.all(Array.from({ length: 8 }, () => connect(endpoints)));
+/** With the ring, one key would use one node or three, depending on whether its writes merge. */
+const oneNode = await Promise.all(
+  everywhere.map(() => connect(endpoints.slice(0, 1), { routing: 'any' })),
+);
 
 async function flood({ namespace, keys, leadMs, durationMs }: Noise): Promise<NoiseCounts> {
+  const clients = keys === 1 ? oneNode : everywhere;
+  const refusals = (): number => clients.reduce((sum, one) => sum + one.stats().rateLimited, 0);
   let written = 0;
   const writing = closedLoop(
     { pids: [], inFlight: 32 * clients.length, durationMs: leadMs + durationMs },

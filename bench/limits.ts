@@ -15,7 +15,7 @@ import { DataSet } from './steady-load.js';
 /**
  * Measures the gets and puts of eight quiet clients while another process floods a namespace or one
  * key with writes. Rounds with and without that noise alternate. `admitted` is the rate of the
- * noise's successful writes, relative to the limits of the three nodes together.
+ * noise's successful writes, relative to the limits of the nodes that it uses: three, or one for a key.
  *
  * Options: `--seconds 1.5` (for each round), `--rounds 4`, `--limit 300` and `--key-limit 100` (a
  * second), `--json`.
@@ -98,7 +98,9 @@ try {
       case: name,
       aloneP99Ms: median((one) => one.aloneMs),
       p99Ratio: median((one) => one.besideMs / one.aloneMs),
-      admitted: count && median((one) => one.written / ((NODES * count * ROUND_MS) / 1_000)),
+      admitted:
+        count &&
+        median((one) => one.written / (((keys === 1 ? 1 : NODES) * count * ROUND_MS) / 1_000)),
       refusalsPerWrite: median((one) => one.refused / one.written),
       failed: pairs.reduce((sum, one) => sum + one.failed, 0),
     });

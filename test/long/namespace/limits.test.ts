@@ -6,6 +6,7 @@ import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import type { NamespaceChange } from '../../../src/core/views/namespace-views.js';
 import { changeFromMessage, changeToMessage } from '../../../src/rpc/wire/namespace-message.js';
+import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
@@ -32,13 +33,17 @@ async function create(name: string, spec: Partial<NamespaceSpec>): Promise<void>
 
 it.each([
   { scope: 'namespace', spec: { limit: perSecond(200) }, keys: 90, clients: 1, refusalsMax: 0.5 },
-  { scope: 'key', spec: { keyLimit: perSecond(200) }, keys: 1, clients: 6, refusalsMax: 1.5 },
+  { scope: 'key', spec: { keyLimit: perSecond(200) }, keys: 1, clients: 6, refusalsMax: 3 },
 ])('writers slow down to the limit of a $scope, with few refusals', async (one) => {
   const namespace = `by-${one.scope}`;
   await create(namespace, one.spec);
+  // Limits count per node, and a key uses one node or three, depending on whether it is merged.
+  const options =
+    one.keys > 1 ? {} : ({ endpoints: [clientAddressOf('n1')], routing: 'any' } as const);
+  const allowed = one.keys > 1 ? 900 : 300;
   const clients = Array.from(
     { length: one.clients },
-    (_, i) => cluster.client(`${namespace}-${i}`).client,
+    (_, i) => cluster.client(`${namespace}-${i}`, options).client,
   );
   const endMs = cluster.scheduler.nowMs() + 1_500;
   let written = 0;
@@ -49,7 +54,7 @@ it.each([
     }
   });
   await cluster.run(Promise.all(writers));
-  expect(Math.abs(written - 900)).toBeLessThanOrEqual(90);
+  expect(Math.abs(written - allowed)).toBeLessThanOrEqual(allowed / 10);
   const refusals = clients.reduce((sum, client) => sum + client.stats().rateLimited, 0);
   expect(refusals).toBeLessThan(written * one.refusalsMax);
   const counted = ['n1', 'n2', 'n3'].map(
