@@ -15,6 +15,8 @@ const SECTIONS_NOT_RUN: Readonly<Record<string, string>> = {
   'docs/modes.md#locks': 'needs jq',
   'docs/deployment.md#systemd': 'test/deploy runs it',
   'docs/deployment.md#kubernetes': 'test/deploy runs it',
+  'docs/deployment.md#routers-with-systemd': 'test/deploy runs it',
+  'docs/deployment.md#routers-in-kubernetes': 'test/deploy runs it',
   'docs/deployment.md#more-pods-and-new-certificates': 'test/deploy runs it',
   'docs/protocol.md#quick-start': 'test/deploy runs it',
   'docs/deployment.md#several-nodes-on-one-machine': 'needs other machines',
