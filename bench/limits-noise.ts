@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../src/client/grpc/connect.js';
+import { KvClient, type ClientOptions } from '../src/client/client.js';
+import { GrpcClientTransport } from '../src/client/grpc/grpc-client-transport.js';
+import { systemEnv } from '../src/client/grpc/system-env.js';
 import type { Endpoint } from '../src/client/transport.js';
-import { formatAddress } from '../src/stdx/address.js';
 import { closedLoop } from './closed-loop.js';
 
 /** One round of writes from the noisy clients of `limits.ts`, which runs this file in its own process. */
@@ -20,12 +21,19 @@ export interface NoiseCounts {
 }
 
 const VALUE = new Uint8Array(1_024);
-const endpoints = (JSON.parse(process.argv[2] ?? '[]') as Endpoint[]).map(formatAddress);
-const everywhere = await Promise.all(Array.from({ length: 8 }, () => connect(endpoints)));
+const endpoints = JSON.parse(process.argv[2] ?? '[]') as Endpoint[];
+const env = systemEnv();
+
+function clientsWith(options: Pick<ClientOptions, 'endpoints' | 'routing'>): readonly KvClient[] {
+  const client = () =>
+    new KvClient({ ...env, ...options, transport: new GrpcClientTransport(env) });
+  return Array.from({ length: 8 }, client);
+}
+
+const everywhere = clientsWith({ endpoints });
 /** With the ring, one key would use one node or three, depending on whether its writes merge. */
-const oneNode = await Promise.all(
-  everywhere.map(() => connect(endpoints.slice(0, 1), { routing: 'any' })),
-);
+const oneNode = clientsWith({ endpoints: endpoints.slice(0, 1), routing: 'any' });
+await Promise.all([...everywhere, ...oneNode].map((client) => client.ready()));
 
 async function flood({ namespace, keys, leadMs, durationMs }: Noise): Promise<NoiseCounts> {
   const clients = keys === 1 ? oneNode : everywhere;
