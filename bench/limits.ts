@@ -34,6 +34,7 @@ const ROUNDS = positiveOf('--rounds', flags.rounds);
 /** The noise first uses up the tokens that the nodes have saved. */
 const LEAD_MS = 300;
 const NODES = 3;
+const WARM_UP_ROUNDS = 5;
 const perSecond = (name: 'limit' | 'key-limit') => ({
   count: positiveOf(`--${name}`, flags[name]),
   periodMs: 1_000,
@@ -86,7 +87,8 @@ try {
     await clients[0]!.askAny((node, ms) =>
       node.changeNamespace({ action: 'create', namespace: { ...defaults, ...spec } }, ms),
     );
-  await neighbours(ROUND_MS);
+  // Cold processes could not even serve the writes that the limit admits.
+  for (let i = 0; i < WARM_UP_ROUNDS; i++) await pair('no-limit', 100_000);
   const rows = [];
   for (const { name, keys, limit, keyLimit } of CASES) {
     const count = (limit ?? keyLimit)?.count;
