@@ -64,10 +64,13 @@ async function startRouter(files: TlsFiles | undefined, name: string): Promise<L
 }
 
 /** Reads through a session, past the library's own cache. */
-function cachedRead(connection: ClientConnection): Promise<string> {
+function cachedRead(connection: ClientConnection, retries = 8): Promise<string> {
   return new Promise((resolve) => {
     connection.operate({ ...KEY, kind: 'get', maxStaleMs: 3_600_000 }, MS, (result) => {
-      if (result instanceof KvError) resolve(result.message);
+      // A session waits only 2 s for its login, and the library would then retry too.
+      const isUnsent = result instanceof KvError && result.message.endsWith('before it was sent');
+      if (isUnsent && retries > 0) resolve(cachedRead(connection, retries - 1));
+      else if (result instanceof KvError) resolve(result.message);
       else resolve(result.kind === 'read' && result.found ? 'found' : 'absent');
     });
   });
