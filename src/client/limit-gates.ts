@@ -37,7 +37,7 @@ interface HeldOperation {
   readonly request: ClientRequest;
   /** The last monotonic time at which sending it is worthwhile. */
   readonly untilMs: number;
-  /** A node has refused it before, so it goes ahead of those that were not sent yet. */
+  /** A node has refused it before, so it goes ahead of unsent operations. */
   readonly wasRefused: boolean;
   /**
    * Called once, unless the operation is withdrawn. After `passed`, it goes to the gate's node and

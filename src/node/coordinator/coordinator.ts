@@ -53,12 +53,8 @@ import { neededIn } from './requirement.js';
 import { TraceRecorder } from './trace-recorder.js';
 import { WriteFanouts } from './write-fanout.js';
 import { WriteFlights } from './write-flights.js';
-import {
-  WriteOperation,
-  type WriteClientRequest,
-  type WriteResult,
-  type WriteTask,
-} from './write.js';
+import { WriteOperation } from './write.js';
+import type { WriteClientRequest, WriteResult, WriteTask } from './write-task.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 
 export interface CoordinatorParts {

@@ -9,7 +9,8 @@ import { flightName, FlightPassenger, stopping } from './flight-passenger.js';
 import type { HintedHandoff } from './hinted-handoff.js';
 import type { OperationContext } from './operation-context.js';
 import { findRoute } from './route.js';
-import { issue, WriteOperation, type WriteResult, type WriteTask } from './write.js';
+import { issue, WriteOperation } from './write.js';
+import type { WriteResult, WriteTask } from './write-task.js';
 
 class Writer extends FlightPassenger<WriteResult, WriteTask> {
   /** The client's version, or else the one that this node issued for the running flight. */

@@ -2,11 +2,9 @@ import { KvError, type ReplicaReport } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
-import type { ClientRequest } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { encodeRecord } from '../../core/version/record-codec.js';
-import type { StoredRecord } from '../../core/version/record.js';
 import { expiryOfPut } from '../../core/version/time-to-live.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import { filled } from '../../stdx/filled.js';
@@ -32,40 +30,7 @@ import type { TraceRecorder } from './trace-recorder.js';
 import { explainFailedWrite, type FailedWrite } from './write-failure.js';
 import type { WriteFanout } from './write-fanout.js';
 import { isNewlyStored, settlementOf, WriteQuorum } from './write-quorum.js';
-
-/** An acknowledged write. */
-export interface WriteResult {
-  readonly version: Version;
-  /** Names of the replicas that confirmed before the acknowledgement. */
-  readonly acks: readonly string[];
-  readonly warnings: readonly string[];
-  readonly route: Route;
-  /** `siblings` only: the context for the client's next write. */
-  readonly context?: Uint8Array | undefined;
-  /** With `reportsNew`: enough replicas for the level had only older versions before. */
-  readonly isNew?: boolean | undefined;
-  /** The higher version that was stored in place of a merged write. */
-  readonly overwrittenBy?: Version | undefined;
-  /** The write shared a flight with others. */
-  readonly isHot?: true | undefined;
-}
-
-export interface WriteTask {
-  /** The record to replicate: a sibling set that an owner has stored, or a restored record. */
-  readonly assigned?: StoredRecord | undefined;
-  /** Set if `assigned` comes from a backup: the id of its namespace, which may have any mode. */
-  readonly restoresInto?: number | undefined;
-  readonly request: WriteClientRequest;
-  /** Asks for `isNew` in the result. */
-  readonly reportsNew?: boolean | undefined;
-  /** The token of the key, if the caller knows it. */
-  readonly token?: number | undefined;
-  /** Monotonic time. */
-  readonly deadlineMs: number;
-  readonly trace: TraceRecorder | undefined;
-  /** Called exactly once. */
-  readonly done: (result: WriteResult | KvError) => void;
-}
+import type { WriteClientRequest, WriteResult, WriteTask } from './write-task.js';
 
 /**
  * Coordinates one write, from planning to response.
@@ -487,8 +452,6 @@ function record(
   trace?.end(attempt.steps[replica]!, noteWithPath(context, noteOfWrite(reply), path));
   owner.onReply(attempt, replica, reply);
 }
-
-export type WriteClientRequest = Extract<ClientRequest, { kind: 'put' | 'delete' }>;
 
 /** One attempt at a write, using one route and one version. */
 interface WriteAttempt extends AttemptProgress, SentWrite {

@@ -29,7 +29,8 @@ import {
   type ReplicaOutcome,
 } from '../coordinator/replica-outcome.js';
 import { findRoute, type Route } from '../coordinator/route.js';
-import { issue, WriteOperation, type WriteResult, type WriteTask } from '../coordinator/write.js';
+import { issue, WriteOperation } from '../coordinator/write.js';
+import type { WriteResult, WriteTask } from '../coordinator/write-task.js';
 import { MERGE_ADVICE, SIBLING_LIMITS } from './set-changes.js';
 
 /**

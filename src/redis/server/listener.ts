@@ -3,7 +3,7 @@ import type { Random } from '../../env/random.js';
 import type { LruCache } from '../../stdx/lru-cache.js';
 import type { Client } from '../client.js';
 
-/** The version that clients are told. Later ones make some of them send commands that kv lacks. */
+/** The version that kv reports. Later ones make some of them send commands that kv lacks. */
 export const REDIS_VERSION = '7.2.4';
 
 /** The `--redis-` settings that do not concern the socket. */
