@@ -95,7 +95,7 @@ const WAITING_TIMEOUT_MS = 4 * WAIT_MS;
  *
  * A copy's age counts from when its request was sent, plus the age that a router reported, so two
  * caches do not add up. A copy never goes behind what its holder has written or read: every reply
- * passes through here, and a router is told to use no copy from before the key's last reply.
+ * passes through here, and the bound sent to a router excludes copies older than the key's last reply.
  */
 export class ReadCache {
   readonly #parts: ReadCacheParts;
