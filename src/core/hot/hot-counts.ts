@@ -1,4 +1,5 @@
 import { byteText } from '../../stdx/byte-text.js';
+import { hashTagOf } from '../ring/token.js';
 
 /** The operations of one key or hash tag. Each is counted by the node that its client called. */
 export interface HotCount {
@@ -43,6 +44,12 @@ export interface HotPeak {
 /** Returns a text that is equal for the counts of one key. */
 export function countId({ namespace, isTag, key }: HotCount): string {
   return `${namespace}${isTag ? 't' : 'k'}${byteText(key)}`;
+}
+
+/** Returns the `countId` of a key's hash tag, or undefined for a tag or a key without one. */
+export function tagIdOf(count: HotCount): string | undefined {
+  const tag = count.isTag ? undefined : hashTagOf(count.key);
+  return tag && countId({ ...count, isTag: true, key: tag });
 }
 
 /** Adds up counts by key, over several seconds or nodes. */

@@ -1,4 +1,4 @@
-import { LATEST_PERIOD, peaksIn } from '../../core/hot/hot-counts.js';
+import { countId, LATEST_PERIOD, peaksIn, tagIdOf } from '../../core/hot/hot-counts.js';
 import { HOT_LIMITS } from '../../core/hot/hot-limits.js';
 import type { HotKeyReport } from '../../core/hot/hot-views.js';
 import type { Logger } from '../../env/log.js';
@@ -81,8 +81,9 @@ export class HotKeyWatch {
     const busy = peaksIn(tallies)
       .map(({ count }) => count)
       .filter(({ load }) => load >= alertPerSecond * PERIOD_SECONDS);
-    // A tag is as busy as its keys together, but a key is more specific.
-    const count = busy.find(({ isTag }) => !isTag) ?? busy[0];
+    const [busiest] = busy;
+    // A tag is as busy as its keys together, but one of its keys is more specific.
+    const count = busiest && (busy.find((one) => tagIdOf(one) === countId(busiest)) ?? busiest);
     const namespace = view.metadata.namespaces.find(({ id }) => id === count?.namespace);
     this.#found = count &&
       namespace && {

@@ -4,6 +4,7 @@ import {
   LATEST_PERIOD,
   peaksIn,
   periodsOf,
+  tagIdOf,
   type HotPeak,
   type HotTallies,
 } from '../../core/hot/hot-counts.js';
@@ -16,7 +17,7 @@ import {
   type HotView,
 } from '../../core/hot/hot-views.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import { hashTagOf, tokenOf } from '../../core/ring/token.js';
+import { tokenOf } from '../../core/ring/token.js';
 import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
@@ -128,9 +129,8 @@ function listedPeaks(tallies: HotTallies): HotPeak[] {
   const listed = peaks.filter(({ count }) => count.load >= minLoad);
   const busiestKeys = new Map<string, number>();
   for (const { count } of listed.toReversed()) {
-    const tag = count.isTag ? undefined : hashTagOf(count.key);
-    if (tag !== undefined)
-      busiestKeys.set(countId({ ...count, isTag: true, key: tag }), count.load);
+    const tagId = tagIdOf(count);
+    if (tagId !== undefined) busiestKeys.set(tagId, count.load);
   }
   return listed.filter(
     ({ count }) =>

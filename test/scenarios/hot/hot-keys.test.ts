@@ -157,4 +157,16 @@ describe('KV_HOT_KEY', () => {
     expect(await alerts()).toEqual([]);
     expect(metrics.value('kv_hot_keys')).toBe(0);
   });
+
+  it('names the namespace of the busiest tag, unless a busy key has that tag', async () => {
+    const cluster = await BootedCluster.of(1);
+    await createNamespace(cluster);
+    const { hot } = cluster.at('n1').node.admin;
+    const unrelated = [get('{t}x'), { n1: 2100 }] as const;
+    const tagged = (key: string, n1: number) => [get(`{t}${key}`, NAMESPACE), { n1 }] as const;
+    await count(cluster, [unrelated, tagged('a', 1500), tagged('b', 1500)], 15);
+    expect(hot.report()).toMatchObject({ namespace: NAMESPACE, isTag: true });
+    await count(cluster, [unrelated, tagged('a', 2500), tagged('b', 500)], 15);
+    expect(hot.report()).toMatchObject({ namespace: NAMESPACE, isTag: false });
+  });
 });
