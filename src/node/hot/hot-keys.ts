@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import {
   countId,
+  HotTally,
   LATEST_PERIOD,
   peaksIn,
   periodsOf,
@@ -100,7 +101,7 @@ export class HotKeys {
     let { tallies, uncounted } = await collectCounts(parts, members, query);
     // Nodes peak at different times, so all are asked for the one period that leads for each key.
     const wanted =
-      sinceMs === undefined ? [] : periodsOf(peaksIn(tallies).slice(0, query.limit), tallies);
+      sinceMs === undefined ? [] : periodsOf(candidatesIn(tallies, query.limit), tallies);
     if (wanted.length > 0) {
       const skipped = new Set(uncounted.map(({ node }) => node));
       const replied = members.filter((member) => !skipped.has(member.name));
@@ -120,6 +121,17 @@ export class HotKeys {
       uncounted,
     };
   }
+}
+
+/**
+ * Returns the leading period of the keys whose peaks on all nodes have the highest sum. Ranking by
+ * one period would miss a steady key, because each node reports it in a different one.
+ */
+function candidatesIn(tallies: HotTallies, limit: number): HotPeak[] {
+  const sums = new HotTally();
+  for (const tally of tallies.values()) sums.merge(tally);
+  sums.trim(limit);
+  return peaksIn(tallies).filter(({ count }) => sums.counts.has(countId(count)));
 }
 
 /** Returns the peaks that are high enough, without the tags that would only repeat a key. */
