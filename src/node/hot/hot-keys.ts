@@ -19,9 +19,11 @@ import {
 } from '../../core/hot/hot-views.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { tokenOf } from '../../core/ring/token.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
+import { isLargeCluster } from '../admin/cluster-reports.js';
 import { nameOf, presentMembers } from '../admin/context.js';
 import { joinedView } from '../joined-view.js';
 import type { ClusterView, MetadataService } from '../services.js';
@@ -32,6 +34,8 @@ import { HotKeyWatch } from './hot-key-watch.js';
 const PERIOD_SECONDS = HOT_LIMITS.periodMs / 1000;
 /** Different queries that a node collects at the same time. */
 const QUERIES_AT_ONCE = 8;
+/** Finished views that a node of a large cluster keeps. */
+const VIEWS_KEPT = 8;
 /** A hash tag gets no row of its own if one of its keys has this much of its load. */
 const DOMINANT_SHARE = 0.8;
 
@@ -48,6 +52,8 @@ export class HotKeys {
   readonly #watch: HotKeyWatch;
   /** Callers with equal queries share one. */
   readonly #running = new Map<string, Promise<HotView>>();
+  /** Oldest first. */
+  readonly #kept = new Map<string, { readonly view: HotView; readonly untilMs: number }>();
 
   constructor(parts: HotKeysParts) {
     const onWindow = (): void => {
@@ -71,14 +77,31 @@ export class HotKeys {
   async view(query: HotQuery): Promise<HotView> {
     const refusal = hotQueryRefusal(query);
     if (refusal !== undefined) throw refusal;
-    const id = JSON.stringify([query.sinceMs, query.limit, query.namespace]);
+    // A later epoch may have given a namespace's name, and so its readers, to another namespace.
+    const { epoch } = joinedView(this.#parts.metadata).metadata;
+    const id = JSON.stringify([epoch, query.sinceMs, query.limit, query.namespace]);
+    const kept = this.#kept.get(id);
+    if (kept !== undefined && this.#parts.clock.monotonicMs() < kept.untilMs) return kept.view;
     const shared = this.#running.get(id);
     if (shared !== undefined) return await shared;
     if (this.#running.size >= QUERIES_AT_ONCE)
       throw new KvError('KV_OVERLOADED', 'the node is collecting too many lists of hot keys');
     const collected = this.#collect(query).finally(() => this.#running.delete(id));
     this.#running.set(id, collected);
-    return await collected;
+    const view = await collected;
+    this.#keep(id, view);
+    return view;
+  }
+
+  /** Holds callers that poll a large cluster to the request rate of a status watch. */
+  #keep(id: string, view: HotView): void {
+    const { clock, metadata } = this.#parts;
+    const members = presentMembers({ view: joinedView(metadata) });
+    if (!isLargeCluster(members)) return;
+    const keptMs = (1000 * members.length) / VIEW_LIMITS.watchReportsPerSecond;
+    this.#kept.delete(id);
+    this.#kept.set(id, { view, untilMs: clock.monotonicMs() + keptMs });
+    for (const old of [...this.#kept.keys()].slice(0, -VIEWS_KEPT)) this.#kept.delete(old);
   }
 
   async #collect({

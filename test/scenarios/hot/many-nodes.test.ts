@@ -81,3 +81,26 @@ describe('the busiest keys of 300 nodes', () => {
     }
   });
 });
+
+describe('a caller that polls for the busiest keys', () => {
+  it.each([
+    { size: 300, rounds: 5 },
+    { size: 32, rounds: 50 },
+  ])('causes $rounds rounds with 50 calls in 6 s on $size nodes', async ({ size, rounds }) => {
+    const cluster = clusterOf(size);
+    for (let i = 0; i < 50; i++) {
+      await cluster.view({});
+      await cluster.scheduler.advance(121);
+    }
+    expect(cluster.requests()).toBe(rounds * (size - 1));
+  });
+
+  it('finds only the latest 8 views kept', async () => {
+    const cluster = clusterOf(300);
+    for (let limit = 1; limit <= 9; limit++) await cluster.view({ limit });
+    await cluster.view({ limit: 2 });
+    expect(cluster.requests()).toBe(9 * 299);
+    await cluster.view({ limit: 1 });
+    expect(cluster.requests()).toBe(10 * 299);
+  });
+});
