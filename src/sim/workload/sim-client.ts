@@ -46,6 +46,8 @@ export interface SimClientParts {
 const LARGE_BYTES = 20_000;
 const LARGE_SHARE = 0.02;
 const BURST_SHARE = 0.1;
+/** Longer than the error that the check allows for drift, in most cases. */
+const EXPIRED_FOR_MS = 30;
 
 /** A client that runs seeded random operations, one at a time except in bursts, until stopped. */
 export class SimClient {
@@ -127,7 +129,18 @@ export class SimClient {
     onEnd({ result: ended instanceof KvError ? ended : versions, ...about });
     if (open === this.#open[0]) this.#headSinceMs = open.end?.ms ?? 0;
     this.#open.splice(this.#open.indexOf(open), 1);
+    if (result.kind === 'read' && result.found) this.#repeatAtExpiry(intent, result.expiresAtMs);
     return result;
+  }
+
+  /** Repeats a cached read when its value has just expired, and its copy is still young enough. */
+  #repeatAtExpiry(intent: Intent, expiresAtMs = Infinity): void {
+    const { process } = this.#parts;
+    const leftMs = expiresAtMs - process.wallMs();
+    if (leftMs <= 0 || leftMs + EXPIRED_FOR_MS >= (intent.maxStaleMs ?? 0)) return;
+    process.after(leftMs + EXPIRED_FOR_MS, () => {
+      if (!this.#stopped) void this.run(intent);
+    });
   }
 
   #next(): void {

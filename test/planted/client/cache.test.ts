@@ -63,6 +63,6 @@ describe('the simulator detects a cache that', () => {
 
   it('returns a value that has expired', async () => {
     const rule = 'expired-value-returned';
-    await expectCaught({ plant: ignoresExpiry, rule, seeds: 8, ...run });
+    await expectCaught({ plant: ignoresExpiry, rule, seeds: 12, ...run, minutes: 1 });
   });
 });
