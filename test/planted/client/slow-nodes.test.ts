@@ -1,13 +1,22 @@
 import { describe, expect, it } from 'vitest';
 import { StallDetector } from '../../../src/client/stall-detector.js';
 import { RetryBudget } from '../../../src/core/retry-budget.js';
+import { HedgeDelay } from '../../../src/node/coordinator/reply-times.js';
 import {
   expectHedgesWithinBudget,
   expectQuickThroughRouters,
+  expectRecoveryAfterOverload,
 } from '../../support/client/slow-nodes.js';
-import { inMethod } from '../../support/sim/find-violation.js';
+import { both, inMethod } from '../../support/sim/find-violation.js';
 
 const hasNoBudget = inMethod(RetryBudget.prototype, 'take', () => () => true);
+
+/** Enough for healthy disks. After an overload every read is late, so the hedges sustain it. */
+const hasFixedDelay = (): (() => void) => {
+  const right = Object.getOwnPropertyDescriptors(HedgeDelay.prototype).ms;
+  Object.defineProperty(HedgeDelay.prototype, 'ms', { get: () => 30 });
+  return () => Object.defineProperty(HedgeDelay.prototype, 'ms', right);
+};
 
 const ignoresStalls = inMethod(
   StallDetector.prototype,
@@ -21,6 +30,12 @@ const ignoresStalls = inMethod(
 describe('the checks of slow nodes detect', () => {
   it.each([
     ['hedges without a budget', hasNoBudget, expectHedgesWithinBudget, /less than or equal/],
+    [
+      'hedges that keep an overload going',
+      both(hasFixedDelay, hasNoBudget),
+      expectRecoveryAfterOverload,
+      /deeply equal/,
+    ],
     [
       'a router that never hedges',
       ignoresStalls,
