@@ -2,10 +2,9 @@ import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { errorForCaller, type ClientRequest, type ClientResult } from '../core/operations.js';
 import { RetryBudget } from '../core/retry-budget.js';
-import { Hlc } from '../core/version/hlc.js';
 import type { Version } from '../core/version/version.js';
+import { VersionIssuer } from '../core/version/version-issuer.js';
 import { formatAddress } from '../stdx/address.js';
-import { readU32be } from '../stdx/bytes.js';
 import { ClusterPin } from './cluster-pin.js';
 import { Connections } from './connections.js';
 import { HotReads } from './hot-reads.js';
@@ -53,9 +52,7 @@ export class Dispatcher {
   readonly #connections: Connections;
   readonly #hotReads: HotReads;
   readonly #hotWrites: HotWrites;
-  readonly #hlc = new Hlc({ ms: 0, logical: 0 });
-  readonly #writerHi: number;
-  readonly #writerLo: number;
+  readonly #versions: VersionIssuer;
   #routers: readonly ClientConnection[] | undefined;
   #operations = 0;
   #epoch: number | undefined;
@@ -100,9 +97,7 @@ export class Dispatcher {
         this.#sendUncached(call, done);
       },
     });
-    const writer = options.random.bytes(8);
-    this.#writerHi = readU32be(writer, 0);
-    this.#writerLo = readU32be(writer, 4);
+    this.#versions = new VersionIssuer(options.random.bytes(8));
     this.context = {
       clock: options.clock,
       random: options.random,
@@ -119,9 +114,9 @@ export class Dispatcher {
         if (options.routing !== 'any') this.ring.renew();
       },
       observe: (version) => {
-        this.#hlc.observe(version);
+        this.#versions.observe(version);
       },
-      issue: () => this.#issue(),
+      issue: () => this.#versions.issue(options.clock.wallMs()),
       isClosed: () => this.calls.isClosed,
     };
     this.#hotReads = new HotReads(this.context);
@@ -179,7 +174,7 @@ export class Dispatcher {
     const observed = (result: ClientResult | KvError): void => {
       // Order this client's next write after every version it has read or written.
       const version = result instanceof KvError ? undefined : highestVersionIn(result);
-      if (version !== undefined) this.#hlc.observe(version);
+      if (version !== undefined) this.#versions.observe(version);
       done(result);
     };
     const { request } = call;
@@ -188,16 +183,6 @@ export class Dispatcher {
     else if (request.kind === 'put' || request.kind === 'delete')
       this.#hotWrites.send(call, observed);
     else runOperation(this.context, call, observed);
-  }
-
-  #issue(): Version {
-    const stamp = this.#hlc.issue(this.#options.clock.wallMs());
-    return {
-      ms: stamp.ms,
-      logical: stamp.logical,
-      writerHi: this.#writerHi,
-      writerLo: this.#writerLo,
-    };
   }
 
   #ringCopy(persistence: Persistence): RingCopy {

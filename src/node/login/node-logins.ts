@@ -6,10 +6,9 @@ import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import { authorize, authorizeNeed, type Need } from '../../core/security/authorize.js';
 import type { Caller } from '../../core/security/caller.js';
 import { admittedCaller } from '../../core/security/requester.js';
-import { Hlc } from '../../core/version/hlc.js';
+import { VersionIssuer } from '../../core/version/version-issuer.js';
 import type { Login } from '../../env/login.js';
 import type { Random } from '../../env/random.js';
-import { readU32be } from '../../stdx/bytes.js';
 import { FirstNamespaces, type FirstNamespacesParts } from './first-namespaces.js';
 import { LocalOperation, retryDelayMs, type LocalContext } from './local-operation.js';
 
@@ -49,19 +48,14 @@ export class NodeLogins {
 
   constructor(parts: NodeLoginsParts) {
     const { clock, random, node } = parts;
-    const hlc = new Hlc({ ms: 0, logical: 0 });
-    const writer = random.bytes(8);
-    const [writerHi, writerLo] = [readU32be(writer, 0), readU32be(writer, 4)];
+    const versions = new VersionIssuer(random.bytes(8));
     const context: LocalContext = {
       clock,
       random,
       node,
       budget: new RetryBudget(),
-      issue: () => {
-        const { ms, logical } = hlc.issue(clock.wallMs());
-        return { ms, logical, writerHi, writerLo };
-      },
-      observe: (version) => hlc.observe(version),
+      issue: () => versions.issue(clock.wallMs()),
+      observe: (version) => versions.observe(version),
     };
     const open = new Set<NodeLogin>();
     this.#shared = { context, open, namespaces: new FirstNamespaces(parts), ...parts };

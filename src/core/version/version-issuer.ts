@@ -1,0 +1,43 @@
+import { readU32be } from '../../stdx/bytes.js';
+import { DEFAULT_SETTINGS } from '../settings.js';
+import { Hlc } from './hlc.js';
+import { compareStamps, type Stamp, type Version } from './version.js';
+
+/**
+ * Issues the versions of a client, a router or a node's Redis listener. Each is unique, and above
+ * every version that the cluster has shown to its issuer.
+ *
+ * A hybrid logical clock never goes back, so after a wall clock that was an hour ahead is corrected,
+ * nodes would refuse its versions for an hour. The issuer then drops the time that only it has
+ * seen, and continues as a new writer.
+ */
+export class VersionIssuer {
+  readonly #writerHi: number;
+  #writerLo: number;
+  #observed: Stamp = { ms: 0, logical: 0 };
+  #hlc = new Hlc(this.#observed);
+  #issuedMs = 0;
+
+  /** @param writer eight random bytes */
+  constructor(writer: Uint8Array) {
+    this.#writerHi = readU32be(writer, 0);
+    this.#writerLo = readU32be(writer, 4);
+  }
+
+  issue(wallMs: number): Version {
+    if (this.#issuedMs - Math.max(wallMs, this.#observed.ms) > DEFAULT_SETTINGS.clockSkewMaxMs) {
+      this.#hlc = new Hlc(this.#observed);
+      this.#writerLo = (this.#writerLo + 1) >>> 0;
+    }
+    const { ms, logical } = this.#hlc.issue(wallMs);
+    this.#issuedMs = ms;
+    return { ms, logical, writerHi: this.#writerHi, writerLo: this.#writerLo };
+  }
+
+  /** Takes note of a version that a node has returned or acknowledged. */
+  observe(version: Stamp): void {
+    if (compareStamps(version, this.#observed) <= 0) return;
+    this.#observed = { ms: version.ms, logical: version.logical };
+    this.#hlc.observe(version);
+  }
+}
