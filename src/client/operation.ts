@@ -454,7 +454,8 @@ class Operation implements Sendable, AttemptOwner {
   /** Whether an error that another attempt might cure goes to the caller instead. */
   #isForCaller(error: KvError): boolean {
     if (!this.#context.relays) return this.#isNoNodeRunning(error);
-    return error.code === 'KV_OVERLOADED' || !this.#mayRelay(1);
+    // A router's queue to a node is shared, so it may be full of other callers' requests.
+    return (error.code === 'KV_OVERLOADED' && !(error instanceof QueueFull)) || !this.#mayRelay(1);
   }
 
   /** Whether a router's limit leaves room for this many attempts besides those that have failed. */

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { QueueFull } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import { routedCaller } from '../../../src/core/security/routed-caller.js';
@@ -149,6 +150,12 @@ describe("a router's retries", () => {
     const refusal = new KvError('KV_NOT_READY', 'draining');
     const stage = new Stage((sent, i) => (i < 3 ? refusal : acknowledged(sent)));
     expect(await stage.execute(put(OWN))).toMatchObject({ kind: 'written' });
+  });
+
+  it("go past a node whose queue the router's other clients have filled", async () => {
+    const stage = new Stage((sent, i) => (i === 0 ? new QueueFull() : acknowledged(sent)));
+    expect(await stage.execute(put(OWN))).toMatchObject({ kind: 'written' });
+    expect(new Set(stage.nodes.requests.map(({ node }) => node)).size).toBe(2);
   });
 
   it('leave overload to the caller', async () => {
