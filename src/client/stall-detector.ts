@@ -11,6 +11,11 @@ import type { ClientConnection } from './transport.js';
 const TURN_MS = 1;
 /** An attempt that could not be hedged yet is offered again after this share of the stall. */
 const AGAIN_SHARE = 1 / 8;
+/**
+ * A check makes no more offers after this many attempts could not be hedged. They lack a token or a better
+ * node, and so would the rest. The search for a node is slow in a large cluster.
+ */
+const DECLINED_MAX = 32;
 
 /** The operation that an attempt belongs to. */
 export interface AttemptOwner {
@@ -97,12 +102,17 @@ export class StallDetector {
     for (const attempt of attempts)
       if (!attempt.health.isStalled)
         nextMs = Math.min(nextMs, checkStall(attempt, nowMs, pausedMs));
+    let declined = 0;
     for (const attempt of attempts) {
       const { health, owner } = attempt;
       if (!health.isStalled || owner === undefined) continue;
       const againMs = Math.max(LIMITS.stallMinMs, (nowMs - health.stalledSinceMs) * AGAIN_SHARE);
-      if (owner.onStall(attempt)) nextMs = Math.min(nextMs, nowMs + againMs);
-      else attempt.owner = undefined;
+      if (declined < DECLINED_MAX && !owner.onStall(attempt)) {
+        attempt.owner = undefined;
+        continue;
+      }
+      declined += 1;
+      nextMs = Math.min(nextMs, nowMs + againMs);
     }
     this.#checkBy(nextMs);
   }
