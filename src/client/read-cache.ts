@@ -102,6 +102,8 @@ export class ReadCache {
   readonly #entries = new ChurnMap<string, Entry>();
   /** Least recently used first. */
   readonly #copies = new LinkedList<Copy>();
+  /** The namespaces whose last reply could not be cached. Their reads need not wait for each other. */
+  readonly #uncached = new Set<string>();
   /** Created by the first cached read, so that other clients pay nothing. */
   #repliedMs: Float64Array | undefined;
   #hasReplies = false;
@@ -146,6 +148,7 @@ export class ReadCache {
   /** Drops every copy. Reads in flight are not cached. */
   clear(): void {
     for (const [, entry] of this.#entries.entries()) this.#evict(entry);
+    this.#uncached.clear();
   }
 
   /** Sends the request, and takes note of its result before the caller sees it. */
@@ -171,7 +174,8 @@ export class ReadCache {
     const boundMs = request.trace || signal?.aborted === true ? 0 : request.maxStaleMs;
     const entry = this.#entries.get(name);
     let hit = this.#hit(entry?.copies.get(variant), boundMs);
-    const refresh = hit === undefined ? entry?.refreshes.get(variant) : undefined;
+    const mayWait = !hit && !this.#isSuspended && !this.#uncached.has(request.namespace);
+    const refresh = mayWait ? entry?.refreshes.get(variant) : undefined;
     let leftMs = timeoutMs;
     // Without this, every read that arrives during a refresh would send its own.
     if (refresh && timeoutMs >= WAITING_TIMEOUT_MS && this.#sinceMs(refresh.sent) < boundMs) {
@@ -231,7 +235,11 @@ export class ReadCache {
         return reply;
       }
       // Other modes have no etag, and neither have the replies of release 0.2.0.
-      if (reply.kind !== 'read' || reply.etag === undefined) return reply;
+      if (reply.kind !== 'read' || reply.etag === undefined) {
+        this.#uncached.add(request.namespace);
+        return reply;
+      }
+      this.#uncached.delete(request.namespace);
       if (reply.notModified === true) this.#notModified += 1;
       const value = reply.notModified === true ? held?.value : reply.value && copyOf(reply.value);
       const result = { ...reply, value, etag: copyOf(reply.etag), notModified: undefined };

@@ -324,6 +324,23 @@ describe('reads during a refresh', () => {
     expect(stage.sent).toHaveLength(4);
   });
 
+  it('do not wait in a namespace whose replies have no etag, until one has', async () => {
+    const stage = await warm(stored(5, { etag: undefined }));
+    for (let i = 0; i < 2; i++) void stage.get(100);
+    expect(stage.sent).toHaveLength(3);
+    stage.reply(stored(5));
+    await stage.scheduler.advance(100);
+    for (let i = 0; i < 2; i++) void stage.get(100);
+    expect(stage.sent).toHaveLength(4);
+  });
+
+  it('do not wait while the cache is suspended', () => {
+    const stage = new Stage();
+    stage.cache.isSuspended = true;
+    for (let i = 0; i < 2; i++) void stage.get(100);
+    expect(stage.sent).toHaveLength(2);
+  });
+
   it('stop waiting when they are cancelled', async () => {
     const stage = new Stage();
     const abort = new AbortController();
