@@ -2,8 +2,10 @@ import { KvError } from '../../core/errors.js';
 import { Flights, type Land } from '../../env/flights.js';
 import type { KeyHeat } from '../../core/hot/key-heat.js';
 import { LIMITS } from '../../core/limits.js';
-import { digestOf } from '../../core/version/record-codec.js';
+import type { RecordDigest } from '../../core/messages.js';
+import { decodeVerifiedRecord, digestOf } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
+import { assert } from '../../stdx/assert.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import { flightName, FlightPassenger, stopping } from './flight-passenger.js';
 import type { OperationContext } from './operation-context.js';
@@ -13,9 +15,9 @@ import type { Route } from './route.js';
 
 /** The last record of a hot key that this node does not store. */
 interface KeptRecord {
-  readonly record: StoredRecord;
-  /** Two flights in a row found it, so the next one will probably find it too. */
-  readonly isStable: boolean;
+  readonly digest: RecordDigest;
+  /** Set if two flights in a row found it, so that the next one will probably find it too. */
+  readonly record: StoredRecord | undefined;
 }
 
 interface ReadFlight {
@@ -47,7 +49,7 @@ export class ReadFlights {
   readonly #kept = new LruCache<string, KeptRecord>({
     maxEntries: LIMITS.keptHotRecords,
     maxBytes: LIMITS.keptHotBytes,
-    sizeOf: ({ record }) => record.encoded.length,
+    sizeOf: ({ record }) => record?.encoded.length ?? 0,
   });
   #turns = 0;
 
@@ -87,7 +89,7 @@ export class ReadFlights {
     metrics.sharedReads.inc(flight.passengers.length - 1);
     const wantsRecord = flight.passengers.some(({ task }) => task.parameters.wantsRecord);
     const kept = wantsRecord ? this.#kept.get(flight.name) : undefined;
-    if (kept?.isStable === true) this.#confirm(flight, kept.record);
+    if (kept?.record !== undefined) this.#confirm(flight, kept.record);
     else this.#read(flight, wantsRecord, (result) => this.#keep(flight.name, result));
   }
 
@@ -134,13 +136,20 @@ export class ReadFlights {
     const { record, route } = result;
     if (record === undefined || route.namespace.mode !== 'lww') return result;
     if (route.requirement.level === 'all' || this.#isReplica(route)) return result;
-    const before = this.#kept.get(name)?.record;
-    const isStable = before !== undefined && sameDigest(digestOf(before), digestOf(record));
-    this.#kept.set(name, { record, isStable });
+    const digest = digestOf(record);
+    const isStable = sameDigest(this.#kept.get(name)?.digest, digest);
+    this.#kept.set(name, { digest, record: isStable ? copyOf(record) : undefined });
     return result;
   }
 
   #isReplica({ plan }: Route): boolean {
     return plan.replicas.some(({ nodeId }) => nodeId === this.#context.router.ownId);
   }
+}
+
+/** A received record is a view of a peer's message, and would keep all of that in memory. */
+function copyOf({ encoded }: StoredRecord): StoredRecord {
+  const copy = decodeVerifiedRecord(new Uint8Array(encoded));
+  assert(typeof copy !== 'string', 'the record was decoded before');
+  return copy;
 }

@@ -133,6 +133,15 @@ describe('the reads of a hot key', () => {
     expect(await values()).toBeUndefined();
   });
 
+  it('keep a copy of the record, which pins no message of a peer', async () => {
+    const hot = await HotCluster.start({ nodes: 4 });
+    const buffer = async (): Promise<unknown> =>
+      read((await hot.all([get('k')]))[0]!).value?.buffer;
+    await hot.all([hot.put(1, 'all')]);
+    const received = [await buffer(), await buffer()];
+    expect(received).not.toContain(await buffer());
+  });
+
   it('are marked for spreading only at a high rate', async () => {
     const hot = await HotCluster.start();
     const ends = await hot.all(Array.from({ length: LIMITS.spreadFromPerSecond }, () => get('k')));
