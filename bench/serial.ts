@@ -16,8 +16,9 @@ import { DataSet } from './steady-load.js';
 import { bytesIn } from './usage.js';
 
 /**
- * Measures linearizable puts and gets beside etcd's, and ten clients that increment one key. With
- * `--minutes` it only puts to kv, to show the cost of receipts, which expire after ten minutes.
+ * Measures linearizable puts and gets beside etcd's, ten clients that increment one key, and a
+ * burst of transactions from one client. With `--minutes` it only puts to kv, to show the cost of
+ * receipts, which expire after ten minutes.
  */
 const USAGE =
   'npm run bench -- serial [--seconds 10] [--warm-up 30] [--minutes N] [--keys 20000] [--json]';
@@ -26,6 +27,7 @@ const IN_FLIGHT = 64;
 const VALUE_BYTES = 1_024;
 const TURN_MS = 2_000;
 const CLIENTS = 10;
+const BURST = 200;
 const SERIAL = { namespace: 'accounts' };
 
 interface Options {
@@ -151,6 +153,30 @@ async function contended(
   }
 }
 
+/** Starts `BURST` transactions on one key at once, and counts how often each function runs. */
+async function burst(client: KvClient): Promise<object> {
+  const key = 'burst';
+  const attempts = Array.from({ length: BURST }, () => 0);
+  const startMs = performance.now();
+  await Promise.all(
+    attempts.map((_, i) =>
+      client.transaction(
+        key,
+        async (t) => {
+          attempts[i]! += 1;
+          t.put(key, String(Number((await t.get(key)).text() ?? 0) + 1));
+        },
+        SERIAL,
+      ),
+    ),
+  );
+  const tookMs = Math.round(performance.now() - startMs);
+  const counter = Number((await client.get(key, SERIAL)).text());
+  if (counter !== BURST) throw new Error(`the counter is ${counter} after ${BURST} increments`);
+  const total = attempts.reduce((sum, one) => sum + one);
+  return { attempts: total, maxAttempts: Math.max(...attempts), tookMs };
+}
+
 async function withSerialCluster<T>(
   use: (cluster: RealCluster, client: KvClient) => Promise<T>,
 ): Promise<T> {
@@ -193,7 +219,9 @@ function sustain(minutes: number, keys: number): Promise<object[]> {
 }
 
 /** Returns the rounds of kv, then those of etcd if it is installed. */
-function measure(options: Options): Promise<{ rounds: Rounds[]; hotKey: object[] }> {
+function measure(
+  options: Options,
+): Promise<{ rounds: Rounds[]; hotKey: object[]; atOnce: object }> {
   return withSerialCluster(async ({ pids }, client) => {
     const kv: Store = {
       pids,
@@ -209,7 +237,7 @@ function measure(options: Options): Promise<{ rounds: Rounds[]; hotKey: object[]
     const hotKey: object[] = [];
     for (const contention of CONTENTIONS)
       hotKey.push(await contended(contention, { pids, endpoints }, options.durationMs));
-    return { rounds, hotKey };
+    return { rounds, hotKey, atOnce: await burst(client) };
   });
 }
 
@@ -254,7 +282,7 @@ async function main(): Promise<void> {
     printReport(`linearizable puts: 3 nodes, 1 KB, ${IN_FLIGHT} in flight`, rows, flags);
     return;
   }
-  const { rounds: all, hotKey } = await measure(options);
+  const { rounds: all, hotKey, atOnce } = await measure(options);
   const [rounds, etcd] = [all[0]!, all[1]];
   const rows = (['put', 'get'] as const).flatMap((name) => {
     const own = { store: 'kv', case: name, ...figuresOf(rounds[name]) };
@@ -268,6 +296,7 @@ async function main(): Promise<void> {
     hotKey,
     flags,
   );
+  printReport(`${BURST} transactions on one key from one client`, [atOnce], flags);
 }
 
 await main().catch((error: unknown) => {
