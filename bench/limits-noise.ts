@@ -9,6 +9,8 @@ import { closedLoop } from './closed-loop.js';
 export interface Noise {
   readonly namespace: string;
   readonly keys: number;
+  /** If set, the writes start evenly at this rate. Otherwise 256 are in flight. */
+  readonly perSecond?: number | undefined;
   /** Counting starts after this time, and lasts for `durationMs`. */
   readonly leadMs: number;
   readonly durationMs: number;
@@ -35,17 +37,37 @@ const everywhere = clientsWith({ endpoints });
 const oneNode = clientsWith({ endpoints: endpoints.slice(0, 1), routing: 'any' });
 await Promise.all([...everywhere, ...oneNode].map((client) => client.ready()));
 
-async function flood({ namespace, keys, leadMs, durationMs }: Noise): Promise<NoiseCounts> {
+/** Starts writes on schedule, whether or not earlier ones have ended. */
+async function paced(
+  { perSecond, durationMs }: { readonly perSecond: number; readonly durationMs: number },
+  write: (n: number, worker: number) => Promise<void>,
+): Promise<{ readonly failed: number }> {
+  const startMs = performance.now();
+  const ends: Promise<unknown>[] = [];
+  let failed = 0;
+  for (let passedMs = 0; passedMs < durationMs; passedMs = performance.now() - startMs) {
+    for (let n = ends.length; n < (passedMs * perSecond) / 1_000; n++)
+      ends.push(write(n, n).catch(() => (failed += 1)));
+    await sleep(1);
+  }
+  await Promise.all(ends);
+  return { failed };
+}
+
+async function run(noise: Noise): Promise<NoiseCounts> {
+  const { namespace, keys, perSecond, leadMs, durationMs } = noise;
   const clients = keys === 1 ? oneNode : everywhere;
   const refusals = (): number => clients.reduce((sum, one) => sum + one.stats().rateLimited, 0);
   let written = 0;
-  const writing = closedLoop(
-    { pids: [], inFlight: 32 * clients.length, durationMs: leadMs + durationMs },
-    async (n, worker) => {
-      await clients[worker % clients.length]!.put(`noise:${n % keys}`, VALUE, { namespace });
-      written += 1;
-    },
-  );
+  const write = async (n: number, worker: number): Promise<void> => {
+    await clients[worker % clients.length]!.put(`noise:${n % keys}`, VALUE, { namespace });
+    written += 1;
+  };
+  const totalMs = leadMs + durationMs;
+  const writing =
+    perSecond === undefined
+      ? closedLoop({ pids: [], inFlight: 32 * clients.length, durationMs: totalMs }, write)
+      : paced({ perSecond, durationMs: totalMs }, write);
   await sleep(leadMs);
   const before = { written, refused: refusals() };
   await sleep(durationMs);
@@ -54,7 +76,7 @@ async function flood({ namespace, keys, leadMs, durationMs }: Noise): Promise<No
 }
 
 process.on('message', (noise: Noise) => {
-  void flood(noise).then((counts) => process.send?.(counts));
+  void run(noise).then((counts) => process.send?.(counts));
 });
 process.once('disconnect', () => process.exit());
 process.send?.('ready');
