@@ -49,7 +49,8 @@ function isLevel(text: string): text is ConsistencyLevel {
   return (CONSISTENCY_LEVELS as readonly string[]).includes(text);
 }
 
-function unknownLevel(text: string): KvError {
+/** Builds the error for a text that is no level. */
+export function unknownLevel(text: string): KvError {
   const suggestion = nearest(text, CONSISTENCY_LEVELS);
   const advice = suggestion === undefined ? '' : ` (did you mean ${suggestion}?)`;
   return new KvError(

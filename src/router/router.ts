@@ -4,9 +4,11 @@ import type { SendWindow } from '../client/operation-window.js';
 import type { ClientOptions } from '../client/options.js';
 import { requestRefusal } from '../client/requests.js';
 import { fetchPage } from '../client/scan-failover.js';
+import { unknownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { NAMESPACE_MODES, type NamespaceMode } from '../core/metadata/cluster-metadata.js';
+import { NAME_RULE } from '../core/metadata/names.js';
 import { payloadBytes, type ClientRequest, type ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { DescribeView } from '../core/views/describe-views.js';
@@ -15,6 +17,7 @@ import type { Logger } from '../env/log.js';
 import type { Metrics } from '../env/metrics.js';
 import { pause } from '../env/pause.js';
 import { formatAddress } from '../stdx/address.js';
+import { shortened } from '../stdx/nearest.js';
 import { Heartbeat } from './heartbeat.js';
 import { ROUTER_LIMITS } from './router-limits.js';
 import { RouterMetrics, type RouterRates } from './router-metrics.js';
@@ -159,7 +162,7 @@ export class Router {
     const { clock } = this.#options;
     const beganMs = clock.monotonicMs();
     const bytes = ROUTER_LIMITS.requestBytes + payloadBytes(request);
-    const refusal = this.refusal() ?? this.#sizeRefusal(request, bytes);
+    const refusal = this.refusal() ?? nameRefusal(request) ?? this.#sizeRefusal(request, bytes);
     if (refusal !== undefined) {
       this.#metrics.ended(request, refusal.code, beganMs);
       done(refusal);
@@ -378,4 +381,14 @@ export class Router {
       close: ignore,
     };
   }
+}
+
+/** Refuses a name that is longer than any valid one, because the dispatcher keeps state by name. */
+function nameRefusal({ namespace, level }: ClientRequest): KvError | undefined {
+  if (namespace.length > LIMITS.nodeNameLength)
+    return new KvError(
+      'KV_NAMESPACE_UNKNOWN',
+      `namespace ${shortened(namespace)} does not exist: a name has ${NAME_RULE}`,
+    );
+  return level.length > LIMITS.nodeNameLength ? unknownLevel(level) : undefined;
 }

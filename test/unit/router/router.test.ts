@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { QueueFull } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import { routedCaller } from '../../../src/core/security/routed-caller.js';
 import type { Version } from '../../../src/core/version/version.js';
@@ -166,7 +167,7 @@ describe("a router's retries", () => {
 
   it('never send a request that no frame can hold', async () => {
     const stage = new Stage();
-    const request = { ...put(OWN), namespace: 'n'.repeat(6 * 2 ** 20) };
+    const request = { ...put(OWN), value: new Uint8Array(2 * LIMITS.valueBytesHard) };
     expect(await stage.execute(request)).toMatchObject({ code: 'KV_VALUE_TOO_LARGE' });
     expect(stage.nodes.requests).toEqual([]);
   });
@@ -180,6 +181,24 @@ describe("a router's retries", () => {
     expect(() => decodeTransaction(encodeTransaction(request))).toThrow(BadFrame);
     expect(await stage.execute(request)).toMatchObject({ code: 'KV_USAGE' });
     expect(stage.nodes.requests).toEqual([]);
+  });
+});
+
+describe('a router and a name that is longer than any valid one', () => {
+  it.each([
+    ['namespace', 'KV_NAMESPACE_UNKNOWN'],
+    ['level', 'KV_LEVEL_UNKNOWN'],
+  ])('refuses the %s as a node would, and does not repeat it', async (field, code) => {
+    const stage = new Stage();
+    const end = await stage.execute({ ...put(OWN), [field]: 'n'.repeat(2 ** 20) });
+    expect(end).toMatchObject({ code, outcome: 'not_applied' });
+    expect(end instanceof KvError && end.message.length).toBeLessThan(300);
+    expect(stage.nodes.requests).toEqual([]);
+  });
+
+  it('passes the longest valid name on', async () => {
+    const request = { ...put(OWN), namespace: 'n'.repeat(LIMITS.nodeNameLength) };
+    expect(await new Stage().execute(request)).toMatchObject({ kind: 'written' });
   });
 });
 
