@@ -41,6 +41,12 @@ export interface RouterOptions extends Pick<
   readonly observeEpoch?: ((epoch: number) => void) | undefined;
 }
 
+/** The time that a caller has left, and its cancellation. */
+interface RouterCall {
+  readonly remainingMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
 /** The connections of a router's clients, as a drain needs them. */
 export interface DrainedClients {
   /** Accepts no more connections, and asks every client to move. */
@@ -159,6 +165,15 @@ export class Router {
     remainingMs: number,
     done: (result: ClientResult | KvError) => void,
   ): void {
+    this.executeCall(request, { remainingMs }, done);
+  }
+
+  /** Like `execute`, but starts no further attempt once `signal` aborts. */
+  executeCall(
+    request: ClientRequest,
+    { remainingMs, signal }: RouterCall,
+    done: (result: ClientResult | KvError) => void,
+  ): void {
     const { clock } = this.#options;
     const beganMs = clock.monotonicMs();
     const bytes = ROUTER_LIMITS.requestBytes + payloadBytes(request);
@@ -172,7 +187,7 @@ export class Router {
     // Only a heartbeat shows that no caller has lost a role.
     this.dispatcher.cache.isSuspended = beganMs - this.#heartbeatMs > ROUTER_LIMITS.silenceMs;
     this.#workingBytes += bytes;
-    const call = { request, timeoutMs, start: this.#operations++, signal: undefined };
+    const call = { request, timeoutMs, start: this.#operations++, signal };
     this.dispatcher.send(call, (result) => {
       this.#workingBytes -= bytes;
       const outcome = result instanceof KvError ? result.code : 'ok';

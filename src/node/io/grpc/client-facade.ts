@@ -12,6 +12,8 @@ import type { UserAdmin } from '../../security/user-admin.js';
 export interface CallContext {
   readonly caller: Caller;
   readonly remainingMs: number;
+  /** Aborts when the caller cancels. Only a unary write on a router has one. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** What serves kv.v1.Kv: a node's coordinator, or a router. */

@@ -1,7 +1,12 @@
 import type { handleUnaryCall, sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
 import { asKvError, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import { errorForCaller, type ClientRequest, type ClientResult } from '../../../core/operations.js';
+import {
+  errorForCaller,
+  isWrite,
+  type ClientRequest,
+  type ClientResult,
+} from '../../../core/operations.js';
 import type { Version } from '../../../core/version/version.js';
 import {
   KvService,
@@ -96,8 +101,13 @@ function unary<Q, R>(
     try {
       const request = requestOf(call.request);
       const remainingMs = remainingOf(call, env.clock.wallMs());
-      const context = { caller: env.identify(call).caller, remainingMs };
+      const { caller } = env.identify(call);
+      // A router would otherwise keep retrying, and could restamp over the caller's next write.
+      const cancellation =
+        env.facade.router !== undefined && isWrite(request) ? cancellationOf(call) : undefined;
+      const context = { caller, remainingMs, signal: cancellation?.signal };
       executeAuthorized(env, { request, context }, (result) => {
+        cancellation?.stopListening();
         if (result instanceof KvError) callback(failure(errorForCaller(request, result)));
         else callback(null, responseOf(result));
       });
@@ -106,6 +116,20 @@ function unary<Q, R>(
       callback(failure(asKvError(error)));
     }
   };
+}
+
+/** Stop listening before the response: gRPC also reports the normal end of a call as cancelled. */
+function cancellationOf<Q, R>(
+  call: ServerUnaryCall<Q, R>,
+): {
+  readonly signal: AbortSignal;
+  readonly stopListening: () => void;
+} {
+  const controller = new AbortController();
+  const abort = (): void => controller.abort();
+  if (call.cancelled) abort();
+  call.once('cancelled', abort);
+  return { signal: controller.signal, stopListening: () => call.off('cancelled', abort) };
 }
 
 /** A unary read always asks for an etag. */

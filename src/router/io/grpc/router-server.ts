@@ -120,9 +120,10 @@ function goAway(connection: ServerHttp2Session): void {
 
 function facadeOf(router: Router): DataFacade {
   return {
-    execute: (request, { caller, remainingMs }, done) => {
+    execute: (request, context, done) => {
       const refusal = router.leaveRefusal();
-      if (refusal === undefined) router.execute(routedRequest(caller, request), remainingMs, done);
+      if (refusal === undefined)
+        router.executeCall(routedRequest(context.caller, request), context, done);
       else done(refusal);
     },
     scan: async (request, remainingMs, caller) => {

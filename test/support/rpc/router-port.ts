@@ -1,0 +1,74 @@
+import { onTestFinished } from 'vitest';
+import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
+import type { Endpoint } from '../../../src/client/transport.js';
+import type { DescribeView } from '../../../src/core/views/describe-views.js';
+import type { Clock } from '../../../src/env/clock.js';
+import { RouterServer } from '../../../src/router/io/grpc/router-server.js';
+import { RouterSecurity } from '../../../src/router/io/router-security.js';
+import { Router } from '../../../src/router/router.js';
+import { Deferred } from '../../../src/stdx/deferred.js';
+import { openClientPort, realEnv, type ClientPortOptions } from './grpc-fixtures.js';
+
+const host = '127.0.0.1';
+
+/** A ready router in this process, in front of one stub node. */
+export interface RouterPort {
+  readonly endpoint: Endpoint;
+  readonly router: Router;
+  readonly server: RouterServer;
+}
+
+export interface RouterPortOptions extends Pick<ClientPortOptions, 'execute'> {
+  /** Delays or changes the node's description. */
+  readonly describe?: (view: DescribeView, sync: boolean) => Promise<DescribeView>;
+  /** The clock of the router's client port. Its connections to the node use the real one. */
+  readonly portClock?: Clock;
+}
+
+/** Both close when the test ends. */
+export async function openRouterPort(options: RouterPortOptions = {}): Promise<RouterPort> {
+  const env = realEnv();
+  const { describe = async (view) => view, portClock = env.clock } = options;
+  const node = await openClientPort({
+    ...options,
+    admin: { describe: (): Promise<DescribeView> => describe(viewOf(node.port), false) },
+  });
+  const security = new RouterSecurity({ ...env, tlsDir: undefined });
+  const ready = new Deferred<void>();
+  const router: Router = new Router({
+    ...env,
+    endpoints: [{ host, port: node.port }],
+    transport: new GrpcClientTransport(env),
+    changed: () => {
+      if (router.unready() === undefined) ready.resolve();
+    },
+  });
+  const server = new RouterServer({ ...env, clock: portClock, router, security });
+  security.start({ dispatcher: router.dispatcher, listener: server.listener, gate: server.gate });
+  onTestFinished(() => {
+    security.stop();
+    server.listener.close();
+    router.close();
+    node.close();
+  });
+  router.start();
+  await ready.promise;
+  const port = await server.listener.listen({ host, port: 0 });
+  return { endpoint: { host, port }, router, server };
+}
+
+function viewOf(clientPort: number): DescribeView {
+  const names = { nodeId: 'n1', name: 'n1' };
+  const node = {
+    ...names,
+    ...({ membership: 'normal', liveness: 'up' } as const),
+    ...{ host, rack: 'rack1', dc: 'dc1', addressHost: host },
+    ...{ clientPort, peerPort: 0, httpPort: 0, tokens: [4096], plannedTokens: [] },
+  };
+  return {
+    ...names,
+    ...{ clusterId: 'c1', cluster: 'kv', release: '0.3.0', epoch: 1, opened: true },
+    ...{ replicationFactor: 1, valueBytesMax: 1024, nodes: [node] },
+    namespaces: [{ name: 'default', copies: { dc1: 1 } }],
+  };
+}
