@@ -12,7 +12,7 @@ import type {
 import type { Requester } from './security/requester.js';
 import type { SecurityCalls } from './security/security-views.js';
 import type { UserCalls } from './security/user-views.js';
-import type { DescribeView } from './views/describe-views.js';
+import type { DescribeQuery, DescribeView } from './views/describe-views.js';
 import type { EventsQuery, EventView, WatchQuery, WatchTick } from './views/event-views.js';
 import type { GossipView } from './views/gossip-views.js';
 import type { HintsAction, HintsDone } from './views/hint-views.js';
@@ -37,7 +37,7 @@ export interface AdminCalls {
   readonly users?: UserCalls;
   /** Absent if the transport cannot restore backups. These calls cannot be forwarded. */
   readonly restore?: RestoreCalls;
-  describe(timeoutMs: number): Promise<DescribeView>;
+  describe(timeoutMs: number, query?: DescribeQuery): Promise<DescribeView>;
   status(timeoutMs: number, query?: StatusQuery): Promise<StatusView>;
   ring(options: { readonly all: boolean }, timeoutMs: number): Promise<RingView>;
   /** Plans, starts, shows or cancels repairs driven by the receiving node. */

@@ -1045,10 +1045,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           field: [
             {"name":"known_cluster_id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"knownClusterId","proto3Optional":true},
             {"name":"known_epoch","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"knownEpoch","proto3Optional":true},
+            {"name":"sync","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":2,"jsonName":"sync","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_known_cluster_id"},
             {"name":"_known_epoch"},
+            {"name":"_sync"},
           ],
         },
         {

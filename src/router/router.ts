@@ -228,7 +228,11 @@ export class Router {
     return NAMESPACE_MODES.find((known) => known === mode);
   }
 
-  /** Like `modeOf`, but asks a node about a namespace that the copy lacks. @throws KvError */
+  /**
+   * Like `modeOf`, but asks a node about a namespace that the copy lacks. The node first catches up
+   * with the voters, or a namespace that was just created and written to could read as empty.
+   * @throws KvError
+   */
   async lookUpMode(namespace: string): Promise<NamespaceMode | undefined> {
     const known = this.modeOf(namespace);
     if (known !== undefined) return known;
@@ -279,7 +283,7 @@ export class Router {
   /** Lookups share a call, but never one that began before them, which could miss a namespace. */
   #sharedDescribe(): Promise<DescribeView> {
     if (this.#describing === undefined) {
-      const call = this.describe((node, ms) => node.describe(ms), LIMITS.requestMs);
+      const call = this.describe((node, ms) => node.describe(ms, { sync: true }), LIMITS.requestMs);
       return (this.#describing = call.finally(() => {
         this.#describing = undefined;
       }));

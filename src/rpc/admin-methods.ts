@@ -96,7 +96,8 @@ const ROWS: Rows = {
   // The clients of these two keep state between calls: see `KnownTokens` and `pollTicks`.
   describe: {
     access: 'describe',
-    serve: async (request, { admin, ms }) => withoutKnownTokens(await admin.describe(ms), request),
+    serve: async (request, { admin, ms }) =>
+      withoutKnownTokens(await admin.describe(ms, request), request),
   },
   tick: {
     access: 'view-cluster',

@@ -1,6 +1,6 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
 import { KvError } from '../core/errors.js';
-import type { DescribeView } from '../core/views/describe-views.js';
+import type { DescribeQuery, DescribeView } from '../core/views/describe-views.js';
 import type { WatchTick } from '../core/views/event-views.js';
 import type { Clock } from '../env/clock.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
@@ -68,9 +68,9 @@ class AdminClient {
     this.#tokens = tokens;
   }
 
-  describe(timeoutMs: number): Promise<DescribeView> {
+  describe(timeoutMs: number, query?: DescribeQuery): Promise<DescribeView> {
     const response = this.#tokens.describe((request) =>
-      this.#caller.unary(AdminService.describe, request, timeoutMs),
+      this.#caller.unary(AdminService.describe, { sync: query?.sync, ...request }, timeoutMs),
     );
     return this.#read(response, describeFromMessage);
   }

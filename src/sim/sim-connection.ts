@@ -7,7 +7,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
-import { nodeAdminCalls } from '../node/admin/node-admin-calls.js';
+import { describeNode, nodeAdminCalls } from '../node/admin/node-admin-calls.js';
 import type { KvNode } from '../node/node.js';
 import type { Router } from '../router/router.js';
 import { assert } from '../stdx/assert.js';
@@ -53,11 +53,11 @@ export function simConnection(parts: SimConnectionParts): ClientConnection {
     routerDc: () => channel.routerDc,
     close: () => channel.close(),
     ...nodeAdminCalls((ms, call) => channel.callNode(ms, call), parts.process),
-    describe: (ms) =>
+    describe: (ms, query) =>
       channel.call(ms, (target) =>
         'node' in target
-          ? new Promise((resolve) => resolve(target.node.admin.describe()))
-          : target.router.describe((node, leftMs) => node.describe(leftMs), ms),
+          ? describeNode(target.node, ms, query)
+          : target.router.describe((node, leftMs) => node.describe(leftMs, query), ms),
       ),
   };
   channels.set(connection, channel);

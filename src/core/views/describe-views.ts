@@ -2,6 +2,12 @@ import type { MembershipState } from '../metadata/cluster-metadata.js';
 import type { ModeView } from './namespace-views.js';
 import type { LivenessState } from './node-views.js';
 
+/** The options of `Describe`. */
+export interface DescribeQuery {
+  /** The node first learns what a majority of the voters has applied. Release 0.2.0 ignores it. */
+  readonly sync?: boolean | undefined;
+}
+
 /** The `Describe` response, open to any caller. It has enough information to join and to route. */
 export interface DescribeView {
   readonly clusterId: string;

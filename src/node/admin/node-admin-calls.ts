@@ -1,5 +1,6 @@
 import type { ServedAdminCalls } from '../../core/admin-calls.js';
 import { LIMITS } from '../../core/limits.js';
+import type { DescribeQuery, DescribeView } from '../../core/views/describe-views.js';
 import { tickIntervalMs } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
@@ -11,10 +12,23 @@ export type OnNode = <T>(timeoutMs: number, call: (node: KvNode) => Promise<T>) 
 /** The audit log is outside the node, and exists only in a real process. */
 type NodeAdminCalls = Omit<ServedAdminCalls, 'audit' | 'changeAudit'>;
 
+/** The share of a call's time that the voters get. The rest is for reporting that they are silent. */
+const SYNC_SHARE = 0.8;
+
+/** Serves `Describe`. @throws KvError */
+export async function describeNode(
+  node: KvNode,
+  timeoutMs: number,
+  query?: DescribeQuery,
+): Promise<DescribeView> {
+  if (query?.sync === true) await node.syncWithVoters(timeoutMs * SYNC_SHARE);
+  return node.admin.describe();
+}
+
 /** Binds each admin method to the service that implements it. */
 export function nodeAdminCalls(on: OnNode, clock: Clock): NodeAdminCalls {
   const calls: NodeAdminCalls = {
-    describe: (ms) => on(ms, async ({ admin }) => admin.describe()),
+    describe: (ms, query) => on(ms, (node) => describeNode(node, ms, query)),
     status: (ms, query) => on(ms, ({ admin }) => admin.status(query)),
     ring: (options, ms) => on(ms, ({ admin }) => admin.ring(options)),
     owners: (key, query, ms) => on(ms, ({ admin }) => admin.owners(key, query)),

@@ -31,7 +31,10 @@ export async function openRouterPort(options: RouterPortOptions = {}): Promise<R
   const { describe = async (view) => view, portClock = env.clock } = options;
   const node = await openClientPort({
     ...options,
-    admin: { describe: (): Promise<DescribeView> => describe(viewOf(node.port), false) },
+    admin: {
+      describe: (_, query): Promise<DescribeView> =>
+        describe(viewOf(node.port), query?.sync === true),
+    },
   });
   const security = new RouterSecurity({ ...env, tlsDir: undefined });
   const ready = new Deferred<void>();

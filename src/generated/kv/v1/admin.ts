@@ -74,7 +74,14 @@ export interface ForwardResponse {
 export interface DescribeRequest {
   /** The cluster and epoch whose tokens the caller already has. */
   readonly knownClusterId?: string | undefined;
-  readonly knownEpoch?: number | undefined;
+  readonly knownEpoch?:
+    | number
+    | undefined;
+  /**
+   * First learn what a majority of the voters has applied, or fail with KV_NO_VOTER_MAJORITY.
+   * Ignored before release 0.3.0.
+   */
+  readonly sync?: boolean | undefined;
 }
 
 export interface DescribeResponse {
@@ -1880,7 +1887,7 @@ export const ForwardResponse: MessageFns<ForwardResponse> = {
 };
 
 function createBaseDescribeRequest(): DescribeRequest {
-  return { knownClusterId: undefined, knownEpoch: undefined };
+  return { knownClusterId: undefined, knownEpoch: undefined, sync: undefined };
 }
 
 export const DescribeRequest: MessageFns<DescribeRequest> = {
@@ -1890,6 +1897,9 @@ export const DescribeRequest: MessageFns<DescribeRequest> = {
     }
     if (message.knownEpoch !== undefined) {
       writer.uint32(16).uint64(message.knownEpoch);
+    }
+    if (message.sync !== undefined) {
+      writer.uint32(24).bool(message.sync);
     }
     return writer;
   },
@@ -1921,6 +1931,14 @@ export const DescribeRequest: MessageFns<DescribeRequest> = {
             }
 
             message.knownEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sync = reader.bool();
             continue;
           }
         }
