@@ -13,6 +13,8 @@ export type Land<P> = (again?: readonly P[]) => void;
 
 export interface FlightsParts<P> {
   readonly clock: Clock;
+  /** Replaces `flightOverdueMs`, for operations that take longer than a read. */
+  readonly overdueMs?: number;
   /** Starts one operation for at least one passenger. They are in the order of their arrival. */
   readonly fly: (passengers: readonly P[], land: Land<P>) => void;
   /** Ends a passenger that no flight will take, because of `close`. */
@@ -81,9 +83,9 @@ export class Flights<P extends Passenger> {
 
   /** Starts the next flight or forgets an idle lane, now or when it is due. */
   #advance(lane: Lane<P>): void {
-    const { clock } = this.#parts;
+    const { clock, overdueMs = LIMITS.flightOverdueMs } = this.#parts;
     const nowMs = clock.monotonicMs();
-    const atMs = dueMs(lane);
+    const atMs = dueMs(lane, overdueMs);
     if (atMs <= nowMs) this.#start(lane, nowMs);
     else if (atMs !== lane.wake?.atMs) {
       stopTimer(lane);
@@ -125,8 +127,8 @@ export class Flights<P extends Passenger> {
   }
 }
 
-function dueMs<P>({ flying, waiting, startedMs, expected }: Lane<P>): number {
-  if (flying !== undefined) return startedMs + LIMITS.flightOverdueMs;
+function dueMs<P>({ flying, waiting, startedMs, expected }: Lane<P>, overdueMs: number): number {
+  if (flying !== undefined) return startedMs + overdueMs;
   return expected === 1 || waiting.length >= expected ? -Infinity : startedMs + LIMITS.flightGapMs;
 }
 

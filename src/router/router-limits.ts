@@ -21,4 +21,7 @@ export const ROUTER_LIMITS = {
   sessions: 16_384,
   /** Scan pages and viewing calls in flight. */
   views: 256,
+  /** Calls that await a shared request, and how long they wait for the one before theirs. */
+  sharedViews: 16_384,
+  sharedViewWaitMs: 250,
 } as const;

@@ -21,6 +21,7 @@ import { shortened } from '../stdx/nearest.js';
 import { Heartbeat } from './heartbeat.js';
 import { ROUTER_LIMITS } from './router-limits.js';
 import { RouterMetrics, type RouterRates } from './router-metrics.js';
+import { SharedViews } from './shared-views.js';
 
 export interface RouterOptions extends Pick<
   ClientOptions,
@@ -75,6 +76,7 @@ export class Router {
   readonly #options: RouterOptions;
   readonly #heartbeat: Heartbeat;
   readonly #metrics: RouterMetrics;
+  readonly #lookups: SharedViews<DescribeView>;
   readonly #closing = new AbortController();
   #phase: 'serving' | 'draining' | 'stopping' = 'serving';
   #clusterId = '';
@@ -90,8 +92,6 @@ export class Router {
   #operations = 0;
   #workingBytes = 0;
   #views = 0;
-  #describing: Promise<DescribeView> | undefined;
-  #nextDescribe: Promise<DescribeView> | undefined;
 
   constructor(options: RouterOptions) {
     const { endpoints, transport, clock, random, dc, clusterId } = options;
@@ -99,6 +99,7 @@ export class Router {
     const client = { endpoints, transport, clock, random, dc, clusterChoice: 'first' } as const;
     this.dispatcher = new Dispatcher(client, this.#openWindow());
     this.#metrics = new RouterMetrics(options.metrics, this.dispatcher);
+    this.#lookups = new SharedViews(clock);
     this.#heartbeat = new Heartbeat({
       clock,
       dispatcher: this.dispatcher,
@@ -236,7 +237,9 @@ export class Router {
   async lookUpMode(namespace: string): Promise<NamespaceMode | undefined> {
     const known = this.modeOf(namespace);
     if (known !== undefined) return known;
-    const view = await this.#sharedDescribe();
+    const synced = (leftMs: number): Promise<DescribeView> =>
+      this.describe((node, ms) => node.describe(ms, { sync: true }), leftMs);
+    const view = await this.#lookups.run('', synced, LIMITS.requestMs);
     const found = view.namespaces.find(({ name }) => name === namespace);
     if (found !== undefined) this.dispatcher.ring.renew();
     return found && NAMESPACE_MODES.find((mode) => mode === (found.mode ?? 'lww'));
@@ -278,21 +281,6 @@ export class Router {
     this.#closing.abort();
     this.#heartbeat.stop();
     this.dispatcher.calls.close();
-  }
-
-  /** Lookups share a call, but never one that began before them, which could miss a namespace. */
-  #sharedDescribe(): Promise<DescribeView> {
-    if (this.#describing === undefined) {
-      const call = this.describe((node, ms) => node.describe(ms, { sync: true }), LIMITS.requestMs);
-      return (this.#describing = call.finally(() => {
-        this.#describing = undefined;
-      }));
-    }
-    const again = (): Promise<DescribeView> => {
-      this.#nextDescribe = undefined;
-      return this.#sharedDescribe();
-    };
-    return (this.#nextDescribe ??= this.#describing.then(again, again));
   }
 
   async #waitWhile(holds: () => boolean, maxMs: number): Promise<void> {

@@ -28,7 +28,7 @@ export interface RouterPortOptions extends Pick<ClientPortOptions, 'execute'> {
 /** Both close when the test ends. */
 export async function openRouterPort(options: RouterPortOptions = {}): Promise<RouterPort> {
   const env = realEnv();
-  const { describe = async (view) => view, portClock = env.clock } = options;
+  const { describe = async (view: DescribeView) => view, portClock = env.clock } = options;
   const node = await openClientPort({
     ...options,
     admin: {

@@ -1,4 +1,9 @@
-import type { MethodDefinition, ServerWritableStream, ServiceDefinition } from '@grpc/grpc-js';
+import type {
+  handleUnaryCall,
+  MethodDefinition,
+  ServerWritableStream,
+  ServiceDefinition,
+} from '@grpc/grpc-js';
 import { grpcCallerOf } from '../../../client/grpc/grpc-client-transport.js';
 import { pollTicks } from '../../../client/grpc/poll-ticks.js';
 import { KvError } from '../../../core/errors.js';
@@ -9,6 +14,7 @@ import type { WatchQuery, WatchTick } from '../../../core/views/event-views.js';
 import {
   AdminService,
   type DescribeRequest,
+  type DescribeResponse,
   type ForwardRequest,
   type WatchRequest,
   type WatchTick as TickMessage,
@@ -23,6 +29,7 @@ import { unary } from '../../../node/io/grpc/unary-handler.js';
 import { Watches } from '../../../node/io/grpc/watch-serving.js';
 import { assert } from '../../../stdx/assert.js';
 import type { Router } from '../../router.js';
+import { SharedViews } from '../../shared-views.js';
 
 const VIEWING: ReadonlySet<Action> = new Set(['describe', 'view-cluster', 'read']);
 
@@ -46,12 +53,7 @@ export function addRelayedServices(env: DataServiceEnv, router: Router): Watches
   env.listener.server.addService(
     { describe, watch },
     {
-      describe: unary(env, (request: DescribeRequest, remainingMs, { caller }) =>
-        router.describe(
-          (node, ms) => grpcCallerOf(node, caller.routed).unary(describe, request, ms),
-          remainingMs,
-        ),
-      ),
+      describe: describeHandler(env, router),
       watch: (call: ServerWritableStream<WatchRequest, TickMessage>) => {
         const caller = env.identify(call).caller.routed;
         watches.serve(call, { watch: (query, signal) => ticks(router, { query, caller }, signal) });
@@ -59,6 +61,22 @@ export function addRelayedServices(env: DataServiceEnv, router: Router): Watches
     },
   );
   return watches;
+}
+
+/** Every library client polls this method, so calls with equal rights and arguments share requests. */
+function describeHandler(
+  env: DataServiceEnv,
+  router: Router,
+): handleUnaryCall<DescribeRequest, DescribeResponse> {
+  const shared = new SharedViews<DescribeResponse>(env.clock);
+  return unary(env, (request: DescribeRequest, remainingMs, { caller: { routed } }) => {
+    const describe = (leftMs: number): Promise<DescribeResponse> =>
+      router.describe(
+        (node, ms) => grpcCallerOf(node, routed).unary(AdminService.describe, request, ms),
+        leftMs,
+      );
+    return shared.run(JSON.stringify([routed?.key, request]), describe, remainingMs);
+  });
 }
 
 /** The response is passed on undecoded, because it may have a row for every node. */

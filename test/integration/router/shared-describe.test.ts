@@ -1,0 +1,73 @@
+import { Client, credentials } from '@grpc/grpc-js';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import {
+  AdminService,
+  type DescribeRequest,
+  type DescribeResponse,
+} from '../../../src/generated/kv/v1/admin.js';
+import { ROUTER_LIMITS } from '../../../src/router/router-limits.js';
+import { formatAddress } from '../../../src/stdx/address.js';
+import { Deferred } from '../../../src/stdx/deferred.js';
+import { openRouterPort } from '../../support/rpc/router-port.js';
+
+/**
+ * Opens a router whose node holds back the calls with `sync`, which tells them from the router's own.
+ * Each response has the number of its request as the cluster's name.
+ */
+async function heldBack() {
+  const [first, released] = [new Deferred<void>(), new Deferred<void>()];
+  let requests = 0;
+  const port = await openRouterPort({
+    describe: async (view, sync) => {
+      if (!sync) return view;
+      const cluster = String(++requests);
+      first.resolve();
+      await released.promise;
+      return { ...view, cluster };
+    },
+  });
+  const client = new Client(formatAddress(port.endpoint), credentials.createInsecure());
+  onTestFinished(() => client.close());
+  const { path, requestSerialize, responseDeserialize } = AdminService.describe;
+  const call = (request: DescribeRequest): Promise<DescribeResponse> =>
+    new Promise((resolve, reject) => {
+      client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, (error, end) =>
+        end === undefined ? reject(error ?? new Error('no response')) : resolve(end),
+      );
+    });
+  /** A call that is not held back follows the earlier ones on their connection. */
+  const release = (): Promise<void> => call({}).then(() => released.resolve());
+  return { call, first, release, router: port.router };
+}
+
+describe('Describe through a router', () => {
+  it('shares requests between more callers than it has places, but none that began earlier', async () => {
+    const { call, first, release } = await heldBack();
+    const early = call({ sync: true });
+    await first.promise;
+    const later = Array.from({ length: 2 * ROUTER_LIMITS.views }, () => call({ sync: true }));
+    const [responses] = await Promise.all([Promise.all(later), release()]);
+    const requests = new Set(responses.map(({ cluster }) => cluster));
+    expect(requests.size).toBeLessThan(64);
+    expect(requests).not.toContain((await early).cluster);
+  });
+
+  it('omits the tokens only for the callers that have them', async () => {
+    const { call, release } = await heldBack();
+    const epochs = [0, 0, 1, 0, 1, 1];
+    const calls = epochs.map((knownEpoch) =>
+      call({ knownClusterId: 'c1', knownEpoch, sync: true }),
+    );
+    await release();
+    const omitted = (await Promise.all(calls)).map(({ tokensOmitted }) => tokensOmitted === true);
+    expect(omitted).toEqual(epochs.map((epoch) => epoch === 1));
+  });
+
+  it('makes the node catch up when the router looks for a missing namespace', async () => {
+    const { first, release, router } = await heldBack();
+    const mode = router.lookUpMode('missing');
+    await first.promise;
+    await release();
+    expect(await mode).toBeUndefined();
+  });
+});
