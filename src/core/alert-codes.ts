@@ -179,6 +179,10 @@ export const ALERTS = {
     means: 'A password was reset through the data directory of a node within the last day.',
     next: 'If nobody on your team did it, change the password and secure that machine.',
   },
+  KV_ROUTER_NOT_RUNNING: {
+    means: 'No running router has the name whose certificates were revoked.',
+    next: 'Check the name: a router with another name keeps serving.',
+  },
   KV_NODES_BEHIND: {
     means: 'Some nodes have not confirmed a metadata change yet.',
     next: 'Bring back any nodes that are down; they catch up automatically.',

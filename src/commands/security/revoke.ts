@@ -8,6 +8,7 @@ import { KvError } from '../../core/errors.js';
 import { isName } from '../../core/metadata/names.js';
 import { securitySummary } from '../../core/security/security-summary.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { namesText } from '../../stdx/wording.js';
 
 /** Revokes the certificates of a node or router name. */
 export default class SecurityRevoke extends ClientCommand {
@@ -50,12 +51,13 @@ A router is named as in its certificate. Nodes refuse it and its clients at once
     await this.withClient(flags, async (client) => {
       const { cluster, name: viewedFrom, nodes } = await client.describe();
       const member = nodes.some((node) => node.name === name && node.membership !== 'removed');
-      const isRouter = flags.router || (!member && hasRouter(await client.status(), name));
+      const routers = flags.router || !member ? routerNames(await client.status()) : [];
+      const running = routers.includes(name);
+      const isRouter = flags.router || running;
+      const absent = isRouter && !running ? absentText(name, routers) : undefined;
       await confirmByName({
         name,
-        what: isRouter
-          ? `This stops every router named ${name} until it has a new certificate.`
-          : effectOnNode(name, member),
+        what: isRouter ? effectOnRouter(name, absent) : effectOnNode(name, member),
         given: flags.confirm,
         interactive: hasUser() && !flags['no-input'] && !this.wantsJson,
       });
@@ -71,15 +73,28 @@ A router is named as in its certificate. Nodes refuse it and its clients at once
       await this.print({
         cluster,
         viewedFrom,
-        result: isRouter ? { router: name, epoch } : { node: name, member, epoch },
+        result: isRouter ? { router: name, running, epoch } : { node: name, member, epoch },
+        warnings: absent === undefined ? [] : [{ code: 'KV_ROUTER_NOT_RUNNING', message: absent }],
         text: (options) => (this.quiet ? '' : text(options)),
       });
     });
   }
 }
 
-function hasRouter({ nodes }: StatusView, name: string): boolean {
-  return securitySummary(nodes).routers.some((router) => router.name === name);
+/** The names in the certificates of the running routers. */
+function routerNames({ nodes }: StatusView): readonly string[] {
+  return [...new Set(securitySummary(nodes).routers.map(({ name }) => name))];
+}
+
+function absentText(name: string, routers: readonly string[]): string {
+  const others = routers.length === 0 ? 'none' : namesText(routers, { separator: ', ' });
+  return `no running router is named ${name} (running routers: ${others})`;
+}
+
+function effectOnRouter(name: string, absent: string | undefined): string {
+  return absent === undefined
+    ? `This stops every router named ${name} until it has a new certificate.`
+    : `This revokes any certificates of router ${name}, but ${absent}.`;
 }
 
 function effectOnNode(name: string, isMember: boolean): string {

@@ -1,8 +1,10 @@
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Stage } from '../../support/processes/stage.js';
 import { endLocalCluster, gone, processesOf, recordedState } from './local-cluster.js';
 import { defined } from '../../support/defined.js';
+
+const SOON = { timeout: 20_000 };
 
 const stage = new Stage();
 const dir = join(stage.dir, 'kv/dev');
@@ -16,6 +18,10 @@ async function kv(line: string, exit = 0): Promise<string> {
   const { code, stdout, stderr } = await stage.command(line.split(' '));
   expect(code, `${line}\n${stderr}`).toBe(exit);
   return stdout + stderr;
+}
+
+async function down(): Promise<void> {
+  await kv('dev down');
 }
 
 describe('the local cluster', () => {
@@ -35,6 +41,23 @@ describe('the local cluster', () => {
     await kv('dev pause router');
     await kv('dev down');
     await gone(processesOf(state));
+  });
+
+  it('warns of revoking a router that is not running', async () => {
+    await kv('dev up -n 1 --secure --router --fresh');
+    onTestFinished(down);
+    await expect.poll(() => kv('security status --json'), SOON).toContain('"workers"');
+    const revoke = async (name: string): Promise<unknown> => {
+      const line = `security revoke ${name} --router --confirm ${name} --json`;
+      return JSON.parse((await stage.command(line.split(' '))).stdout);
+    };
+    const unconfirmed = await stage.command(['security', 'revoke', 'ruoter', '--router']);
+    expect(unconfirmed.stderr).toMatch(/running\s+routers:\s+router\b/);
+    expect(await revoke('ruoter')).toMatchObject({
+      result: { router: 'ruoter', running: false },
+      warnings: [{ code: 'KV_ROUTER_NOT_RUNNING' }],
+    });
+    expect(await revoke('router')).toMatchObject({ result: { running: true }, warnings: [] });
   });
 
   it('works without TLS while a context with TLS is selected', async () => {
