@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { KvError } from '../../core/errors.js';
 import { callSupervisor } from './control-socket.js';
 import type { DevPaths } from './dev-dir.js';
 import type { DevState } from './dev-state.js';
@@ -30,4 +31,14 @@ export async function runningCluster(
  */
 function isChanging({ nodes }: DevState): boolean {
   return nodes.every(({ state }) => state === 'starting' || state === 'stopped');
+}
+
+/** @throws KvError KV_USAGE if the running cluster has a router, which only a restart removes */
+export function requireNoRouter({ dir, router }: DevState): void {
+  if (router === undefined) return;
+  throw new KvError(
+    'KV_USAGE',
+    `the running local cluster in ${dir} has a router: stop the cluster, and start it again with --no-router`,
+    { hints: ['kv help dev down'] },
+  );
 }

@@ -7,9 +7,9 @@ import { requireSecure } from '../../cli/dev/dev-certificates.js';
 import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-command.js';
 import { devDir, devLogin, devPaths, isSecure } from '../../cli/dev/dev-dir.js';
 import { devHint, localFlags, nodesHint } from '../../cli/dev/dev-hint.js';
-import type { DevState } from '../../cli/dev/dev-state.js';
+import type { DevProcessView, DevState } from '../../cli/dev/dev-state.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
-import { runningCluster } from '../../cli/dev/running-cluster.js';
+import { requireNoRouter, runningCluster } from '../../cli/dev/running-cluster.js';
 import { Supervisor } from '../../cli/dev/supervisor.js';
 import { onStopSignals } from '../../cli/dev/until-stopped.js';
 import { adviceLines } from '../../cli/output/lines.js';
@@ -60,7 +60,13 @@ If the local cluster is already running, this command opens its dashboard and le
   async run(): Promise<void> {
     const { flags } = await this.parse(Dev);
     const { nodes, fresh, secure, router, dashboard } = flags;
-    const wanted = { dir: devDir(flags.dir, process.env), nodes, fresh, router, dashboard };
+    const wanted: DevRequest = {
+      dir: devDir(flags.dir, process.env),
+      nodes,
+      fresh,
+      router,
+      dashboard,
+    };
     const closing = new AbortController();
     let stopped: Promise<void> | undefined;
     const stop = (): void => {
@@ -73,6 +79,7 @@ If the local cluster is already running, this command opens its dashboard and le
     // The supervisor rejects --fresh if a cluster is running.
     const running = fresh ? undefined : await runningCluster(devPaths(wanted.dir), closing.signal);
     if (running !== undefined && secure) requireSecure(wanted.dir);
+    if (running !== undefined && wanted.router === false) requireNoRouter(running);
     if (running !== undefined) await this.#attach(running, wanted, closing.signal);
     if (running !== undefined || closing.signal.aborted) return;
     this.#supervisor = new Supervisor({
@@ -129,13 +136,10 @@ If the local cluster is already running, this command opens its dashboard and le
     await this.#adviseStop(dir);
   }
 
-  async #noteAddresses({ nodes, router }: DevState): Promise<void> {
+  async #noteAddresses({ dir, nodes, router }: DevState): Promise<void> {
     const addresses = nodes.flatMap(({ redis }) => redis ?? []);
     if (addresses.length > 0) await this.note(`Redis clients connect to ${addresses.join(', ')}`);
-    if (router !== undefined)
-      await this.note(
-        `the router serves ${router.listen}, and Redis clients at ${router.redis ?? '-'}`,
-      );
+    if (router !== undefined) await this.note(routerText(dir, router));
   }
 
   /** Points to the help for stopping the cluster, so that pasting the advice is harmless. */
@@ -207,4 +211,12 @@ If the local cluster is already running, this command opens its dashboard and le
       source.close();
     }
   }
+}
+
+function routerText(dir: string, { pid, state, listen, redis }: DevProcessView): string {
+  if (pid === undefined)
+    return `the router is not running; start it with ${devHint(dir, 'npx kv dev start router')}`;
+  if (state === 'paused')
+    return `the router is paused; resume it with ${devHint(dir, 'npx kv dev resume router')}`;
+  return `the router serves ${listen}, and Redis clients at ${redis ?? '-'}`;
 }

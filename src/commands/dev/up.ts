@@ -6,6 +6,7 @@ import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-command.js';
 import { devDir, devPaths } from '../../cli/dev/dev-dir.js';
 import type { DevState } from '../../cli/dev/dev-state.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
+import { requireNoRouter } from '../../cli/dev/running-cluster.js';
 import type { UpReport } from '../../cli/dev/up-report.js';
 import { KvError } from '../../core/errors.js';
 import { errorMessage } from '../../stdx/as-error.js';
@@ -54,6 +55,7 @@ export default class DevUp extends DevCommand {
     const running = await callSupervisor(socket, { op: 'status' });
     if (running !== undefined && secure) requireSecure(dir);
     if (running === undefined) return undefined;
+    if (router === false) requireNoRouter(running);
     let state: DevState | undefined;
     if (nodes > running.nodes.length) {
       await this.note('adding nodes to the running cluster and streaming their data');

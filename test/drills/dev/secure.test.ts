@@ -60,6 +60,17 @@ describe('the local cluster', () => {
     expect(await revoke('router')).toMatchObject({ result: { running: true }, warnings: [] });
   });
 
+  it('refuses --no-router while it has a router, and says when that is not running', async () => {
+    await kv('dev up -n 1 --router --fresh');
+    onTestFinished(down);
+    await kv('dev kill router');
+    const attached = await kv('dev');
+    expect.soft(attached).not.toContain('the router serves');
+    expect.soft(attached).toContain('kv dev start router');
+    for (const line of ['dev --no-router', 'dev up -n 2 --no-router'])
+      expect(await kv(line, 2)).toContain('has a router');
+  });
+
   it('works without TLS while a context with TLS is selected', async () => {
     await kv('cert init --name prod');
     const printed = await kv('dev up -n 1 --fresh');
