@@ -44,6 +44,11 @@ describe('the image', () => {
     expect(existsSync(join(installed, 'node_modules/vitest'))).toBe(false);
   });
 
+  it('lets a node or a router listen on every interface', () => {
+    const everywhere = '0.0.0.0:7400';
+    expect(image.env).toMatchObject({ KV_NODE_LISTEN: everywhere, KV_ROUTER_LISTEN: everywhere });
+  });
+
   it(
     'also builds from a release, and its node can be stopped while it waits',
     async () => {
