@@ -1209,6 +1209,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"cache_hits_per_second","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"cacheHitsPerSecond"},
             {"name":"cache_misses_per_second","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"cacheMissesPerSecond"},
             {"name":"redis","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":0,"jsonName":"redis","proto3Optional":true},
+            {"name":"host","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"host"},
           ],
           oneofDecl: [
             {"name":"_redis"},

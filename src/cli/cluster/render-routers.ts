@@ -8,6 +8,7 @@ import {
   cacheHitShare,
   routersText,
   routerStateText,
+  routerText,
   type RouterReport,
   type RouterView,
 } from '../../core/views/router-views.js';
@@ -98,7 +99,7 @@ function routerColumns(rows: readonly RouterView[]): readonly Column<RouterView>
     return share === undefined ? UNKNOWN : formatShare(share);
   };
   return [
-    { title: 'ROUTER', cell: ({ report }) => report.address },
+    { title: 'ROUTER', cell: ({ report }) => routerText(report) },
     {
       title: 'STATE',
       cell: routerStateText,

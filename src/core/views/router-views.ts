@@ -21,6 +21,8 @@ export interface RouterReport {
   readonly routerId: string;
   /** The name in its certificate, which routers may share. Empty without a certificate. */
   readonly name: string;
+  /** The name of its machine or container. Routers on different hosts may have the same address. */
+  readonly host: string;
   /** Its host's name or address, and its client port. */
   readonly address: string;
   readonly release: string;
@@ -70,6 +72,11 @@ export interface RoutersView {
 export function routersText({ up, draining, silent }: RoutersView): string {
   const others = Object.entries({ draining, silent }).filter(([, count]) => count > 0);
   return [`${up} up`, ...others.map(([state, count]) => `${count} ${state}`)].join(', ');
+}
+
+/** Names a router by host and address: `web1/127.0.0.1:7400`, or just `web1:7400`. */
+export function routerText({ host, address }: RouterReport): string {
+  return host === '' || address.startsWith(`${host}:`) ? address : `${host}/${address}`;
 }
 
 /** Returns a router's state, and for how long a silent one has been so. */

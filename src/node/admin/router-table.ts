@@ -42,9 +42,9 @@ export class RouterTable {
 
 /** Every operator's status shows the report, so it must be small and its figures must add up. */
 function problemOf(report: RouterReport): string | undefined {
-  const { routerId, name, address, release, reads, writes, redis } = report;
+  const { routerId, name, host, address, release, reads, writes, redis } = report;
   if (routerId === '' || address === '') return 'needs an id and an address';
-  const texts = [routerId, name, address, release, redis?.address ?? ''];
+  const texts = [routerId, name, host, address, release, redis?.address ?? ''];
   if (texts.some(({ length }) => length > LIMITS.textLength))
     return `has a text of more than ${LIMITS.textLength} characters`;
   const figures = [

@@ -1,5 +1,6 @@
 import {
   ROUTER_REPORT_LIMITS as LIMITS,
+  routerText,
   type RoutersView,
   type RouterView,
 } from '../../core/views/router-views.js';
@@ -20,17 +21,17 @@ export function routersView(results: ReportResults): RoutersView | undefined {
   // A restarted router has a new id, and replaces the one whose last report came before its start.
   const startedMsAgo = new Map<string, number>();
   for (const { report, ageMs } of latest.values()) {
-    const known = startedMsAgo.get(report.address) ?? Infinity;
-    startedMsAgo.set(report.address, Math.min(known, ageMs + report.uptimeMs));
+    const known = startedMsAgo.get(routerText(report)) ?? Infinity;
+    startedMsAgo.set(routerText(report), Math.min(known, ageMs + report.uptimeMs));
   }
   const rows = [...latest.values()]
-    .filter(({ report, ageMs }) => ageMs <= (startedMsAgo.get(report.address) ?? Infinity))
+    .filter(({ report, ageMs }) => ageMs <= (startedMsAgo.get(routerText(report)) ?? Infinity))
     // A router that falls silent after draining has stopped as planned.
     .filter(({ state, report }) => state !== 'silent' || report.state !== 'draining')
     .sort(
       (a, b) =>
         STATE_ORDER.indexOf(a.state) - STATE_ORDER.indexOf(b.state) ||
-        compareNames(a.report.address, b.report.address),
+        compareNames(routerText(a.report), routerText(b.report)),
     );
   if (rows.length === 0) return undefined;
   const count = (state: RouterView['state']): number =>

@@ -176,6 +176,7 @@ class Primary {
     return {
       routerId: this.#routerId,
       name: first.name,
+      host: hostname(),
       address: formatAddress({ host: isWildcard(host) ? hostname() : host, port: first.port }),
       release: this.#release,
       state: this.#phase === 'draining' ? 'draining' : 'up',

@@ -7,6 +7,7 @@ import {
   cacheHitShare,
   routersText,
   routerStateText,
+  routerText,
   type RouterReport,
   type RouterView,
 } from '../../core/views/router-views.js';
@@ -89,7 +90,7 @@ export function entryLines(status: StatusView | undefined, width: number): reado
 function sorted(state: State): readonly RouterView[] {
   const place = state.places.routers;
   const rows = (shownFacts(state).tick?.status.routers?.rows ?? []).filter((row) =>
-    matches(place.filter, [row.report.address, row.report.name, row.report.release, row.state]),
+    matches(place.filter, [routerText(row.report), row.report.name, row.report.release, row.state]),
   );
   return ordered(rows, columnsOf(rows), place);
 }
@@ -133,7 +134,7 @@ function columnsOf(rows: readonly RouterView[]): readonly Column<RouterView>[] {
   });
   const hasRedis = rows.some(({ report }) => report.redis !== undefined);
   return [
-    textColumn(rows, { id: 'router', max: 40, text: ({ report }) => report.address }),
+    textColumn(rows, { id: 'router', max: 40, text: ({ report }) => routerText(report) }),
     textColumn(rows, { id: 'state', max: 12, text: routerStateText }),
     {
       ...textColumn(rows, { id: 'version', max: 12, text: ({ report }) => report.release }),

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -68,7 +69,9 @@ describe('a router', () => {
     const client = await connect(router.ready.listen);
     onTestFinished(async () => await client.close());
     const listed = async () => (await client.status()).routers?.rows.map(({ report }) => report);
-    await expect.poll(listed, SOON).toMatchObject([{ address: router.ready.listen, workers: 2 }]);
+    await expect
+      .poll(listed, SOON)
+      .toMatchObject([{ host: hostname(), address: router.ready.listen, workers: 2 }]);
   });
 
   it('answers a read from its cache if the caller allows that', async () => {

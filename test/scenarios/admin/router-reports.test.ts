@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { RouterReport } from '../../../src/core/views/router-views.js';
+import { routerText, type RouterReport } from '../../../src/core/views/router-views.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { routerReport } from '../../support/views/traffic-views.js';
 
@@ -24,6 +24,20 @@ describe("routers' reports", () => {
     report('n3', routerReport(1, { routerId: 'new', uptimeMs: 500 }));
     expect(await after(1000)).toEqual(['new up n3']);
     expect(await after(60_000)).toBeUndefined();
+  });
+
+  it('tell apart routers with one address on different hosts', async () => {
+    const cluster = await BootedCluster.of(1);
+    const { admin } = cluster.at('n1').node;
+    const address = '127.0.0.1:7400';
+    admin.reportRouter(routerReport(1, { address }));
+    await cluster.scheduler.advance(6000);
+    admin.reportRouter(routerReport(2, { address, uptimeMs: 500 }));
+    const { routers } = await cluster.run(admin.status());
+    expect(routers?.rows.map((row) => `${routerText(row.report)} ${row.state}`)).toEqual([
+      'r1/127.0.0.1:7400 silent',
+      'r2/127.0.0.1:7400 up',
+    ]);
   });
 
   it('are bounded in number and size', async () => {

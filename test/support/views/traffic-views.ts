@@ -62,6 +62,7 @@ export function routerReport(n: number, changes: Partial<RouterReport> = {}): Ro
   return {
     routerId: `id${n}`,
     name: 'edge',
+    host: `r${n}`,
     address: `r${n}:7400`,
     release: '0.3.0',
     state: 'up',

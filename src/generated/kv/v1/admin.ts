@@ -249,7 +249,11 @@ export interface RouterReport {
   /** Reads that allowed a cached value, by whether the router had one. */
   readonly cacheHitsPerSecond: number;
   readonly cacheMissesPerSecond: number;
-  readonly redis?: RedisReport | undefined;
+  readonly redis?:
+    | RedisReport
+    | undefined;
+  /** The name of its machine or container. Routers on different hosts may have the same address. */
+  readonly host: string;
 }
 
 export interface ReportRouterResponse {
@@ -3151,6 +3155,7 @@ function createBaseRouterReport(): RouterReport {
     cacheHitsPerSecond: 0,
     cacheMissesPerSecond: 0,
     redis: undefined,
+    host: "",
   };
 }
 
@@ -3194,6 +3199,9 @@ export const RouterReport: MessageFns<RouterReport> = {
     }
     if (message.redis !== undefined) {
       RedisReport.encode(message.redis, writer.uint32(106).fork()).join();
+    }
+    if (message.host !== "") {
+      writer.uint32(114).string(message.host);
     }
     return writer;
   },
@@ -3313,6 +3321,14 @@ export const RouterReport: MessageFns<RouterReport> = {
             }
 
             message.redis = RedisReport.decode(reader, reader.uint32());
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.host = reader.string();
             continue;
           }
         }
