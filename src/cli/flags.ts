@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core';
 import { CONSISTENCY_LEVELS, knownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
+import { KEY_ENCODINGS } from '../host/key-encoding.js';
 import { parsePath } from '../host/paths.js';
 import { parseDuration } from '../stdx/duration.js';
-import { KEY_ENCODINGS } from './keys/keys.js';
 
 export const OUTPUT_FORMATS = ['table', 'wide', 'json', 'ndjson'] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];

@@ -1,5 +1,4 @@
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
-import { encodeKey } from '../cli/keys/keys.js';
 import { ID_FLAG, parseTransaction, TRANSACTION_FLAGS } from '../cli/keys/mode-flags.js';
 import { OperationCommand } from '../cli/keys/operation-command.js';
 import { renderTransaction } from '../cli/keys/render-written.js';
@@ -7,6 +6,7 @@ import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { writeWarnings } from '../cli/output/results.js';
 import { firstKeyOf } from '../core/transaction.js';
 import { formatVersion } from '../core/version/version.js';
+import { encodeKey } from '../host/key-encoding.js';
 
 /** Runs one transaction given as flags. */
 export default class Txn extends OperationCommand {

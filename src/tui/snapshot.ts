@@ -1,7 +1,9 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hotJson } from '../host/hot-json.js';
 import { formatStamp } from './format.js';
 import { shownFacts, type State } from './state.js';
+import { shownHot } from './views/hot.js';
 
 /**
  * Saves the displayed data as JSON and text under a timestamped name, and returns the name. Never
@@ -13,6 +15,8 @@ export async function saveSnapshot(
   folder: string,
 ): Promise<string> {
   const { tick, events, jobs } = shownFacts(state);
+  // Keys are data, so only a snapshot of the Hot view has them.
+  const hot = state.view === 'hot' ? shownHot(state) : undefined;
   const at = state.frozen?.at ?? state.now;
   const name = `kv-dashboard-${formatStamp(at.wallMs)}`;
   const document = {
@@ -28,6 +32,7 @@ export async function saveSnapshot(
       topology: jobs.topology,
       repairs: [...jobs.repairs].flatMap(([, { jobs: driven }]) => driven),
       events,
+      hot: hot?.view && { ...hotJson(hot.view, hot.query, 'utf8'), uncounted: hot.view.uncounted },
     },
   };
   const options = { flag: 'wx' };

@@ -1,9 +1,10 @@
 import { LIMITS } from '../../core/limits.js';
+import { encodeKey } from '../../host/key-encoding.js';
 import { fromHex } from '../../stdx/bytes.js';
 import { parseDuration } from '../../stdx/duration.js';
 import { inertJson } from '../../stdx/inert-text.js';
 import { nearest, quoted } from '../../stdx/nearest.js';
-import { encodeKey, fromBase64 } from '../keys/keys.js';
+import { fromBase64 } from '../keys/keys.js';
 import { startOfDay } from './cell-types.js';
 import { RowError } from './file-errors.js';
 import { JsonFields } from './json-fields.js';

@@ -7,9 +7,10 @@ import {
   uncountedGroups,
 } from '../../core/hot/hot-text.js';
 import type { HotKeyView, HotQuery, HotView } from '../../core/hot/hot-views.js';
+import { hotJson } from '../../host/hot-json.js';
+import { encodeKey, type KeyEncoding } from '../../host/key-encoding.js';
 import { formatRate, formatShare } from '../../stdx/figures.js';
 import { namesText } from '../../stdx/wording.js';
-import { encodeKey, type KeyEncoding } from '../keys/keys.js';
 import type { Facts } from '../output/envelope.js';
 import { adviceLines, document, timeText } from '../output/lines.js';
 import { noteLines } from '../output/many-rows.js';
@@ -26,18 +27,6 @@ export interface ShownHot {
 
 /** Builds the JSON of `kv hot`, and the warnings about nodes that it does not include. */
 export function hotFacts({ view, query, encoding }: ShownHot): Facts {
-  const keys = view.keys.map((row) => {
-    const { key, peakAtMs, ...rest } = row;
-    const named = key && encodeKey(key, encoding);
-    return {
-      key: named?.text ?? null,
-      encoding: named?.encoding,
-      hidden: key === undefined,
-      hot: isHot(row),
-      ...rest,
-      peakAt: peakAtMs === undefined ? undefined : new Date(peakAtMs).toISOString(),
-    };
-  });
   const groups = uncountedGroups(view).map(({ cause, ...group }) => ({
     code: cause === 'too-old' ? 'KV_MIXED_RELEASES' : 'KV_UNREACHABLE',
     ...group,
@@ -45,7 +34,7 @@ export function hotFacts({ view, query, encoding }: ShownHot): Facts {
   return {
     viewedFrom: view.viewedFrom,
     atMs: view.atMs,
-    result: { periodMs: HOT_LIMITS.periodMs, sinceMs: query.sinceMs, nodes: view.nodes, keys },
+    result: hotJson(view, query, encoding),
     warnings: groups.map(({ code, text }) => ({ code, message: text })),
     partial: groups.flatMap(({ code, nodes, reason }) =>
       nodes.map((node) => ({ node, error: { code, message: reason } })),

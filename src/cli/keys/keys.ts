@@ -1,9 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { fromHex, toHex, utf8DecodeStrict, utf8Encode } from '../../stdx/bytes.js';
-
-export const KEY_ENCODINGS = ['utf8', 'hex', 'base64'] as const;
-export type KeyEncoding = (typeof KEY_ENCODINGS)[number];
+import type { KeyEncoding } from '../../host/key-encoding.js';
+import { fromHex, utf8Encode } from '../../stdx/bytes.js';
 
 /** Node.js substitutes this character for invalid UTF-8 in the command line. */
 const REPLACEMENT = '\uFFFD';
@@ -26,31 +24,6 @@ export function parseKey(text: string, encoding: KeyEncoding): Uint8Array {
 }
 
 /**
- * Encodes a key for JSON or multi-key output. Falls back to base64 if the requested encoding cannot
- * represent it.
- */
-export function encodeKey(
-  key: Uint8Array,
-  wanted: KeyEncoding,
-): { readonly text: string; readonly encoding: KeyEncoding } {
-  if (wanted === 'hex') return { text: toHex(key), encoding: 'hex' };
-  const text = wanted === 'utf8' ? utf8DecodeStrict(key) : undefined;
-  if (text !== undefined) return { text, encoding: 'utf8' };
-  return { text: toBase64(key), encoding: 'base64' };
-}
-
-/** Encodes a value for JSON: as text if it is valid UTF-8, or else as base64. */
-export function encodeValue(value: Uint8Array): {
-  readonly value: string;
-  readonly valueEncoding: 'utf8' | 'base64';
-} {
-  const text = utf8DecodeStrict(value);
-  return text === undefined
-    ? { value: toBase64(value), valueEncoding: 'base64' }
-    : { value: text, valueEncoding: 'utf8' };
-}
-
-/**
  * Returns the bytes of a command-line argument.
  * @throws KvError KV_USAGE if Node.js replaced invalid UTF-8 in it
  */
@@ -64,10 +37,6 @@ function decode(text: string, encoding: KeyEncoding): Uint8Array {
   const bytes = encoding === 'hex' ? fromHex(text) : fromBase64(text);
   if (bytes !== undefined) return bytes;
   throw new KvError('KV_USAGE', `the key ${JSON.stringify(text)} is not valid ${encoding}`);
-}
-
-function toBase64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
 }
 
 /**

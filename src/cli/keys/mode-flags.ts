@@ -9,9 +9,10 @@ import {
   type TransactionWrite,
 } from '../../core/transaction.js';
 import { parseVersion, type Version } from '../../core/version/version.js';
+import type { KeyEncoding } from '../../host/key-encoding.js';
 import { fromHex } from '../../stdx/bytes.js';
 import { quoted } from '../../stdx/nearest.js';
-import { argumentBytes, parseKey, type KeyEncoding } from './keys.js';
+import { argumentBytes, parseKey } from './keys.js';
 
 const SERIAL = 'SERIAL MODE';
 

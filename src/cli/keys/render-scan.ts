@@ -1,6 +1,7 @@
 import type { ScanEntry } from '../../client/scan-entry.js';
 import type { Sibling } from '../../core/operations.js';
 import { formatVersion } from '../../core/version/version.js';
+import { encodeKey, encodeValue, type KeyEncoding } from '../../host/key-encoding.js';
 import { clipText, padText, textWidth } from '../../host/text-width.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { inertJson, isPrintable } from '../../stdx/inert-text.js';
@@ -8,7 +9,6 @@ import { formatSize } from '../../stdx/size.js';
 import { timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { showKey } from '../output/show-key.js';
-import { encodeKey, encodeValue, type KeyEncoding } from './keys.js';
 
 /** What `kv scan` shows of each key. */
 export interface ScanForm {

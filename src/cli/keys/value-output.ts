@@ -1,9 +1,9 @@
 import type { ReadResult } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
+import { encodeKey, type KeyEncoding } from '../../host/key-encoding.js';
 import { concatBytes, toHex, utf8DecodeStrict, utf8Encode } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
 import { keyCommand, showKey } from '../output/show-key.js';
-import { encodeKey, type KeyEncoding } from './keys.js';
 
 /** How values are written to standard output. */
 export interface ValueForm {

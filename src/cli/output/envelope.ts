@@ -1,7 +1,7 @@
 import type { FailedCondition, KvError } from '../../core/errors.js';
 import { formatVersion } from '../../core/version/version.js';
+import { encodeKey, encodeValue } from '../../host/key-encoding.js';
 import type { Failure } from '../errors/exit-codes.js';
-import { encodeKey, encodeValue } from '../keys/keys.js';
 
 /** Version of the JSON output. Increment it when a field is removed or changes meaning. */
 const SCHEMA_VERSION = 1;

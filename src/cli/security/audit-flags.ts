@@ -1,7 +1,8 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
 import { AUDIT_OUTCOMES, type AuditFilter } from '../../core/security/audit-views.js';
-import { KEY_ENCODINGS, parseKey } from '../keys/keys.js';
+import { KEY_ENCODINGS } from '../../host/key-encoding.js';
+import { parseKey } from '../keys/keys.js';
 
 const helpGroup = 'AUDIT';
 

@@ -57,14 +57,15 @@ export function hotRowText(state: State, id: string): string {
 }
 
 /** Ignores the reply to a query for the other span of time. */
-function factsOf(state: State): HotFacts | undefined {
+/** Returns the reply that the view shows: the latest keys or their peaks, as selected. */
+export function shownHot(state: State): HotFacts | undefined {
   const { hot } = shownFacts(state);
   return state.peaks === (hot?.query.sinceMs !== undefined) ? hot : undefined;
 }
 
 function sorted(state: State): readonly Row[] {
   const place = state.places.hot;
-  const rows = (factsOf(state)?.view?.keys ?? [])
+  const rows = (shownHot(state)?.view?.keys ?? [])
     .map((row, at) => {
       const text = hotKeyText(row, keyText);
       return { id: `${row.namespace} ${row.key === undefined ? at : text}`, text, ...row };
@@ -74,7 +75,7 @@ function sorted(state: State): readonly Row[] {
 }
 
 function headLines(state: State): readonly Line[] {
-  const view = factsOf(state)?.view;
+  const view = shownHot(state)?.view;
   const hot = view?.keys.filter(isHot).length ?? 0;
   const parts: readonly Line[] = [
     [span(state.peaks ? 'peaks of the last hour' : 'last 10 seconds', 'bold')],
@@ -91,7 +92,7 @@ function headLines(state: State): readonly Line[] {
 }
 
 function emptyLine(state: State): Line {
-  const facts = factsOf(state);
+  const facts = shownHot(state);
   if (facts === undefined) return [span(' loading', 'dim')];
   if (facts.view === undefined) return [span(` cannot load: ${clean(facts.error ?? '')}`, 'bad')];
   const isFiltered = facts.view.keys.length > 0;

@@ -2,6 +2,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { saveSnapshot } from '../../../src/tui/snapshot.js';
+import { defined } from '../../support/defined.js';
+import { HOT_VIEW } from '../../support/views/traffic-views.js';
+import { busy } from './states.js';
 import type { HintsDone } from '../../../src/core/views/hint-views.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { ENTER, LEAVE, open } from './open-dashboard.js';
@@ -128,5 +132,20 @@ describe('a snapshot', () => {
     // The display is frozen, so the second snapshot gets the same name.
     tty.type('\x13');
     await see('not saved: EEXIST');
+  });
+
+  it('has the rows of the Hot view, as `kv hot --json` does', async () => {
+    const binary = { ...defined(HOT_VIEW.keys[0]), key: Uint8Array.of(0xff) };
+    const view = { ...HOT_VIEW, keys: [...HOT_VIEW.keys.slice(0, 2), binary] };
+    const bench = busy([80, 24], 'hot');
+    bench.do({ type: 'hot', hot: { query: {}, view, error: undefined } });
+    const name = await saveSnapshot(bench.state, [], folder);
+    const saved: unknown = JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8'));
+    const keys = [
+      { key: 'post:9', encoding: 'utf8', hot: true },
+      { key: null, hidden: true },
+      { key: '/w==', encoding: 'base64' },
+    ];
+    expect(saved).toMatchObject({ result: { hot: { keys, uncounted: view.uncounted } } });
   });
 });

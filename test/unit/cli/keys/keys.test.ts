@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { encodeKey, encodeValue, KEY_ENCODINGS, parseKey } from '../../../../src/cli/keys/keys.js';
+import { parseKey } from '../../../../src/cli/keys/keys.js';
 import { keyCommand, showKey } from '../../../../src/cli/output/show-key.js';
+import { encodeKey, encodeValue, KEY_ENCODINGS } from '../../../../src/host/key-encoding.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { shellQuote } from '../../../../src/stdx/shell-words.js';
 

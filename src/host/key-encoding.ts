@@ -1,0 +1,33 @@
+import { toHex, utf8DecodeStrict } from '../stdx/bytes.js';
+
+export const KEY_ENCODINGS = ['utf8', 'hex', 'base64'] as const;
+export type KeyEncoding = (typeof KEY_ENCODINGS)[number];
+
+/**
+ * Encodes a key for JSON or multi-key output. Falls back to base64 if the requested encoding cannot
+ * represent it.
+ */
+export function encodeKey(
+  key: Uint8Array,
+  wanted: KeyEncoding,
+): { readonly text: string; readonly encoding: KeyEncoding } {
+  if (wanted === 'hex') return { text: toHex(key), encoding: 'hex' };
+  const text = wanted === 'utf8' ? utf8DecodeStrict(key) : undefined;
+  if (text !== undefined) return { text, encoding: 'utf8' };
+  return { text: toBase64(key), encoding: 'base64' };
+}
+
+/** Encodes a value for JSON: as text if it is valid UTF-8, or else as base64. */
+export function encodeValue(value: Uint8Array): {
+  readonly value: string;
+  readonly valueEncoding: 'utf8' | 'base64';
+} {
+  const text = utf8DecodeStrict(value);
+  return text === undefined
+    ? { value: toBase64(value), valueEncoding: 'base64' }
+    : { value: text, valueEncoding: 'utf8' };
+}
+
+function toBase64(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
+}
