@@ -8,7 +8,7 @@ import { LoginsService, type LoginsServer } from '../../../generated/kv/v1/login
 import { VIEW } from '../../../rpc/access-rule.js';
 import { rightsToMessage } from '../../../rpc/login-calls.js';
 import type { Authenticator } from '../../security/io/authenticator.js';
-import { noteRouter } from '../../security/io/router-sightings.js';
+import { noteRouter } from '../../security/io/connected-routers.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { RequestedCall } from './forwarded-call.js';
 import { unary } from './unary-handler.js';

@@ -9,8 +9,8 @@ import type { HostPort } from '../../../host/host-port.js';
 import { formatAddress } from '../../../stdx/address.js';
 import { assert } from '../../../stdx/assert.js';
 import type { EventSink } from '../../services.js';
+import { routersOn } from './connected-routers.js';
 import { PeerGate } from './peer-gate.js';
-import { routersOn } from './router-sightings.js';
 import type { TlsFiles, TlsSource } from './tls-acceptor.js';
 import {
   RELOAD_MS,

@@ -6,12 +6,13 @@ const FORGET_MS = 3_000;
 const HOSTS_MAX = 32;
 const HOST_LENGTH_MAX = 72;
 
-interface Sighting {
+/** A router's latest recheck of its logins on one connection. */
+interface Recheck {
   readonly atMs: number;
   readonly anonymousClients: readonly AnonymousClient[];
 }
 
-const SIGHTINGS = new WeakMap<Inbound, Sighting>();
+const RECHECKS = new WeakMap<Inbound, Recheck>();
 
 /** Keeps what a router says about its clients, for the node's security report. */
 export function noteRouter(
@@ -23,7 +24,7 @@ export function noteRouter(
   const anonymousClients = clients
     .slice(0, HOSTS_MAX)
     .filter(({ host }) => host.length <= HOST_LENGTH_MAX);
-  SIGHTINGS.set(connection, { atMs, anonymousClients });
+  RECHECKS.set(connection, { atMs, anonymousClients });
 }
 
 /** Lists the routers that use these connections to recheck logins, and their anonymous clients. */
@@ -35,12 +36,12 @@ export function routersOn(
   const anonymousClients: AnonymousClient[] = [];
   for (const connection of connections) {
     const { certificate } = connection;
-    const sighting = SIGHTINGS.get(connection);
-    if (certificate === undefined || sighting === undefined || nowMs - sighting.atMs > FORGET_MS)
+    const recheck = RECHECKS.get(connection);
+    if (certificate === undefined || recheck === undefined || nowMs - recheck.atMs > FORGET_MS)
       continue;
     const { name, authority, expiresMs: expiresAtMs } = certificate;
     routers.push({ name, authority, expiresAtMs, workers: 1 });
-    anonymousClients.push(...sighting.anonymousClients);
+    anonymousClients.push(...recheck.anonymousClients);
   }
   return { routers, anonymousClients };
 }
