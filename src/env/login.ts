@@ -19,7 +19,8 @@ export interface Login {
   readonly ended: AbortSignal;
   /**
    * Runs an operation, and retries where that is safe. A write without a version gets one, which
-   * every retry keeps as its request id. `done` is called exactly once, possibly before this returns.
+   * retries keep as its request id once it may have applied. `done` is called exactly once, possibly
+   * before this returns.
    */
   execute(
     request: ClientRequest,

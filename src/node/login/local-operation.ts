@@ -7,6 +7,7 @@ import type { Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
 import type { Readiness } from '../services.js';
+import { loginBackoffMs, type RetryProgress } from './login-backoff.js';
 
 type Done = (result: ClientResult | KvError) => void;
 
@@ -24,25 +25,20 @@ export interface LocalContext {
   readonly observe: (version: Version) => void;
 }
 
-const BACKOFF_MS = { first: 20, max: 400 };
-/** An attempt with less time would mostly turn a certain failure into an unknown outcome. */
-const ATTEMPT_MS_MIN = 50;
-
 /** Returns the pause before another attempt, or undefined if none should follow. */
 export function retryDelayMs(
-  { clock, random, budget, node }: LocalContext,
+  context: LocalContext,
   error: KvError,
-  { retries, deadlineMs }: { readonly retries: number; readonly deadlineMs: number },
+  progress: RetryProgress,
 ): number | undefined {
-  const { code, row, retryAfterMs = 0 } = error;
+  const { clock, budget, node } = context;
+  const { code, row } = error;
   if (!row.retryable || code === 'KV_DISK_FULL') return undefined;
   if (node.readiness.refusesClients() !== undefined) return undefined;
-  const nowMs = clock.monotonicMs();
-  const boundMs = Math.min(BACKOFF_MS.max, BACKOFF_MS.first * 2 ** retries);
-  const delayMs = retryAfterMs + (boundMs / 2) * (1 + random.nextFloat());
-  if (nowMs + delayMs + ATTEMPT_MS_MIN > deadlineMs) return undefined;
+  const delayMs = loginBackoffMs(context, error, progress);
+  if (delayMs === undefined) return undefined;
   const costsReplicas = code === 'KV_READ_TIMEOUT' || code === 'KV_WRITE_TIMEOUT';
-  return costsReplicas && !budget.take(nowMs) ? undefined : delayMs;
+  return costsReplicas && !budget.take(clock.monotonicMs()) ? undefined : delayMs;
 }
 
 /**

@@ -120,6 +120,7 @@ type Execute = (
 export interface ClientPortOptions {
   /** By default, every operation returns a found value. */
   readonly execute?: Execute;
+  readonly scan?: ClientFacade['scan'];
   readonly admin?: Partial<ServedAdminCalls>;
   readonly clusterId?: string;
   readonly forward?: ClientFacade['forward'];
@@ -156,7 +157,9 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
         else options.execute(request, done, context);
       },
       clusterId: () => options.clusterId ?? 'c1',
-      scan: () => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store')),
+      scan:
+        options.scan ??
+        (() => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store'))),
       // A call that the test has not stubbed throws.
       admin: (options.admin ?? {}) as ServedAdminCalls,
       forward: options.forward ?? neverCalled,

@@ -15,10 +15,10 @@ const host = '127.0.0.1';
 export interface RouterPort {
   readonly endpoint: Endpoint;
   readonly router: Router;
-  readonly server: RouterServer;
+  readonly security: RouterSecurity;
 }
 
-export interface RouterPortOptions extends Pick<ClientPortOptions, 'execute'> {
+export interface RouterPortOptions extends Pick<ClientPortOptions, 'execute' | 'scan'> {
   /** Delays or changes the node's description. */
   readonly describe?: (view: DescribeView, sync: boolean) => Promise<DescribeView>;
   /** The clock of the router's client port. Its connections to the node use the real one. */
@@ -57,7 +57,7 @@ export async function openRouterPort(options: RouterPortOptions = {}): Promise<R
   router.start();
   await ready.promise;
   const port = await server.listener.listen({ host, port: 0 });
-  return { endpoint: { host, port }, router, server };
+  return { endpoint: { host, port }, router, security };
 }
 
 function viewOf(clientPort: number): DescribeView {

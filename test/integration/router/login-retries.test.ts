@@ -1,0 +1,70 @@
+import { describe, expect, it } from 'vitest';
+import { expected, KvError } from '../../../src/core/errors.js';
+import type { ClientResult } from '../../../src/core/operations.js';
+import type { ScanRequest } from '../../../src/core/scan/scan-messages.js';
+import type { Login } from '../../../src/env/login.js';
+import { routerLogIn } from '../../../src/router/io/router-login.js';
+import { openRouterPort, type RouterPortOptions } from '../../support/rpc/router-port.js';
+
+const EMPTY = new Uint8Array(0);
+const COMMON = { namespace: 'default', level: '' };
+const KEY = { ...COMMON, key: Uint8Array.of(1), trace: false };
+const DELETE = { ...KEY, kind: 'delete', version: undefined } as const;
+const WRITTEN: ClientResult = {
+  kind: 'written',
+  version: { ms: 1, logical: 0, writerHi: 1, writerLo: 1 },
+  ...{ acks: ['n1'], coordinator: 'n1', tookMs: 1, warnings: [], trace: undefined },
+};
+const SCAN: ScanRequest = {
+  ...COMMON,
+  ...{ prefix: EMPTY, tag: EMPTY, from: EMPTY, to: EMPTY },
+  ...{ keysOnly: true, pageSize: 0, cursor: '' },
+};
+const PAGE = { entries: [], cursor: '', startCursor: '', progress: 1, clusterId: 'c1' };
+const OVERLOADED = new KvError('KV_OVERLOADED', 'full');
+
+const limited = (retryAfterMs: number): KvError =>
+  new KvError('KV_RATE_LIMITED', 'too fast', { retryAfterMs });
+
+async function loginTo(node: RouterPortOptions): Promise<Login> {
+  const { security, router } = await openRouterPort(node);
+  const remote = { address: '127.0.0.1:1', host: '127.0.0.1', tls: false };
+  return await routerLogIn(security, router, { ...remote, auth: 'none', end: () => undefined })();
+}
+
+/** Deletes a key on a node that first gives these errors. */
+async function deleteAfter(...errors: readonly KvError[]) {
+  let attempts = 0;
+  const login = await loginTo({ execute: (_, done) => done(errors[attempts++] ?? WRITTEN) });
+  const end = await new Promise((done) => login.execute(DELETE, 30_000, done));
+  return { end, attempts };
+}
+
+describe("the login of a router's Redis client", () => {
+  it('retries after an overload and a rate limit', async () => {
+    expect(await deleteAfter(OVERLOADED, limited(1))).toMatchObject({
+      end: { kind: 'written' },
+      attempts: 3,
+    });
+  });
+
+  it.each([
+    ['if the limit outlasts its time', limited(60_000)],
+    ['if the write may have applied', new KvError('KV_OVERLOADED', 'full', { outcome: 'unknown' })],
+    ['after another error', new KvError('KV_USAGE', 'malformed')],
+  ])('does not retry %s', async (_, error) => {
+    const { code, outcome } = error;
+    expect(await deleteAfter(error)).toMatchObject({ end: { code, outcome }, attempts: 1 });
+  });
+
+  it.each([
+    [1, { progress: 1 }],
+    [60_000, { code: 'KV_RATE_LIMITED' }],
+  ])('retries a page of a scan only if it can wait %i ms', async (waitMs, end) => {
+    let attempts = 0;
+    const login = await loginTo({
+      scan: () => (attempts++ === 0 ? Promise.reject(limited(waitMs)) : Promise.resolve(PAGE)),
+    });
+    expect(await login.scan(SCAN, 30_000).catch(expected)).toMatchObject(end);
+  });
+});
