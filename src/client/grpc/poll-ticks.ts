@@ -73,7 +73,5 @@ async function unlessAborted<T>(response: Promise<T>, signal: AbortSignal): Prom
     throw error;
   } finally {
     signal.removeEventListener('abort', abort);
-    // Avoid an unhandled rejection if the call fails after the abort.
-    response.catch(() => undefined);
   }
 }
