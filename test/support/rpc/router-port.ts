@@ -1,5 +1,4 @@
 import { onTestFinished } from 'vitest';
-import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import type { Endpoint } from '../../../src/client/transport.js';
 import type { DescribeView } from '../../../src/core/views/describe-views.js';
 import type { Clock } from '../../../src/env/clock.js';
@@ -7,6 +6,9 @@ import { RouterServer } from '../../../src/router/io/grpc/router-server.js';
 import { RouterSecurity } from '../../../src/router/io/router-security.js';
 import { Router } from '../../../src/router/router.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
+import { writeTlsDir, type TestAuthority } from '../security/certificates.js';
+import { TestMetadata } from '../security/users.js';
+import { temporaryDir } from '../temporary-dir.js';
 import { openClientPort, realEnv, type ClientPortOptions } from './grpc-fixtures.js';
 
 const host = '127.0.0.1';
@@ -21,6 +23,8 @@ export interface RouterPort {
 export interface RouterPortOptions extends Pick<ClientPortOptions, 'execute' | 'scan'> {
   /** Delays or changes the node's description. */
   readonly describe?: (view: DescribeView, sync: boolean) => Promise<DescribeView>;
+  /** Gives the router and the node certificates. Clients may then use TLS. */
+  readonly authority?: TestAuthority;
   /** The clock of the router's client port. Its connections to the node use the real one. */
   readonly portClock?: Clock;
 }
@@ -29,19 +33,21 @@ export interface RouterPortOptions extends Pick<ClientPortOptions, 'execute' | '
 export async function openRouterPort(options: RouterPortOptions = {}): Promise<RouterPort> {
   const env = realEnv();
   const { describe = async (view: DescribeView) => view, portClock = env.clock } = options;
+  const tls = options.authority && (await securedBy(options.authority));
   const node = await openClientPort({
     ...options,
+    access: tls?.access ?? {},
     admin: {
       describe: (_, query): Promise<DescribeView> =>
         describe(viewOf(node.port), query?.sync === true),
     },
   });
-  const security = new RouterSecurity({ ...env, tlsDir: undefined });
+  const security = new RouterSecurity({ ...env, tlsDir: tls?.tlsDir });
   const ready = new Deferred<void>();
   const router: Router = new Router({
     ...env,
     endpoints: [{ host, port: node.port }],
-    transport: new GrpcClientTransport(env),
+    transport: security.transport(env),
     changed: () => {
       if (router.unready() === undefined) ready.resolve();
     },
@@ -58,6 +64,15 @@ export async function openRouterPort(options: RouterPortOptions = {}): Promise<R
   await ready.promise;
   const port = await server.listener.listen({ host, port: 0 });
   return { endpoint: { host, port }, router, security };
+}
+
+async function securedBy(authority: TestAuthority) {
+  const names = { hosts: [host, 'localhost'] };
+  const files = await authority.node('n1', names);
+  return {
+    access: { tls: { current: () => files }, metadata: new TestMetadata().current },
+    tlsDir: writeTlsDir(temporaryDir(), await authority.router('edge', names), 'router'),
+  };
 }
 
 function viewOf(clientPort: number): DescribeView {
