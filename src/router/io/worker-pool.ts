@@ -13,6 +13,13 @@ import type { WorkerStatus } from './router-worker.js';
 import type { FromWorker, MetricValues, ToWorker } from './worker-process.js';
 import type { Workers, WorkersContext } from './workers.js';
 
+/** What a pool needs from the machine. */
+export interface PoolEnv {
+  readonly clock: Clock;
+  /** Starts a worker process. */
+  readonly fork: () => Worker;
+}
+
 interface Member {
   readonly worker: Worker;
   readonly exited: Deferred<void>;
@@ -29,7 +36,7 @@ interface Member {
 const TICK_MS = 1_000;
 /** A worker that is silent for this many ticks does not count, and is then replaced. */
 const SILENT_TICKS = { ignored: 10, killed: 60 };
-/** The restarts that a router may make in a minute, for each worker. */
+/** All workers share one budget of restarts a minute, which is `perWorker` times their number. */
 const RESTARTS = { perWorker: 5, windowMs: 60_000, delayMs: 200 };
 const SCRAPE_MS = 2_000;
 /** Workers get this much longer than a drain may take. */
@@ -39,7 +46,8 @@ const EXIT_MS = 750;
 export class WorkerPool implements Workers {
   restarts = 0;
   readonly #context: WorkersContext;
-  readonly #clock: Clock = new SystemClock();
+  readonly #clock: Clock;
+  readonly #forkWorker: PoolEnv['fork'];
   readonly #members = new Set<Member>();
   readonly #started = new Deferred<KvError | undefined>();
   #config: RouterConfig;
@@ -50,14 +58,14 @@ export class WorkerPool implements Workers {
   #lastLine = '';
   #timer: Timer | undefined;
 
-  constructor(config: RouterConfig, context: WorkersContext) {
+  constructor(config: RouterConfig, context: WorkersContext, env: PoolEnv = systemEnv()) {
     this.#config = config;
     this.#context = context;
+    this.#clock = env.clock;
+    this.#forkWorker = env.fork;
   }
 
   async start(): Promise<void> {
-    // The default on Windows leaves the choice to the system, which favours a few workers.
-    cluster.schedulingPolicy = cluster.SCHED_RR;
     for (let i = 0; i < this.#config.workers; i++) this.#fork();
     this.#tickLater();
     const error = await this.#started.promise;
@@ -115,7 +123,7 @@ export class WorkerPool implements Workers {
   }
 
   #fork(): void {
-    const worker = cluster.fork();
+    const worker = this.#forkWorker();
     const member: Member = { worker, exited: new Deferred(), silentTicks: 0, metrics: [] };
     this.#members.add(member);
     worker.on('message', (message: FromWorker) => this.#receive(member, message));
@@ -229,6 +237,12 @@ export class WorkerPool implements Workers {
     if (report !== undefined)
       for (const member of this.#members) send(member, { kind: 'report', report });
   }
+}
+
+function systemEnv(): PoolEnv {
+  // The default on Windows leaves the choice to the system, which favours a few workers.
+  cluster.schedulingPolicy = cluster.SCHED_RR;
+  return { clock: new SystemClock(), fork: () => cluster.fork() };
 }
 
 function send({ worker }: Member, message: ToWorker): void {
