@@ -22,6 +22,15 @@ const WIDENING = 1 / 8;
 /** What a pause adds to the named time. It doubles while the node admits nothing. */
 const EXTRA_MS = 20;
 const EXTRA_MAX_MS = 300;
+/** The range of the gap between two operations. Below half the minimum there is none. */
+const GAP_MIN_MS = 2;
+const GAP_MAX_MS = 300;
+/** A pause doubles the gap if fewer operations were admitted since the last, and else adds a quarter. */
+const ADMITTED_MIN = 4;
+/** The nth operation admitted in a row shortens the gap by n times this share. */
+const SHORTENING = 0.01;
+/** The gap is at most this share of the time that the next operation has left. */
+const LEFT_SHARE = 1 / 32;
 /** After these, operations should not wait for the same node. */
 const NODE_FAILURES: readonly ErrorCode[] = [
   'KV_UNREACHABLE',
@@ -97,6 +106,9 @@ export class LimitGates {
 /**
  * A queue in front of one limit. It is shut for the time that the last refusal named. Otherwise it
  * lets `width` operations through at once, so each pause costs at most that many refusals.
+ *
+ * Where many clients share a low limit, even one operation at a time is too many. So the gate also
+ * leaves a gap between operations, which settles near this client's share of the limit.
  */
 export class LimitGate {
   readonly #shared: Shared;
@@ -108,6 +120,10 @@ export class LimitGate {
   #width = 2 * FIRST_WIDTH;
   /** Pauses since the node last admitted an operation. */
   #pauses = 0;
+  /** Operations that the node has admitted since the last pause. */
+  #admitted = 0;
+  #gapMs = 0;
+  #passedMs = -Infinity;
   #inFlight = 0;
   #timer: Timer | undefined;
   #isAdvancing = false;
@@ -123,6 +139,9 @@ export class LimitGate {
     if (this.#opensMs <= nowMs) {
       this.#width = Math.max(1, this.#width / 2);
       this.#pauses += 1;
+      const gapMs = this.#gapMs * (this.#admitted < ADMITTED_MIN ? 2 : 1.25);
+      this.#gapMs = Math.min(GAP_MAX_MS, Math.max(GAP_MIN_MS, gapMs));
+      this.#admitted = 0;
     }
     // Other clients took the tokens that the last pause waited for, so the gate asks less often.
     const extraMs = Math.min(EXTRA_MAX_MS, EXTRA_MS * (2 ** (this.#pauses - 1) - 1));
@@ -168,6 +187,9 @@ export class LimitGate {
     if (code !== 'KV_RATE_LIMITED') {
       this.#width = Math.min(MAX_WIDTH, this.#width + WIDENING);
       this.#pauses = 0;
+      this.#admitted += 1;
+      this.#gapMs *= 1 - this.#admitted * SHORTENING;
+      if (this.#gapMs < GAP_MIN_MS / 2) this.#gapMs = 0;
     }
     if (code !== undefined && NODE_FAILURES.includes(code)) this.dissolve();
     else this.#advance();
@@ -186,8 +208,10 @@ export class LimitGate {
     if (this.#isAdvancing) return;
     this.#isAdvancing = true;
     for (let next = this.#next(); next !== undefined; next = this.#next()) {
-      if (this.#inFlight >= this.#width || this.#shared.clock.monotonicMs() < this.#opensMs) break;
+      const nowMs = this.#shared.clock.monotonicMs();
+      if (this.#inFlight >= this.#width || nowMs < this.#dueMs(next)) break;
       this.#remove(next);
+      this.#passedMs = nowMs;
       this.#inFlight += 1;
       next.operation.onEnd('passed');
     }
@@ -198,15 +222,22 @@ export class LimitGate {
   /** Sets the timer if no reply will advance the queue, and forgets an unused gate. */
   #schedule(): void {
     const { clock } = this.#shared;
-    if (this.#next() === undefined) {
+    const next = this.#next();
+    if (next === undefined) {
       if (this.#inFlight === 0) this.#forget();
     } else if (this.#inFlight < this.#width) {
-      const delayMs = Math.min(Math.max(0, this.#opensMs - clock.monotonicMs()), TIMER_MAX_MS);
+      const delayMs = Math.min(Math.max(0, this.#dueMs(next) - clock.monotonicMs()), TIMER_MAX_MS);
       this.#timer ??= clock.after(delayMs, () => {
         this.#timer = undefined;
         this.#advance();
       });
     }
+  }
+
+  /** A gate whose operations have waited long shortens its gap, so that no client starves. */
+  #dueMs({ operation }: Place): number {
+    const gapMs = Math.min(this.#gapMs, (operation.untilMs - this.#passedMs) * LEFT_SHARE);
+    return Math.max(this.#opensMs, this.#passedMs + gapMs);
   }
 
   #next(): Place | undefined {

@@ -63,6 +63,24 @@ it.each([
   expect(counted.reduce((a, b) => a + b)).toBe(refusals);
 });
 
+it('many clients share a low limit with few refusals, and none starves', async () => {
+  const namespace = 'shared';
+  await create(namespace, { limit: perSecond(100) });
+  const clients = Array.from({ length: 8 }, (_, i) => cluster.client(`sharing-${i}`).client);
+  const endMs = cluster.scheduler.nowMs() + 10_000;
+  let written = 0;
+  const writers = Array.from({ length: 256 }, async (_, i) => {
+    for (let n = 0; cluster.scheduler.nowMs() < endMs; n++) {
+      await clients[i % clients.length]!.put(`k${i}-${n}`, 'v', { namespace });
+      if (cluster.scheduler.nowMs() < endMs) written += 1;
+    }
+  });
+  await cluster.run(Promise.all(writers));
+  expect(Math.abs(written - 3_000)).toBeLessThanOrEqual(300);
+  const refusals = clients.reduce((sum, client) => sum + client.stats().rateLimited, 0);
+  expect(refusals).toBeLessThan(written / 2);
+});
+
 it('each page of a scan counts once, and waits for its turn', async () => {
   await create('pages', {});
   const { client } = cluster.client('scanner');
