@@ -17,6 +17,16 @@ describe('a simulation', () => {
     expect(followed.timeline.length).toBeGreaterThan(plain.timeline.length);
   });
 
+  it('produces the same trace when a key is followed through restarts', async () => {
+    const faults = Array.from({ length: 12 }, (_, i) => ({
+      atMs: 2_000 * (i + 1),
+      fault: { kind: 'crash', node: `n${(i % 3) + 1}`, forMs: 500, underWay: 'lost' } as const,
+    }));
+    const options = { minutes: 0.5, nodes: 3, faults };
+    const followed = await runSeed(12, { ...options, follow: 'hot-1' });
+    expect(followed.traceHash).toBe((await runSeed(12, options)).traceHash);
+  });
+
   it('produces a different trace for a different seed or different faults', async () => {
     const options = { minutes: 0.5, faults: 'none' } as const;
     const { traceHash } = await runSeed(13, options);

@@ -46,10 +46,12 @@ export class KeyWatch {
         });
       },
     }));
-    const openStorage: NodeEnv['disk']['openStorage'] = async (folder, options) => {
-      const storage = await env.disk.openStorage(folder, options);
-      return folder === SHARD_FOLDER ? this.#watchStorage(name, storage) : storage;
-    };
+    const openStorage: NodeEnv['disk']['openStorage'] = (folder, options) =>
+      observed(env.disk.openStorage(folder, options), (storage) => {
+        // Change the storage in place, because returning a wrapper would take an `await`.
+        if (folder === SHARD_FOLDER)
+          Object.assign(storage, this.#watchStorage(name, replacing(storage, {})));
+      });
     return { ...env, transport, disk: replacing(env.disk, { openStorage }) };
   }
 
@@ -57,8 +59,8 @@ export class KeyWatch {
     this.#pending.set(name, (this.#pending.get(name) ?? 0) + by);
   }
 
-  #watchStorage(name: string, storage: Storage): Storage {
-    return replacing(storage, {
+  #watchStorage(name: string, storage: Storage): Pick<Storage, 'get' | 'write'> {
+    return {
       get: (key) => {
         const value = storage.get(key);
         const see = (found: Uint8Array | undefined): void => this.#logRead(name, key, found);
@@ -70,7 +72,7 @@ export class KeyWatch {
         observed(storage.write(batch, options), () => {
           for (const operation of batch) this.#logWrite(name, operation);
         }),
-    });
+    };
   }
 
   /** Logs a local read. A read for a peer is logged with the reply instead. */
