@@ -12,6 +12,7 @@ import type { KvNode } from '../node/node.js';
 import type { Router } from '../router/router.js';
 import { assert } from '../stdx/assert.js';
 import type { SimNetwork } from './network.js';
+import { once } from './once.js';
 import type { SimProcess } from './sim-process.js';
 import { SMALL_BYTES, type Connection } from './wire.js';
 
@@ -206,7 +207,9 @@ class SimChannel implements Connection {
       lose('the node did not respond');
     });
     const request = { from: process, to: target.process, bytes: exchange.bytes };
-    const serve = (): void => {
+    // A real connection delivers a request once. A second copy could apply a write after the first
+    // copy's reply said `not_applied`.
+    const serve = once(() => {
       exchange.serve(target, (result) => {
         const bytes = result instanceof KvError ? SMALL_BYTES : exchange.bytesOf(result);
         const deliver = (): void => {
@@ -214,7 +217,7 @@ class SimChannel implements Connection {
         };
         network.send({ from: target.process, to: process, bytes, deliver });
       });
-    };
+    });
     network.send({ deliver: serve, ...request });
   }
 
