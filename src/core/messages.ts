@@ -87,7 +87,7 @@ export interface ReadRequest {
   readonly namespace: number;
   readonly key: Uint8Array;
   readonly mode: 'value' | 'digest';
-  /** Bypasses the record cache, so that the reply describes what is on disk. */
+  /** Verifies the whole record on disk, past the record cache, also for a digest. */
   readonly skipsCache?: true | undefined;
   /** Clock of the coordinator, which the replica merges. */
   readonly stamp: Stamp;

@@ -324,7 +324,8 @@ export class Replica implements ReplicaService {
       return;
     }
     const query = { namespace, token, key, deadlineMs, skipsCache: request.skipsCache };
-    if (request.mode === 'value')
+    // The index holds a large value's head, so only the whole record shows damage to the value.
+    if (request.mode === 'value' || request.skipsCache === true)
       store.read(query, (outcome) => {
         done(this.#movedSince(view) ?? this.#toReply(request, outcome));
       });

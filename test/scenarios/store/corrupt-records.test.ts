@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { expected } from '../../../src/core/errors.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
@@ -6,11 +7,11 @@ import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 
 const KEY = 'k';
+const BYTES = utf8Encode(KEY);
+const DATA_KEY = encodeDataKey({ namespace: 1, token: tokenOf(BYTES), key: BYTES });
 
 function corrupt(cluster: BootedCluster, name: string): void {
-  const bytes = utf8Encode(KEY);
-  const dataKey = encodeDataKey({ namespace: 1, token: tokenOf(bytes), key: bytes });
-  cluster.machine(name).disk.damage(SHARD_FOLDER, dataKey, (record) => {
+  cluster.machine(name).disk.damage(SHARD_FOLDER, DATA_KEY, (record) => {
     record[record.length - 5]! ^= 1;
     return record;
   });
@@ -39,5 +40,21 @@ describe('a key that is corrupt on two of three replicas', () => {
     expect(await trafficOf(cluster, 10_000)).toBeLessThan(idle + 100);
     const left = await cluster.execute('n3', { kind: 'get', key: KEY, level: 'one' });
     expect(left.kind === 'read' ? text(left) : undefined).toBe('v');
+  });
+});
+
+describe('a large value that is corrupt on one replica', () => {
+  it.each(['n1', 'n2', 'n3'])('is healed on %s by a read at level all', async (name) => {
+    const cluster = await BootedCluster.of(3, 13, (one) => (one.hasRecordLog = true));
+    await cluster.execute('n1', { kind: 'put', key: KEY, value: 'v'.repeat(8192), level: 'all' });
+    const stored = () => cluster.machine(name).disk.valueOf(SHARD_FOLDER, DATA_KEY);
+    const intact = stored()?.slice();
+    corrupt(cluster, name);
+    expect(stored()).not.toEqual(intact);
+
+    await cluster.execute('n1', { kind: 'get', key: KEY, level: 'all' }).catch(expected);
+    await cluster.scheduler.advance(1_000);
+
+    expect(stored()).toEqual(intact);
   });
 });
