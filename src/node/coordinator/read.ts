@@ -39,6 +39,7 @@ import {
 import { withNeighbours } from './requirement.js';
 import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
+import { uncomparedExpiryMs } from './uncompared-expiry.js';
 
 /** The parameters of a read. */
 interface ReadParameters {
@@ -307,7 +308,16 @@ export class ReadOperation implements Timed, Waiter {
     const { digest, record } = agreed;
     const mayExpire = digest?.expiresAtMs !== undefined && !digest.tombstone;
     const nowMs = mayExpire ? expiryTimeOf(this.#context, attempt) : 0;
-    const shownMs = mayExpire ? Math.max(nowMs, isolatedTimeOf(this.#context, attempt)) : 0;
+    const { hlc } = this.#context;
+    const ownMs =
+      mayExpire && !hlc.isCompared()
+        ? uncomparedExpiryMs(hlc, { records: [digest], isAlone: isAlone(this.#context, attempt) })
+        : 0;
+    if (ownMs instanceof KvError) {
+      this.#finish(ownMs);
+      return;
+    }
+    const shownMs = Math.max(nowMs, ownMs);
     if (route.namespace.mode === 'siblings') {
       const siblings = siblingViewOf(dataKey, record, shownMs);
       const result = { found: siblings.values.length > 0, siblings, route, ...agreed };
@@ -552,13 +562,9 @@ function expiryTimeOf({ expiry }: OperationContext, { replies }: ReadAttempt): n
   return Math.max(expiry.earliestMs(), ...replies.map((one) => expiryWatermarkOf(one?.reply)));
 }
 
-/**
- * The local time if it is not verified and only the local replica replied, otherwise 0. An isolated
- * node expires values by that time, but neither stores it nor sends it to peers.
- */
-function isolatedTimeOf({ hlc, router }: OperationContext, { plan, quorum }: ReadAttempt): number {
-  const isAlone = plan.replicas.every(
+/** Whether only the local replica replied. */
+function isAlone({ router }: OperationContext, { plan, quorum }: ReadAttempt): boolean {
+  return plan.replicas.every(
     ({ nodeId }, i) => nodeId === router.ownId || quorum.readOf(i) === undefined,
   );
-  return isAlone && !hlc.isCompared() ? hlc.ownMs() : 0;
 }

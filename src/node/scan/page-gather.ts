@@ -45,6 +45,7 @@ export class PageGather {
   readonly #failed = new Map<NodeId, KvError>();
   /** The requests without a reply. */
   readonly #pending = new Set<{ readonly nodeId: NodeId; readonly sentMs: number }>();
+  #hasPeerReply = false;
 
   constructor(parts: PageGatherParts, task: GatherTask) {
     this.#parts = parts;
@@ -65,6 +66,11 @@ export class PageGather {
       } else if (gathered !== undefined) return gathered;
     }
     throw new KvError('KV_EPOCH_CHANGED', 'the placement kept changing during the scan; retry');
+  }
+
+  /** Whether only the local replica has replied. */
+  isAlone(): boolean {
+    return !this.#hasPeerReply;
   }
 
   /** @throws KvError if the other nodes cannot meet the level */
@@ -170,6 +176,7 @@ export class PageGather {
       if (reply.kind !== 'paged')
         throw new KvError('KV_INTERNAL', `unexpected reply: ${reply.kind}`);
       router.monitor.recordPage(nodeId, clock.monotonicMs() - requested.sentMs);
+      this.#hasPeerReply ||= nodeId !== router.ownId;
       return reply;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;

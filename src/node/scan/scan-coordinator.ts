@@ -23,6 +23,7 @@ import { pause } from '../../env/pause.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
 import { anyRead } from '../coordinator/route.js';
+import { uncomparedExpiryMs } from '../coordinator/uncompared-expiry.js';
 import { notJoined } from '../joined-view.js';
 import { dataBound } from '../store/data-range.js';
 import { entryOf, type Page } from './merge-pages.js';
@@ -159,19 +160,29 @@ export class ScanCoordinator {
     // Each holder of a turn ends by its own deadline, which bounds this wait.
     await this.#turns.acquire();
     try {
-      const gathered = await new PageGather(this.#parts, {
+      const gather = new PageGather(this.#parts, {
         namespace,
         level,
         body: pageBodyOf(scan),
         deadlineMs,
-      }).run();
-      const nowMs = Math.max(this.#parts.context.expiry.earliestMs(), gathered.clockMs);
-      const filled = fill(scan, gathered, nowMs);
+      });
+      const gathered = await gather.run();
+      const filled = fill(scan, gathered, this.#expiryTimeOf(gathered, gather.isAlone()));
       if (!scan.isFirst) this.#rest(gathered.restMs);
       return filled;
     } finally {
       this.#turns.release();
     }
+  }
+
+  /** @throws KvError KV_NOT_READY */
+  #expiryTimeOf({ copies, clockMs }: Page, isAlone: boolean): number {
+    const { expiry, hlc } = this.#parts.context;
+    const ownMs = hlc.isCompared()
+      ? 0
+      : uncomparedExpiryMs(hlc, { records: copies.map(({ record }) => record), isAlone });
+    if (ownMs instanceof KvError) throw ownMs;
+    return Math.max(expiry.earliestMs(), clockMs, ownMs);
   }
 
   #rest(restMs: number): void {

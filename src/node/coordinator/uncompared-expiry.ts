@@ -1,0 +1,32 @@
+import { KvError } from '../../core/errors.js';
+import type { RecordHead } from '../../core/version/record.js';
+import type { HlcService } from '../services.js';
+
+/** The records that a read or a page of a scan found. */
+export interface FoundRecords {
+  readonly records: readonly Pick<RecordHead, 'tombstone' | 'expiresAtMs'>[];
+  /** Whether only the local replica replied. */
+  readonly isAlone: boolean;
+}
+
+/**
+ * Returns the time by which a node that has not compared its clock hides expired values, or the
+ * error that asks for a retry.
+ *
+ * A node that is alone uses its own clock, but neither stores that time nor sends it to peers. A
+ * node that reaches peers will compare clocks within a round of gossip. Until then it cannot tell an
+ * expired value from a wrong clock, and its peers may have just restarted and know no better.
+ */
+export function uncomparedExpiryMs(
+  hlc: Pick<HlcService, 'ownMs'>,
+  { records, isAlone }: FoundRecords,
+): number | KvError {
+  const ownMs = hlc.ownMs();
+  if (isAlone) return ownMs;
+  if (records.every(({ tombstone, expiresAtMs = Infinity }) => tombstone || expiresAtMs > ownMs))
+    return 0;
+  return new KvError(
+    'KV_NOT_READY',
+    'this node cannot tell whether a value has expired until it has compared its clock with its peers; retry, or use another node',
+  );
+}
