@@ -145,6 +145,11 @@ export class Draft {
     return this.#needsDecision;
   }
 
+  /** Whether the draft has compared an expiry with the clock. */
+  get usesClock(): boolean {
+    return this.#passedMs !== undefined;
+  }
+
   /** The records to propose. */
   records(): readonly KeyValue[] {
     return [...this.#written.values()];

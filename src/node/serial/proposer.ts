@@ -174,8 +174,10 @@ export class Proposer {
     if (basis === undefined) return false;
     const { isDecided, isAgreed } = basis.quorumState;
     const draft = isDecided && isAgreed ? new Draft(basis) : undefined;
+    // A clock that was never compared may miss an expiry. A ballot refuses such a clock.
+    const hasValidTime = draft?.usesClock !== true || this.#parts.context.hlc.isCompared();
     for (const waiting of batch) {
-      if (draft?.needsDecision === false)
+      if (draft?.needsDecision === false && hasValidTime)
         this.#complete(waiting, draft.run(waiting.submission.command, draft.newest), round);
       else waiting.inspections += draft === undefined ? 1 : INSPECTIONS;
     }
