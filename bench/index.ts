@@ -14,6 +14,7 @@ const ALL = [
   'wire',
   'start',
   'dashboard',
+  'table',
   'expiry',
   'mission',
   'node-share',

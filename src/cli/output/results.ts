@@ -11,7 +11,6 @@ import type { OwnersView, RingView } from '../../core/views/ring-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { encodeKey, encodeValue, type KeyEncoding } from '../../host/key-encoding.js';
 import { toHex } from '../../stdx/bytes.js';
-import { streamRows } from '../rebalance/render-streams.js';
 import type { PlannedRingView } from '../ring/show-view.js';
 import { missingWarnings, type Facts, type MissingPart, type Warning } from './envelope.js';
 
@@ -185,7 +184,7 @@ export function hintsFacts(view: StatusView): Facts {
 }
 
 /** Returns the active streams and their rate limit. */
-export function streamsFacts(view: StatusView): Facts {
+export function streamsFacts(view: StatusView, streams: readonly object[]): Facts {
   const missing = silentParts(view);
   const { plan } = view;
   return {
@@ -193,7 +192,7 @@ export function streamsFacts(view: StatusView): Facts {
     result: {
       job: plan && jobOf(plan),
       limitBytesPerSecond: view.streamBytesPerSecond,
-      streams: streamRows(view),
+      streams,
     },
     warnings: missingWarnings(missing),
     partial: missing,

@@ -1,7 +1,15 @@
+import Table from 'cli-table3';
 import { clipText, textWidth } from '../../host/text-width.js';
-import type { Role } from './colour.js';
+import type { Paint, Role } from './colour.js';
 import { tableWidth, type RenderOptions } from './render-options.js';
 import { cleanText } from './show-key.js';
+
+/** cli-table3 compares every cell with all earlier ones, so a long table is drawn in pieces. */
+const ROWS_AT_ONCE = 50;
+const NO_BORDERS = Object.fromEntries(
+  Object.keys(new Table().options.chars).map((name) => [name, '']),
+);
+const STAND_INS = /¤+|\0/g;
 
 /** One column of a text table. */
 export interface Column<Row> {
@@ -23,7 +31,7 @@ export interface Column<Row> {
 interface Fitted {
   readonly align: 'left' | 'right';
   readonly drop: number;
-  readonly title: string;
+  /** The header comes first, if it is shown. */
   readonly cells: readonly { readonly text: string; readonly role: Role | undefined }[];
   readonly width: number;
 }
@@ -38,20 +46,40 @@ export function renderTable<Row>(
     .filter((column) => options.wide || column.wide !== true)
     .map((column) => measured(column, rows, options.header));
   const { fitted, gap } = fit(shown, tableWidth(options));
-  const line = (cellOf: (column: Fitted) => Fitted['cells'][number]): string =>
-    fitted
-      .map((column) => {
-        const { text, role } = cellOf(column);
-        const clipped = clipText(text, column.width);
-        const painted =
-          role === undefined || clipped === '' ? clipped : options.paint(role, clipped);
-        const blanks = ' '.repeat(column.width - textWidth(clipped));
-        return column.align === 'left' ? painted + blanks : blanks + painted;
-      })
-      .join(' '.repeat(gap))
-      .trimEnd();
-  const lines = rows.map((_, at) => line(({ cells }) => cells[at]!));
-  return options.header ? [line(({ title }) => ({ text: title, role: 'dim' })), ...lines] : lines;
+  const lines: string[] = [];
+  for (let at = 0; at < rows.length + Number(options.header); at += ROWS_AT_ONCE) {
+    const piece = fitted.map((one) => ({ ...one, cells: one.cells.slice(at, at + ROWS_AT_ONCE) }));
+    lines.push(...draw(piece, gap, options.paint));
+  }
+  return lines;
+}
+
+/**
+ * cli-table3 misjudges the width of newer emoji and of scripts such as Thai, and takes quadratic time
+ * for a long cell of them. It therefore aligns a stand-in of the right width for all but plain ASCII.
+ */
+function draw(columns: readonly Fitted[], gap: number, paint: Paint): readonly string[] {
+  const table = new Table({
+    chars: NO_BORDERS,
+    colWidths: columns.map(({ width }) => width + gap),
+    colAligns: columns.map(({ align }) => align),
+    style: { 'padding-left': 0, 'padding-right': gap, head: [], border: [], compact: true },
+  });
+  const originals: string[] = [];
+  const contentOf = ({ cells, width }: Fitted, at: number): string => {
+    const { text, role } = cells[at]!;
+    const clipped = clipText(text, width);
+    const painted = role === undefined || clipped === '' ? clipped : paint(role, clipped);
+    if (painted === clipped && /^[ -~]*$/.test(clipped)) return clipped;
+    originals.push(painted);
+    return '¤'.repeat(textWidth(clipped)) || '\0';
+  };
+  columns[0]?.cells.forEach((_, at) => table.push(columns.map((one) => contentOf(one, at))));
+  return table
+    .toString()
+    .replaceAll(STAND_INS, () => originals.shift() ?? '')
+    .split('\n')
+    .map((line) => line.trimEnd());
 }
 
 function measured<Row>(column: Column<Row>, rows: readonly Row[], header: boolean): Fitted {
@@ -59,13 +87,12 @@ function measured<Row>(column: Column<Row>, rows: readonly Row[], header: boolea
     text: cleanText(column.cell(row)).replaceAll('\n', ' '),
     role: column.role?.(row),
   }));
-  const min = header ? column.title.length : 0;
+  if (header) cells.unshift({ text: column.title, role: 'dim' });
   return {
     align: column.align ?? 'left',
     drop: column.drop ?? 0,
-    title: column.title,
     cells,
-    width: cells.reduce((widest, { text }) => Math.max(widest, textWidth(text)), min),
+    width: cells.reduce((widest, { text }) => Math.max(widest, textWidth(text)), 0),
   };
 }
 

@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core';
 import { streamsFacts } from '../../cli/output/results.js';
-import { limitText } from '../../cli/rebalance/render-streams.js';
+import { limitText, streamRows } from '../../cli/rebalance/render-streams.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -42,7 +42,7 @@ Without RATE, prints the current limit. \`${DEFAULT_ARGUMENT}\` is ${formatSize(
       return await client.status();
     });
     await this.print({
-      ...streamsFacts(view),
+      ...streamsFacts(view, streamRows(view)),
       text: () => (rate !== undefined && this.quiet ? '' : `${limitText(view)}\n`),
     });
   }

@@ -1,6 +1,6 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { streamsFacts } from '../../cli/output/results.js';
-import { renderStreams } from '../../cli/rebalance/render-streams.js';
+import { renderStreams, streamRows } from '../../cli/rebalance/render-streams.js';
 
 /** Lists the streams of a ring change. */
 export default class StreamList extends ClientCommand {
@@ -17,6 +17,9 @@ export default class StreamList extends ClientCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(StreamList);
     const view = await this.withClient(flags, (client) => client.status());
-    await this.print({ ...streamsFacts(view), text: (options) => renderStreams(view, options) });
+    await this.print({
+      ...streamsFacts(view, streamRows(view)),
+      text: (options) => renderStreams(view, options),
+    });
   }
 }

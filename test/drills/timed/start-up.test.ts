@@ -119,6 +119,10 @@ describe('a key command', () => {
     expect(stderr).toContain('kv txn takes none');
   });
 
+  it('does not load the library for tables', () => {
+    expect(readFileSync(join(root, 'dist/key-commands.cjs')).includes('cli-table3')).toBe(false);
+  });
+
   it('is built with compiled code that V8 accepts', () => {
     const check = `
       import { loadCompiled } from './bin/key-commands.mjs';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { renderTable, type Column } from '../../../../src/cli/output/table.js';
-import { textWidth } from '../../../../src/host/text-width.js';
+import { padText, textWidth } from '../../../../src/host/text-width.js';
 
 interface Row {
   readonly name: string;
@@ -76,6 +76,39 @@ describe('a table', () => {
 
     expect(renderTable(wide, rows, PLAIN_OPTIONS).join()).not.toContain('MORE');
     expect(renderTable(wide, rows, { ...PLAIN_OPTIONS, wide: true })[1]).toContain('x'.repeat(200));
+  });
+
+  it('aligns any text alike over many rows', () => {
+    const text = fc.constantFrom(
+      '',
+      'a b',
+      '日本',
+      'ที่นี่',
+      'हिन्दी',
+      '🫠',
+      '🇳🇴',
+      '\u0301',
+      '¤',
+      '$&é',
+    );
+    const row = fc.record({ name: text, count: fc.nat(99), note: text });
+    fc.assert(
+      fc.property(fc.array(row, { maxLength: 160, size: 'max' }), (some) => {
+        const width = Math.max(4, ...some.map(({ name }) => textWidth(name)));
+        expect(renderTable(columns, some, PLAIN_OPTIONS).slice(1)).toEqual(
+          some.map(({ name, count, note }) =>
+            `${padText(name, width)}  ${String(count).padStart(5)}  ${note}`.trimEnd(),
+          ),
+        );
+      }),
+      { numRuns: 20 },
+    );
+  });
+
+  it('keeps empty rows, and gives an empty column no width', () => {
+    const empty = ['', 'x'].map((note) => ({ name: '', count: 0, note }));
+    const options = { ...PLAIN_OPTIONS, header: false };
+    expect(renderTable(columns.toSpliced(1, 1), empty, options)).toEqual(['', '  x']);
   });
 
   it('fits the width and has one line per row for any content', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { streamsFacts } from '../../../../src/cli/output/results.js';
-import { renderStreams } from '../../../../src/cli/rebalance/render-streams.js';
+import { renderStreams, streamRows } from '../../../../src/cli/rebalance/render-streams.js';
 import type { PlanReport } from '../../../../src/core/rebalance/plan-views.js';
 import type { PlanView } from '../../../../src/core/rebalance/topology-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
@@ -62,7 +62,7 @@ describe('the stream list', () => {
   });
 
   it('includes rates and unresponsive nodes in JSON', () => {
-    const { result, partial } = streamsFacts(moving());
+    const { result, partial } = streamsFacts(moving(), streamRows(moving()));
     expect(result).toMatchObject({
       job: 'p-43',
       limitBytesPerSecond: 64 * MIB,
