@@ -1,8 +1,8 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
 import { SOURCE_FLAGS, sourceOptions } from '../cli/data/import-flags.js';
+import { ImportParts } from '../cli/data/import-parts.js';
 import { previewImport, runImport, type ImportReport } from '../cli/data/import-run.js';
-import { openSource, type ImportSource } from '../cli/data/import-source.js';
 import { Input } from '../cli/data/input.js';
 import { ProgressLine } from '../cli/data/progress-line.js';
 import { recordItem } from '../cli/data/records.js';
@@ -25,6 +25,8 @@ export default class Import extends ClientCommand {
 
 JSON may have any layout, including an array inside an object. --key and --value reach a nested field by its path, such as user.id or tags[0].
 
+Several files are imported in order, as the parts of one export. Each table has its own header, and empty files are skipped.
+
 Rows that cannot be stored go to FILE.rejected with the reason, and the command exits with 65. Correct that file and import it with the same flags. If you have edited it, a later run writes FILE.rejected.2 instead.
 
 After Ctrl-C, a crash or an outage, run the same command to resume.`;
@@ -36,12 +38,16 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     "<%= config.bin %> <%= command.id %> users.json.gz --key 'user:{_id.$oid}'",
     '<%= config.bin %> <%= command.id %> response.json --rows data.items --key id',
     '<%= config.bin %> <%= command.id %> join.csv --header-line 1 --columns id,first,last --key id',
+    '<%= config.bin %> <%= command.id %> consul.json --key key --value value --value-encoding base64',
+    '<%= config.bin %> <%= command.id %> settings.json --entries',
+    '<%= config.bin %> <%= command.id %> parts/*.json.gz --key Item.pk.S --value Item',
     'cat shop-*.jsonl | <%= config.bin %> <%= command.id %> -',
   ];
 
   static override readonly args = {
     file: Args.string({
-      description: 'file to read; - reads standard input',
+      description: 'files to read; - reads standard input',
+      multiple: true,
       ignoreStdin: true,
       required: true,
     }),
@@ -72,21 +78,27 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     const refusal = flags.ttl === undefined ? undefined : ttlRefusal(flags.ttl, Date.now());
     if (refusal !== undefined) throw refusal;
     const beganMs = performance.now();
-    const input = await Input.open(args.file, flags.encoding);
+    const warnings = new Map<string, string>();
+    const parts = new ImportParts(
+      (path, profile) => Input.open(path, { encoding: flags.encoding, profile, warnings }),
+      sourceOptions(flags),
+    );
     let warned = 0;
     const warn = async (): Promise<void> => {
-      const fresh = this.wantsJson ? [] : input.warnings.slice(warned);
+      const fresh = this.wantsJson ? [] : [...warnings.values()].slice(warned);
       warned += fresh.length;
       for (const warning of fresh) await this.note(cleanText(`warning: ${warning}`));
     };
     try {
-      const source = await openSource(input, sourceOptions(flags));
-      if (!this.wantsJson) await this.note(renderLayout(source, flags.ttl));
+      const source = await parts.check(args.file);
+      const { input } = source;
+      if (!this.wantsJson) await this.note(renderLayout(source, flags.ttl, parts.parts.length));
       await warn();
       const dryRun = flags['dry-run'];
       const report = {
+        files: args.file,
         namespace: flags.namespace ?? 'default',
-        ...(await (dryRun ? previewImport(source, Date.now()) : this.#write(source, flags)).finally(
+        ...(await (dryRun ? previewImport(parts, Date.now()) : this.#write(parts, flags)).finally(
           warn,
         )),
         tookMs: Math.round(performance.now() - beganMs),
@@ -100,8 +112,8 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
       const preview = report.preview?.map((record) => recordItem(record));
       const isSilent = flags.quiet && !dryRun && report.rejected === 0;
       await this.print({
-        result: { file: args.file, dryRun, layout, ...report, preview },
-        warnings: (this.wantsJson ? input.warnings : []).map((message) => ({
+        result: { file: args.file[0], dryRun, layout, ...report, preview },
+        warnings: (this.wantsJson ? [...warnings.values()] : []).map((message) => ({
           code: 'KV_INPUT_AMBIGUOUS',
           message,
         })),
@@ -109,17 +121,17 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
         exit: report.rejected > 0 ? EXIT.rejected : undefined,
       });
     } finally {
-      input.close();
+      parts.close();
     }
   }
 
-  async #write(source: ImportSource, flags: ImportFlags): Promise<ImportReport> {
+  async #write(parts: ImportParts, flags: ImportFlags): Promise<ImportReport> {
     const live = new LiveText(this.quiet ? {} : process.stderr, (text) => this.output.note(text));
     const line = new ProgressLine(live, 'row', this.noteOptions.width);
     return await settleFirst<ImportReport>(
       (use) => this.withClient(flags, use),
       (client, signal) =>
-        runImport(client, source, {
+        runImport(client, parts, {
           namespace: flags.namespace ?? 'default',
           level: flags.consistency,
           ttlMs: flags.ttl,

@@ -27,7 +27,7 @@ In scripts, use --value="$v". It stores the variable literally, even if it is em
 
 In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, a put without --causal-context adds a sibling.
 
-With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}; a file from \`kv export\` also works. A line with an unknown field fails. The output is one line of JSON for each, in order.`;
+With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}; a file from \`kv export\` also works. Other fields are ignored with a warning, but a likely misspelling such as expires_at fails its line. The output is one line of JSON for each, in order.`;
 
   static override readonly usage = '<%= command.id %> KEY [VALUE]';
 

@@ -168,7 +168,8 @@ export const ALERTS = {
     next: 'No action is needed; the write is unreadable until a replica is back, and is lost if the node storing the hint is lost.',
   },
   KV_INPUT_AMBIGUOUS: {
-    means: 'An imported file can be read in two ways, and the command chose one.',
+    means:
+      'An imported file can be read in two ways and the command chose one, or a part of it is ignored.',
     next: 'Check the result, and pass the flag that the message names.',
   },
   KV_AUDIT_INCOMPLETE: {

@@ -3,9 +3,9 @@ import { listColumns } from './columns.js';
 import { openCsv } from './csv-table.js';
 import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
-import { JsonFields } from './json-fields.js';
 import { findWrapper, jsonFormatOf } from './json-layout.js';
 import { JsonSplitter } from './json-splitter.js';
+import { jsonFields } from './json-table.js';
 import { STORED_FIELDS } from './records.js';
 import { lineSplitter, splitRows, type Fields, type Row } from './rows.js';
 import type { Table } from './table.js';
@@ -30,7 +30,7 @@ export async function openBatch(input: Input, takesKeys: boolean): Promise<Batch
   if (format !== undefined) {
     const wrapper = await findWrapper(input, { format, keys: undefined, isBatch: true });
     const rows = splitRows(input, new JsonSplitter(wrapper ? 'json' : format, wrapper));
-    return { rows, fieldsOf: ({ text }) => new JsonFields(text) };
+    return { rows, fieldsOf: (row) => jsonFields(input, row) };
   }
   const separator = tableSeparator(input, /^\s*([^\r\n]*)/.exec(head)?.[1] ?? '');
   if (separator !== undefined) {
@@ -47,12 +47,14 @@ function tableSeparator(input: Input, line: string): string | undefined {
   const separator = /[,;\t]/.exec(line)?.[0];
   const names = line.split(separator ?? ',').map((name) => name.trim().replace(/^"(.*)"$/, '$1'));
   const isNamedTable = ['.csv', '.tsv'].includes(input.extension);
-  const isRecords = names.includes('key') && names.every((name) => STORED_FIELDS.has(name));
+  const isRecords =
+    names.includes('key') &&
+    (names.includes('value') || names.every((name) => STORED_FIELDS.has(name)));
   if (isRecords && (separator !== undefined || isNamedTable)) return separator ?? ',';
   const isHeader =
-    names.some((name) => name.toLowerCase() === 'key') &&
-    names.every((name) => /^[\p{L}_][\p{L}\w -]*$/u.test(name));
-  if (separator === undefined || !(isNamedTable || isHeader)) return undefined;
+    (isNamedTable || names.some((name) => name.toLowerCase() === 'key')) &&
+    names.every((name) => /^(?:[\p{L}_][\p{L}\w -]*)?$/u.test(name));
+  if (separator === undefined || !isHeader) return undefined;
   throw invalidInput(
     `${input.name} looks like a table that starts with ${listColumns(names)}, but a batch reads only the columns of an export: list one key per line, or ${AS_JSON}`,
   );

@@ -12,31 +12,32 @@ import { deleteKey } from '../keys/delete-key.js';
 import { getItem, writeWarnings, writtenItem } from '../output/results.js';
 import { openBatch, type BatchSource } from './batch-source.js';
 import { clusterClock } from './cluster-clock.js';
+import { CONDITIONS, ExtraFields } from './extra-fields.js';
 import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
+import { decodingAdvice, storeOf } from './other-stores.js';
 import { outlastLimit } from './outlast-limit.js';
 import { Pipeline, type Settled, type Task } from './pipeline.js';
 import {
   decodeBytes,
   jsonLine,
-  likelyField,
   RECORD_FIELDS,
   recordKey,
   recordValue,
   requiredText,
-  unknownField,
+  STORED_FIELDS,
 } from './records.js';
 import type { Fields, Row } from './rows.js';
 import { fingerprintOf } from './seen-keys.js';
 
 /** Fewer reads run at once, because each may return a large value. */
 const AT_ONCE = { get: 128, put: 1024, delete: 1024 };
-const CONDITIONS = ['ifAbsent', 'ifVersion', 'ifValue'];
 const LINE_FIELDS = new Set([...RECORD_FIELDS, ...CONDITIONS, 'id']);
-/** The optional fields that change what a get or a delete does. */
-const OPTION_FIELDS = {
-  get: new Set(['encoding']),
-  delete: new Set(['encoding', ...CONDITIONS]),
+/** The fields whose misspelling would change what a line does. Too many names resemble `id`. */
+const USED_FIELDS = {
+  get: ['encoding'],
+  delete: ['encoding', 'context', ...CONDITIONS],
+  put: [...STORED_FIELDS, 'context', ...CONDITIONS],
 };
 
 /** An operation to run for every line of the input. */
@@ -72,6 +73,7 @@ export class Batch {
   /** The keys of rows in flight, for their error lines. */
   readonly #keys = new Map<Row, Uint8Array>();
   #source: BatchSource | undefined;
+  #isFirst = true;
   #clock: Promise<() => number> | undefined;
   #lines = 0;
   #failed = 0;
@@ -87,9 +89,16 @@ export class Batch {
 
   /** @throws KvError or Interrupted if it stops early. Lines without a result were not sent. */
   async run(input: Input): Promise<BatchEnd> {
+    const extra = new ExtraFields(input, USED_FIELDS[this.#job.kind], LINE_FIELDS);
+    const check = (fields: Fields, line: number): void => {
+      const store = this.#isFirst && this.#job.kind === 'put' ? storeOf([fields]) : undefined;
+      if (store !== undefined) input.warn('store', decodingAdvice(store));
+      this.#isFirst = false;
+      extra.check(fields.names, line);
+    };
     const pipeline: Pipeline<LineResult> = new Pipeline<LineResult>({
       atOnce: AT_ONCE[this.#job.kind],
-      prepare: (row) => this.#prepare(row, pipeline.halted),
+      prepare: (row) => this.#prepare(row, pipeline.halted, check),
       report: (settled) => this.#env.write(settled.map((one) => this.#lineOf(one)).join('')),
     });
     const reason = await pipeline.run(this.#rows(input), this.#env.signal);
@@ -107,12 +116,16 @@ export class Batch {
     yield* this.#source.rows;
   }
 
-  #prepare(row: Row, halted: AbortSignal): Task<LineResult> {
+  #prepare(
+    row: Row,
+    halted: AbortSignal,
+    check: (fields: Fields, line: number) => void,
+  ): Task<LineResult> {
     assert(this.#source !== undefined, 'a row comes from an open source');
     const fields = this.#source.fieldsOf(row);
     const key = recordKey(fields, this.#job.encoding);
     this.#keys.set(row, key);
-    checkNames(fields, this.#job.kind);
+    check(fields, row.line);
     return {
       lane: fingerprintOf(key),
       run: (signal) => {
@@ -144,7 +157,7 @@ export class Batch {
 
   async #put(key: Uint8Array, fields: Fields, options: PutOptions): ReturnType<KvClient['put']> {
     // A table has an empty `value` beside its siblings, where JSON has none.
-    if (fields.isText('siblings') && fields.text('siblings') !== '')
+    if (fields.isText('siblings') && fields.text('siblings'))
       throw new RowError(
         'the key has several siblings, which a batch cannot write: import the file instead',
       );
@@ -199,23 +212,10 @@ export class Batch {
   }
 }
 
-/** A put ignores no field. A get or delete ignores those that cannot change its meaning. */
-function checkNames(fields: Fields, kind: BatchJob['kind']): void {
-  for (const name of fields.names) {
-    if (LINE_FIELDS.has(name)) continue;
-    const matters =
-      kind === 'put' ||
-      name.toLowerCase() === 'namespace' ||
-      likelyField(name, OPTION_FIELDS[kind]) !== undefined ||
-      (kind === 'delete' && /^(?:if|ttl)/i.test(name));
-    if (matters) throw unknownField(name, LINE_FIELDS);
-  }
-}
-
 /** Reads a line's conditions, id and context. @throws RowError */
 function lineOptions(fields: Fields, defaults: PutOptions): PutOptions {
   // Ignoring a null condition would make the write unconditional.
-  for (const name of fields.names) if (name.startsWith('if')) requiredText(fields, name);
+  for (const name of fields.names) if (CONDITIONS.includes(name)) requiredText(fields, name);
   const parsed = <T>(name: string, parse: (text: string) => T | undefined): T | undefined => {
     const text = fields.text(name);
     const value = text === undefined ? undefined : parse(text);

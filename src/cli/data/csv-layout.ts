@@ -115,19 +115,21 @@ function choose(input: Input, layouts: CsvLayout[], search: Search): CsvLayout {
     dialect.separator === '\t' ? 'tab' : quoted(dialect.separator),
   );
   const problem = `the separators ${one} and ${other} both fit`;
-  if (search.columns !== undefined && !isLikelier(best, next))
+  if (search.columns !== undefined && isUnlikely(best, next))
     throw invalidInput(`${input.name}: ${problem}: choose one with --separator`);
   input.warn('separator', `${problem}; ${one} is used, unless you pass --separator`);
   return best;
 }
 
-/** A comma in a number or before a space may be text. A first field rarely holds a separator. */
-function isLikelier({ dialect, rows, score }: CsvLayout, alternative: CsvLayout): boolean {
+/** Whether a first field holds the other separator, which is a tab or stands beside commas of text. */
+function isUnlikely({ dialect, rows }: CsvLayout, alternative: CsvLayout): boolean {
+  const other = alternative.dialect.separator;
+  // A comma in a number or before a space may be text.
   const isText = ({ text }: Row): boolean => !/(?<!\d),(?! )|,(?![\d ])/.test(text);
-  if (dialect.separator === ',' && rows.every(isText)) return false;
-  const isPlain = ({ cells = [] }: Row): boolean =>
-    !cells[0]?.includes(alternative.dialect.separator);
-  return score > alternative.score || rows.every(isPlain);
+  return (
+    rows.some(({ cells = [] }) => cells[0]?.includes(other) === true) &&
+    (other === '\t' || (dialect.separator === ',' && rows.every(isText)))
+  );
 }
 
 async function layoutIn(
@@ -157,7 +159,7 @@ export function hasWidth({ cells = [] }: Row, width: number): boolean {
 }
 
 function hasColumns({ cells = [] }: Row, wanted: readonly string[]): boolean {
-  const names = cells.map((cell) => cell.trim());
+  const names = cells.map((cell, i) => cell.trim() || `column${i + 1}`);
   return wanted.every((name) => findColumn(name, names) !== undefined);
 }
 
@@ -191,14 +193,24 @@ async function sampleRows(
 function findHeader(rows: readonly Row[], wanted: readonly string[]): Row | undefined {
   const filled = rows.map(filledCells);
   const typical = commonest(filled);
+  const width = commonest(filled.filter((count) => count > 1));
+  // pandas and R give the columns of the index no name.
+  const isIndexed = (row: Row): boolean =>
+    row.cells?.[0]?.trim() === '' && hasWidth(row, width) && !hasWidth(row, width - 1);
   const possible = rows.filter(
     (row, i) =>
       filled.slice(0, i).every((count) => count < filled[i]!) ||
+      (isIndexed(row) && filled.slice(0, i).every((count) => count === 1)) ||
       (filled[i]! <= 2 && row.line > rows[i - 1]!.line + 1),
   );
   const isWide = (row: Row): boolean => 2 * filledCells(row) > typical;
   const named = possible.filter((row) => hasColumns(row, wanted));
-  return named.find(isWide) ?? named[0] ?? possible.find(isWide);
+  return (
+    named.find(isWide) ??
+    named.find(isIndexed) ??
+    named[0] ??
+    possible.find((row) => isWide(row) || isIndexed(row))
+  );
 }
 
 /** Warns if a skipped row has the shape of data. */

@@ -1,5 +1,6 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
+import { KEY_ENCODINGS } from '../../host/key-encoding.js';
 import { quoted } from '../../stdx/nearest.js';
 import type { SourceOptions } from './import-source.js';
 import { FILE_FORMATS } from './table.js';
@@ -28,6 +29,17 @@ export const SOURCE_FLAGS = {
     helpValue: 'COLUMN',
     summary: 'column or JSON path that holds the value [default: the whole row as JSON]',
     dependsOn: ['key'],
+  }),
+  'key-encoding': Flags.option({
+    summary: 'how the key columns are written; they are stored decoded',
+    options: KEY_ENCODINGS,
+  })(),
+  'value-encoding': Flags.option({
+    summary: 'how the value is written; it is stored decoded',
+    options: KEY_ENCODINGS,
+  })(),
+  entries: Flags.boolean({
+    summary: 'read a JSON object from key to value; --rows names a nested one',
   }),
   rows: Flags.string({
     helpValue: 'PATH',
@@ -119,5 +131,8 @@ export function sourceOptions(
     keepHeaders: flags['keep-headers'],
     escape: flags.escape,
     rows: flags.rows,
+    entries: flags.entries,
+    keyEncoding: flags['key-encoding'],
+    valueEncoding: flags['value-encoding'],
   };
 }

@@ -30,9 +30,15 @@ interface ImportIdentity {
   readonly namespace: number;
 }
 
-interface Checkpoint extends ImportIdentity, ImportCounts, RejectedState {}
+interface Checkpoint extends ImportIdentity, ImportCounts, RejectedState {
+  /** The input whose file of rejected rows is being written, and the files that are complete. */
+  readonly rejectedPart?: number;
+  readonly rejectedEarlier?: readonly string[];
+}
 
-interface JournalOptions extends RejectedOptions {
+interface JournalOptions extends Pick<RejectedOptions, 'warn'> {
+  /** For each input, where its rejected rows go. Neighbours may share a file. */
+  readonly rejected: readonly RejectedOptions[];
   /** Undefined for a pipe, which cannot resume. */
   readonly progressPath: string | undefined;
   readonly identity: ImportIdentity;
@@ -44,18 +50,43 @@ interface JournalOptions extends RejectedOptions {
  * checkpoint is never replaced or removed; the checkpoint then takes the next number.
  */
 export class ImportJournal {
-  readonly rejected: RejectedFile;
   readonly #options: JournalOptions;
+  #rejected: RejectedFile | undefined;
+  #part = 0;
+  #earlier: readonly string[] = [];
   #canResume: boolean;
 
   constructor(options: JournalOptions) {
-    this.rejected = new RejectedFile(options);
     this.#options = options;
     this.#canResume = options.progressPath !== undefined;
   }
 
   get canResume(): boolean {
     return this.#canResume;
+  }
+
+  /** The files that have rejected rows. */
+  get rejectedPaths(): readonly string[] {
+    return this.#rejected === undefined ? [] : [...this.#earlier, this.#rejected.path];
+  }
+
+  /** Lists rejected rows of an input. Inputs come in order. @throws KvError KV_IO_FAILED */
+  async reject(part: number, text: string): Promise<void> {
+    const { rejected } = this.#options;
+    if (
+      this.#rejected === undefined ||
+      rejected[part]!.rejectedPath !== rejected[this.#part]!.rejectedPath
+    ) {
+      await this.close();
+      this.#earlier = this.rejectedPaths;
+      this.#rejected = new RejectedFile(rejected[part]!);
+      this.#part = part;
+    }
+    await this.#rejected.append(text);
+  }
+
+  async close(): Promise<void> {
+    await this.#rejected?.close();
   }
 
   /** Returns the counts to continue from. If saved progress does not apply, says why. */
@@ -79,7 +110,14 @@ export class ImportJournal {
   async save(counts: ImportCounts): Promise<void> {
     const { identity, progressPath, warn } = this.#options;
     if (progressPath === undefined || !this.#canResume) return;
-    const checkpoint: Checkpoint = { ...this.rejected.state, ...counts, ...identity };
+    const checkpoint: Checkpoint = {
+      rejectedBytes: 0,
+      rejectedPart: this.#part,
+      rejectedEarlier: this.#earlier,
+      ...this.#rejected?.state,
+      ...counts,
+      ...identity,
+    };
     try {
       const { path } = await placeOf(progressPath);
       const draft = `${path}.${randomBytes(4).toString('hex')}.partial`;
@@ -107,13 +145,19 @@ export class ImportJournal {
 
   async #adopt(checkpoint: Checkpoint): Promise<ImportCounts> {
     const { rows, written, rejected, expired, duplicates, rejectedBytes } = checkpoint;
-    const { rejectedNumber = 1 } = checkpoint;
+    const { rejectedNumber = 1, rejectedPart = 0, rejectedEarlier = [] } = checkpoint;
     const numbers = [rows, written, rejected, expired, duplicates, rejectedBytes, rejectedNumber];
     const isValid = numbers.every((one) => Number.isSafeInteger(one) && one >= 0);
     if (!isValid || rows !== written + rejected + expired) throw new Error('it is damaged');
     for (const part of ['file', 'flags', 'cluster', 'namespace'] as const)
       if (checkpoint[part] !== this.#options.identity[part]) throw new Error(`the ${part} changed`);
-    await this.rejected.resume(checkpoint);
+    const place = this.#options.rejected[rejectedPart];
+    if (place === undefined) throw new Error('it is damaged');
+    if (rejectedBytes > 0) {
+      const file = new RejectedFile(place);
+      await file.resume(checkpoint);
+      [this.#rejected, this.#part, this.#earlier] = [file, rejectedPart, [...rejectedEarlier]];
+    }
     return { rows, written, rejected, expired, duplicates };
   }
 }

@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto';
+import type { Stats } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { KvClient } from '../../client/client.js';
@@ -5,17 +7,17 @@ import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { ttlRefusal } from '../../core/version/time-to-live.js';
-import { countOf } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { Interrupted } from '../errors/exit-codes.js';
 import { cleanText } from '../output/show-key.js';
 import { clusterClock } from './cluster-clock.js';
 import { fileError, RowError, unlessMissing } from './file-errors.js';
 import { ImportJournal, noCounts, type ImportCounts } from './import-journal.js';
-import type { ImportSource } from './import-source.js';
+import type { ImportParts, PartRow } from './import-parts.js';
 import { outlastLimit } from './outlast-limit.js';
 import { Pipeline, type Settled, type Task } from './pipeline.js';
 import type { KeyRecord, RecordValue } from './records.js';
-import type { Row } from './rows.js';
+import type { RejectedOptions } from './rejected-file.js';
 import { fingerprintOf, SeenKeys } from './seen-keys.js';
 
 /** As many as `putMany` keeps in flight. */
@@ -45,34 +47,47 @@ export interface ImportReport extends Readonly<ImportCounts> {
   readonly emptyRows: number;
   readonly resumedAfterRows: number;
   /** The first few rejections of this run. */
-  readonly problems: readonly { readonly line: number; readonly reason: string }[];
+  readonly problems: readonly Problem[];
+  /** The first of `rejectedFiles`. */
   readonly rejectedFile?: string | undefined;
+  readonly rejectedFiles?: readonly string[];
   /** For a dry run, the first records. */
   readonly preview?: readonly KeyRecord[];
+}
+
+interface Problem {
+  readonly file: string;
+  readonly line: number;
+  readonly reason: string;
 }
 
 type RecordOutcome = 'new' | 'duplicate' | 'expired';
 
 /** Reads the whole source and reports what an import would do. It needs no cluster. */
-export async function previewImport(source: ImportSource, nowMs: number): Promise<ImportReport> {
+export async function previewImport(source: ImportParts, nowMs: number): Promise<ImportReport> {
   const counts = noCounts();
   const seen = new SeenKeys();
   const preview: KeyRecord[] = [];
-  const problems: ImportReport['problems'][number][] = [];
-  for await (const rows of source.table.rows)
+  const problems: Problem[] = [];
+  for await (const rows of source.rows())
     for (const row of rows) {
       try {
-        const record = withinLimits(source.recordOf(row), DEFAULT_SETTINGS.valueBytesMax, nowMs);
+        const record = withinLimits(
+          row.source.recordOf(row),
+          DEFAULT_SETTINGS.valueBytesMax,
+          nowMs,
+        );
         const outcome = outcomeOf(record, seen.repeats(fingerprintOf(record.key)), nowMs);
         if (outcome !== 'expired' && preview.length < SHOWN) preview.push(record);
         count(counts, outcome);
       } catch (error) {
         if (!(error instanceof RowError)) throw error;
-        if (problems.length < SHOWN) problems.push({ line: row.line, reason: error.message });
+        if (problems.length < SHOWN)
+          problems.push({ file: row.source.input.name, line: row.line, reason: error.message });
         count(counts, 'rejected');
       }
     }
-  return { ...counts, emptyRows: source.table.emptyRows(), resumedAfterRows: 0, problems, preview };
+  return { ...counts, emptyRows: source.emptyRows, resumedAfterRows: 0, problems, preview };
 }
 
 /**
@@ -81,41 +96,79 @@ export async function previewImport(source: ImportSource, nowMs: number): Promis
  */
 export async function runImport(
   client: KvClient,
-  source: ImportSource,
+  source: ImportParts,
   options: ImportOptions,
 ): Promise<ImportReport> {
-  const { profile, name } = source.input;
-  const rejectedPath = options.rejectedPath ?? `${profile === undefined ? 'stdin' : name}.rejected`;
+  const { parts } = source;
+  const { profile, name } = parts[0]!;
+  const rejectedPath = options.rejectedPath ?? defaultRejectedPath(parts[0]!);
   const earlier = await unlessMissing(stat(rejectedPath)).catch((cause: unknown) => {
     throw fileError(`write ${rejectedPath}`, cause, 'choose another place with --rejected');
   });
-  if (earlier !== undefined && source.input.reads(earlier))
+  const isInput = (file: Stats): boolean =>
+    parts.some(
+      (one) =>
+        one.source?.input.reads(file) ??
+        (one.profile?.stats.ino === file.ino && one.profile.stats.dev === file.dev),
+    );
+  if (earlier !== undefined && isInput(earlier))
     throw new KvError('KV_USAGE', '--rejected names the file to import: choose another');
   const [described, { namespaces }] = await Promise.all([client.describe(), client.namespaces()]);
   const { clusterId, valueBytesMax } = described;
   const nowMs = clusterClock(described, options.nowMs);
   const { id, mode } = namespaceNamed(namespaces, options.namespace);
   // A device such as /dev/null has no directory worth writing to.
-  const beside = earlier?.isFile() === false ? name : rejectedPath;
+  const isDevice = earlier?.isFile() === false;
+  const beside = isDevice ? name : rejectedPath;
   const flags = JSON.stringify([source.options, profile?.encoding, options.ttlMs]);
+  const hashes = parts.map((one) => one.profile?.sha256);
+  const file =
+    parts.length === 1 ? hashes.join() : createHash('sha256').update(hashes.join()).digest('hex');
+  const warn = (text: string): Promise<void> => options.note(`warning: ${text}`);
   const journal = new ImportJournal({
-    rejectedPath,
-    rejectedHeader: source.table.rejectedHeader,
-    progressPath: profile && join(dirname(beside), `${basename(name)}.progress`),
-    identity: { file: profile?.sha256 ?? '', flags, cluster: clusterId, namespace: id },
-    mode: ((profile?.stats.mode ?? 0) & 0o666) | 0o600,
-    isInput: (file) => source.input.reads(file),
-    warn: (text) => options.note(`warning: ${text}`),
+    rejected: rejectedPlaces(source, options.rejectedPath, isDevice).map((place) => ({
+      isInput,
+      warn,
+      ...place,
+    })),
+    progressPath: hashes.includes(undefined)
+      ? undefined
+      : join(dirname(beside), `${basename(name)}.progress`),
+    identity: { file, flags, cluster: clusterId, namespace: id },
+    warn,
   });
   try {
     const target = { client, journal, valueBytesMax, hasSiblings: mode === 'siblings' };
     const report = await new ImportRun(source, target, { ...options, nowMs }).run();
-    if (report.rejected > 0) return { ...report, rejectedFile: journal.rejected.path };
+    const rejectedFiles = journal.rejectedPaths;
+    if (report.rejected > 0) return { ...report, rejectedFile: rejectedFiles[0], rejectedFiles };
     if (earlier?.isFile() === true) await options.note(`${rejectedPath} is from an earlier import`);
     return report;
   } finally {
-    await journal.rejected.close();
+    await journal.close();
   }
+}
+
+function defaultRejectedPath({ name, profile }: ImportParts['parts'][number]): string {
+  return `${profile === undefined ? 'stdin' : name}.rejected`;
+}
+
+/** Neighbours can share a file only if their headers agree. Otherwise its name gets a number. */
+function rejectedPlaces(
+  { parts }: ImportParts,
+  given: string | undefined,
+  isDevice: boolean,
+): readonly Omit<RejectedOptions, 'isInput' | 'warn'>[] {
+  const mode = parts.reduce((all, { profile }) => all & (profile?.stats.mode ?? 0), 0o666) | 0o600;
+  const taken = new Set<string>();
+  let last = { wanted: '', rejectedHeader: '', rejectedPath: '', mode };
+  return parts.map((part, at) => {
+    const [wanted, { rejectedHeader }] = [given ?? defaultRejectedPath(part), part];
+    if (wanted === last.wanted && (isDevice || rejectedHeader === last.rejectedHeader)) return last;
+    const rejectedPath = taken.has(wanted) ? `${wanted}-${at + 1}` : wanted;
+    taken.add(wanted);
+    return (last = { wanted, rejectedHeader, rejectedPath, mode });
+  });
 }
 
 interface Target {
@@ -130,12 +183,12 @@ interface Target {
  * an unbroken run of finished rows. A resumed import repeats all later rows, in order.
  */
 class ImportRun {
-  readonly #source: ImportSource;
+  readonly #source: ImportParts;
   readonly #target: Target;
   readonly #options: ImportOptions;
   readonly #seen = new SeenKeys();
-  readonly #problems: ImportReport['problems'][number][] = [];
-  readonly #pipeline = new Pipeline<RecordOutcome>({
+  readonly #problems: Problem[] = [];
+  readonly #pipeline = new Pipeline<RecordOutcome, PartRow>({
     atOnce: AT_ONCE,
     prepare: (row) => this.#prepare(row),
     report: (settled) => this.#report(settled),
@@ -148,7 +201,7 @@ class ImportRun {
   /** The number of rows that were, or may have been, written. */
   #touched = 0;
 
-  constructor(source: ImportSource, target: Target, options: ImportOptions) {
+  constructor(source: ImportParts, target: Target, options: ImportOptions) {
     this.#source = source;
     this.#target = target;
     this.#options = options;
@@ -166,13 +219,13 @@ class ImportRun {
     const reason = await this.#pipeline.run(this.#rowsAfter(resumedAfterRows), signal);
     if (reason !== undefined) throw await this.#stopped(reason);
     await journal.forget();
-    const emptyRows = this.#source.table.emptyRows();
+    const emptyRows = this.#source.emptyRows;
     return { ...this.#counts, emptyRows, resumedAfterRows, problems: this.#problems };
   }
 
   /** Finished rows are still read, so that their later duplicates are counted. */
-  async *#rowsAfter(finished: number): AsyncGenerator<readonly Row[]> {
-    for await (const rows of this.#source.table.rows) {
+  async *#rowsAfter(finished: number): AsyncGenerator<readonly PartRow[]> {
+    for await (const rows of this.#source.rows()) {
       const skipped = rows.slice(0, Math.max(0, finished - this.#readRows));
       this.#readRows += rows.length;
       for (const row of skipped) {
@@ -187,9 +240,9 @@ class ImportRun {
     }
   }
 
-  #prepare(row: Row): Task<RecordOutcome> {
+  #prepare(row: PartRow): Task<RecordOutcome> {
     const { valueBytesMax } = this.#target;
-    const record = withinLimits(this.#source.recordOf(row), valueBytesMax, this.#options.nowMs());
+    const record = withinLimits(row.source.recordOf(row), valueBytesMax, this.#options.nowMs());
     if (record.values.length > 1 && !this.#target.hasSiblings)
       throw new RowError(`${record.values.length} siblings need a namespace in siblings mode`);
     const lane = fingerprintOf(record.key);
@@ -233,21 +286,27 @@ class ImportRun {
     return outcome;
   }
 
-  async #report(settled: readonly Settled<RecordOutcome>[]): Promise<void> {
+  async #report(settled: readonly Settled<RecordOutcome, PartRow>[]): Promise<void> {
     const { journal } = this.#target;
-    const { table, input } = this.#source;
+    const { share: readShare, parts } = this.#source;
     const counts = { ...this.#counts };
-    let rejected = '';
+    const rejected = new Map<number, string>();
     for (const one of settled) {
       this.#hasGap ||= one.kind === 'failed';
       if (this.#hasGap) break;
       count(counts, one.kind === 'done' ? one.result : 'rejected');
       if (one.kind === 'done') continue;
       const reason = one.error.message.replaceAll('\n', ' ');
-      rejected += table.rejectedText(one.row, reason);
-      if (this.#problems.length < SHOWN) this.#problems.push({ line: one.row.line, reason });
+      const { source, part, line } = one.row;
+      const file = source.input.name;
+      const text = source.table.rejectedText(
+        one.row,
+        parts.length > 1 ? `${reason} (${JSON.stringify(file)})` : reason,
+      );
+      rejected.set(part, (rejected.get(part) ?? '') + text);
+      if (this.#problems.length < SHOWN) this.#problems.push({ file, line, reason });
     }
-    if (rejected !== '') await journal.rejected.append(rejected);
+    for (const [part, text] of rejected) await journal.reject(part, text);
     this.#counts = counts;
     if (this.#hasGap) return;
     const nowMs = this.#options.nowMs();
@@ -255,7 +314,7 @@ class ImportRun {
       this.#savedMs = nowMs;
       await journal.save(counts);
     }
-    const share = input.share && (input.share * counts.rows) / this.#readRows;
+    const share = readShare && (readShare * counts.rows) / this.#readRows;
     await this.#options.progress(counts.rows, share);
   }
 
@@ -267,7 +326,8 @@ class ImportRun {
     if (isUnreadable) await journal.forget();
     else if (rows > 0) await journal.save(this.#counts);
     const more = this.#touched > written ? `, and up to ${this.#touched - written} more` : '';
-    const listed = rejected > 0 ? `, ${rejected} rejected to ${journal.rejected.path}` : '';
+    const listed =
+      rejected > 0 ? `, ${rejected} rejected to ${namesText(journal.rejectedPaths)}` : '';
     const done = `${countOf(written, 'row')} written${more}${listed}`;
     const next =
       journal.canResume && !isUnreadable

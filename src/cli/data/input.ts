@@ -12,10 +12,17 @@ import { Transcoder } from './transcoder.js';
 const HEAD_CHARACTERS = 64 * 1024;
 
 /** What a first pass learns about a regular file. A pipe allows no such pass. */
-interface FileProfile {
+export interface FileProfile {
   readonly stats: Stats;
   readonly sha256: string;
   readonly encoding: string;
+}
+
+interface InputOptions {
+  readonly encoding?: string | undefined;
+  readonly profile?: FileProfile | undefined;
+  /** Receives the warnings by topic. The files of one import share it. */
+  readonly warnings?: Map<string, string>;
 }
 
 /** A file or pipe, unpacked if necessary and read once as text. */
@@ -26,18 +33,16 @@ export class Input {
   readonly #transcoder: Transcoder;
   readonly #text: AsyncGenerator<Buffer>;
   readonly #ahead: Buffer[] = [];
-  readonly #warnings = new Map<string, string>();
+  readonly #warnings: Map<string, string>;
   #isGzip = false;
   #readBytes = 0;
 
   constructor(
     name: string,
     stream: Readable,
-    {
-      encoding,
-      profile,
-    }: { encoding?: string | undefined; profile?: FileProfile | undefined } = {},
+    { encoding, profile, warnings = new Map() }: InputOptions = {},
   ) {
+    this.#warnings = warnings;
     this.name = name;
     this.profile = profile;
     this.#stream = stream;
@@ -49,9 +54,9 @@ export class Input {
    * Opens a path, or standard input for `-`. A regular file's compression and encoding are checked
    * to the end, so that a late byte cannot stop the work halfway. @throws KvError
    */
-  static async open(path: string, encoding: string | undefined): Promise<Input> {
+  static async open(path: string, options: InputOptions = {}): Promise<Input> {
     if (path === '-' || path === '/dev/stdin') {
-      if (!process.stdin.isTTY) return new Input('standard input', process.stdin, { encoding });
+      if (!process.stdin.isTTY) return new Input('standard input', process.stdin, options);
       throw new KvError('KV_USAGE', 'standard input is a terminal: name a file, or pipe data in');
     }
     const stats = await unlessMissing(stat(path)).catch((cause: unknown) => {
@@ -60,8 +65,10 @@ export class Input {
     if (stats === undefined) throw new KvError('KV_USAGE', `cannot read ${path}: no such file`);
     if (stats.isDirectory())
       throw new KvError('KV_USAGE', `cannot read ${path}: it is a directory`);
-    const profile = stats.isFile() ? await profileFile(path, stats, encoding) : undefined;
-    return new Input(path, createReadStream(path), { encoding, profile });
+    const profile =
+      options.profile ??
+      (stats.isFile() ? await profileFile(path, stats, options.encoding) : undefined);
+    return new Input(path, createReadStream(path), { ...options, profile });
   }
 
   /** For a pipe, this describes only the text read so far. */
@@ -111,6 +118,12 @@ export class Input {
       if (head.length >= HEAD_CHARACTERS || isEnough?.(head) === true) break;
     }
     return head;
+  }
+
+  /** Whether the whole text is at most a little white space. */
+  async isBlank(): Promise<boolean> {
+    const head = await this.peek();
+    return head.length < HEAD_CHARACTERS && head.trim() === '';
   }
 
   /** Yields the text from its start without consuming it. All that is read stays in memory. */

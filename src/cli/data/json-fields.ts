@@ -3,17 +3,20 @@ import { RowError } from './file-errors.js';
 import { compact, eachEntry, requireEnd, skipSpace, stringOf, valueEnd } from './json-syntax.js';
 import { FIELDS_MAX, TOO_MANY_FIELDS, type Fields } from './rows.js';
 
-/** The source of a name that appears twice. No JSON value is empty. */
-const REPEATED = '';
-
 /** The fields of a JSON object, or the elements of an array. Numbers keep their spelling. */
 export class JsonFields implements Fields {
   readonly #text: string;
+  readonly #warn: ((message: string) => void) | undefined;
+  #repeated: Set<string> | undefined;
   readonly #sources = new Map<string, string>();
 
-  /** @throws RowError unless the text is valid JSON that opens with `bracket` */
-  constructor(text: string, bracket: '{' | '[' = '{') {
+  /**
+   * The last of two fields with one name counts. Reading it calls `warn`.
+   * @throws RowError unless the text is valid JSON that opens with `bracket`
+   */
+  constructor(text: string, warn?: (message: string) => void, bracket: '{' | '[' = '{') {
     this.#text = text;
+    this.#warn = warn;
     const start = skipSpace(text, 0);
     if (text[start] !== bracket) {
       requireEnd(text, valueEnd(text, start));
@@ -22,7 +25,8 @@ export class JsonFields implements Fields {
     const sources = this.#sources;
     const end = eachEntry(text, start, (name, from) => {
       const to = valueEnd(text, from);
-      sources.set(name, sources.has(name) ? REPEATED : text.slice(from, to));
+      if (sources.has(name)) (this.#repeated ??= new Set()).add(name);
+      sources.set(name, text.slice(from, to));
       if (sources.size > FIELDS_MAX) throw new RowError(TOO_MANY_FIELDS);
       return to;
     });
@@ -50,7 +54,9 @@ export class JsonFields implements Fields {
   inside(name: string): JsonFields | undefined {
     const source = this.#source(name);
     const [bracket] = source;
-    return bracket === '{' || bracket === '[' ? new JsonFields(source, bracket) : undefined;
+    return bracket === '{' || bracket === '['
+      ? new JsonFields(source, this.#warn, bracket)
+      : undefined;
   }
 
   /** Removes only the white space between tokens. */
@@ -59,8 +65,8 @@ export class JsonFields implements Fields {
   }
 
   #source(name: string): string {
-    const source = this.#sources.get(name) ?? 'null';
-    if (source === REPEATED) throw new RowError(`the field ${quoted(name)} appears twice`);
-    return source;
+    if (this.#repeated?.has(name) === true)
+      this.#warn?.(`the field ${quoted(name)} appears twice; the last one is used`);
+    return this.#sources.get(name) ?? 'null';
   }
 }

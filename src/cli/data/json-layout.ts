@@ -50,6 +50,8 @@ export interface RowSearch {
   readonly format: 'json' | 'jsonl';
   /** The path of the array of rows, if the user gave it. */
   readonly rows?: string | undefined;
+  /** The rows are the members of an object, at the top level or at `rows`. */
+  readonly entries?: boolean | undefined;
   /** The key columns, or undefined if the rows are records. */
   readonly keys: readonly string[] | undefined;
   /** The writer may wait for a response, so only the first object is read ahead. */
@@ -69,7 +71,7 @@ export async function findWrapper(input: Input, search: RowSearch): Promise<Wrap
   const head = await input.peek((text) => !mayBecomeEnvelope(text));
   if (REJECTED.test(head)) return undefined;
   if (search.rows !== undefined) return wrapperAt(parsePath(search.rows));
-  if (!significant(head).startsWith('{')) return undefined;
+  if (search.entries === true || !significant(head).startsWith('{')) return undefined;
   if (ENVELOPE.test(head)) return wrapperAt(ENVELOPE_PATH);
   const path = await detectPath(input, search);
   if (path === undefined) return undefined;
@@ -84,6 +86,8 @@ export async function findWrapper(input: Input, search: RowSearch): Promise<Wrap
   const confirm = 'pass --rows to name the right one';
   return {
     onField: (name, line) => {
+      if (name === 'more' && formatPath(path) === 'kvs')
+        input.warn('more', 'etcd has more keys than this export: repeat it without --limit');
       if (search.keys?.includes(name) === true)
         warn(`, although the object around it has ${quoted(name)} too; ${confirm}`, line);
     },

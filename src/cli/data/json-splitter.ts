@@ -68,6 +68,9 @@ export class JsonSplitter implements Splitter {
   readonly rows: Row[] = [];
   readonly #isLines: boolean;
   readonly #wrapper: Wrapper | undefined;
+  /** The brackets around the rows. */
+  readonly #opener: number;
+  readonly #closer: number;
   #state: State = 'between';
   #depth = 0;
   #isInString = false;
@@ -83,8 +86,13 @@ export class JsonSplitter implements Splitter {
   /** The wrapper: how much of the path is open, and the last string at that level. */
   #search = { matched: 0, name: '', isFound: false };
 
-  /** In JSON Lines, a line that is not JSON is a row. In other JSON, it stops the splitter. */
-  constructor(format: 'json' | 'jsonl', wrapper?: Wrapper) {
+  /**
+   * In JSON Lines, a line that is not JSON is a row. In other JSON, it stops the splitter. With
+   * `entries`, an object takes the place of the array, and each row is a name, a colon and a value.
+   */
+  constructor(format: 'json' | 'jsonl' | 'entries', wrapper?: Wrapper) {
+    this.#opener = format === 'entries' ? OPEN_OBJECT : OPEN_ARRAY;
+    this.#closer = format === 'entries' ? CLOSE_OBJECT : CLOSE_ARRAY;
     this.#isLines = format === 'jsonl';
     this.#wrapper = wrapper;
   }
@@ -148,7 +156,10 @@ export class JsonSplitter implements Splitter {
     this.pending.take(offset);
     if (code === COMMA) return;
     if (code === HASH) this.#state = 'comment';
-    else if (code === OPEN_OBJECT) {
+    else if (code === this.#opener && this.#wrapper === undefined) {
+      this.#depth = this.#arrayDepth = 1;
+      this.#state = this.#isLines ? 'bracket' : 'array';
+    } else if (code === OPEN_OBJECT) {
       this.#depth = 1;
       this.#state = this.#wrapper === undefined ? 'object' : 'wrapper';
       this.#object = { indent: this.#indent, end: 0, isFirstLine: true, isDamaged: false };
@@ -156,10 +167,9 @@ export class JsonSplitter implements Splitter {
     } else if (code === SLASH && !this.#isLines)
       throw new RowError('invalid JSON: comments are not allowed');
     else if (this.#wrapper !== undefined) throw new RowError('invalid JSON: expected an object');
-    else if (code === OPEN_ARRAY) {
-      this.#depth = this.#arrayDepth = 1;
-      this.#state = this.#isLines ? 'bracket' : 'array';
-    } else this.#beginJunk();
+    else if (code === OPEN_ARRAY)
+      throw new RowError('this is an array, not an object: remove --entries');
+    else this.#beginJunk();
   }
 
   #beginJunk(): void {
@@ -237,14 +247,17 @@ export class JsonSplitter implements Splitter {
 
   #inArray(code: number, offset: number): void {
     if (this.#depth === this.#arrayDepth) {
-      if (code === CLOSE_OBJECT) throw new RowError('invalid JSON: unexpected "}" in an array');
-      const isEnd = code === COMMA || code === CLOSE_ARRAY;
+      const isEnd = code === COMMA || code === this.#closer;
+      if (!isEnd && code === CLOSE_OBJECT)
+        throw new RowError('invalid JSON: unexpected "}" in an array');
+      if (!isEnd && code === CLOSE_ARRAY)
+        throw new RowError('invalid JSON: unexpected "]" in an object');
       if (isEnd && this.#state === 'element') this.#endRow(offset, 'array');
       else if (!isEnd && this.#state === 'array') {
         this.pending.take(offset);
         this.#state = 'element';
       }
-      if (code === CLOSE_ARRAY) this.#state = this.#depth === 1 ? 'between' : 'wrapper';
+      if (code === this.#closer) this.#state = this.#depth === 1 ? 'between' : 'wrapper';
     }
     this.#follow(code);
   }
@@ -265,14 +278,19 @@ export class JsonSplitter implements Splitter {
       search.name === path[search.matched];
     this.#follow(code);
     const isLast = search.matched === path.length - 1;
-    if (isOnPath && isLast && code === OPEN_ARRAY) {
+    if (isOnPath && isLast && code === this.#opener) {
       search.isFound = true;
       this.#arrayDepth = this.#depth;
       this.#state = 'array';
     } else if (isOnPath && !isLast && code === OPEN_OBJECT) search.matched += 1;
     else if (this.#depth > 0) search.matched = Math.min(search.matched, this.#depth - 1);
     else if (search.isFound || isEnvelope) this.#state = 'between';
-    else throw new RowError(`the object has no array ${quoted(path.join('.'))}`);
+    else throw this.#notFound(path);
+  }
+
+  #notFound(path: readonly string[]): RowError {
+    const wanted = this.#opener === OPEN_ARRAY ? 'array' : 'object';
+    return new RowError(`the object has no ${wanted} ${quoted(path.join('.'))}`);
   }
 
   #endString(offset: number): void {

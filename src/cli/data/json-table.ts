@@ -1,25 +1,50 @@
+import { KvError } from '../../core/errors.js';
 import { formatPath, namesIn } from './columns.js';
 import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
 import { JsonFields } from './json-fields.js';
 import { findWrapper, type RowSearch } from './json-layout.js';
 import { JsonSplitter } from './json-splitter.js';
-import { splitRows, type Fields } from './rows.js';
+import { eachEntry, valueEnd } from './json-syntax.js';
+import { splitRows, TOO_LONG, TOO_MANY_FIELDS, type Fields, type Row } from './rows.js';
 import { readSample, SAMPLE_CHARACTERS, type Table } from './table.js';
+
+export const ENTRIES_ADVICE = 'for one object from key to value, pass --entries';
 
 /** Opens JSON in any layout. @throws KvError */
 export async function openJson(input: Input, search: RowSearch): Promise<Table> {
+  try {
+    return await openRows(input, search);
+  } catch (error) {
+    if (!(error instanceof KvError) || search.entries === true) throw error;
+    const isLarge = [TOO_LONG, TOO_MANY_FIELDS].some((one) =>
+      error.message.endsWith(`line 1: ${one}`),
+    );
+    throw isLarge ? invalidInput(`${error.message}; ${ENTRIES_ADVICE}`) : error;
+  }
+}
+
+/** Parses a row that is an object. @throws RowError */
+export function jsonFields(input: Input, { text, line }: Row): Fields {
+  return new JsonFields(text, (message) => input.warn('twice', message, line));
+}
+
+async function openRows(input: Input, search: RowSearch): Promise<Table> {
+  const { entries = false } = search;
   const wrapper = await findWrapper(input, search);
   const format = wrapper === undefined ? search.format : 'json';
-  const first = await readSample(splitRows(input, new JsonSplitter(format, wrapper)));
+  const first = await readSample(
+    splitRows(input, new JsonSplitter(entries ? 'entries' : format, wrapper)),
+  );
+  const fieldsOf = (row: Row): Fields => jsonFields(input, entries ? asRecord(row) : row);
   const sample: Fields[] = [];
   let problem: string | undefined;
-  for (const { line, text } of first.sample) {
+  for (const row of first.sample) {
     try {
-      sample.push(new JsonFields(text));
+      sample.push(fieldsOf(row));
     } catch (error) {
       if (!(error instanceof RowError)) throw error;
-      problem ??= `${input.name}, line ${line}: ${error.message}`;
+      problem ??= `${input.name}, line ${row.line}: ${error.message}`;
     }
   }
   const columns = namesIn(sample);
@@ -30,11 +55,24 @@ export async function openJson(input: Input, search: RowSearch): Promise<Table> 
     sample,
     rows: first.rows,
     emptyRows: () => 0,
-    fieldsOf: ({ text }) => new JsonFields(text),
+    fieldsOf,
     // A byte order mark overrides the --encoding of the original.
     rejectedHeader: input.encoding === 'utf-8' ? '' : '\uFEFF',
-    rejectedText: ({ line, text }, reason) => `# line ${line}: ${reason}\n${oneLine(text)}\n`,
+    rejectedText: ({ line, text }, reason) =>
+      `# line ${line}: ${reason}\n${oneLine(entries ? `{${text}}` : text)}\n`,
   };
+}
+
+/** Turns the member `"a": 1` into a record. @throws RowError */
+function asRecord({ line, text }: Row): Row {
+  const object = `{${text}}`;
+  let record = '';
+  eachEntry(object, 0, (name, start) => {
+    const end = valueEnd(object, start);
+    record = `{"key":${JSON.stringify(name)},"value":${object.slice(start, end)}}`;
+    return end;
+  });
+  return { line, text: record };
 }
 
 /** Leaves a large row as it is, because the replacement needs memory for every line. */

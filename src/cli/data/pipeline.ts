@@ -29,23 +29,23 @@ export interface Task<T> {
 }
 
 /** What became of a row. A `rejected` row is at fault itself; a `failed` one stops the run. */
-export type Settled<T> =
-  | { readonly kind: 'done'; readonly row: Row; readonly result: T }
-  | { readonly kind: 'rejected' | 'failed'; readonly row: Row; readonly error: Error };
+export type Settled<T, R = Row> =
+  | { readonly kind: 'done'; readonly row: R; readonly result: T }
+  | { readonly kind: 'rejected' | 'failed'; readonly row: R; readonly error: Error };
 
-interface Stages<T> {
+interface Stages<T, R> {
   /** The maximum number of rows in flight. */
   readonly atOnce: number;
   /** Called in input order. @throws RowError */
-  prepare(row: Row): Task<T>;
+  prepare(row: R): Task<T>;
   /** Receives the outcome of every prepared row, in input order. */
-  report(settled: readonly Settled<T>[]): Promise<void>;
+  report(settled: readonly Settled<T, R>[]): Promise<void>;
 }
 
 /** Runs a task for each row concurrently, while reading ahead by a bounded amount. */
-export class Pipeline<T> {
-  readonly #stages: Stages<T>;
-  readonly #lanes = new Map<number, Promise<Settled<T>>>();
+export class Pipeline<T, R extends Row = Row> {
+  readonly #stages: Stages<T, R>;
+  readonly #lanes = new Map<number, Promise<Settled<T, R>>>();
   readonly #cancel = new AbortController();
   readonly #halted = new AbortController();
   #groups = 0;
@@ -58,7 +58,7 @@ export class Pipeline<T> {
   /** Ends the wait for the reader, which may be blocked on an idle pipe. */
   #abandon: (() => void) | undefined;
 
-  constructor(stages: Stages<T>) {
+  constructor(stages: Stages<T, R>) {
     this.#stages = stages;
   }
 
@@ -68,7 +68,7 @@ export class Pipeline<T> {
   }
 
   /** Resolves when every started row is reported. Returns the reason if the run ended early. */
-  async run(rows: AsyncIterable<readonly Row[]>, signal: AbortSignal): Promise<Error | undefined> {
+  async run(rows: AsyncIterable<readonly R[]>, signal: AbortSignal): Promise<Error | undefined> {
     if (signal.aborted) return asError(signal.reason);
     const unsubscribe = onAbort(signal, () => this.#halt(asError(signal.reason)));
     const unreadable = await new Promise<Error | undefined>((resolve) => {
@@ -80,7 +80,7 @@ export class Pipeline<T> {
     return this.#stop ?? unreadable;
   }
 
-  async #read(source: AsyncIterable<readonly Row[]>): Promise<void> {
+  async #read(source: AsyncIterable<readonly R[]>): Promise<void> {
     const groupRows = Math.ceil(this.#stages.atOnce / GROUPS_MAX);
     for await (const rows of source) {
       if (rows.length === 0 && this.#stop !== undefined) return;
@@ -93,7 +93,7 @@ export class Pipeline<T> {
     }
   }
 
-  #startGroup(rows: readonly Row[]): void {
+  #startGroup(rows: readonly R[]): void {
     const characters = rows.reduce((sum, { text }) => sum + text.length, 0);
     this.#groups += 1;
     this.#characters += characters;
@@ -112,7 +112,7 @@ export class Pipeline<T> {
     });
   }
 
-  #start(row: Row): Promise<Settled<T>> {
+  #start(row: R): Promise<Settled<T, R>> {
     let task: Task<T>;
     try {
       task = this.#stages.prepare(row);
@@ -120,13 +120,13 @@ export class Pipeline<T> {
       return Promise.resolve(this.#failure(row, error));
     }
     const { lane } = task;
-    const leave = (outcome: Settled<T>): Settled<T> => {
+    const leave = (outcome: Settled<T, R>): Settled<T, R> => {
       if (this.#lanes.get(lane) === settled) this.#lanes.delete(lane);
       return outcome;
     };
     const { signal } = this.#cancel;
     const running = this.#lanes.get(lane)?.then(() => task.run(signal)) ?? task.run(signal);
-    const settled: Promise<Settled<T>> = running.then(
+    const settled: Promise<Settled<T, R>> = running.then(
       (result) => leave({ kind: 'done', row, result }),
       (error: unknown) => leave(this.#failure(row, error)),
     );
@@ -134,7 +134,7 @@ export class Pipeline<T> {
     return settled;
   }
 
-  #failure(row: Row, thrown: unknown): Settled<T> {
+  #failure(row: R, thrown: unknown): Settled<T, R> {
     const error = asError(thrown);
     if (error instanceof RowError || (error instanceof KvError && ROW_CODES.has(error.code)))
       return { kind: 'rejected', row, error };

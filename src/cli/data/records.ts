@@ -3,7 +3,7 @@ import { encodeKey } from '../../host/key-encoding.js';
 import { fromHex } from '../../stdx/bytes.js';
 import { parseDuration } from '../../stdx/duration.js';
 import { inertJson } from '../../stdx/inert-text.js';
-import { nearest, quoted } from '../../stdx/nearest.js';
+import { quoted } from '../../stdx/nearest.js';
 import { fromBase64 } from '../keys/keys.js';
 import { startOfDay } from './cell-types.js';
 import { RowError } from './file-errors.js';
@@ -49,44 +49,10 @@ export const RECORD_FIELDS: ReadonlySet<string> = new Set([
   'warnings',
 ]);
 
-const SIBLING_FIELDS: ReadonlySet<string> = new Set([
-  'value',
-  'valueEncoding',
-  'expiresAt',
-  'ttl',
-  'version',
-  'writtenAt',
-]);
-
 const TIME =
   /^(\d{4}|\+\d{6})(-\d\d-\d\d)[T ](\d\d?):([0-5]\d)(?::([0-5]\d)(?:\.(\d+))?)?(?:Z|([+-])([01]\d|2[0-3]):([0-5]\d))$/;
 /** A record stores its expiry in 48 bits. */
 const EXPIRY_END_MS = 2 ** 48;
-
-/** Returns the known field that a name probably stands for, such as `expiresAt` for `expires_at`. */
-export function likelyField(name: string, known: ReadonlySet<string>): string | undefined {
-  const alias = ALIASES.find(([pattern]) => pattern.test(name))?.[1];
-  return nearest(name, [...known]) ?? (known.has(alias ?? '') ? alias : undefined);
-}
-
-const ALIASES = [
-  [/^key.?encoding$/i, 'encoding'],
-  [/encoding$/i, 'valueEncoding'],
-  [/^expir/i, 'expiresAt'],
-  [/^ttl/i, 'ttl'],
-] as const;
-
-/** Builds the error for a field that would otherwise be ignored. */
-export function unknownField(name: string, known: ReadonlySet<string>): RowError {
-  const suggestion = likelyField(name, known);
-  const advice = suggestion === undefined ? 'remove it' : `did you mean ${quoted(suggestion)}?`;
-  return new RowError(`the field ${quoted(name)} is unknown: ${advice}`);
-}
-
-/** @throws RowError unless every field is known */
-export function requireKnown(fields: Fields, known: ReadonlySet<string>): void {
-  for (const name of fields.names) if (!known.has(name)) throw unknownField(name, known);
-}
 
 /** Converts text to the bytes that it stands for. @throws RowError */
 export function decodeBytes(what: 'key' | 'value', text: string, encoding = 'utf8'): Uint8Array {
@@ -96,16 +62,18 @@ export function decodeBytes(what: 'key' | 'value', text: string, encoding = 'utf
   }
   if (encoding !== 'hex' && encoding !== 'base64')
     throw new RowError(`the encoding ${quoted(encoding)} is unknown: use utf8, hex or base64`);
-  const bytes = encoding === 'hex' ? fromHex(text) : fromBase64(text);
-  const isMispadded = text.endsWith('=') && (text.length % 4 !== 0 || text.endsWith('==='));
-  if (bytes === undefined || isMispadded)
+  // SQL databases put a prefix before hex, and break base64 into lines.
+  const bytes =
+    encoding === 'hex'
+      ? fromHex(text.replace(/^[0\\]x/, ''))
+      : fromBase64(text.replaceAll(/[\r\n]/g, ''));
+  if (bytes === undefined || text.startsWith('='))
     throw new RowError(`the ${what} is not valid ${encoding}`);
   return bytes;
 }
 
-/** Like `decodeBytes`, and checks the length. @throws RowError */
-export function decodeKey(text: string, encoding?: string): Uint8Array {
-  const key = decodeBytes('key', text, encoding);
+/** Checks the length of a key. @throws RowError */
+export function checkedKey(key: Uint8Array): Uint8Array {
   if (key.length === 0) throw new RowError('the key is empty');
   if (key.length > LIMITS.keyBytes)
     throw new RowError(`the key has ${key.length} bytes: the limit is ${LIMITS.keyBytes}`);
@@ -123,18 +91,23 @@ export function requiredText(fields: Fields, name: string): string {
 export function recordKey(fields: Fields, encoding?: string): Uint8Array {
   const text = requiredText(fields, 'key');
   if (fields.isNested('key')) throw new RowError('the key is an object or an array');
-  return decodeKey(text, fields.text('encoding') || encoding);
+  return checkedKey(decodeBytes('key', text, fields.text('encoding') || encoding));
 }
 
-/** Reads a record's value, or its siblings if it has several. @throws RowError */
-export function recordValues(fields: Fields): readonly RecordValue[] {
+/** Reads a record's value, or its siblings if it has several. `check` sees each first. @throws RowError */
+export function recordValues(
+  fields: Fields,
+  check: (fields: Fields) => void,
+  encoding?: string,
+): readonly RecordValue[] {
+  check(fields);
   const text = fields.text('siblings');
-  if (!text) return [recordValue(fields)];
+  if (!text) return [recordValue(fields, encoding)];
   if (!text.trimStart().startsWith('[')) throw new RowError('"siblings" is not an array');
-  const siblings = new JsonFields(text, '[');
+  const siblings = new JsonFields(text, undefined, '[');
   const { names } = siblings;
   // `get` repeats a single value under `siblings`. An edit to `value` must count.
-  if (names.length <= 1) return [recordValue(fields)];
+  if (names.length <= 1) return [recordValue(fields, encoding)];
   if (names.length > LIMITS.siblings)
     throw new RowError(`the key has ${names.length} siblings: the limit is ${LIMITS.siblings}`);
   if (fields.text('value'))
@@ -144,20 +117,20 @@ export function recordValues(fields: Fields): readonly RecordValue[] {
     const one = siblings.inside(index);
     if (one?.isText('value') !== true)
       throw new RowError('the value of a sibling must be a string');
-    requireKnown(one, SIBLING_FIELDS);
-    const own = recordValue(one);
+    check(one);
+    const own = recordValue(one, encoding);
     return ttlMs === undefined ? own : { value: own.value, ttlMs: own.ttlMs ?? ttlMs };
   });
 }
 
 /** Reads a record's value and lifetime. @throws RowError */
-export function recordValue(fields: Fields): RecordValue {
-  const encoding = fields.text('valueEncoding') || undefined;
+export function recordValue(fields: Fields, defaultEncoding?: string): RecordValue {
+  const encoding = fields.text('valueEncoding') || defaultEncoding;
   const value = decodeBytes('value', requiredText(fields, 'value'), encoding);
   if (encoding === 'base64' && !fields.isText('value'))
     throw new RowError('a value in base64 must be a string');
-  const [ttlMs, expiresAtMs] = [ttlOf(fields), expiryOf(fields)];
-  return ttlMs === undefined ? { value, expiresAtMs } : { value, ttlMs };
+  const ttlMs = ttlOf(fields);
+  return ttlMs === undefined ? { value, expiresAtMs: expiryOf(fields) } : { value, ttlMs };
 }
 
 function ttlOf(fields: Fields): number | undefined {
@@ -165,10 +138,7 @@ function ttlOf(fields: Fields): number | undefined {
   if (!ttl) return undefined;
   const ttlMs = parseDuration(ttl) ?? 0;
   if (ttlMs <= 0) throw new RowError(`the ttl ${quoted(ttl)} is not a duration such as 90s or 12h`);
-  // The parser rounds. With its numbers a thousand times as large, it shows the microseconds.
-  const scaled = ttl.replaceAll(/[\d.]+/g, (number) => (1000 * Number(number)).toFixed(9));
-  if (!ttl.includes('.') || parseDuration(scaled) === 1000 * ttlMs) return ttlMs;
-  throw new RowError(`the ttl ${quoted(ttl)} is not a whole number of milliseconds`);
+  return ttlMs;
 }
 
 /** `Date.parse` would move an impossible time to a possible one. */

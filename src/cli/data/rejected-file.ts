@@ -65,7 +65,6 @@ export class RejectedFile {
     rejectedSha256,
     rejectedNumber = 1,
   }: RejectedState): Promise<void> {
-    if (rejectedBytes === 0) return;
     const path = numberedPath(this.#options.rejectedPath, rejectedNumber);
     const stats = await unlessMissing(stat(path));
     if (stats === undefined || stats.size < rejectedBytes) throw new Error(`${path} is incomplete`);

@@ -1,7 +1,7 @@
 import { utf8DecodeStrict } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { shortened } from '../../stdx/nearest.js';
-import { countOf } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText, showKey } from '../output/show-key.js';
@@ -19,6 +19,7 @@ const NOTES_SHOWN = 5;
 export function renderLayout(
   { input, table, options, lineEnds }: ImportSource,
   ttlMs: number | undefined,
+  files = 1,
 ): string {
   const {
     format,
@@ -43,12 +44,25 @@ export function renderLayout(
   const skipped = `line ${headerLine}; ${countOf(headerLine - 1, 'line')} above it skipped`;
   const value = options.value === undefined ? 'the row as JSON' : `column ${options.value}`;
   const facts = [
+    ['files', files > 1 ? `${files} with content; the first is ${input.name}` : ''],
     ['format', [FORMATS[format], ...dialect, ...text].join(', ')],
     ['header', headerLine > 1 ? skipped : ''],
-    ['rows', rowsPath && `the array ${shortened(rowsPath)}`],
+    [
+      'rows',
+      rowsPath && `the ${options.entries === true ? 'object' : 'array'} ${shortened(rowsPath)}`,
+    ],
     ['columns', listColumns(columns)],
     ['key', shortened(options.key ?? '')],
     ['value', options.key === undefined ? '' : value],
+    [
+      'decoded',
+      [
+        options.keyEncoding && `keys from ${options.keyEncoding}`,
+        options.valueEncoding && `values from ${options.valueEncoding}`,
+      ]
+        .filter(Boolean)
+        .join(', '),
+    ],
     ['ttl', ttlMs === undefined ? '' : formatDuration(ttlMs)],
     ...notes.slice(0, NOTES_SHOWN).map((note) => ['note', note] as const),
   ] as const;
@@ -58,13 +72,19 @@ export function renderLayout(
 
 /** Renders the result of an import or a dry run. */
 export function renderImport(
-  report: ImportReport & { readonly namespace: string; readonly tookMs: number },
+  report: ImportReport & {
+    readonly namespace: string;
+    readonly tookMs: number;
+    readonly files: readonly string[];
+  },
   options: RenderOptions,
 ): string {
   const { preview, namespace, written, duplicates, expired, emptyRows, rejected } = report;
   const rows = `${countOf(written, 'row')} into namespace ${namespace}`;
   const where =
-    report.rejectedFile === undefined ? '' : `; correct and import ${report.rejectedFile}`;
+    report.rejectedFiles === undefined
+      ? ''
+      : `; correct and import ${namesText(report.rejectedFiles)}`;
   const details = [
     [duplicates, `${countOf(duplicates, 'duplicate key')}; the last row wins`],
     [emptyRows, `${countOf(emptyRows, 'empty row')} skipped`],
@@ -78,7 +98,10 @@ export function renderImport(
         ? `imported ${rows} in ${formatDuration(report.tookMs)}`
         : `would import ${rows}; nothing was written`,
       ...details.flatMap(([count, text]) => (count === 0 ? [] : text)),
-      ...report.problems.map(({ line, reason }) => `  line ${line}: ${reason}`),
+      ...report.problems.map(
+        ({ file, line, reason }) =>
+          `  ${report.files.length > 1 ? `${file}, ` : ''}line ${line}: ${reason}`,
+      ),
     ]),
   );
 }

@@ -4,6 +4,7 @@ import type { Input } from './input.js';
 
 /** Holds the largest value in base64, and bounds what an unclosed quote can swallow. */
 const ROW_BYTES_MAX = 32 * 1024 * 1024;
+export const TOO_LONG = `the row is longer than ${formatSize(ROW_BYTES_MAX)}: look for an unclosed quote or bracket`;
 /** A field takes far more memory than its separator does, so a row's size alone is no bound. */
 export const FIELDS_MAX = 200_000;
 export const TOO_MANY_FIELDS = `the row has more than ${FIELDS_MAX} fields`;
@@ -114,8 +115,7 @@ async function* rowsOf(
   for await (const chunk of chunks) {
     pending.add(chunk);
     problem = splitter.write(chunk);
-    if (pending.sizeBytes > ROW_BYTES_MAX)
-      problem ??= `line ${pending.line}: the row is longer than ${formatSize(ROW_BYTES_MAX)}: look for an unclosed quote or bracket`;
+    if (pending.sizeBytes > ROW_BYTES_MAX) problem ??= `line ${pending.line}: ${TOO_LONG}`;
     if (problem !== undefined) break;
     yield rows.splice(0);
   }

@@ -109,7 +109,7 @@ export abstract class OperationCommand extends ClientCommand {
       import('../data/input.js'),
       import('../data/settle-first.js'),
     ]);
-    const input = await Input.open(files[0] ?? '-', undefined);
+    const input = await Input.open(files[0] ?? '-');
     const write = (text: string): Promise<void> => this.output.data(text);
     // A closed pipe ends the process before the writes in flight have settled.
     process.exitCode = this.unreadExit;

@@ -14,7 +14,8 @@ import {
   type ImportOptions,
   type ImportReport,
 } from '../../../src/cli/data/import-run.js';
-import { openSource, type SourceOptions } from '../../../src/cli/data/import-source.js';
+import { ImportParts } from '../../../src/cli/data/import-parts.js';
+import type { SourceOptions } from '../../../src/cli/data/import-source.js';
 import { Input } from '../../../src/cli/data/input.js';
 import { FILE_FORMATS } from '../../../src/cli/data/table.js';
 import { Interrupted } from '../../../src/cli/errors/exit-codes.js';
@@ -57,12 +58,24 @@ async function file(name: string, text: string | Buffer): Promise<string> {
   return join(dir, name);
 }
 
+async function partsOf(
+  from: string | readonly string[] | Input,
+  how: SourceOptions,
+): Promise<ImportParts> {
+  const parts = new ImportParts(
+    async (path, profile) => (from instanceof Input ? from : await Input.open(path, { profile })),
+    how,
+  );
+  await parts.check(from instanceof Input ? ['-'] : [from].flat());
+  return parts;
+}
+
 async function load(
-  from: string | Input,
+  from: string | readonly string[] | Input,
   options: Partial<ImportOptions> = {},
   how: SourceOptions = COLUMNS,
 ): Promise<ImportReport> {
-  const input = from instanceof Input ? from : await Input.open(from, undefined);
+  const parts = await partsOf(from, how);
   const defaults = {
     namespace: 'default',
     signal,
@@ -70,9 +83,7 @@ async function load(
     note: ignore,
     progress: ignore,
   };
-  return await runImport(client, await openSource(input, how), { ...defaults, ...options }).finally(
-    () => input.close(),
-  );
+  return await runImport(client, parts, { ...defaults, ...options }).finally(() => parts.close());
 }
 
 async function interrupt(path: string): Promise<void> {
@@ -101,6 +112,54 @@ it.each(['import', 'batch'])(
     await client.delete(how, options);
   },
 );
+
+describe('an import in parts', () => {
+  it('resumes in a later part, and skips the files that the first run left', async () => {
+    const rows = Array.from({ length: 5000 }, (_, i) => `${i},p${i}\n`).join('');
+    const paths = [
+      await file('p0.csv', ''),
+      await file('p1.csv', 'k,v\np4999,early\n,first\n'),
+      await file('p2.csv.gz', gzipSync(`v,k\nsecond,\n${rows}third,\n`)),
+      await file('p3.csv', 'k;v\n'),
+    ];
+    const stop = new AbortController();
+    const progress = async (done: number): Promise<void> => {
+      if (done > 2) stop.abort(new Interrupted());
+    };
+    await expect(load(paths, { signal: stop.signal, progress })).rejects.toThrow(Interrupted);
+    const rejectedFiles = [`${paths[1]!}.rejected`, `${paths[2]!}.rejected`];
+    const report = await load([...paths, ...rejectedFiles, `${paths[1]!}.progress`].sort());
+
+    expect(report.resumedAfterRows).toBeGreaterThan(2);
+    expect(report).toMatchObject({ written: 5001, duplicates: 1, rejected: 3, rejectedFiles });
+    expect(await texts('p4999')).toEqual(['4999']);
+    expect(await load(rejectedFiles, {}, { key: 'v' })).toMatchObject({ rows: 3, written: 3 });
+  });
+
+  it('shares the file of --rejected while the headers agree', async () => {
+    const paths = await Promise.all(
+      ['k,v\n,a', 'k,v\n,b', 'v,k\nc,'].map((text, i) => file(`s${i}`, text)),
+    );
+    const rejectedPath = join(dir, 'shared');
+    const { rejectedFiles = [] } = await load(paths, { rejectedPath });
+
+    expect(rejectedFiles).toEqual([rejectedPath, `${rejectedPath}-3`]);
+    expect(await load(rejectedFiles, {}, { key: 'v' })).toMatchObject({ rows: 3, written: 3 });
+    await expect(load(paths, { rejectedPath: paths[2] })).rejects.toThrow(
+      'names the file to import',
+    );
+  });
+
+  it('writes nothing if a later part lacks a column', async () => {
+    const paths = [
+      await file('good.csv', 'k,v\nunwritten,1'),
+      await file('bad.csv', 'k,other\na,1'),
+    ];
+
+    await expect(load(paths)).rejects.toThrow('bad.csv: --value: there is no column');
+    expect(await texts('unwritten')).toEqual([]);
+  });
+});
 
 describe('import', () => {
   it.each(['lww', 'serial', 'siblings'])(
@@ -184,7 +243,7 @@ describe('import', () => {
   });
 
   it('rejects in a dry run a time to live that the client would refuse', async () => {
-    const source = await openSource(piped('{"key":"a","value":"b","ttl":"9999999d"}'), {});
+    const source = await partsOf(piped('{"key":"a","value":"b","ttl":"9999999d"}'), {});
     expect(await previewImport(source, Date.now())).toMatchObject({ rejected: 1 });
   });
 
@@ -349,11 +408,11 @@ describe('--batch', () => {
 
   it.each([
     ['put', '{"key":"u","value":"x","expires":"2090-01-01T00:00:00Z"}', '"expires" is unknown'],
-    ['put', '{"key":"u","value":"x","colour":1}', '"colour" is unknown'],
+    ['put', '{"key":"u","value":"x","ifMissing":true}', 'use ifAbsent'],
     ['put', '{"key":"u","value":"x","expiresAt":"2090-02-30T00:00:00Z"}', 'is not a time'],
     ['put', '{"kye":"u","value":[{"key":"u","value":"x"}]}', '"key" is missing'],
     ['get', '{"key":"75","key_encoding":"hex"}', 'did you mean "encoding"?'],
-    ['delete', '{"key":"u","namespace":"lww"}', '"namespace" is unknown'],
+    ['delete', '{"key":"u","if_version":"1"}', 'did you mean "ifVersion"?'],
     ['delete', 'u,x,utf8,utf8,,', 'without its header'],
     ['delete', 'damaged\n{"key":"u"}', 'the line is JSON'],
   ] as const)('fails a line of %s %s', async (kind, line, reason) => {
@@ -362,6 +421,27 @@ describe('--batch', () => {
       error: { message: expect.stringContaining(reason) as unknown },
     });
     expect(exit).toBe(65);
+  });
+
+  it.each(['source', 'content', 'uid', 'osVersion', 'iface', 'namespace'])(
+    'puts a line with the extra field %s, and warns once',
+    async (name) => {
+      for (const text of [
+        `{"key":"${name}","value":"x","${name}":null}\n`.repeat(2),
+        `key,value,${name}\n${name},x,1`,
+      ]) {
+        const input = piped(text);
+        expect(await batch('put', input)).toMatchObject({ exit: 0 });
+        expect(await texts(name)).toEqual(['x']);
+        expect(input.warnings).toEqual([expect.stringContaining(`"${name}" is ignored`)]);
+      }
+    },
+  );
+
+  it('takes keys with commas from a file that is named like a table', async () => {
+    expect(await batch('get', named('keys.csv', 'geo:1,2\n'))).toMatchObject({
+      items: [{ key: 'geo:1,2' }],
+    });
   });
 
   it('refuses another table, and warns of plain keys that may be more', async () => {

@@ -9,7 +9,7 @@ const V = { value: 'v' };
 const MANY = `0,${'x'.repeat(300)}\n`.repeat(300);
 
 describe('separators', () => {
-  it.each(['a1;2,75\na2;10,10\n', 'a\tKnuth, Don\nb\tWirth, N\n', '1,2;3\n', 'a|x,y\nb|z,w\n'])(
+  it.each(['a1;2,75\na2;10,10\n', 'a\tKnuth, Don\nb\tWirth, N\n', 'a\tx,y\n'])(
     'asks which separator %j has',
     async (content) => {
       await expect(read(content, BARE)).rejects.toThrow('both fit: choose one with --separator');
@@ -27,9 +27,37 @@ describe('separators', () => {
     expect(await readAndWarn(content, { separator: ',', ...BARE })).toEqual(rows);
   });
 
+  it.each([
+    ['1,2;3\n', '1 2;3'],
+    ['a|x,y\n', 'a|x y'],
+  ])('takes the comma in %j, and warns', async (content, row) => {
+    expect(await readAndWarn(content, BARE)).toEqual([row, has('--separator')]);
+  });
+
   it('lets quotes and the other rows decide', async () => {
     expect(await readAndWarn('a,"x;y"\n', BARE)).toEqual(['a x;y']);
     expect(await readAndWarn('a;1,5\nb;2\n', BARE)).toEqual(['a 1,5', 'b 2']);
+  });
+});
+
+describe('a header whose index has no name', () => {
+  it.each([
+    ',price\na,1\nb,2',
+    '"";"price"\na;1\nb;2',
+    'Stock\n,price\na,1\nb,2',
+    ',,price\na,x,1\nb,y,2',
+  ])('is found in %j', async (content) => {
+    expect(await readAndWarn(content, { key: 'column1', value: 'price' })).toEqual(['a 1', 'b 2']);
+  });
+
+  it('is listed when the key is missing', async () => {
+    await expect(read(',price\na,1\nb,2', { key: undefined })).rejects.toThrow(
+      'the columns are "column1"',
+    );
+  });
+
+  it('is a title if the next row names the key', async () => {
+    expect(await read(',Stock\nsku,v\na,1', V)).toEqual(['a 1']);
   });
 });
 

@@ -2,7 +2,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
 import { renderLayout } from '../../../../src/cli/data/render-import.js';
-import { piped, read } from '../../../support/data/piped.js';
+import { piped, read, readAndWarn } from '../../../support/data/piped.js';
 
 const latin = (text: string): Buffer => Buffer.from(text, 'latin1');
 const CLEAN = 'sku,name\n007,Crème 5€\n008,pot\n';
@@ -59,8 +59,11 @@ describe('detection', () => {
     ]);
   });
 
-  it('asks for --key instead of dropping a column named version', async () => {
-    await expect(read('key,value,version\na,b,3\n', { key: undefined })).rejects.toThrow('--key');
+  it('warns when it drops a column named version', async () => {
+    expect(await readAndWarn('key,value,version\na,b,3\n', { key: undefined })).toEqual([
+      'a b',
+      expect.stringContaining('"version" is ignored'),
+    ]);
   });
 
   it('recognises Windows-1252 from a late byte', async () => {
@@ -91,7 +94,7 @@ describe('detection', () => {
     [CLEAN, { key: 'p:{skuu}' }, 'no column "skuu"; did you mean "sku"?'],
     [CLEAN, { key: 'pot' }, 'the columns are "sku", "name"'],
     [CLEAN, { value: 'price' }, '--value: there is no column "price"'],
-    ['key,value,price\na,b,c', { key: undefined }, 'name the key column with --key'],
+    ['key,name,price\na,b,c', { key: undefined }, 'name the key column with --key'],
     ['[{"sku":1},\n{"sku":2}', {}, 'line 2: the JSON ends before'],
     ['[{"sku":NaN}]', {}, 'unexpected "N"; write null for NaN'],
     ['[1]', { format: 'json' }, 'not a JSON object'],

@@ -101,8 +101,11 @@ describe('paths', () => {
     ]);
   });
 
-  it('rejects a row that has its key twice', async () => {
-    expect(await read('{"sku":1,"sku":2}')).toEqual(['1: the field "sku" appears twice']);
+  it('takes the last of two fields with one name, and says so', async () => {
+    expect(await readAndWarn('{"sku":1,"sku":2}', { value: 'sku' })).toEqual([
+      '2 2',
+      has('"sku" appears twice'),
+    ]);
   });
 });
 
@@ -119,9 +122,6 @@ describe('records', () => {
     ['"value":"","expiresAt":"2090-01-01T24:00:01Z"', 'is not a time'],
     ['"value":"","expiresAt":"2090-01-01 00:00:00+99:00"', 'is not a time'],
     ['"value":"","expiresAt":"+020000-01-01T00:00:00Z"', 'too late'],
-    ['"value":"","expiresAt":"soon","ttl":"1h"', 'is not a time'],
-    ['"value":"","ttl":"1.5ms"', 'whole number of milliseconds'],
-    ['"value":"QQ=","valueEncoding":"base64"', 'not valid base64'],
     ['"value":"====","valueEncoding":"base64"', 'not valid base64'],
     ['"value":true,"valueEncoding":"base64"', 'must be a string'],
     ['"value":"","expires_at":""', 'did you mean "expiresAt"?'],
@@ -132,12 +132,15 @@ describe('records', () => {
     expect(await record(members)).toContain(reason);
   });
 
-  it.each(['"ttl":"1.1h"', '"ttl":"0.007s"', '"expiresAt":"2092-02-29 23:59:59.123456-03:30"'])(
-    'accepts %s',
-    async (member) => {
-      expect(await record(`"value":"x",${member}`)).toBe('k x');
-    },
-  );
+  it.each([
+    '"ttl":"59.123456s"',
+    '"expiresAt":"never","ttl":"1h"',
+    '"ttl":"1.1h"',
+    '"ttl":"0.007s"',
+    '"expiresAt":"2092-02-29 23:59:59.123456-03:30"',
+  ])('accepts %s', async (member) => {
+    expect(await record(`"value":"x",${member}`)).toBe('k x');
+  });
 
   it('decodes a value whose encoding first appears after the sample', async () => {
     const content = `${'{"key":"a","value":"b"}\n'.repeat(200)}{"key":"k","value":"78","valueEncoding":"hex"}`;

@@ -1,0 +1,118 @@
+import { KvError } from '../../core/errors.js';
+import { invalidInput } from './file-errors.js';
+import { openSource, type ImportSource, type SourceOptions } from './import-source.js';
+import type { FileProfile, Input } from './input.js';
+import type { Row } from './rows.js';
+
+/** The ending of the files that an import leaves beside its input. */
+const LEFT_BEHIND = /\.(?:rejected|progress)(?:\.\d+)?(?:\.\w+\.partial)?$/;
+
+/** A file that has been checked. */
+interface Part {
+  readonly name: string;
+  readonly profile: FileProfile | undefined;
+  readonly rejectedHeader: string;
+  /** Kept for the first file, and for a pipe, which cannot be opened again. */
+  readonly source: ImportSource | undefined;
+}
+
+/** A row with its file, and the index of that file. */
+export interface PartRow extends Row {
+  readonly source: ImportSource;
+  readonly part: number;
+}
+
+type Open = (path: string, profile?: FileProfile) => Promise<Input>;
+
+/** The files of one import, read as one sequence of rows. Each has its own layout. */
+export class ImportParts {
+  /** The files that are not empty. */
+  readonly parts: Part[] = [];
+  readonly options: SourceOptions;
+  emptyRows = 0;
+  readonly #open: Open;
+  readonly #inputs = new Set<Input>();
+  #current: Input | undefined;
+  #doneBytes = 0;
+  #totalBytes = 0;
+
+  constructor(open: Open, options: SourceOptions) {
+    this.#open = open;
+    this.options = options;
+  }
+
+  /** The share that has been read, from 0 to 1. Undefined with a pipe. */
+  get share(): number | undefined {
+    const { share = 0, profile } = this.#current ?? {};
+    const readBytes = this.#doneBytes + share * (profile?.stats.size ?? 0);
+    return this.#totalBytes < Infinity ? readBytes / Math.max(1, this.#totalBytes) : undefined;
+  }
+
+  /** Checks every file against the options, and returns the first with content. @throws KvError */
+  async check(paths: readonly string[]): Promise<ImportSource> {
+    const given = new Set(paths);
+    let leftBehind: string | undefined;
+    if (given.size < paths.length)
+      throw new KvError('KV_USAGE', 'a file is named twice: name each once');
+    for (const path of paths) {
+      // A repeated `parts/*` also matches the files of the earlier run.
+      if (LEFT_BEHIND.test(path) && given.has(path.replace(LEFT_BEHIND, ''))) leftBehind ??= path;
+      else await this.#add(path, paths.length > 1);
+    }
+    if (this.parts.length === 0 && this.options.key === undefined)
+      await this.#add(paths[0]!, false);
+    const first = this.parts[0]?.source;
+    if (first === undefined) throw invalidInput(`all ${paths.length} files are empty`);
+    if (leftBehind !== undefined)
+      first.input.warn(
+        'left',
+        `the files of an earlier import, such as ${leftBehind}, are skipped`,
+      );
+    return first;
+  }
+
+  /** Can be iterated once. @throws KvError */
+  async *rows(): AsyncGenerator<readonly PartRow[]> {
+    for (const [part, { name, profile, source: kept }] of this.parts.entries()) {
+      const input = (this.#current = kept?.input ?? (await this.#open(name, profile)));
+      this.#inputs.add(input);
+      const source = kept ?? (await openSource(input, this.options));
+      for await (const rows of source.table.rows)
+        yield rows.map((row) => ({ source, part, ...row }));
+      this.emptyRows += source.table.emptyRows();
+      this.#doneBytes += profile?.stats.size ?? 0;
+      this.#current = undefined;
+      if (kept === undefined) this.#release(input);
+    }
+  }
+
+  close(): void {
+    for (const input of this.#inputs) this.#release(input);
+  }
+
+  async #add(path: string, isOneOfMany: boolean): Promise<void> {
+    const input = await this.#open(path);
+    const { name, profile } = input;
+    this.#inputs.add(input);
+    if (isOneOfMany && (await input.isBlank())) {
+      this.#release(input);
+      return;
+    }
+    const source = await openSource(input, this.options).catch((error: unknown) => {
+      if (!isOneOfMany || !(error instanceof KvError) || error.message.startsWith(name))
+        throw error;
+      throw new KvError(error.code, `${name}: ${error.message}`, { cause: error });
+    });
+    const isKept = this.parts.length === 0 || profile === undefined;
+    if (!isKept) this.#release(input);
+    // The copy does not keep the text in memory that the header was cut from.
+    const rejectedHeader = Buffer.from(source.table.rejectedHeader).toString();
+    this.parts.push({ name, profile, rejectedHeader, source: isKept ? source : undefined });
+    this.#totalBytes += profile?.stats.size ?? Infinity;
+  }
+
+  #release(input: Input): void {
+    input.close();
+    this.#inputs.delete(input);
+  }
+}

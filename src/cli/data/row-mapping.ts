@@ -1,0 +1,148 @@
+import { KvError } from '../../core/errors.js';
+import { quoted } from '../../stdx/nearest.js';
+import {
+  findColumn,
+  hasTwoMeanings,
+  listColumns,
+  locate,
+  requirePath,
+  type Path,
+} from './columns.js';
+import { ExtraFields } from './extra-fields.js';
+import { RowError } from './file-errors.js';
+import type { Input } from './input.js';
+import { ENTRIES_ADVICE } from './json-table.js';
+import { compileKey } from './key-template.js';
+import { decodingAdvice, storeOf, type OtherStore } from './other-stores.js';
+import {
+  decodeBytes,
+  RECORD_FIELDS,
+  recordKey,
+  recordValues,
+  STORED_FIELDS,
+  type KeyRecord,
+} from './records.js';
+import type { Fields } from './rows.js';
+import type { Table } from './table.js';
+
+/** Where a row has its key and value, and how they are written. */
+export interface MappingOptions {
+  /** A column or a template. Without it, the rows must be records as `kv export` writes them. */
+  readonly key?: string | undefined;
+  /** The column that holds the value. By default, the value is the whole row. */
+  readonly value?: string | undefined;
+  /** A record's own encodings override these. */
+  readonly keyEncoding?: string | undefined;
+  readonly valueEncoding?: string | undefined;
+}
+
+/** @throws RowError */
+type Mapping = (fields: Fields, line: number) => KeyRecord;
+
+/** Returns the function that turns a row into a key and its values. @throws KvError KV_USAGE */
+export function rowMapping(input: Input, table: Table, options: MappingOptions): Mapping {
+  const { key, value, keyEncoding, valueEncoding } = options;
+  if (key !== undefined && value === undefined && valueEncoding !== undefined)
+    throw new KvError('KV_USAGE', '--value-encoding needs --value: name the column to decode');
+  const store = storeOf(table.sample);
+  if (store === undefined)
+    return key === undefined || table.layout.columns.length === 0
+      ? recordMapping(input, table, options)
+      : columnMapping(input, table, { ...options, key });
+  if (valueEncoding === undefined || (store.hasEncodedKeys === true && keyEncoding === undefined)) {
+    if (key === undefined) throw new KvError('KV_USAGE', `${input.name}: ${decodingAdvice(store)}`);
+    input.warn('store', decodingAdvice(store));
+  }
+  const columns = key === undefined ? { key: 'key', value: store.value } : { key };
+  if (valueEncoding === undefined) return columnMapping(input, table, { ...options, ...columns });
+  const map = columnMapping(input, table, { ...options, ...columns, store });
+  return (fields, line) => {
+    if ((fields.text(store.lost) ?? '0') !== '0')
+      input.warn('lost', `the key is stored without its ${store.name} ${store.lost}`, line);
+    return map(fields, line);
+  };
+}
+
+function columnMapping(
+  input: Input,
+  { layout, sample }: Table,
+  options: MappingOptions & { readonly key: string; readonly store?: OtherStore },
+): Mapping {
+  const { key, value, keyEncoding, valueEncoding, store } = options;
+  let { columns } = layout;
+  if (store !== undefined && !columns.includes(store.value)) {
+    input.warn('values', 'the first rows have no value, so their keys get an empty one');
+    columns = [...columns, store.value];
+  }
+  const pathOf = (flag: string, text: string): Path => {
+    if (hasTwoMeanings(text, { columns, sample }))
+      input.warn(
+        flag,
+        `${flag} uses the field named ${quoted(text)}, not the nested field with that path`,
+      );
+    if (text === 'key' && sample.length === 1 && findColumn(text, columns) === undefined)
+      throw new KvError(
+        'KV_USAGE',
+        `${flag}: the only row has no field "key", but ${listColumns(columns)}; ${ENTRIES_ADVICE}`,
+      );
+    return requirePath(flag, text, { columns, sample });
+  };
+  // Another store's key is exact, spaces included.
+  const keyOf = compileKey(
+    key,
+    (column) => pathOf('--key', column),
+    keyEncoding ?? (store && 'utf8'),
+  );
+  const path = value === undefined ? undefined : pathOf('--value', value);
+  const mayBeRecords = path?.length === 1 && path[0] === 'value' && columns.includes('key');
+  const isExport = columns.includes('valueEncoding');
+  const valuesOf = valuesReader(new ExtraFields(input, STORED_FIELDS), valueEncoding);
+  return (fields, line) => {
+    if (mayBeRecords && (isExport || fields.text('valueEncoding') !== undefined)) {
+      const values = valuesOf(fields, line);
+      if (key === 'key') return { key: recordKey(fields, keyEncoding), values };
+      if ((fields.text('encoding') || 'utf8') === 'utf8') return { key: keyOf(fields), values };
+      throw new RowError('the key is encoded, so a template cannot use it: pass --key key');
+    }
+    const bytes = keyOf(fields);
+    const text = path === undefined ? fields.json() : valueAt(fields, path, store && '');
+    return { key: bytes, values: [{ value: decodeBytes('value', text, valueEncoding) }] };
+  };
+}
+
+/** @throws KvError KV_USAGE unless the columns are those of a record */
+function recordMapping(input: Input, { layout, sample }: Table, options: MappingOptions): Mapping {
+  const { columns, separator } = layout;
+  const known = separator === undefined ? RECORD_FIELDS : STORED_FIELDS;
+  const extra = new ExtraFields(input, STORED_FIELDS, known);
+  const advice = `name the key column with --key; the columns are ${listColumns(columns)}`;
+  for (const name of columns.includes('key') ? columns : []) {
+    const field = extra.likelyField(name, columns);
+    if (field === undefined) continue;
+    const message = `the field ${quoted(name)} is unknown: rename it to ${quoted(field)}, or ${advice}`;
+    throw new KvError('KV_USAGE', message);
+  }
+  const hasValue = columns.includes('value') || columns.includes('siblings');
+  const isRecords = columns.includes('key') && (hasValue || columns.every((one) => known.has(one)));
+  if (columns.length > 0 && !isRecords) {
+    const isOneObject = sample.length === 1 || layout.rowsPath !== undefined;
+    throw new KvError('KV_USAGE', isOneObject ? `${advice}; ${ENTRIES_ADVICE}` : advice);
+  }
+  const valuesOf = valuesReader(extra, options.valueEncoding);
+  return (fields, line) => ({
+    key: recordKey(fields, options.keyEncoding),
+    values: valuesOf(fields, line),
+  });
+}
+
+function valuesReader(extra: ExtraFields, encoding: string | undefined) {
+  return (fields: Fields, line: number): KeyRecord['values'] =>
+    recordValues(fields, ({ names }) => extra.check(names, line), encoding);
+}
+
+function valueAt(row: Fields, path: Path, ifMissing: string | undefined): string {
+  const [fields, name] = locate(row, path);
+  const text = fields?.text(name) ?? ifMissing;
+  if (text !== undefined) return text;
+  throw new RowError(`the field ${quoted(path.join('.'))} is missing or null`);
+}

@@ -1,0 +1,131 @@
+import { describe, expect, it } from 'vitest';
+import { openSource } from '../../../../src/cli/data/import-source.js';
+import { piped, read, readAndWarn } from '../../../support/data/piped.js';
+
+const has = (text: string): unknown => expect.stringContaining(text);
+const RECORDS = { key: undefined };
+const COLUMNS = { key: 'key', value: 'value' };
+
+describe('an extra field of a record', () => {
+  it.each(['source', 'title', 'tel', 'keys', 'values', 'contentEncoding', 'expired'])(
+    '%s is ignored with one warning',
+    async (name) => {
+      const json = `{"key":"a","value":"b","${name}":1}\n`.repeat(2);
+      for (const content of [json, `key,value,${name}\na,b,1\na,b,1`])
+        expect(await readAndWarn(content, RECORDS)).toEqual([
+          'a b',
+          'a b',
+          has(`"${name}" is ignored`),
+        ]);
+    },
+  );
+
+  it.each([
+    ['TTL', 'ttl'],
+    ['tll', 'ttl'],
+    ['time_to_live', 'ttl'],
+    ['expiry', 'expiresAt'],
+    ['exipresAt', 'expiresAt'],
+    ['value-encodng', 'valueEncoding'],
+    ['keyEncoding', 'encoding'],
+  ])('%s is refused as a misspelling of %s', async (name, field) => {
+    await expect(read(`{"key":"a","value":"b","${name}":1}`, RECORDS)).rejects.toThrow(
+      `rename it to "${field}"`,
+    );
+  });
+
+  it('is rejected if it is a condition', async () => {
+    expect(await read('{"key":"a","value":"b","ifAbsent":true}', RECORDS)).toEqual([
+      has('put --batch'),
+    ]);
+  });
+
+  it('gives a bounded number of warnings', async () => {
+    const rows = Array.from({ length: 50 }, (_, i) => `{"key":"a","value":"b","f${i}":1}\n`);
+    expect(await readAndWarn(rows.join(''), RECORDS)).toHaveLength(50 + 10);
+  });
+});
+
+describe('encoded columns', () => {
+  const VALUES = { valueEncoding: 'base64' };
+  const BOTH = { keyEncoding: 'base64', ...VALUES };
+  const ETCD =
+    '{"header":{},"kvs":[{"key":"YSA=","mod_revision":2,"value":"eA=="},{"key":"Yg==","mod_revision":3}],"count":2}';
+
+  it.each([
+    [ETCD, BOTH],
+    ['[{"key":"a ","flags":0,"value":"eA=="},{"key":"b","flags":0,"value":""}]', VALUES],
+    ['[{"Key":"a ","Flags":0,"Value":"eA=="},{"Key":"b","Flags":0,"Value":null}]', VALUES],
+  ])('decodes %s, or names the flag', async (content, flags) => {
+    expect(await readAndWarn(content, { ...COLUMNS, ...flags })).toEqual(['a  x', 'b ']);
+    expect(await readAndWarn(content, { ...RECORDS, ...flags })).toEqual(['a  x', 'b ']);
+    expect(await readAndWarn(content, COLUMNS)).toContainEqual(has('--value-encoding base64'));
+    await expect(read(content, RECORDS)).rejects.toThrow('--value-encoding base64');
+  });
+
+  it('decodes only the columns of a template', async () => {
+    expect(await read(ETCD, { key: 'old:{key}', value: 'value', ...BOTH })).toEqual([
+      'old:a  x',
+      'old:b ',
+    ]);
+  });
+
+  it('warns of a lease, of missing values, and of an export that is cut short', async () => {
+    const content = '{"kvs":[{"key":"YQ==","mod_revision":2,"lease":7}],"more":true}';
+    expect(await readAndWarn(content, { ...COLUMNS, ...BOTH })).toEqual([
+      'a ',
+      has('--limit'),
+      has('no value'),
+      has('lease'),
+    ]);
+  });
+
+  it('rejects a value that is invalid, or missing from any other file', async () => {
+    const content = '{"sku":1,"v":"\\\\x78"}\n{"sku":2,"v":"z"}\n{"sku":3}';
+    expect(await read(content, { value: 'v', valueEncoding: 'hex' })).toEqual([
+      '1 x',
+      has('not valid hex'),
+      has('missing'),
+    ]);
+    await expect(read(content, VALUES)).rejects.toThrow('needs --value');
+  });
+
+  it("prefers a record's own encoding", async () => {
+    const content = '{"key":"a","value":"eA="}\n{"key":"b","value":"y","valueEncoding":"utf8"}';
+    expect(await read(content, { ...RECORDS, ...VALUES })).toEqual(['a x', 'b y']);
+  });
+});
+
+describe('an object from key to value', () => {
+  const ENTRIES = { entries: true, ...RECORDS };
+  const OBJECT = '{\n"a.b": 18446744073709551617,\n"\\",}": "x",\n"c": [{"d": 1}, 2]\n}';
+  const ROWS = ['a.b 18446744073709551617', '",} x', 'c [{"d":1},2]'];
+
+  it('has a row for each member', async () => {
+    expect(await readAndWarn(OBJECT, ENTRIES)).toEqual(ROWS);
+    expect(await read(`{"n":{},"data":${OBJECT},"m":1}`, { rows: 'data', ...ENTRIES })).toEqual(
+      ROWS,
+    );
+    expect(await read(OBJECT, { entries: true, key: 'p:{key}' })).toEqual(
+      ROWS.map((row) => `p:${row}`),
+    );
+    expect(await read('{}', ENTRIES)).toEqual([]);
+  });
+
+  it('names the flag when it is missing or does not apply', async () => {
+    const wide = `{${Array.from({ length: 200_001 }, (_, i) => `"${i}":0`).join()}}`;
+    for (const content of [OBJECT, '{"a":1}', wide])
+      await expect(read(content, RECORDS)).rejects.toThrow('pass --entries');
+    for (const content of ['[{"a":1}]', 'a,b'])
+      await expect(read(content, ENTRIES)).rejects.toThrow('remove --entries');
+  });
+
+  it('reads its rejected rows with the same flags', async () => {
+    const options = { rows: 'data', ...ENTRIES };
+    const { table } = await openSource(piped('{"data":{"a":null,"b":null}}'), options);
+    let text = '';
+    for await (const rows of table.rows)
+      for (const row of rows) text += table.rejectedText(row, 'null');
+    expect(await read(text.replaceAll('null', '1'), options)).toEqual(['a 1', 'b 1']);
+  });
+});
