@@ -88,6 +88,9 @@ export class SimCluster {
    */
   hasRecordLog = false;
 
+  /** The machines whose node starts with `--accept-loss` until a start succeeds. */
+  readonly acceptingLoss = new Set<string>();
+
   /** Option overrides for nodes started from now on. */
   startOptions: Partial<
     Pick<
@@ -210,10 +213,12 @@ export class SimCluster {
       addresses: machine.addresses,
       vnodes: VNODES,
       repairCycleMs: Math.min(REPAIR_CYCLE_MS, this.settings.graceMs),
+      acceptLoss: this.acceptingLoss.has(name),
       ...this.startOptions,
       intent,
     }).then((node) => {
       if (!process.alive()) return;
+      this.acceptingLoss.delete(name);
       run.markServing(node);
       this.observer?.up(run);
     }, failed);

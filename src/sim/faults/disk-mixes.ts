@@ -49,6 +49,18 @@ export function rotRecord(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
+/** Destroys the store or the last frame of the node whose records may be corrupted. */
+export function loseData(plan: SchedulePlan, atMs: number): boolean {
+  const node = plan.corruptedNode;
+  if (plan.nodes.length < 2) return false;
+  if (!plan.free('damage', atMs) || !plan.up(atMs).includes(node)) return false;
+  const forMs = plan.span(atMs, [500, 10_000]);
+  plan.add(atMs, { kind: plan.pick(['lose-store', 'rot-tail']), node, forMs });
+  plan.hold('damage', atMs + forMs + ROT_HEAL_MS);
+  plan.hold(`away ${node}`, atMs + forMs + START_MS);
+  return true;
+}
+
 /** Starts a node from a stale disk image once the cluster is stable enough to detect it. */
 export function rollBack(plan: SchedulePlan, atMs: number): boolean {
   // Include images that predate deletes which have since been purged.

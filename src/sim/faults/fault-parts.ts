@@ -25,6 +25,11 @@ export function lastEndOf(faults: readonly ScheduledFault[]): number {
   return faults.reduce((last, one) => Math.max(last, endOf(one)), 0);
 }
 
+/** Whether a fault destroys records that their node has acknowledged. */
+export function destroysRecords({ fault: { kind } }: ScheduledFault): boolean {
+  return kind === 'rot' || kind === 'rot-tail' || kind === 'lose-store';
+}
+
 /** Names of the machines that a fault affects, possibly with duplicates. */
 export function machinesOf(fault: Fault): readonly string[] {
   switch (fault.kind) {
@@ -33,6 +38,8 @@ export function machinesOf(fault: Fault): readonly string[] {
     case 'disk-slow':
     case 'disk-fail':
     case 'disk-full':
+    case 'lose-store':
+    case 'rot-tail':
     case 'rot':
     case 'rollback':
     case 'clone':

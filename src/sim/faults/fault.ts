@@ -62,6 +62,10 @@ export type Fault =
     }
   /** Leaves too little free space for writes until `forMs` has passed. */
   | { readonly kind: 'disk-full'; readonly node: string; readonly forMs: number }
+  /** A crash that loses the store. After `forMs` the node starts with `--accept-loss`. */
+  | { readonly kind: 'lose-store'; readonly node: string; readonly forMs: number }
+  /** A crash that flips a bit in the last durable frame of the log, then a start after `forMs`. */
+  | { readonly kind: 'rot-tail'; readonly node: string; readonly forMs: number }
   /** Flips a bit in one stored record. */
   | { readonly kind: 'rot'; readonly node: string }
   /**

@@ -55,6 +55,9 @@ export function formatFault(fault: Fault): string {
     case 'rot':
     case 'rollback':
       return formatDisk(fault);
+    case 'lose-store':
+    case 'rot-tail':
+      return `${fault.kind} ${fault.node} for ${exact(fault.forMs)}`;
     case 'join':
     case 'status':
       return fault.kind;

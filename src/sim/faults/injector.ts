@@ -4,6 +4,7 @@ import type { DiskStep } from '../memory-storage.js';
 import type { World } from '../run/world.js';
 import type { SimProcess } from '../sim-process.js';
 import { drawnSurvivors } from '../survivors.js';
+import { damageLastFrame, loseStore } from './data-loss.js';
 import { DiskFaults } from './disk-faults.js';
 import { hasDuration, machinesOf, type FaultOf } from './fault-parts.js';
 import type { Fault, ScheduledFault } from './fault.js';
@@ -127,6 +128,9 @@ export class FaultInjector {
       case 'disk-full':
         this.#disks.fill(fault);
         break;
+      case 'lose-store':
+      case 'rot-tail':
+        return this.#loseData(fault);
       case 'rot':
         return this.#disks.rot(fault);
       case 'rollback':
@@ -145,6 +149,19 @@ export class FaultInjector {
     this.#down(node, forMs);
     this.#kill(node, underWay);
     return runs;
+  }
+
+  #loseData({ kind, node, forMs }: FaultOf<'lose-store' | 'rot-tail'>): boolean {
+    const { cluster } = this.#world;
+    if (cluster.find(node)?.isUp() !== true) return false;
+    this.#down(node, forMs);
+    cluster.kill(node, 'lost');
+    const { disk } = cluster.machine(node);
+    if (kind === 'lose-store') loseStore(disk);
+    else damageLastFrame(disk, this.#random.nextFloat());
+    // A node also refuses to start if its index shows that the damaged frame was durable.
+    cluster.acceptingLoss.add(node);
+    return true;
   }
 
   #restart({ node, forMs }: FaultOf<'restart'>): boolean {

@@ -42,8 +42,8 @@ const TRIES = 8;
  *   a corrupt record. The next one waits 20 s, or 60 s after corruption, so two of three replicas
  *   keep their acknowledged writes. Other nodes may crash meanwhile, because a crash loses no
  *   acknowledged write.
- * - Corruption hits the same node throughout a run. Only a read repairs it, so a second replica of
- *   an unread key must stay intact.
+ * - Corruption and data loss hit the same node throughout a run. Only a read repairs a corrupt
+ *   record, so a second replica of an unread key must stay intact.
  * - A stale image is at least 20 s old, and its node has been up since it was taken. The node has
  *   therefore written data and reported its progress to its peers.
  * - No fault stops or partitions a machine within 10 s of the start of a stale image or clone. Only

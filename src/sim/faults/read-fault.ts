@@ -32,6 +32,8 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['slow-disk', readSlowDisk],
   ['fail-disk', readFailDisk],
   ['fill-disk', timedOnNodes('disk-full')],
+  ['lose-store', timedOnNodes('lose-store')],
+  ['rot-tail', timedOnNodes('rot-tail')],
   [
     'rot',
     (line, counts) => readMachines(line, counts, 'node').map((node) => ({ kind: 'rot', node })),
@@ -162,7 +164,7 @@ function readRollback(line: ScenarioLine, counts: MachineCounts): readonly Fault
   return nodes.map((node) => ({ kind: 'rollback', node, ageMs, forMs }));
 }
 
-function timedOnNodes(kind: 'disk-full' | 'clone'): Reader {
+function timedOnNodes(kind: 'disk-full' | 'lose-store' | 'rot-tail' | 'clone'): Reader {
   return (line, counts) => {
     const nodes = readMachines(line, counts, 'node');
     const forMs = line.lasting();

@@ -3,6 +3,7 @@ import type { Random } from '../../env/random.js';
 import { checkHistory } from '../check/check-history.js';
 import { replicationOf, withLinks } from '../data-centres/layout.js';
 import { LevelWatch } from '../data-centres/level-watch.js';
+import { destroysRecords } from '../faults/fault-parts.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import { FaultInjector } from '../faults/injector.js';
 import { dcOf, rackOf } from '../faults/machine-list.js';
@@ -160,7 +161,7 @@ class Simulation {
       findings: this.#findings,
       nodes: options.nodes,
       dcs: options.dcs ?? 1,
-      hasRot: this.#schedule.some(({ fault }) => fault.kind === 'rot'),
+      hasRot: this.#schedule.some(destroysRecords),
     });
     this.#levels = this.#newLevelWatch();
     const { follow } = options;

@@ -4,6 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import { formatVersion, type Version } from '../../core/version/version.js';
 import type { Random } from '../../env/random.js';
 import { distinct, scopesOf } from '../check/scopes.js';
+import { destroysRecords } from '../faults/fault-parts.js';
 import { awaitRepair } from '../run/convergence.js';
 import type { ModeClient, ModeParts, ModeWorkload } from '../run/mode-workload.js';
 import { chanceOf } from '../run/world.js';
@@ -107,7 +108,8 @@ export class SiblingsWorkload implements ModeWorkload {
     await awaitRepair(world, { namespace: NAMESPACE, keys: KEYS }, findings);
     const isFinal =
       options.ringChanges !== true &&
-      !schedule.some(({ fault }) => ['rot', 'rollback', 'clone'].includes(fault.kind));
+      !schedule.some(destroysRecords) &&
+      !schedule.some(({ fault }) => ['rollback', 'clone'].includes(fault.kind));
     const session = this.#sessionOf(auditor);
     for (const key of KEYS) {
       for (let i = 0; i < READS && !session.known.has(key); i++) {

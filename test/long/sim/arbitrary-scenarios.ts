@@ -92,6 +92,7 @@ function faultsOf(counts: {
       how: fc.constantFrom('write', 'sync'),
       forMs,
     }),
+    fc.record({ kind: fc.constantFrom('lose-store', 'rot-tail'), node, forMs }),
     node.map((name) => ({ kind: 'rot', node: name }) as const),
     fc.record({ kind: fc.constant('rollback'), node, ageMs: durations, forMs }),
   );

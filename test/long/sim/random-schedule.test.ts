@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
-import { endOf, hasDuration, lastEndOf, machinesOf } from '../../../src/sim/faults/fault-parts.js';
+import {
+  destroysRecords,
+  endOf,
+  hasDuration,
+  lastEndOf,
+  machinesOf,
+} from '../../../src/sim/faults/fault-parts.js';
 import { formatScenario } from '../../../src/sim/faults/format-scenario.js';
 import {
   faultsEndMs,
@@ -14,13 +20,23 @@ import { Prng } from '../../../src/stdx/prng.js';
 const NODES = 5;
 const CLIENTS = 6;
 const SEEDS = 300;
-const DAMAGES: readonly Fault['kind'][] = ['disk-fail', 'disk-full', 'rot', 'rollback', 'clone'];
+const DAMAGES: readonly Fault['kind'][] = [
+  'disk-fail',
+  'disk-full',
+  'lose-store',
+  'rot-tail',
+  'rot',
+  'rollback',
+  'clone',
+];
 /** Faults that stop the node's process. */
 const STOPS: readonly Fault['kind'][] = [
   'crash',
   'restart',
   'disk-fail',
   'disk-full',
+  'lose-store',
+  'rot-tail',
   'rollback',
   'clone',
 ];
@@ -151,7 +167,7 @@ describe('a heavy schedule keeps the guarantees checkable:', () => {
       const damages = faults.filter(({ fault }) => DAMAGES.includes(fault.kind));
       for (const [i, one] of damages.entries()) {
         const next = damages[i + 1];
-        const healMs = one.fault.kind === 'rot' ? 60_000 : 20_000;
+        const healMs = destroysRecords(one) ? 60_000 : 20_000;
         if (next !== undefined) expect(next.atMs).toBeGreaterThanOrEqual(endOf(one) + healMs);
       }
     }
@@ -159,7 +175,7 @@ describe('a heavy schedule keeps the guarantees checkable:', () => {
 
   it('at most one node gets corrupt records in a run', () => {
     for (const faults of heavy()) {
-      const corrupt = faults.filter(({ fault }) => fault.kind === 'rot');
+      const corrupt = faults.filter(destroysRecords);
       const nodes = corrupt.flatMap(({ fault }) => machinesOf(fault));
       expect(new Set(nodes).size).toBeLessThanOrEqual(1);
     }
@@ -251,6 +267,7 @@ describe('across seeds, heavy schedules include', () => {
       'disk-fail',
       'disk-full',
       'disk-slow',
+      'lose-store',
       'network',
       'partition',
       'pause',
@@ -258,6 +275,7 @@ describe('across seeds, heavy schedules include', () => {
       'restart',
       'rollback',
       'rot',
+      'rot-tail',
     ]);
   });
 
