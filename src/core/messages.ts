@@ -89,6 +89,8 @@ export interface ReadRequest {
   readonly mode: 'value' | 'digest';
   /** Verifies the whole record on disk, past the record cache, also for a digest. */
   readonly skipsCache?: true | undefined;
+  /** The level needs one replica, so a recovering one may serve the read as a last resort. */
+  readonly needsOne?: true | undefined;
   /** Clock of the coordinator, which the replica merges. */
   readonly stamp: Stamp;
   /** The replica raises its expiry watermark to this time before it replies. */
@@ -162,8 +164,14 @@ interface ReplicaTimes {
 /** A replica's reply. `stamp` is the replica's clock after merging. */
 export type DataReply =
   | SerialReply
-  /** `isNew`, on request: until this write, the replica had only older versions. */
-  | { readonly kind: 'written'; readonly stamp: Stamp; readonly isNew?: true | undefined }
+  | {
+      readonly kind: 'written';
+      readonly stamp: Stamp;
+      /** On request: until this write, the replica had only older versions. */
+      readonly isNew?: true | undefined;
+      /** The replica may have lost a newer version, so it does not vouch that this is the newest. */
+      readonly isRecovering?: true | undefined;
+    }
   /**
    * The replica has a newer version. The write was not applied and does not count as an
    * acknowledgement.

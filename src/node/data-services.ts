@@ -16,10 +16,10 @@ type DataParts = Omit<
   ConstructorParameters<typeof Coordinator>[0],
   'replica' | 'hints' | 'budget'
 > &
-  Omit<ConstructorParameters<typeof Replica>[0], 'nowMs' | 'isReadElsewhere'> &
+  Omit<ConstructorParameters<typeof Replica>[0], 'nowMs' | 'isReadElsewhere' | 'hasLostKey'> &
   Omit<HintServiceParts, keyof ReturnType<typeof hintPartsOf>> & {
     /** Tracks the data that this node has lost. Available before the first read. */
-    readonly recovery: () => Pick<Recovery, 'isReadElsewhere' | 'hasLost'>;
+    readonly recovery: () => Pick<Recovery, 'isReadElsewhere' | 'hasLostKey'>;
     readonly peerMemory: SerialParts['peerMemory'];
   };
 
@@ -53,6 +53,7 @@ export function wireData(
     },
     nowMs,
     isReadElsewhere,
+    hasLostKey: (namespace, token) => parts.recovery().hasLostKey(namespace, token),
   });
   const hot = new HotKeys(parts);
   const coordinator: Coordinator = new Coordinator({

@@ -1,3 +1,4 @@
+import { DROPPED_FRAME_TEXT } from '../core/repair/recovery-text.js';
 import { DEFAULT_SETTINGS } from '../core/settings.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { rebuiltText } from '../core/views/log-views.js';
@@ -59,6 +60,7 @@ export async function openNode(
     disk.reclaimFrom(store.engine);
     const rebuilt = store.engine.logFigures()?.rebuilt;
     if (rebuilt !== undefined) reportRebuilt(events, rebuilt);
+    if (store.droppedFrames.atMs !== undefined) reportDroppedFrame(events);
     const membership = (): Membership | undefined => services()?.membership;
     const clocks = {
       clock: env.clock,
@@ -86,6 +88,11 @@ export async function openNode(
 
 function reportRebuilt(events: EventLog, why: string): void {
   events.emit({ kind: 'store', severity: 'warn', message: `this node ${rebuiltText(why)}` });
+}
+
+function reportDroppedFrame(events: EventLog): void {
+  const message = `this node ${DROPPED_FRAME_TEXT}: it compares the affected ranges with their other owners, which serve those keys until then`;
+  events.emit({ kind: 'store', severity: 'warn', message });
 }
 
 function reportLoss(events: EventLog, what: string): void {

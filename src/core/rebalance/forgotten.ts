@@ -1,4 +1,5 @@
 import type { ClusterMetadata, NodeId } from '../metadata/cluster-metadata.js';
+import { memberOf } from '../metadata/member-of.js';
 import type { PlannedChange } from './topology-plan.js';
 
 /** Returns the nodes that these changes ask to forget. Data that only they hold will be lost. */
@@ -19,6 +20,17 @@ export function forgottenMembers({
 }: Pick<ClusterMetadata, 'members'>): ReadonlySet<NodeId> {
   const forgotten = members.filter((one) => one.isForgotten === true && one.state !== 'removed');
   return new Set(forgotten.map(({ nodeId }) => nodeId));
+}
+
+/** Whether the running plan forgets a node, or removes or replaces it as dead. */
+export function isDeclaredDead(state: ClusterMetadata | undefined, nodeId: NodeId): boolean {
+  if (state?.plan === undefined) return false;
+  if (memberOf(state, nodeId)?.isForgotten === true) return true;
+  return state.plan.changes.some((change) =>
+    change.kind === 'leave'
+      ? change.isDead && change.nodeId === nodeId
+      : change.kind === 'join' && change.replaces === nodeId,
+  );
 }
 
 /** Returns the nodes that a plan with these changes proceeds without. */

@@ -2,8 +2,12 @@ import { formatDuration } from '../../stdx/duration.js';
 import { namesText } from '../../stdx/wording.js';
 import type { RecoveryReport } from './repair-views.js';
 
+export const DROPPED_FRAME_TEXT = 'dropped the torn or damaged last frame of its log';
+
 /** Describes a node's data loss and recovery progress. The text follows the node's name. */
-export function recoveryText({ forMs, ranges, back }: RecoveryReport): string {
+export function recoveryText({ forMs, ranges, back, droppedFrame }: RecoveryReport): string {
+  if (droppedFrame === true)
+    return `${DROPPED_FRAME_TEXT} ${formatDuration(forMs)} ago, and has yet to compare ${ranges - back} of ${ranges} ranges`;
   return `lost part of its store (accepted ${formatDuration(forMs)} ago) and has recovered ${back} of ${ranges} ranges`;
 }
 

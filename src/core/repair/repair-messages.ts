@@ -149,6 +149,8 @@ export type RepairReply =
        * this.
        */
       readonly hasLost: boolean;
+      /** With `hasLost`: the replica only dropped the last frame of its log. */
+      readonly droppedFrame?: boolean | undefined;
       /** The replica answers `spans`, lists without reading values, and limits its own reading. */
       readonly hasSpans: boolean;
       /** The replica is sending hints to an owner of these slots, or is receiving hints. */

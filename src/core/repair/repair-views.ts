@@ -7,14 +7,11 @@ export interface RepairReport {
   readonly repairOldestAgeMs?: number | undefined;
   /** The period in which every range should be repaired once. */
   readonly repairCycleMs: number;
-  /** Set only while the node is recovering from an accepted data loss. */
+  /** Set only while the node is recovering from an accepted data loss or a dropped frame. */
   readonly recovery?: RecoveryReport | undefined;
 }
 
-/**
- * A node's progress in recovering from data loss. Until all ranges are recovered, a quorum read may
- * miss writes that it acknowledged.
- */
+/** A node's progress in recovering from data loss. It counts towards a quorum only in recovered ranges. */
 export interface RecoveryReport {
   /** How long ago the loss was accepted. */
   readonly forMs: number;
@@ -26,6 +23,8 @@ export interface RecoveryReport {
   /** Ranges with no other replica, and their namespaces. Data lost there cannot be recovered. */
   readonly alone: number;
   readonly aloneIn: readonly string[];
+  /** Set if the node accepted no loss, and only dropped the last frame of its log. */
+  readonly droppedFrame?: boolean | undefined;
 }
 
 /**

@@ -129,6 +129,10 @@ function repairAlerts(
  */
 function recoveryAlerts(name: string, { recovery }: RepairReport): AlertView[] {
   if (recovery === undefined) return [];
+  if (recovery.droppedFrame === true) {
+    const message = `${recoveryText(recovery)}; it counts towards no quorum for the affected keys until all their owners are up`;
+    return [alert('warn', 'KV_RECOVERING', { node: name, message, hints: ['kv node list'] })];
+  }
   const forGood = lostForGoodText(recovery);
   const message = `${recoveryText(recovery)}; until it recovers, other nodes serve its reads and acknowledged writes are one replica short: do not accept data loss on another node${forGood === '' ? '' : `; ${forGood}`}`;
   const hints = [`kv repair --node ${name}`, `kv storage show --node ${name}`];

@@ -76,7 +76,6 @@ function lazySettle(
         isWhole: false,
         isTransfer: false,
         isPurge: true,
-        isEnough: undefined,
         checkpoint: () => stopping.throwIfAborted(),
         pause: (delayMs) => pause(env.clock, delayMs, stopping),
         pace: () => Promise.resolve(),

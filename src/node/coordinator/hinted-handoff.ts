@@ -4,7 +4,12 @@ import { LinkedList } from '../../stdx/linked-list.js';
 import type { HintSink } from '../services.js';
 import { OperationTimer, type OperationTimers, type Timed } from './operation-timers.js';
 import type { ReplicaPlan } from './replica-plan.js';
-import { settlementOf, type ReplicaWriteState, type WriteQuorum } from './write-quorum.js';
+import {
+  holdsWrite,
+  settlementOf,
+  type ReplicaWriteState,
+  type WriteQuorum,
+} from './write-quorum.js';
 
 /** A write that was sent to its replicas, with their confirmations so far. */
 export interface SentWrite {
@@ -106,5 +111,5 @@ class Awaited implements Timed {
 
 /** A replica that replied `superseded` holds a newer version, so it needs no hint. */
 function isMissed(state: ReplicaWriteState): boolean {
-  return state !== 'confirmed' && state !== 'superseded';
+  return !holdsWrite(state) && state !== 'superseded';
 }

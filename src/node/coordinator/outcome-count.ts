@@ -46,7 +46,7 @@ export const wasCorrupt: Matches = (outcome) =>
 
 /** The replica confirmed a write. */
 export const wasConfirmed: Matches = (outcome) =>
-  outcome.kind === 'replied' && outcome.reply.kind === 'written';
+  outcome.kind === 'replied' && outcome.reply.kind === 'written' && !outcome.reply.isRecovering;
 
 /** The replica returned a record or a digest. */
 export const hasReplied: Matches = (outcome) =>

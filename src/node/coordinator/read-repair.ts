@@ -287,7 +287,16 @@ export function expiryWriteBack(
   const { epoch, namespace } = plan;
   return {
     what: 'clock',
-    request: { kind: 'read', epoch, namespace, key, mode: 'digest', stamp, expiredMs },
+    request: {
+      kind: 'read',
+      epoch,
+      namespace,
+      key,
+      mode: 'digest',
+      stamp,
+      expiredMs,
+      needsOne: true,
+    },
     confirms: ({ kind }) => kind === 'digest',
     ...writeBack,
   };

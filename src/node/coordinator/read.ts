@@ -36,7 +36,7 @@ import {
   repairWriteBack,
   type WriteBack,
 } from './read-repair.js';
-import { withNeighbours } from './requirement.js';
+import { needsOne, withNeighbours } from './requirement.js';
 import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
 import { uncomparedExpiryMs } from './uncompared-expiry.js';
@@ -251,6 +251,7 @@ export class ReadOperation implements Timed, Waiter {
       mode,
       stamp: hlc.read(),
       skipsCache,
+      needsOne: needsOne(route.requirement) || undefined,
     };
     const nowMs = clock.monotonicMs();
     attempt.sentAtMs[replica] = nowMs;

@@ -76,6 +76,7 @@ function reportReply(node: string, reply: DataReply, tookMs: number): ReplicaRep
   const detail = formatDuration(tookMs);
   switch (reply.kind) {
     case 'written':
+      return { node, state: reply.isRecovering === true ? 'recovering' : 'ok', detail };
     case 'value':
     case 'digest':
       return { node, state: 'ok', detail };

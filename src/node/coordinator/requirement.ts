@@ -76,6 +76,11 @@ export function neededIn({ groups }: Requirement): number {
   );
 }
 
+/** Whether one reply meets each group, so that no replica vouches for another. */
+export function needsOne({ groups }: Requirement): boolean {
+  return groups.every(({ needed }) => needed === 1);
+}
+
 /** Returns the replicas in both owner sets; undefined if only one set counts. */
 export function countingTwice(
   { move }: ReplicaPlan,

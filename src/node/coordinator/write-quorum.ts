@@ -6,11 +6,14 @@ import type { QuorumGroup, Requirement } from './requirement.js';
 /**
  * The state of a write at one replica.
  *
- * - `unasked`: nothing was sent.
+ * - `unsent`: nothing was sent.
+ * - `stored`: the replica has the write, but may have lost a newer version.
  * - `superseded`: the replica kept a newer version.
  * - `failed`: the replica will not confirm, for any reason.
  */
-export type ReplicaWriteState = 'unsent' | 'pending' | 'confirmed' | 'superseded' | 'failed';
+export type ReplicaWriteState = 'unsent' | 'pending' | Settlement;
+
+type Settlement = 'confirmed' | 'stored' | 'superseded' | 'failed';
 
 /**
  * The state of a write, given the replies so far.
@@ -23,6 +26,9 @@ export type WriteVerdict = 'waiting' | 'acknowledged' | 'superseded' | 'impossib
 /**
  * Counts the replies to one write attempt. The attempt is acknowledged exactly when every group has
  * enough confirmations.
+ *
+ * A quorum shows that no newer write was acknowledged, which a recovering replica cannot know. It
+ * counts only if the whole group has the write, or if the level needs one replica and shows nothing.
  */
 export class WriteQuorum {
   readonly #requirement: Requirement;
@@ -44,7 +50,7 @@ export class WriteQuorum {
   }
 
   /** Records the single reply of a pending replica. */
-  settle(replica: number, state: 'confirmed' | 'superseded' | 'failed'): void {
+  settle(replica: number, state: Settlement): void {
     assert(this.#states[replica] === 'pending', 'only a pending replica replies');
     this.#states[replica] = state;
   }
@@ -69,6 +75,7 @@ export class WriteQuorum {
 
   #verdictOf({ needed, members }: QuorumGroup, pendingWeight: 0 | 1): WriteVerdict {
     let confirmed = 0;
+    let stored = 0;
     let pending = 0;
     let superseded = 0;
     for (const member of members) {
@@ -76,11 +83,14 @@ export class WriteQuorum {
       if (state === 'confirmed') confirmed += 1;
       else if (state === 'pending') pending += pendingWeight;
       else if (state === 'superseded') superseded += 1;
+      else if (state === 'stored') stored += 1;
     }
-    if (confirmed >= needed) return 'acknowledged';
-    if (confirmed + pending >= needed) return 'waiting';
+    const copies = needed === 1 ? 1 : Math.max(needed, members.length);
+    const missing = Math.min(needed, copies - stored) - confirmed;
+    if (missing <= 0) return 'acknowledged';
+    if (pending >= missing) return 'waiting';
     // Replicas that replied `superseded` are alive and may accept a newer version.
-    return confirmed + pending + superseded >= needed ? 'superseded' : 'impossible';
+    return pending + superseded >= missing ? 'superseded' : 'impossible';
   }
 }
 
@@ -105,8 +115,13 @@ export function isNewlyStored(
   return groups.every(({ members, needed }) => members.filter(isNew).length >= needed);
 }
 
+/** Whether the replica has synced the write. */
+export function holdsWrite(state: ReplicaWriteState | undefined): boolean {
+  return state === 'confirmed' || state === 'stored';
+}
+
 /** Maps a reply to its quorum state. Only `written` confirms. */
-export function settlementOf(reply: DataReply): 'confirmed' | 'superseded' | 'failed' {
-  if (reply.kind === 'written') return 'confirmed';
+export function settlementOf(reply: DataReply): Settlement {
+  if (reply.kind === 'written') return reply.isRecovering === true ? 'stored' : 'confirmed';
   return reply.kind === 'superseded' ? 'superseded' : 'failed';
 }

@@ -29,7 +29,7 @@ import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
 import { explainFailedWrite, type FailedWrite } from './write-failure.js';
 import type { WriteFanout } from './write-fanout.js';
-import { isNewlyStored, settlementOf, WriteQuorum } from './write-quorum.js';
+import { holdsWrite, isNewlyStored, settlementOf, WriteQuorum } from './write-quorum.js';
 import type { WriteClientRequest, WriteResult, WriteTask } from './write-task.js';
 
 /**
@@ -522,7 +522,7 @@ function recordOf(
 
 /** Summarises a write reply for the trace. */
 function noteOfWrite(reply: DataReply): string {
-  if (reply.kind === 'written') return 'ok';
+  if (reply.kind === 'written') return reply.isRecovering === true ? 'stored; recovering' : 'ok';
   if (reply.kind === 'superseded') return `superseded by ${formatVersion(reply.version)}`;
   return reply.kind === 'failed' ? `${reply.code}: ${reply.message}` : reply.kind;
 }
@@ -544,7 +544,7 @@ function confirmedBy(
 ): readonly string[] {
   const names: string[] = [];
   for (let replica = 0; replica < plan.replicas.length; replica++)
-    if (quorum.states[replica] === 'confirmed')
+    if (holdsWrite(quorum.states[replica]))
       names.push(router.nameOf(plan.replicas[replica]!.nodeId));
   return names;
 }
@@ -561,11 +561,11 @@ function takesHints({ route }: WriteAttempt): boolean {
 function hintWarning({ router }: OperationContext, { plan, quorum, route }: WriteAttempt): string {
   const { states } = quorum;
   const names = plan.replicas
-    .filter((_, replica) => states[replica] !== 'superseded' && states[replica] !== 'confirmed')
+    .filter((_, replica) => states[replica] !== 'superseded' && !holdsWrite(states[replica]))
     .map(({ nodeId }) => router.nameOf(nodeId));
-  const isHeld = states.includes('confirmed');
+  const isHeld = states.some(holdsWrite);
   const lacking = route.requirement.groups.find(
-    ({ members }) => !members.some((replica) => states[replica] === 'confirmed'),
+    ({ members }) => !members.some((replica) => holdsWrite(states[replica])),
   );
   const where =
     isHeld && lacking?.of !== undefined ? ` among the ${OWNER_SET_NAMES[lacking.of]} owners` : '';

@@ -4,6 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import { FORWARDING_SINCE } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
+import { isDeclaredDead } from '../../core/rebalance/forgotten.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
@@ -18,7 +19,7 @@ import type {
 } from '../services.js';
 import type { PurgeWatermarks } from '../store/purge-watermarks.js';
 import { forgottenAgeMs } from './forgotten-age.js';
-import { RangeRepair } from './range-repair.js';
+import { RangeRepair, type Begun } from './range-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { isCurrent, type RepairGroup } from './repair-groups.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
@@ -94,6 +95,13 @@ interface Tries {
    * flight.
    */
   readonly done: RangeRepairResult[];
+}
+
+/** The partners of an attempt, and their first replies in the same order. */
+interface BegunAttempt {
+  readonly view: ClusterView;
+  readonly queried: readonly NodeId[];
+  readonly begun: readonly Begun[];
 }
 
 /** Repairs groups of ranges among their live owners. The driving node need not be an owner. */
@@ -177,7 +185,7 @@ export class GroupRepairs {
     const place = tries.done.push(NOTHING_DONE) - 1;
     const stream = group.gainers && this.#streams.of(queried, wait);
     const bulkPace = stream?.bulkPace ?? ((bytes: number) => wait((bytes * 1000) / bulkRate()));
-    const steps = { partners: queried, isPurge: watermarkMs > 0, isEnough: options.isEnough };
+    const steps = { partners: queried, isPurge: watermarkMs > 0 };
     const repair = new RangeRepair(
       { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges: holdsSets(view, group) },
       {
@@ -196,6 +204,7 @@ export class GroupRepairs {
           Math.ceil(
             REPAIR_LIMITS.throttledRecordBytes * Math.min(1, 2 * (1 - this.#shareOf(group))),
           ),
+        requireEnough: (begun) => this.#requireIntact(group, { view, queried, begun }, options),
         handover: this.#handoverOf(group, { ...steps, checkpoint, pause: wait, pace: bulkPace }),
         pageBytes: () =>
           Math.max(REPAIR_LIMITS.minPageBytes, Math.ceil(bulkRate() / PAGES_PER_SECOND)),
@@ -204,6 +213,31 @@ export class GroupRepairs {
     );
     await repair.run();
     return { ...tries.done.reduce(sumOf), isWhole, refusals: tries.refusals };
+  }
+
+  /**
+   * A partner that lost data cannot stand in for an absent owner, which may hold the only copy of
+   * an acknowledged write. Declaring that owner dead gives such writes up, but the decisions of a
+   * serial namespace on a lost store need `--forget`.
+   * @throws KvError KV_NOT_READY
+   */
+  #requireIntact(
+    group: RepairGroup,
+    { view, queried, begun }: BegunAttempt,
+    { isEnough }: GroupRepairOptions,
+  ): void {
+    const absent = group.owners.filter((nodeId) => !queried.includes(nodeId));
+    const areDead = absent.every((nodeId) => isDeclaredDead(view.metadata, nodeId));
+    const isSerial = modeOf(view, group) === 'serial';
+    const counts = ({ hasLost, droppedFrame = false }: Begun): boolean =>
+      !hasLost || (areDead && (droppedFrame || !isSerial));
+    const intact = queried.filter((_, place) => counts(begun[place]!));
+    if (absent.length === 0 || isEnough?.(intact) !== false) return;
+    const otherwise = areDead ? 'remove both with --forget' : 'remove it';
+    throw new KvError(
+      'KV_NOT_READY',
+      `an owner lost data while another is down (${this.#away(group, queried)}): bring that one back, or ${otherwise}`,
+    );
   }
 
   /** The share of the maximum rate that the slowest owner allows. */
@@ -334,6 +368,10 @@ export class GroupRepairs {
   }
 }
 
-function holdsSets({ metadata }: ClusterView, { namespace }: RepairGroup): boolean {
-  return metadata.namespaces.some(({ id, mode }) => id === namespace && mode === 'siblings');
+function holdsSets(view: ClusterView, group: RepairGroup): boolean {
+  return modeOf(view, group) === 'siblings';
+}
+
+function modeOf({ metadata }: ClusterView, { namespace }: RepairGroup): string | undefined {
+  return metadata.namespaces.find(({ id }) => id === namespace)?.mode;
 }

@@ -57,6 +57,8 @@ export interface RangeRepairPlan {
  */
 export type RepairStep = 'begin' | 'settle' | 'hash' | 'wait' | 'hints' | 'sync' | 'complete';
 
+export type Begun = Extract<RepairReply, { readonly kind: 'begun' }>;
+
 export interface RangeRepairParts {
   /** Monotonic time. */
   readonly nowMs: () => number;
@@ -77,6 +79,8 @@ export interface RangeRepairParts {
   readonly minRecordBytes?: (() => number) | undefined;
   /** Set for a plan's transfer. */
   readonly sources?: SourcePace | undefined;
+  /** Throws if too few of the partners that replied can vouch for their data. */
+  readonly requireEnough?: ((begun: readonly Begun[]) => void) | undefined;
   /** Set for a serial namespace. */
   readonly handover?: StateHandover | undefined;
   /** Throws if the repair is aborted. Called between slots. */
@@ -125,6 +129,7 @@ export class RangeRepair {
     const startMs = this.#parts.nowMs();
     this.#step('begin');
     const begun = await this.#sendToAll({ kind: 'begin', runs }, 'begun');
+    this.#parts.requireEnough?.(begun);
     this.#hasSpans = begun.map(({ hasSpans }) => hasSpans);
     for (const run of begun.flatMap(({ watermarks: partnerWatermarks }) => partnerWatermarks))
       this.#purgedUpTo.raise(run, run.value);
@@ -134,7 +139,8 @@ export class RangeRepair {
     const lost = begun.flatMap(({ hasLost }, place) => (hasLost ? [place] : []));
     const { handover } = this.#parts;
     if (handover !== undefined) await handover.finishOpen(lost);
-    const search = this.#searchFor([...(this.#plan.gainers ?? []), ...lost]);
+    const emptied = lost.filter((place) => begun[place]!.droppedFrame !== true);
+    const search = this.#searchFor([...(this.#plan.gainers ?? []), ...emptied]);
     const differing = await search.slots(runs);
     if (differing.length > 0) await this.#repairSlots(search, differing);
     this.#requireNoneFull();

@@ -5,20 +5,15 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { slotOf, type Token } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
 import type { EventSink, LivenessService, MetadataService } from '../services.js';
-import { writeWithRetry, type BackgroundStore } from '../store/background-store.js';
+import { writeWithRetry } from '../store/background-store.js';
 import { LOSS_KEY } from '../store/system-keys.js';
 import type { RepairGroup } from './repair-groups.js';
+import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
 
 export interface RecoveryParts {
   readonly ownId: NodeId;
-  readonly store: Pick<BackgroundStore, 'writeSystem'> & {
-    /**
-     * Unix time in milliseconds at which data loss was accepted, if recovery was still incomplete
-     * at startup.
-     */
-    lossMs(): number | undefined;
-  };
+  readonly store: Pick<RepairStore, 'writeSystem' | 'lossMs' | 'droppedFrames'>;
   readonly clock: Clock;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   /** Supplies namespace names and ownership. */
@@ -31,7 +26,7 @@ export interface RecoveryParts {
  * Tracks this node's recovery from data loss, across restarts.
  *
  * Accepting a loss clears all repair times. During recovery, only a repair among all owners sets a
- * range's time, so any range with a time has been restored.
+ * range's time, so any range with a time has been restored. A dropped frame names its slots.
  */
 export class Recovery {
   readonly #parts: RecoveryParts;
@@ -44,25 +39,34 @@ export class Recovery {
 
   /** Whether no data was lost, or recovery has finished. */
   isOver(): boolean {
+    return this.#sinceMs() === undefined;
+  }
+
+  /** Whether no more was lost than the last frame of the log. */
+  lostOnlyFrames(): boolean {
     return this.#lossMs === undefined;
   }
 
   /** Whether any of these slots lost data and has not been restored yet. */
   hasLost(namespace: number, runs: readonly SlotRun[]): boolean {
+    if (this.#parts.store.droppedFrames.touches(namespace, runs)) return true;
     return this.#lossMs !== undefined && this.#parts.times.oldest(namespace, runs) === 0;
   }
 
+  /** Whether this node may lack an acknowledged write or delete of a key. */
+  hasLostKey(namespace: number, token: Token): boolean {
+    if (this.isOver()) return false;
+    const slot = slotOf(token);
+    return this.hasLost(namespace, [{ from: slot, to: slot + 1 }]);
+  }
+
   /**
-   * Whether a key must be read from its other owners because its slot has not been restored.
-   *
-   * This node may lack acknowledged writes, and a lost tombstone may have exposed a deleted value.
-   * If no other owner is alive, only a single-replica read can succeed, and local data is better
-   * than no response.
+   * Whether a request that needs only one replica must go to another owner. If none is alive, local
+   * data is better than no response.
    */
   isReadElsewhere(namespace: number, token: Token): boolean {
     const { ownId, liveness, metadata } = this.#parts;
-    const slot = slotOf(token);
-    if (!this.hasLost(namespace, [{ from: slot, to: slot + 1 }])) return false;
+    if (!this.hasLostKey(namespace, token)) return false;
     const view = metadata.current();
     const found = view?.metadata.namespaces.find(({ id }) => id === namespace);
     if (view === undefined || found === undefined) return false;
@@ -73,13 +77,15 @@ export class Recovery {
 
   /** Reports recovery progress for the given groups; undefined if no recovery is in progress. */
   report(groups: readonly RepairGroup[]): RecoveryReport | undefined {
-    if (this.#lossMs === undefined) return undefined;
+    const sinceMs = this.#sinceMs();
+    if (sinceMs === undefined) return undefined;
     const shared = groups.filter(isShared);
     return {
-      forMs: Math.max(0, this.#parts.clock.wallMs() - this.#lossMs),
+      forMs: Math.max(0, this.#parts.clock.wallMs() - sinceMs),
       ranges: rangesOf(shared),
       back: rangesOf(shared.filter((group) => this.#isBack(group))),
       ...this.#alone(groups),
+      ...(this.#lossMs === undefined && { droppedFrame: true, alone: 0, aloneIn: [] }),
     };
   }
 
@@ -91,6 +97,12 @@ export class Recovery {
     const { store, clock, events } = this.#parts;
     const shared = groups.filter(isShared);
     if (this.isOver() || !shared.every((group) => this.#isBack(group))) return;
+    await store.droppedFrames.forget();
+    if (this.#lossMs === undefined) {
+      const message = 'the ranges of the dropped frame are in sync on all owners';
+      if (shared.length > 0) events.emit({ kind: 'store', severity: 'info', message });
+      return;
+    }
     await writeWithRetry(store, () => [{ type: 'del', key: LOSS_KEY }], clock);
     this.#lossMs = undefined;
     const forGood = lostForGoodText(this.#alone(groups));
@@ -105,6 +117,10 @@ export class Recovery {
     });
   }
 
+  #sinceMs(): number | undefined {
+    return this.#lossMs ?? this.#parts.store.droppedFrames.atMs;
+  }
+
   #alone(groups: readonly RepairGroup[]): Pick<RecoveryReport, 'alone' | 'aloneIn'> {
     const alone = groups.filter((group) => !isShared(group));
     const ids = new Set(alone.map(({ namespace }) => namespace));
@@ -114,7 +130,7 @@ export class Recovery {
   }
 
   #isBack({ namespace, runs }: RepairGroup): boolean {
-    return this.#parts.times.oldest(namespace, runs) > 0;
+    return !this.hasLost(namespace, runs);
   }
 }
 

@@ -249,11 +249,14 @@ export class RepairCycle {
     const { metadata, recovery } = this.#parts;
     if (metadata.current()?.metadata.opened === true)
       await recovery.settle(this.#known.map(({ group }) => group));
+    // No write is acknowledged before the cluster opens.
+    else if (recovery.lostOnlyFrames()) await recovery.settle([]);
     if (recovery.isOver()) return;
-    // Recovery needs all owners, also those that a regular repair leaves to a plan.
+    // Recovery needs all owners, also those that a regular repair leaves to a plan. The ranges of a
+    // dropped frame cost little, so they do not wait for their usual driver.
     for (const progress of this.#known) {
       const { isMoving = false, namespace, runs } = progress.group;
-      if (isMoving && recovery.hasLost(namespace, runs))
+      if ((isMoving || recovery.lostOnlyFrames()) && recovery.hasLost(namespace, runs))
         progress.wantedMs = Math.max(progress.wantedMs, 0);
     }
   }

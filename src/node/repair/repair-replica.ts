@@ -140,11 +140,13 @@ export class RepairReplica {
 
   #begin(namespace: number, runs: readonly SlotRun[]): RepairReply {
     const { boot, store, hasLost, hasHints } = this.#parts;
+    const isLost = hasLost(namespace, runs);
     return {
       kind: 'begun',
       boot,
       watermarks: runs.flatMap((run) => store.watermarks.within(namespace, run)),
-      hasLost: hasLost(namespace, runs),
+      hasLost: isLost,
+      droppedFrame: (isLost && store.lossMs() === undefined) || undefined,
       hasSpans: true,
       hasHints: hasHints(namespace, runs),
     };
@@ -291,6 +293,7 @@ export class RepairReplica {
     if (heldMs > 0) await store.watermarks.raise(namespace, runs, heldMs);
     // The driver sends an age, so the stored time depends only on the local clock.
     await times.note(namespace, runs, Math.floor(hlc.ownMs() - agoMs));
+    store.droppedFrames.markCompared(namespace, runs);
   }
 
   /**

@@ -25,7 +25,6 @@ export interface HandoverScope {
   readonly isTransfer: boolean;
   /** Whether the repair raises the purge watermark. */
   readonly isPurge: boolean;
-  readonly isEnough: ((partners: readonly NodeId[]) => boolean) | undefined;
   /** Throws if the repair is aborted, as `pause` and `pace` do. */
   readonly checkpoint: () => void;
   readonly pause: (delayMs: number) => Promise<void>;

@@ -11,7 +11,7 @@ import { DirtySlotRepair, type MarkedSlots } from './dirty-slot-repair.js';
 import { GroupRepairs, type GroupRepairParts } from './group-repair.js';
 import { HintWait, type HintTraffic } from './hint-wait.js';
 import { purgeOf } from './purge-run.js';
-import { Recovery, type RecoveryParts } from './recovery.js';
+import { Recovery } from './recovery.js';
 import { RepairCycle } from './repair-cycle.js';
 import { RepairJobStore } from './repair-job-store.js';
 import { RepairJobs } from './repair-jobs.js';
@@ -26,7 +26,7 @@ export interface RepairResources {
   readonly env: NodeEnv;
   readonly ownId: NodeId;
   readonly boot: number;
-  readonly store: RepairStore & RecoveryParts['store'];
+  readonly store: RepairStore;
   readonly hashTree: RepairReplicaParts['hashTree'];
   readonly hlc: HlcService;
   readonly metadata: MetadataService;

@@ -49,7 +49,9 @@ export interface ReplicaParts {
   readonly serial?: ((request: SerialRequest, deadlineMs: number, done: Done) => void) | undefined;
   /** This node's time in milliseconds; undefined until its clock is compared with a peer's. */
   readonly nowMs?: (() => number | undefined) | undefined;
-  /** Whether a key must be read from its other owners because this node lost data in its slot. */
+  /** Whether this node lost data in a key's slot, and has not recovered it. */
+  readonly hasLostKey?: ((namespace: number, token: number) => boolean) | undefined;
+  /** Whether it has, and another owner is alive. */
   readonly isReadElsewhere?: ((namespace: number, token: number) => boolean) | undefined;
 }
 
@@ -190,6 +192,10 @@ export class Replica implements ReplicaService {
     const { namespace, key, record, repair, reportsNew } = request;
     const priority = request.background === true ? 'background' : 'live';
     if (priority === 'live') this.#countBytes(record);
+    // Only a client's write needs to be the newest, and sibling sets merge.
+    const isRecovering =
+      this.#parts.hasLostKey?.(namespace, token) === true &&
+      !(repair || priority === 'background' || isSetRecord({ header: record }));
     this.#parts.store.apply(
       { namespace, token, key, record, repair, reportsNew, priority, deadlineMs },
       (outcome) => {
@@ -201,7 +207,7 @@ export class Replica implements ReplicaService {
         else
           done(
             outcome.kind === 'written'
-              ? this.#written(record, outcome.isNew)
+              ? this.#written(record, outcome.isNew, isRecovering)
               : this.#refused(outcome),
           );
       },
@@ -279,10 +285,11 @@ export class Replica implements ReplicaService {
    * Confirms a durable write. The clock merges the timestamp only now, after the store has verified
    * the record.
    */
-  #written(record: Uint8Array, isNew: true | undefined): DataReply {
+  #written(record: Uint8Array, isNew: true | undefined, isRecovering: boolean): DataReply {
     const { hlc } = this.#parts;
     hlc.observe(versionOfRecord(record));
     const stamp = hlc.read();
+    if (isRecovering) return { kind: 'written', stamp, isRecovering };
     return isNew === true ? { kind: 'written', stamp, isNew } : { kind: 'written', stamp };
   }
 
@@ -318,7 +325,9 @@ export class Replica implements ReplicaService {
       return;
     }
     const { namespace, key } = request;
-    if (this.#parts.isReadElsewhere?.(namespace, token) === true) {
+    // The coordinator of a quorum may reach owners that this node takes for down.
+    const refuses = request.needsOne ? this.#parts.isReadElsewhere : this.#parts.hasLostKey;
+    if (refuses?.(namespace, token) === true) {
       const message = 'this node lost data in this range and has not recovered it yet';
       done(failure(new KvError('KV_NOT_READY', message)));
       return;

@@ -10,7 +10,7 @@ import { ballotAt } from './paxos-rules.js';
 
 export interface BallotGateParts {
   readonly hlc: DurableHlc;
-  readonly store: Pick<Store, 'ceilingMs' | 'lossMs'>;
+  readonly store: Pick<Store, 'ceilingMs' | 'lossMs' | 'droppedFrames'>;
   readonly settings: () => ClusterSettings;
 }
 
@@ -60,7 +60,8 @@ export class BallotGate {
    * @throws KvError KV_NOT_READY until the clock has been compared
    */
   lostBelowMs(): number {
-    if (this.#parts.store.lossMs() === undefined) return 0;
+    const { store } = this.#parts;
+    if ((store.lossMs() ?? store.droppedFrames.atMs) === undefined) return 0;
     return (this.#lostBelowMs ??= this.#boundMs());
   }
 

@@ -50,14 +50,6 @@ export class Handover implements StateHandover {
     const isRecovery = isWhole && lost.length > 0;
     this.#isCopied = isTransfer || isRecovery;
     if (!this.#isCopied && !isPurge) return;
-    if (
-      !isWhole &&
-      this.#scope.isEnough?.(partners.filter((nodeId) => !lost.includes(nodeId))) === false
-    )
-      throw new KvError(
-        'KV_NOT_READY',
-        'an owner lost data while another is down: bring that one back, or remove both with --forget',
-      );
     const lostMs = isRecovery ? await this.#waitOutLostBallots(lost) : 0;
     const fenceMs = Math.max(lostMs, isTransfer ? await this.#abovePromisesMs() : 0);
     for (const nodeId of partners)

@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { memberOf } from '../../core/metadata/member-of.js';
+import { isDeclaredDead } from '../../core/rebalance/forgotten.js';
 import {
   proposalBytes,
   type OpenProposal,
@@ -97,7 +97,10 @@ export class Round implements BallotVoters {
             task.fallback === 'carry' ? surviving(voters) : voters,
             (replica) =>
               this.alive[replica] !== true &&
-              isDead(parts.context, voters.plan.replicas[replica]!.nodeId),
+              isDeclaredDead(
+                parts.context.metadata.current()?.metadata,
+                voters.plan.replicas[replica]!.nodeId,
+              ),
           );
     const { plan, requirement, isVoter, preferred } = this.voters;
     const short = findUnavailable(requirement, this.alive);
@@ -387,18 +390,6 @@ export class Round implements BallotVoters {
       done(reply, path);
     };
   }
-}
-
-/** Whether the running plan forgets a node, or removes or replaces it as dead. */
-function isDead({ metadata }: OperationContext, nodeId: NodeId): boolean {
-  const state = metadata.current()?.metadata;
-  if (state?.plan === undefined) return false;
-  if (memberOf(state, nodeId)?.isForgotten === true) return true;
-  return state.plan.changes.some((change) =>
-    change.kind === 'leave'
-      ? change.isDead && change.nodeId === nodeId
-      : change.kind === 'join' && change.replaces === nodeId,
-  );
 }
 
 function statesOf(poll: Poll): readonly (PartitionState | undefined)[] {

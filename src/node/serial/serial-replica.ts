@@ -1,7 +1,7 @@
 import { expected, KvError } from '../../core/errors.js';
 import type { DataReply } from '../../core/messages.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
-import { slotOf, tokenOf } from '../../core/ring/token.js';
+import { tokenOf } from '../../core/ring/token.js';
 import type {
   PartitionRequest,
   SerialReplyBody,
@@ -20,7 +20,7 @@ export interface SerialReplicaParts {
   readonly hlc: HlcService;
   readonly metadata: MetadataService;
   readonly readiness: { failure(): KvError | undefined };
-  readonly recovery: () => Pick<Recovery, 'hasLost'>;
+  readonly recovery: () => Pick<Recovery, 'hasLostKey'>;
   readonly isOwned: (address: PartitionAddress) => boolean;
   readonly lanes: Lanes;
   readonly acceptor: Acceptor;
@@ -162,8 +162,7 @@ export class SerialReplica {
     if (clock.monotonicMs() > deadlineMs)
       return new KvError('KV_READ_TIMEOUT', 'the request timed out waiting for its partition');
     if (isUnanimous === true && kind !== 'fetch') return undefined;
-    const slot = slotOf(token);
-    if (!recovery().hasLost(namespace, [{ from: slot, to: slot + 1 }])) return undefined;
+    if (!recovery().hasLostKey(namespace, token)) return undefined;
     return new KvError(
       'KV_NOT_READY',
       'this node lost data in this range and has not recovered it yet',

@@ -21,6 +21,7 @@ import { CorruptRecords } from './corrupt-records.js';
 import type { SpaceUse } from './disk-reserve.js';
 import { RECORD_INDEXES } from './indexes/record-indexes.js';
 import { KeyCounts } from './key-counts.js';
+import { DroppedFrames } from './loss/dropped-frames.js';
 import { advised, openShard, type ShardParts } from './loss/open-shard.js';
 import { noteRun } from './loss/run-note.js';
 import type {
@@ -79,6 +80,7 @@ interface OpenedShard {
   readonly watermarks: PurgeWatermarks;
   readonly size: RecordBytes;
   readonly counts: KeyCounts;
+  readonly droppedFrames: DroppedFrames;
 }
 
 /** Bytes charged per queued record, in addition to its size. */
@@ -96,6 +98,7 @@ export class Store {
   readonly corruptRecords: CorruptRecords;
   readonly siblings: ShardSiblings;
   readonly counts: KeyCounts;
+  readonly droppedFrames: DroppedFrames;
   readonly #parts: StoreParts;
   readonly #storage: Storage;
   readonly #recovered: RecoveredShard;
@@ -103,6 +106,7 @@ export class Store {
   readonly #reader: StoreReader;
   readonly #options: StorageOptions;
   readonly #size: RecordBytes;
+  #openedSequence = 0;
   #closing = false;
   #indexDamage: KvError | undefined;
   #damageNoted: Promise<void> | undefined;
@@ -118,6 +122,7 @@ export class Store {
     this.watermarks = watermarks;
     this.#size = size;
     this.counts = opened.counts;
+    this.droppedFrames = opened.droppedFrames;
     this.corruptRecords = new CorruptRecords(clock);
     this.siblings = new ShardSiblings(parts.env.random, recovered.siblings);
     const metrics = storeMetrics(parts.env.metrics, {
@@ -194,7 +199,11 @@ export class Store {
           namespace,
         });
       });
-      const store = new Store(parts, storage, { recovered, derivations, watermarks, size, counts });
+      const droppedFrames = await DroppedFrames.read(parts.env);
+      const opened = { recovered, derivations, watermarks, size, counts, droppedFrames };
+      const store = new Store(parts, storage, opened);
+      await droppedFrames.replaceBatch(() => store.reserveCeiling(recovered.ceilingMs));
+      store.#openedSequence = store.sequence();
       await store.#measureLoad();
       return store;
     } catch (error) {
@@ -364,7 +373,7 @@ export class Store {
    * run reported.
    */
   openedSequence(): number {
-    return this.#recovered.markers.last;
+    return this.#openedSequence;
   }
 
   /**

@@ -60,6 +60,7 @@ export function writeDataReply(writer: ProtoWriter, { id, reply }: NumberedReply
       break;
     case 'written':
       writer.bool(14, reply.isNew === true);
+      writer.bool(15, reply.isRecovering === true);
       break;
     case 'corrupt':
       break;
@@ -94,6 +95,7 @@ export function readDataReply(reader: ProtoReader): NumberedReply<DataReply> {
     expiresAtMs: undefined,
     expiredMs: undefined,
     isNew: false,
+    isRecovering: false,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
   return { id: fields.id, reply: replyOf(fields) };
@@ -114,6 +116,7 @@ interface ReplyFields {
   expiresAtMs: number | undefined;
   expiredMs: number | undefined;
   isNew: boolean;
+  isRecovering: boolean;
 }
 
 function readField(reader: ProtoReader, tag: number, fields: ReplyFields): void {
@@ -160,6 +163,9 @@ function readField(reader: ProtoReader, tag: number, fields: ReplyFields): void 
     case 112:
       fields.isNew = reader.bool();
       return;
+    case 120:
+      fields.isRecovering = reader.bool();
+      return;
     default:
       reader.skip(tag);
   }
@@ -169,6 +175,7 @@ function replyOf(fields: ReplyFields): DataReply {
   const kind = KINDS[fields.kind];
   switch (kind) {
     case 'written':
+      if (fields.isRecovering) return { kind, stamp: stampOf(fields), isRecovering: true };
       return fields.isNew
         ? { kind, stamp: stampOf(fields), isNew: true }
         : { kind, stamp: stampOf(fields) };

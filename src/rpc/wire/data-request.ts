@@ -53,6 +53,7 @@ export function writeDataRequest(
   }
   if (targets !== undefined) for (const target of targets) writeTarget(writer, target);
   if (request.kind === 'write') writer.bool(12, request.reportsNew === true);
+  if (request.kind === 'read') writer.bool(13, request.needsOne === true);
   writer.end(start);
 }
 
@@ -92,6 +93,7 @@ export function readDataRequest(reader: ProtoReader): NumberedRequest<DataReques
     expiredMs: undefined,
     targets: undefined,
     reportsNew: false,
+    needsOne: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
   const { id, remainingMs, targets } = fields;
@@ -127,6 +129,7 @@ interface OpFields {
   expiredMs: number | undefined;
   targets: NumberedTarget[] | undefined;
   reportsNew: boolean;
+  needsOne: true | undefined;
 }
 
 function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
@@ -168,13 +171,16 @@ function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
     case 96:
       fields.reportsNew = reader.bool();
       return;
+    case 104:
+      fields.needsOne = reader.bool() || undefined;
+      return;
     default:
       reader.skip(tag);
   }
 }
 
 function requestOf(fields: OpFields): DataRequest {
-  const { kind, epoch, namespace, key, record, stamp, skipsCache, expiredMs } = fields;
+  const { kind, epoch, namespace, key, record, stamp, skipsCache, expiredMs, needsOne } = fields;
   if (kind === REPAIR && record.length === 0) return { kind: 'discard', epoch, namespace, key };
   if (kind === ASSIGN) return { kind: 'assign', epoch, namespace, key, write: record };
   if (kind === SERIAL)
@@ -193,5 +199,5 @@ function requestOf(fields: OpFields): DataRequest {
     throw new BadFrame(`a request of unknown kind ${kind}`);
   if (stamp === undefined) throw new BadFrame('a read without a timestamp');
   const mode = kind === READ_VALUE ? 'value' : 'digest';
-  return { kind: 'read', epoch, namespace, key, mode, stamp, skipsCache, expiredMs };
+  return { kind: 'read', epoch, namespace, key, mode, stamp, skipsCache, expiredMs, needsOne };
 }

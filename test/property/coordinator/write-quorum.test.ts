@@ -1,10 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { QuorumGroup, Requirement } from '../../../src/node/coordinator/requirement.js';
-import { WriteQuorum, type ReplicaWriteState } from '../../../src/node/coordinator/write-quorum.js';
+import {
+  holdsWrite,
+  WriteQuorum,
+  type ReplicaWriteState,
+} from '../../../src/node/coordinator/write-quorum.js';
 import { arbitraryRequirement } from '../../support/coordinator/arbitrary-quorums.js';
 
-type Settled = Extract<ReplicaWriteState, 'confirmed' | 'superseded' | 'failed'>;
+type Settled = Extract<ReplicaWriteState, 'confirmed' | 'stored' | 'superseded' | 'failed'>;
 
 const schedules = fc.integer({ min: 1, max: 6 }).chain((replicas) =>
   fc.record({
@@ -15,7 +19,7 @@ const schedules = fc.integer({ min: 1, max: 6 }).chain((replicas) =>
       Array.from({ length: replicas }, (_, i) => i),
       { minLength: 0, maxLength: replicas },
     ),
-    fates: fc.array(fc.constantFrom<Settled>('confirmed', 'superseded', 'failed'), {
+    fates: fc.array(fc.constantFrom<Settled>('confirmed', 'stored', 'superseded', 'failed'), {
       minLength: replicas,
       maxLength: replicas,
     }),
@@ -39,7 +43,10 @@ function reachable(
         return state === 'confirmed' || (at >= 0 && ((bits >> at) & 1) === 1) ? [i] : [];
       }),
     );
-    if (groups.every((group) => isMet(group, holders))) return true;
+    const has = (member: number): boolean => holders.has(member) || states[member] === 'stored';
+    const isStored = ({ members, needed }: QuorumGroup): boolean =>
+      needed === 1 ? members.some(has) : members.every(has);
+    if (groups.every((group) => isMet(group, holders) || isStored(group))) return true;
   }
   return false;
 }
@@ -85,7 +92,7 @@ describe('a write quorum', () => {
           quorum.settle(replica, fates[replica]!);
           if (acknowledged) expect(quorum.verdict()).toBe('acknowledged');
           acknowledged = quorum.verdict() === 'acknowledged';
-          const confirmed = quorum.states.filter((state) => state === 'confirmed').length;
+          const confirmed = quorum.states.filter(holdsWrite).length;
           if (acknowledged)
             expect(confirmed).toBeGreaterThanOrEqual(
               Math.max(...requirement.groups.map(({ needed }) => needed)),

@@ -61,6 +61,7 @@ export const dataRequests: fc.Arbitrary<DataRequest> = fc.oneof(
     mode: fc.constantFrom('value' as const, 'digest' as const),
     stamp: stamps,
     skipsCache: flag,
+    needsOne: flag,
   }),
   fc.record({
     kind: fc.constant('discard' as const),
@@ -83,6 +84,11 @@ const codes = fc.constantFrom(...(Object.keys(ERRORS) as ErrorCode[]));
 /** Replies from replicas. */
 export const dataReplies: fc.Arbitrary<DataReply> = fc.oneof(
   fc.record({ kind: fc.constant('written' as const), stamp: stamps }),
+  fc.record({
+    kind: fc.constant('written' as const),
+    stamp: stamps,
+    isRecovering: fc.constant(true as const),
+  }),
   fc.record({
     kind: fc.constant('written' as const),
     stamp: stamps,

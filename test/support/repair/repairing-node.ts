@@ -113,7 +113,7 @@ export class RepairingNode {
       }),
       recovery: new Recovery({
         ...shared,
-        store: { writeSystem: store.writeSystem.bind(store), lossMs: () => undefined },
+        store,
       }),
     });
     this.marked = new DirtySlotRepair({ ...shared, repairs, marks: () => this.marks });

@@ -624,6 +624,8 @@ export interface Recovery {
   /** Ranges with no other replica, and their namespaces. */
   readonly alone: number;
   readonly aloneIn: readonly string[];
+  /** The node accepted no loss, and only dropped the last frame of its log. */
+  readonly droppedFrame?: boolean | undefined;
 }
 
 /** The hints that one node stores for another. */
@@ -5974,7 +5976,7 @@ export const Damage: MessageFns<Damage> = {
 };
 
 function createBaseRecovery(): Recovery {
-  return { forMs: 0, ranges: 0, back: 0, alone: 0, aloneIn: [] };
+  return { forMs: 0, ranges: 0, back: 0, alone: 0, aloneIn: [], droppedFrame: undefined };
 }
 
 export const Recovery: MessageFns<Recovery> = {
@@ -5993,6 +5995,9 @@ export const Recovery: MessageFns<Recovery> = {
     }
     for (const v of message.aloneIn) {
       writer.uint32(42).string(v!);
+    }
+    if (message.droppedFrame !== undefined) {
+      writer.uint32(48).bool(message.droppedFrame);
     }
     return writer;
   },
@@ -6048,6 +6053,14 @@ export const Recovery: MessageFns<Recovery> = {
             }
 
             message.aloneIn.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.droppedFrame = reader.bool();
             continue;
           }
         }

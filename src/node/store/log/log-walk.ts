@@ -1,10 +1,11 @@
 import type { LogFile, LogFolder } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { frameEntries, type Frame } from './frame.js';
+import { noteDroppedFrame, type DroppedFramesEnv } from '../loss/dropped-frames.js';
+import { FRAME_HEADER, frameEntries, readFrameHeader, type Frame } from './frame.js';
 import { isWholeValue } from './record-keys.js';
 import type { LogEnd } from './record-log.js';
 import { holdName, holdsIn, type PersistedHold } from './segment-holds.js';
-import { SegmentReader } from './segment-reader.js';
+import { BLOCK_BYTES, SegmentReader } from './segment-reader.js';
 import {
   decodeSegmentHeader,
   keyFileName,
@@ -98,6 +99,7 @@ export class SegmentFiles {
 }
 
 export interface WalkSteps {
+  readonly env: DroppedFramesEnv;
   /** The last frame applied to the index. It was durable, so the log must contain it. */
   readonly knownNumber: number;
   /** Called when the walk first enters a segment. */
@@ -110,8 +112,8 @@ export interface WalkSteps {
 
 /**
  * Walks the frames from a position to the end of the log, and makes the tail durable. It truncates
- * a frame torn by a crash. It also rewrites the last intact frame, whose pages may be only in
- * memory after a failed sync.
+ * a bad last frame, and notes its slots first. It also rewrites the last intact frame, whose pages
+ * may be only in memory after a failed sync.
  *
  * Each frame is written only after the previous one is durable. Only the last frame can therefore
  * be torn, and an intact frame after a bad one means damage. The last frame is applied after its
@@ -170,6 +172,7 @@ export async function walkLog(
     await writeAgain(segments, readerOfLast, last);
     await steps.apply(last, readerOfLast);
   }
+  if (steps.acceptsLoss !== true) await noteTail(segments, end, steps.env);
   await cutBehind(segments, end);
   return end;
 }
@@ -232,6 +235,33 @@ async function writeAgain(
 ): Promise<void> {
   const bytes = await reader.bytes(position, end - position);
   await files.write(segmentName(segment), position, bytes);
+}
+
+/** Notes what follows the end of the log, unless it cannot have been acknowledged. */
+async function noteTail(segments: SegmentFiles, end: LogEnd, env: DroppedFramesEnv): Promise<void> {
+  for (const [number, length] of segments.lengths) {
+    const position = number === end.segment ? end.position : SEGMENT_HEADER;
+    if (number < end.segment || length <= position) continue;
+    const reader = await segments.open(number);
+    const frame = await reader?.frameAt(position);
+    if (frame !== undefined && frame.end >= length) await noteDroppedFrame(env, frame);
+    else if (reader === undefined || !(await endsInDirectory(reader, position, length)))
+      await noteDroppedFrame(env, 'unreadable');
+  }
+}
+
+/**
+ * Whether the file ends on a block boundary within a frame's header or directory. An interrupted
+ * write leaves that, while damage in place does not shorten a file.
+ */
+async function endsInDirectory(
+  reader: SegmentReader,
+  position: number,
+  length: number,
+): Promise<boolean> {
+  const header = readFrameHeader(await reader.bytes(position, FRAME_HEADER));
+  const directoryEnd = position + FRAME_HEADER + (header?.directoryBytes ?? 0);
+  return length % BLOCK_BYTES === 0 && length < directoryEnd;
 }
 
 async function cutBehind(segments: SegmentFiles, { segment, position }: LogEnd): Promise<void> {

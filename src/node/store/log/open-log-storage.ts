@@ -197,6 +197,7 @@ async function recover(
   const table = SegmentTable.decode(checkpoint.table);
   const replay = new Replay(index, table);
   const end = await walkLog(segments, checkpoint, {
+    env: parts.env,
     knownNumber: Math.max(knownNumber, checkpoint.number),
     entered: (id) => table.add(id, SEGMENT_HEADER),
     acceptsLoss: parts.acceptsLoss,

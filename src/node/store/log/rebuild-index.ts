@@ -48,6 +48,7 @@ export async function rebuildIndex(parts: RebuildParts): Promise<RebuiltIndex> {
   const { first, older: needed } = await findNewest(segments, acceptsLoss);
   const from = { segment: first.segment, position: SEGMENT_HEADER, number: first.number - 1 };
   const end = await walkLog(segments, from, {
+    env: parts.env,
     knownNumber: 0,
     acceptsLoss,
     entered: () => undefined,

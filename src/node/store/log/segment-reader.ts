@@ -13,7 +13,7 @@ import { keyFileName, SEGMENT_HEADER, segmentName, type SegmentId } from './segm
 
 /** Bytes per read. */
 const WINDOW_BYTES = 256 * 1024;
-const BLOCK_BYTES = 4096;
+export const BLOCK_BYTES = 4096;
 
 type Files = Pick<LogFolder, 'read'>;
 

@@ -3,11 +3,13 @@ import type { MetadataChange } from '../../../../src/core/metadata/cluster-metad
 import { eachTurn } from '../../../../src/host/turn.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { Recovery } from '../../../../src/node/repair/recovery.js';
+import { DroppedFrames } from '../../../../src/node/store/loss/dropped-frames.js';
+import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 import { after, clusterOfSize, idOf, nodeOf } from '../../../support/metadata/states.js';
 
-it('the last live replica serves reads while an empty node replaces the dead one', () => {
+it('the last live replica serves reads while an empty node replaces the dead one', async () => {
   const before = after(clusterOfSize(2), { kind: 'open' });
   const replaces = idOf(2);
   const tokens = before.members.find(({ nodeId }) => nodeId === replaces)?.tokens ?? [];
@@ -18,10 +20,12 @@ it('the last live replica serves reads while an empty node replaces the dead one
   ];
   const view = clusterViewOf(changes.reduce((state, change) => after(state, change), before));
   const down = new Set([replaces]);
+  const clock = new SimProcess('n1', new Scheduler(eachTurn));
+  const droppedFrames = await DroppedFrames.read({ disk: new MemoryDisk(), clock });
   const recovery = new Recovery({
     ownId: idOf(1),
-    store: { lossMs: () => 1, writeSystem: () => undefined },
-    clock: new SimProcess('n1', new Scheduler(eachTurn)),
+    store: { lossMs: () => 1, droppedFrames, writeSystem: () => undefined },
+    clock,
     liveness: { stateOf: (nodeId) => (down.has(nodeId) ? 'down' : 'up') },
     metadata: { current: () => view },
     times: { oldest: () => 0 },

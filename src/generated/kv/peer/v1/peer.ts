@@ -189,7 +189,11 @@ export interface DataOp {
    */
   readonly targets: readonly ForwardTarget[];
   /** For a write: asks for `is_new` in the reply. Nodes below wire version 5 ignore it. */
-  readonly reportsNew?: boolean | undefined;
+  readonly reportsNew?:
+    | boolean
+    | undefined;
+  /** For a read: its level needs one replica, so a recovering one may serve it as a last resort. */
+  readonly needsOne?: boolean | undefined;
 }
 
 export interface ForwardTarget {
@@ -222,7 +226,11 @@ export interface DataReply {
     | number
     | undefined;
   /** For a write with `reports_new`: until this write, the replica had only older versions. */
-  readonly isNew?: boolean | undefined;
+  readonly isNew?:
+    | boolean
+    | undefined;
+  /** For a write: the replica stored it, but may have lost a newer version. */
+  readonly isRecovering?: boolean | undefined;
 }
 
 /** Has the same structure as DataFrame. */
@@ -628,6 +636,8 @@ export interface RepairBegun {
   readonly hasSpans: boolean;
   /** The owner is sending hints to an owner of these slots, or is receiving hints. */
   readonly hasHints: boolean;
+  /** With `has_lost`: the owner only dropped the last frame of its log. */
+  readonly droppedFrame?: boolean | undefined;
 }
 
 /** Purges tombstones up to these watermarks. */
@@ -1244,6 +1254,7 @@ function createBaseDataOp(): DataOp {
     expiredMs: undefined,
     targets: [],
     reportsNew: undefined,
+    needsOne: undefined,
   };
 }
 
@@ -1284,6 +1295,9 @@ export const DataOp: MessageFns<DataOp> = {
     }
     if (message.reportsNew !== undefined) {
       writer.uint32(96).bool(message.reportsNew);
+    }
+    if (message.needsOne !== undefined) {
+      writer.uint32(104).bool(message.needsOne);
     }
     return writer;
   },
@@ -1397,6 +1411,14 @@ export const DataOp: MessageFns<DataOp> = {
             message.reportsNew = reader.bool();
             continue;
           }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.needsOne = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1494,6 +1516,7 @@ function createBaseDataReply(): DataReply {
     expiresAtMs: undefined,
     expiredMs: undefined,
     isNew: undefined,
+    isRecovering: undefined,
   };
 }
 
@@ -1540,6 +1563,9 @@ export const DataReply: MessageFns<DataReply> = {
     }
     if (message.isNew !== undefined) {
       writer.uint32(112).bool(message.isNew);
+    }
+    if (message.isRecovering !== undefined) {
+      writer.uint32(120).bool(message.isRecovering);
     }
     return writer;
   },
@@ -1667,6 +1693,14 @@ export const DataReply: MessageFns<DataReply> = {
             }
 
             message.isNew = reader.bool();
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.isRecovering = reader.bool();
             continue;
           }
         }
@@ -5247,7 +5281,7 @@ export const RepairBegin: MessageFns<RepairBegin> = {
 };
 
 function createBaseRepairBegun(): RepairBegun {
-  return { boot: 0, floors: [], hasLost: false, hasSpans: false, hasHints: false };
+  return { boot: 0, floors: [], hasLost: false, hasSpans: false, hasHints: false, droppedFrame: undefined };
 }
 
 export const RepairBegun: MessageFns<RepairBegun> = {
@@ -5266,6 +5300,9 @@ export const RepairBegun: MessageFns<RepairBegun> = {
     }
     if (message.hasHints !== false) {
       writer.uint32(40).bool(message.hasHints);
+    }
+    if (message.droppedFrame !== undefined) {
+      writer.uint32(48).bool(message.droppedFrame);
     }
     return writer;
   },
@@ -5321,6 +5358,14 @@ export const RepairBegun: MessageFns<RepairBegun> = {
             }
 
             message.hasHints = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.droppedFrame = reader.bool();
             continue;
           }
         }

@@ -25,7 +25,9 @@ const ALL_KEYS = new KeyRanges([{ gte: NO_VALUE, lt: Uint8Array.of(0xff, 0xff, 0
 const RANGES_IN_ORDER = [...RECORD_RANGES].sort((a, b) => compareBytes(a.gte, b.gte));
 
 export interface RebuildParts {
-  readonly env: ProgressEnv & { readonly disk: Pick<Disk, 'freeBytes'> };
+  readonly env: ProgressEnv & {
+    readonly disk: Pick<Disk, 'freeBytes' | 'readFile' | 'replaceFile'>;
+  };
   readonly index: Storage;
   readonly segments: SegmentFiles;
   /** The memory for sorting and merging. */
