@@ -6,6 +6,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
+import { LIMIT_PROBE_MS } from '../core/rate-limit.js';
 import { partitionOf } from '../core/ring/token.js';
 import type { Clock, Timer } from '../env/clock.js';
 import { formatAddress } from '../stdx/address.js';
@@ -58,6 +59,7 @@ interface HeldOperation {
 interface Place extends Linked<Place> {
   readonly operation: HeldOperation;
   readonly timer: Timer;
+  readonly list: LinkedList<Place>;
 }
 
 /** What all gates of a client share. */
@@ -107,16 +109,22 @@ export class LimitGates {
  * A queue in front of one limit. It is shut for the time that the last refusal named. Otherwise it
  * lets `width` operations through at once, so each pause costs at most that many refusals.
  *
+ * While it is shut, its first operation probes once a second whether the limit has changed.
+ *
  * Where many clients share a low limit, even one operation at a time is too many. So the gate also
  * leaves a gap between operations, which settles near this client's share of the limit.
  */
 export class LimitGate {
   readonly #shared: Shared;
   readonly #name: string;
+  /** A refused probe keeps its turn here. */
+  readonly #probed = new LinkedList<Place>();
   readonly #refused = new LinkedList<Place>();
   readonly #unsent = new LinkedList<Place>();
   #refusal: KvError;
   #opensMs = -Infinity;
+  #probeDueMs = -Infinity;
+  #probe: 'sent' | 'refused' | undefined;
   #width = 2 * FIRST_WIDTH;
   /** Pauses since the node last admitted an operation. */
   #pauses = 0;
@@ -146,6 +154,8 @@ export class LimitGate {
     // Other clients took the tokens that the last pause waited for, so the gate asks less often.
     const extraMs = Math.min(EXTRA_MAX_MS, EXTRA_MS * (2 ** (this.#pauses - 1) - 1));
     this.#opensMs = nowMs + Math.max(1, refusal.retryAfterMs ?? 0) + extraMs;
+    this.#probeDueMs = nowMs + LIMIT_PROBE_MS;
+    if (this.#probe === 'sent') this.#probe = 'refused';
     this.#refusal = refusal;
     this.#stopTimer();
   }
@@ -161,14 +171,17 @@ export class LimitGate {
     const hasRoom =
       shared.operations < LIMITS.clientQueuedOperations &&
       shared.bytes + bytes <= LIMITS.clientQueuedBytes;
+    const behind = operation.wasRefused ? this.#refused : this.#unsent;
+    const list = this.#probe === 'refused' ? this.#probed : behind;
+    if (this.#probe === 'refused') this.#probe = undefined;
     let place: Place | undefined;
     if (hasRoom && Math.max(nowMs, this.#opensMs) < operation.untilMs) {
       const timer = shared.clock.after(Math.min(operation.untilMs - nowMs, TIMER_MAX_MS), () => {
         withdraw();
         operation.onEnd(this.#expired());
       });
-      place = { operation, timer, previous: undefined, next: undefined };
-      this.#listOf(operation).add(place);
+      place = { operation, timer, list, previous: undefined, next: undefined };
+      list.add(place);
       shared.operations += 1;
       shared.bytes += bytes;
     }
@@ -185,6 +198,11 @@ export class LimitGate {
     const code = reply instanceof KvError ? reply.code : undefined;
     this.#inFlight -= 1;
     if (code !== 'KV_RATE_LIMITED') {
+      if (this.#probe === 'sent') {
+        this.#probe = undefined;
+        this.#opensMs = -Infinity;
+        this.#stopTimer();
+      }
       this.#width = Math.min(MAX_WIDTH, this.#width + WIDENING);
       this.#pauses = 0;
       this.#admitted += 1;
@@ -197,7 +215,7 @@ export class LimitGate {
 
   /** Lets every operation choose its node again, or end if the client is closed. */
   dissolve(): void {
-    const places = [...this.#refused.toArray(), ...this.#unsent.toArray()];
+    const places = [this.#probed, this.#refused, this.#unsent].flatMap((list) => list.toArray());
     for (const place of places) this.#remove(place);
     this.#forget();
     for (const { operation } of places) operation.onEnd('dissolved');
@@ -212,6 +230,8 @@ export class LimitGate {
       if (this.#inFlight >= this.#width || nowMs < this.#dueMs(next)) break;
       this.#remove(next);
       this.#passedMs = nowMs;
+      this.#probeDueMs = nowMs + LIMIT_PROBE_MS;
+      if (nowMs < this.#opensMs) this.#probe = 'sent';
       this.#inFlight += 1;
       next.operation.onEnd('passed');
     }
@@ -237,20 +257,16 @@ export class LimitGate {
   /** A gate whose operations have waited long shortens its gap, so that no client starves. */
   #dueMs({ operation }: Place): number {
     const gapMs = Math.min(this.#gapMs, (operation.untilMs - this.#passedMs) * LEFT_SHARE);
-    return Math.max(this.#opensMs, this.#passedMs + gapMs);
+    return Math.max(Math.min(this.#opensMs, this.#probeDueMs), this.#passedMs + gapMs);
   }
 
   #next(): Place | undefined {
-    return this.#refused.first ?? this.#unsent.first;
-  }
-
-  #listOf({ wasRefused }: HeldOperation): LinkedList<Place> {
-    return wasRefused ? this.#refused : this.#unsent;
+    return this.#probed.first ?? this.#refused.first ?? this.#unsent.first;
   }
 
   #remove(place: Place): void {
     place.timer.cancel();
-    this.#listOf(place.operation).delete(place);
+    place.list.delete(place);
     this.#shared.operations -= 1;
     this.#shared.bytes -= payloadBytes(place.operation.request);
   }

@@ -1,5 +1,6 @@
 import { KvError, type ErrorCode } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import { LIMIT_PROBE_MS } from '../core/rate-limit.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { Version } from '../core/version/version.js';
 import { pause } from '../env/pause.js';
@@ -71,7 +72,11 @@ export async function fetchPage(
       while (page instanceof KvError && page.code === 'KV_RATE_LIMITED') {
         const waitMs = Math.max(1, page.retryAfterMs ?? 0);
         if (!source.waitsForLimits || leftMs() < waitMs + SHORTEST_ATTEMPT_MS) throw page;
-        await pause(clock, waitMs, signal ?? new AbortController().signal);
+        await pause(
+          clock,
+          Math.min(waitMs, LIMIT_PROBE_MS),
+          signal ?? new AbortController().signal,
+        );
         page = await send();
       }
       if (!(page instanceof KvError)) return page;

@@ -20,6 +20,8 @@ const PERIODS = new Map([
   ['m', 60_000],
   ['h', 3_600_000],
 ]);
+/** A call that waits for a limit tries again this often, because the limit may have been raised. */
+export const LIMIT_PROBE_MS = 1_000;
 export const RATE_COUNT_MAX = 1_000_000_000;
 
 /** Parses `2000/s`, `100/m` or `5/h`. Returns undefined for other text, and for a count of 0. */

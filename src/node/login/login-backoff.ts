@@ -1,4 +1,5 @@
 import type { KvError } from '../../core/errors.js';
+import { LIMIT_PROBE_MS } from '../../core/rate-limit.js';
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
 
@@ -19,6 +20,8 @@ export function loginBackoffMs(
   { retries, deadlineMs }: RetryProgress,
 ): number | undefined {
   const boundMs = Math.min(BACKOFF_MS.max, BACKOFF_MS.first * 2 ** retries);
-  const delayMs = retryAfterMs + (boundMs / 2) * (1 + random.nextFloat());
-  return clock.monotonicMs() + delayMs + ATTEMPT_MS_MIN > deadlineMs ? undefined : delayMs;
+  const backoffMs = (boundMs / 2) * (1 + random.nextFloat());
+  if (clock.monotonicMs() + retryAfterMs + backoffMs + ATTEMPT_MS_MIN > deadlineMs)
+    return undefined;
+  return Math.min(retryAfterMs, LIMIT_PROBE_MS) + backoffMs;
 }

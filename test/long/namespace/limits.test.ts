@@ -161,3 +161,23 @@ it('a hot hash tag holds an eighth of the queue, and other keys pass', async () 
   );
   expect(await cluster.run(put('{hot}again'))).toBe('ok');
 });
+
+it.each(['limit', 'keyLimit'] as const)(
+  'waiting calls go on when the %s is raised',
+  async (which) => {
+    const name = which.toLowerCase();
+    await create(name, { [which]: { count: 1, periodMs: 60_000 } });
+    const { client } = cluster.client(name, { endpoints: [clientAddressOf('n1')], routing: 'any' });
+    const options = { namespace: name, timeoutMs: 120_000 };
+    await cluster.run(client.put('{t}', 'v', options));
+    const waiting = Promise.all([
+      client.put('{t}', 'w', options),
+      client.scan({ tag: 't', ...options }).count(),
+    ]);
+    await cluster.scheduler.advance(2_500);
+    await cluster.run(change({ ...ALTER, name, [which]: perSecond(100) }));
+    const raisedMs = cluster.scheduler.nowMs();
+    await cluster.run(waiting);
+    expect(cluster.scheduler.nowMs() - raisedMs).toBeLessThan(1_500);
+  },
+);

@@ -86,3 +86,19 @@ it('held operations move on when their node stops', async () => {
   const puts = Array.from({ length: 100 }, () => nodes.client.put('hot', 'v'));
   expect(await nodes.end(Promise.all(puts))).toHaveLength(100);
 });
+
+it('one held operation a second tests the limit, and all go on in order once it is lifted', async () => {
+  const written: string[] = [];
+  const nodes: ScriptedNodes = new ScriptedNodes((received) => {
+    if (nodes.scheduler.nowMs() < 7_500) return refusal(60_000 - nodes.scheduler.nowMs());
+    written.push(utf8Decode(received.request.key));
+    return acknowledged(received);
+  });
+  const keys = Array.from({ length: 20 }, (_, i) => `{hot}${i}`);
+  await nodes.end(
+    Promise.all(keys.map((key) => nodes.client.put(key, 'v', { timeoutMs: 120_000 }))),
+  );
+  expect(nodes.scheduler.nowMs()).toBeLessThan(8_500);
+  expect(nodes.client.stats().rateLimited).toBe(20 + 7);
+  expect(written).toEqual(keys);
+});
