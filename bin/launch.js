@@ -20,6 +20,8 @@ exports.launch = function launch(main) {
   process.once('beforeExit', unsettled);
   void main().then(() => {
     process.off('beforeExit', unsettled);
+    // The channel to a supervisor would keep a finished command running.
+    process.channel?.unref();
     const timer = setInterval(() => {
       if (onlyDialsRemain(process.getActiveResourcesInfo())) process.exit();
     }, DIAL_CHECK_MS);

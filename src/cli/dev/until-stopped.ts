@@ -9,7 +9,7 @@ export interface StopHandlers {
   readonly force: () => void;
   /** Whether shutdown has started without a signal. */
   readonly isStopping?: (() => boolean) | undefined;
-  /** Also stop when the parent npm process is gone, because a killed npm cannot forward signals. */
+  /** Also stop when the parent, npm or a supervisor, is gone, because a killed one cannot forward signals. */
   readonly withParent: boolean;
 }
 
@@ -24,7 +24,11 @@ export function onStopSignals({ stop, force, isStopping, withParent }: StopHandl
     } else if (performance.now() - (stoppedAtMs ?? -Infinity) > SAME_SIGNAL_MS) force();
   };
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal);
-  if (!withParent || process.env['npm_lifecycle_event'] === undefined) return;
+  if (!withParent) return;
+  process.once('disconnect', () => {
+    if (!hasBegun()) onSignal();
+  });
+  if (process.env['npm_lifecycle_event'] === undefined) return;
   const parent = process.ppid;
   setInterval(() => {
     if (process.ppid !== parent && !hasBegun()) onSignal();

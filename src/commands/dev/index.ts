@@ -16,6 +16,7 @@ import { adviceLines } from '../../cli/output/lines.js';
 import { statusFacts } from '../../cli/output/results.js';
 import { loadTls } from '../../cli/security/load-login.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { leaveClusterWorker } from '../../host/supervised.js';
 
 const TICK_MS = 1_000;
 
@@ -58,6 +59,7 @@ If the local cluster is already running, this command opens its dashboard and le
   #supervisor: Supervisor | undefined;
 
   async run(): Promise<void> {
+    await leaveClusterWorker();
     const { flags } = await this.parse(Dev);
     const { nodes, fresh, secure, router, dashboard } = flags;
     const wanted: DevRequest = {

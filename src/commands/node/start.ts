@@ -4,6 +4,7 @@ import { confirmByName, hasUser } from '../../cli/confirm.js';
 import { CONFIG_FLAG, nodeFlags, settingsOf } from '../../cli/node/node-flags.js';
 import { startAgain } from '../../cli/node/start-again.js';
 import { terminalText } from '../../cli/output/terminal-text.js';
+import { leaveClusterWorker } from '../../host/supervised.js';
 
 /** Runs a storage node in this process until a signal stops it. */
 export default class NodeStart extends BaseCommand {
@@ -49,6 +50,7 @@ SIGTERM or SIGINT drains and stops the node; a second signal stops it immediatel
   };
 
   async run(): Promise<void> {
+    await leaveClusterWorker();
     const { flags } = await this.parse(NodeStart);
     const { runNode } = await import('../../node/io/run-node.js');
     const end = await runNode({

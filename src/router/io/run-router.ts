@@ -5,6 +5,7 @@ import { asKvError, type KvError } from '../../core/errors.js';
 import type { OperationView } from '../../core/views/node-views.js';
 import type { RouterReport } from '../../core/views/router-views.js';
 import { isWildcard, type HostPort } from '../../host/host-port.js';
+import { leaveClusterWorker } from '../../host/supervised.js';
 import { listenHttp, type HttpListener } from '../../node/io/http/http-server.js';
 import { PrometheusMetrics } from '../../node/io/metrics/prometheus-metrics.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../node/io/process/daemon.js';
@@ -16,7 +17,7 @@ import { formatAddress } from '../../stdx/address.js';
 import { Deferred } from '../../stdx/deferred.js';
 import type { RouterConfig } from './router-settings.js';
 import type { WorkerStatus } from './router-worker.js';
-import { WorkerPool } from './worker-pool.js';
+import { WORKER_MARK, WorkerPool } from './worker-pool.js';
 import { runWorkerProcess } from './worker-process.js';
 import { OwnWorker, type Workers } from './workers.js';
 
@@ -42,11 +43,13 @@ export interface RouterFacts {
  */
 export async function runRouter(options: RunRouterOptions): Promise<DaemonEnd> {
   tuneHeap();
-  if (cluster.isWorker) {
+  if (cluster.isWorker && process.env[WORKER_MARK] !== undefined) {
     await runWorkerProcess();
     return { kind: 'drained' };
   }
   const config = options.config();
+  // A single worker stays, so that a supervisor's instances can share their ports.
+  if (config.workers > 1) await leaveClusterWorker();
   const log = PinoLogger.create(logStream(config.logFormat), config.logLevel, 'router');
   const primary = new Primary(config, log, options.release);
   reloadAtHangup(log, () => {

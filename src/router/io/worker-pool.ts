@@ -33,6 +33,9 @@ interface Member {
   scrape?: Deferred<void> | undefined;
 }
 
+/** The variable that tells a router's workers from those of a supervisor, such as pm2. */
+export const WORKER_MARK = '_KV_ROUTER_WORKER';
+
 const TICK_MS = 1_000;
 /** A worker that is silent for this many ticks does not count, and is then replaced. */
 const SILENT_TICKS = { ignored: 10, killed: 60 };
@@ -242,7 +245,7 @@ export class WorkerPool implements Workers {
 function systemEnv(): PoolEnv {
   // The default on Windows leaves the choice to the system, which favours a few workers.
   cluster.schedulingPolicy = cluster.SCHED_RR;
-  return { clock: new SystemClock(), fork: () => cluster.fork() };
+  return { clock: new SystemClock(), fork: () => cluster.fork({ [WORKER_MARK]: '1' }) };
 }
 
 function send({ worker }: Member, message: ToWorker): void {
