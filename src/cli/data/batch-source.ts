@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
-import { listColumns } from './columns.js';
+import { findColumn, listColumns } from './columns.js';
+import type { CsvOptions } from './csv-layout.js';
 import { openCsv } from './csv-table.js';
 import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
@@ -12,6 +13,7 @@ import type { Table } from './table.js';
 
 /** The end of a row that `kv export --no-header` wrote as CSV. */
 const EXPORTED_ROW = /,(?:utf8|base64),(?:(?:utf8|base64),[^,]*,$|,,"\[)/;
+const TITLE_LINES_MAX = 60;
 const AS_JSON = 'write JSON lines such as {"key":"a"}';
 
 /** The lines of a batch. */
@@ -32,29 +34,41 @@ export async function openBatch(input: Input, takesKeys: boolean): Promise<Batch
     const rows = splitRows(input, new JsonSplitter(wrapper ? 'json' : format, wrapper));
     return { rows, fieldsOf: (row) => jsonFields(input, row) };
   }
-  const separator = tableSeparator(input, /^\s*([^\r\n]*)/.exec(head)?.[1] ?? '');
-  if (separator !== undefined) {
-    const headerLine = head.slice(0, head.search(/\S/)).split(/\r\n?|\n/).length;
-    return await openCsv(input, { separator, headerLine, keepTotals: true }, ['key']);
-  }
+  const header = findHeader(input, head.split(/\r\n?|\n/));
+  if (header !== undefined) return await openCsv(input, { keepTotals: true, ...header }, undefined);
   if (takesKeys || head.trim() === '') return { rows: keyRows(input), fieldsOf: keyFields };
   const message = `${input.name} is not JSON Lines: write lines like {"key":"a","value":"b"}`;
   throw new KvError('KV_INPUT_INVALID', message, { hints: ['kv help import'] });
 }
 
-/** Returns the separator if a line is the header of records. @throws KvError for another table */
-function tableSeparator(input: Input, line: string): string | undefined {
-  const separator = /[,;\t]/.exec(line)?.[0];
-  const names = line.split(separator ?? ',').map((name) => name.trim().replace(/^"(.*)"$/, '$1'));
+/**
+ * Finds the header of records. Only a file that is named like a table may have a title above it.
+ * @throws KvError for another table
+ */
+function findHeader(input: Input, lines: readonly string[]): CsvOptions | undefined {
   const isNamedTable = ['.csv', '.tsv'].includes(input.extension);
-  const isRecords =
-    names.includes('key') &&
-    (names.includes('value') || names.every((name) => STORED_FIELDS.has(name)));
-  if (isRecords && (separator !== undefined || isNamedTable)) return separator ?? ',';
+  const first = Math.max(
+    0,
+    lines.findIndex((line) => line.trim() !== ''),
+  );
+  const rows = lines.slice(first, first + (isNamedTable ? TITLE_LINES_MAX : 1)).map((line) => {
+    const separator = /[,;\t]/.exec(line)?.[0] ?? ',';
+    const names = line.split(separator).map((name) => name.trim().replace(/^"(.*)"$/, '$1'));
+    return { separator, names, fields: names.map((name) => findColumn(name, [...STORED_FIELDS])) };
+  });
+  for (const [at, { separator, fields }] of rows.entries()) {
+    const isRecords =
+      fields.includes('key') && (fields.includes('value') || !fields.includes(undefined));
+    if (!isRecords || (fields.length === 1 && (at > 0 || !isNamedTable))) continue;
+    const headerLine = first + at + 1;
+    if (at > 0) input.warn('above', 'the lines above this header are skipped', headerLine);
+    return { separator, headerLine };
+  }
+  const { names, fields } = rows[0]!;
   const isHeader =
-    (isNamedTable || names.some((name) => name.toLowerCase() === 'key')) &&
-    names.every((name) => /^(?:[\p{L}_][\p{L}\w -]*)?$/u.test(name));
-  if (separator === undefined || !isHeader) return undefined;
+    (isNamedTable || fields.includes('key')) &&
+    names.every((name) => /^(?:[\p{L}_][^:]*)?$/u.test(name));
+  if (names.length === 1 || !isHeader) return undefined;
   throw invalidInput(
     `${input.name} looks like a table that starts with ${listColumns(names)}, but a batch reads only the columns of an export: list one key per line, or ${AS_JSON}`,
   );

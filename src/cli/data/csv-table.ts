@@ -11,6 +11,7 @@ import { CsvSplitter, type Dialect } from './csv-splitter.js';
 import { invalidInput, RowError } from './file-errors.js';
 import { guardFormula, unguardFormula } from './formula-guard.js';
 import type { Input } from './input.js';
+import { STORED_FIELDS } from './records.js';
 import { splitRows, type Fields, type Row } from './rows.js';
 import { readSample, type Table } from './table.js';
 
@@ -20,12 +21,13 @@ const REJECTED_TABLE = new RegExp(`^["']?${REASON_COLUMN}\\b`);
 
 export interface CsvTableOptions extends BodyOptions, TypeOptions {}
 
-/** Opens a CSV or TSV file whose header should have the `wanted` columns. @throws KvError */
+/** Opens a CSV or TSV file whose header should have these columns, or else holds records. @throws KvError */
 export async function openCsv(
   input: Input,
   given: CsvTableOptions,
-  wanted: readonly string[],
+  columnsWanted: readonly string[] | undefined,
 ): Promise<Table> {
+  const wanted = columnsWanted ?? ['key'];
   // A file of rejected rows has its own header, but is imported with the flags of the original.
   const isRejected = REJECTED_TABLE.test(await input.peek());
   const options: CsvTableOptions = isRejected
@@ -35,7 +37,8 @@ export async function openCsv(
   const { dialect, first } = layout;
   const hasHeader = options.columns === undefined || options.headerLine !== undefined;
   const header = hasHeader ? (isRejected ? original(first) : first) : undefined;
-  const names = columnNames(header, options.columns, `${input.name}, line ${first.line}`);
+  const spelt = columnNames(header, options.columns, `${input.name}, line ${first.line}`);
+  const names = columnsWanted === undefined ? { ...spelt, all: asRecordFields(spelt.all) } : spelt;
   const isExport = names.all.includes('key') && names.all.includes('valueEncoding');
   const titles = header?.cells ?? names.all;
   const keyIndex = names.all.indexOf(findColumn(wanted[0] ?? '', names.all) ?? '');
@@ -70,6 +73,12 @@ export async function openCsv(
     rejectedText: (row, reason) =>
       csvLine([`line ${row.line}: ${reason}`, ...(row.cells ?? [])], written),
   };
+}
+
+/** Gives a column such as `KEY` the name of its field. */
+function asRecordFields(names: readonly string[]): readonly string[] {
+  const fields = new Map([...STORED_FIELDS].map((field) => [findColumn(field, names), field]));
+  return names.map((name) => fields.get(name) ?? name);
 }
 
 /** Returns a rejected row as it was in the input: without its reason and formula guards. */

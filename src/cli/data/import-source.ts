@@ -75,7 +75,7 @@ async function openTable(input: Input, format: FileFormat, options: SourceOption
       'KV_USAGE',
       `${input.name} is not JSON: remove ${forJson}, which is for JSON`,
     );
-  const wanted = [...(keys ?? ['key']), ...(value === undefined ? [] : [value])];
+  const wanted = keys && [...keys, ...(value === undefined ? [] : [value])];
   const tab = format === 'tsv' ? '\t' : undefined;
   return await openCsv(input, { ...options, separator: separator ?? tab }, wanted);
 }

@@ -438,6 +438,17 @@ describe('--batch', () => {
     },
   );
 
+  it.each(['KEY,VALUE', 'sep=,\nkey,value', '# made today\n\nkey,value'])(
+    'reads the table below %j',
+    async (header) => {
+      const text = `${header}\ntitled,1\n`;
+      expect(await batch('get', named('a.csv', text))).toMatchObject({
+        items: [{ key: 'titled' }],
+      });
+      expect(await load(piped(text), {}, {})).toMatchObject({ written: 1 });
+    },
+  );
+
   it('takes keys with commas from a file that is named like a table', async () => {
     expect(await batch('get', named('keys.csv', 'geo:1,2\n'))).toMatchObject({
       items: [{ key: 'geo:1,2' }],
