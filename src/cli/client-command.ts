@@ -16,6 +16,8 @@ import { chooseDestination, type Destination } from './security/destination.js';
 import { LOGIN_FLAGS } from './security/login-flags.js';
 import { variableNotes } from './variables.js';
 
+const NOTICE_MS = 5_000;
+
 export type ConnectionFlags = Interfaces.InferredFlags<typeof CONNECTION_FLAGS>;
 
 /** A command that connects to a running cluster and always closes the connection. */
@@ -34,6 +36,7 @@ export abstract class ClientCommand extends BaseCommand {
   /** The flags on the command line that choose the cluster and the login. */
   protected connectionFlags: GivenFlags = {};
   #endpointsNamed = true;
+  #hasNoticed = false;
   #destination: Destination = { endpoint: undefined, login: {} };
   #security: Promise<SecurityOptions> | undefined;
 
@@ -106,6 +109,19 @@ export abstract class ClientCommand extends BaseCommand {
     return {
       clusterChoice: this.#endpointsNamed ? 'majority' : 'first',
       onWarning: ({ code, message }) => this.warnOnce({ code, message }),
+      // A prompt would stop a script that runs on a terminal, so a person gets a moment instead.
+      onNotice: ({ code, message }, isMutation) => {
+        const waits =
+          isMutation && !this.#hasNoticed && process.stderr.isTTY && !this.wantsJson && !this.quiet;
+        this.#hasNoticed = true;
+        this.warnOnce({
+          code,
+          message: waits
+            ? `${message}; press Ctrl-C within ${NOTICE_MS / 1000} s to cancel`
+            : message,
+        });
+        return waits ? NOTICE_MS : 0;
+      },
     };
   }
 

@@ -4,9 +4,12 @@ import { GrpcClientTransport } from '../client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../client/grpc/system-env.js';
 import type { ClientOptions } from '../client/options.js';
 import type { Endpoint } from '../client/transport.js';
+import type { OnNotice } from '../core/releases.js';
 
-/** What a client does if its endpoints belong to different clusters. */
-export type ClusterOptions = Pick<ClientOptions, 'clusterChoice' | 'onWarning'>;
+/** What a client does if its endpoints belong to different clusters, or a change ends the way back. */
+export type ClusterOptions = Pick<ClientOptions, 'clusterChoice' | 'onWarning'> & {
+  readonly onNotice?: OnNotice | undefined;
+};
 
 /**
  * Creates a gRPC client for one command. It uses only the given endpoints and does not cache the
@@ -24,7 +27,11 @@ export function connect(
   return new KvClient({
     ...env,
     endpoints: options.endpoints,
-    transport: new GrpcClientTransport(env, { dialMs: options.dialTimeoutMs, ...options.security }),
+    transport: new GrpcClientTransport(env, {
+      dialMs: options.dialTimeoutMs,
+      onNotice: options.onNotice,
+      ...options.security,
+    }),
     timeoutMs: options.timeoutMs,
     routing: 'any',
     failFast: true,

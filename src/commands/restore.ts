@@ -116,7 +116,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
     const { withBackup } = await import('../restore/io/open-backup.js');
     await withBackup(request, async (source) => {
       const { connect } = await import('../cli/connect.js');
-      const { onWarning, clusterChoice } = this.clusterOptions();
+      const { onWarning, onNotice, clusterChoice } = this.clusterOptions();
       const security = await this.security();
       const limits = { dialTimeoutMs: flags['dial-timeout'], timeoutMs: flags.timeout };
       // The default endpoints are guesses, which may belong to different clusters.
@@ -127,7 +127,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
         const own = count === 1 ? endpoints : [...endpoints.slice(at), ...endpoints.slice(0, at)];
         return { endpoints: own, security, clusterChoice, ...limits };
       });
-      const clients = connections.map((options) => connect({ onWarning, ...options }));
+      const clients = connections.map((options) => connect({ onWarning, onNotice, ...options }));
       const pinned = { ...request, id: source.id, share: source.share };
       const jobs = new RestoreJobs({ request: pinned, connections });
       try {

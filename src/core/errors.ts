@@ -153,6 +153,11 @@ export const ERRORS = {
     'The command needs confirmation and did not get it.',
     'Answer the prompt, or pass --yes or --confirm NAME, whichever the command takes; nothing was done.',
   ),
+  KV_NO_WAY_BACK: row(
+    [7, 'FAILED_PRECONDITION', false],
+    'The change needs a format that an earlier release cannot read. Commands warn of that, and then go on.',
+    'Make the change only if you will not go back. `kv cluster upgrade` shows which releases you can return to.',
+  ),
   KV_INPUT_INVALID: row(
     [65, 'INVALID_ARGUMENT', false],
     'A file or pipe given as input is malformed, or is not in a supported format.',

@@ -318,6 +318,8 @@ export interface AdminCall {
   readonly by?: Author | undefined;
   /** Absent for an anonymous client, and from older nodes. */
   readonly login?: VerifiedLogin | undefined;
+  /** See `Requester`. */
+  readonly wantsNotice?: boolean | undefined;
 }
 
 /** The first wire version that supports `admin`. */

@@ -83,8 +83,10 @@ export async function openDirectory(
     await disk.unlock();
   };
   try {
-    await checkFormat(disk);
+    const notice = await checkFormat(disk);
     const isKnown = (await readIdentity(disk)) !== undefined;
+    if (isKnown && notice !== undefined)
+      env.log.warn(`converting the data directory: ${notice}`, { code: 'KV_NO_WAY_BACK' });
     meta = await openMeta(env, isKnown);
     const stored = await loadMetadata(meta);
     if (isKnown && epochOf(stored.log) === 0 && (await hasServed(disk)))

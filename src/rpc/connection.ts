@@ -14,7 +14,7 @@ import { LIMITS } from '../core/limits.js';
 import { NoResponse } from '../core/no-response.js';
 import type { Clock } from '../env/clock.js';
 import { formatAddress } from '../stdx/address.js';
-import { setClaim, type RoutedMethod } from './caller-header.js';
+import { NOTICE_HEADER, setClaim, type RoutedMethod } from './caller-header.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import {
   ConnectionDropped,
@@ -161,6 +161,7 @@ export class Connection {
     // gRPC's own deadline would ignore the clock, and expire before a buffered reply is read.
     const headers = this.#headers();
     if (method.caller !== undefined) setClaim(headers, method.caller);
+    if (method.wantsNotice === true) headers.set(NOTICE_HEADER, '1');
     if (timeoutMs <= HEADER_MAX_MS)
       headers.set('grpc-timeout', `${Math.max(1, Math.ceil(timeoutMs))}m`);
     return new Promise((resolve, reject) => {

@@ -69,8 +69,11 @@ export function renderUpgrade(
     options.paint('bold', 'Features'),
     ...features.flatMap((feature) => line(feature.title, featureText(feature))),
     ...(downgrades.length === 0 ? [] : ['', options.paint('bold', 'Going back to a version with')]),
-    ...downgrades.flatMap(({ metadataFormat, dataFormat, possible, reason }) =>
-      line(`metadata ${metadataFormat}, data ${dataFormat}`, `${possible}: ${reason}`),
+    ...downgrades.flatMap(({ release, metadataFormat, dataFormat, possible, reason }) =>
+      line(
+        `metadata ${metadataFormat}, data ${dataFormat}${release === undefined ? '' : `: ${release}`}`,
+        `${possible}: ${reason}`,
+      ),
     ),
     '',
     ...wrapped(nextStep(view, status)),

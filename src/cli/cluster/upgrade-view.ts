@@ -1,5 +1,6 @@
 import { FEATURES } from '../../core/features.js';
 import { METADATA_FORMAT } from '../../core/metadata/cluster-metadata.js';
+import { EARLIER_RELEASES } from '../../core/releases.js';
 import type { Formats } from '../../core/views/describe-views.js';
 import type { MigrationFigures } from '../../core/views/log-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
@@ -37,6 +38,8 @@ export interface UpgradeFeature {
 
 /** Whether the cluster can return to an earlier version. */
 interface Downgrade {
+  /** Absent for a build between two releases. */
+  readonly release?: string | undefined;
   readonly metadataFormat: number;
   readonly dataFormat: number;
   readonly possible: 'yes' | 'no' | 'unknown';
@@ -92,9 +95,15 @@ export function upgradeView(
     ),
     unconfirmed: (formatInUse ?? 0) >= format ? [] : namesOf(nodes, isUnknown),
   }));
-  const downgrades = [RECORD_LOG_RELEASE, FIRST_RELEASE]
-    .filter((build) => responses.some(({ metadata }) => metadata > build.metadata))
+  const downgrades = [{ release: undefined, ...RECORD_LOG_RELEASE }, ...EARLIER_RELEASES]
+    .sort((a, b) => b.metadata - a.metadata)
+    .filter(
+      ({ release, metadata }) =>
+        responses.some((one) => one.metadata > metadata) ||
+        (release !== undefined && compareReleases(newest ?? '', release) > 0),
+    )
     .map((build) => ({
+      release: build.release,
       metadataFormat: build.metadata,
       dataFormat: build.data,
       ...verdictOn(build, nodes, formatInUse),

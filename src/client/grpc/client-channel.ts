@@ -1,8 +1,11 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { isNotice, type OnNotice } from '../../core/releases.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
+import type { RoutedMethod } from '../../rpc/caller-header.js';
 import { ConnectionDropped } from '../../rpc/connection-error.js';
 import { Connection, type Target } from '../../rpc/connection.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
@@ -14,6 +17,7 @@ import { pollTicks, type TickPosition } from './poll-ticks.js';
 import { StaleWatch } from './stale-watch.js';
 
 export interface ChannelParts {
+  readonly onNotice?: OnNotice | undefined;
   readonly clock: Clock;
   readonly dialMs: number | undefined;
   readonly security: DialSecurity;
@@ -71,8 +75,31 @@ export class ClientChannel extends Connection implements AdminCaller {
     );
   }
 
-  /** A unary call is safe to repeat, so it is resent if its connection drops. */
   override unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
+    return this.#announced(method, false, (one) => this.#unary(one, request, timeoutMs));
+  }
+
+  override mutate<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
+    return this.#announced(method, true, (one) => this.#mutate(one, request, timeoutMs));
+  }
+
+  #announced<Q, R>(
+    method: MethodDefinition<Q, R>,
+    isMutation: boolean,
+    send: (method: RoutedMethod<Q, R>) => Promise<R>,
+  ): Promise<R> {
+    const { clock, onNotice } = this.#parts;
+    if (onNotice === undefined) return send(method);
+    return send({ ...method, wantsNotice: true }).catch(async (error: unknown) => {
+      if (!isNotice(error)) throw error;
+      await pause(clock, onNotice(error, isMutation), this.#closing.signal);
+      if (this.#closing.signal.aborted) throw clientClosed();
+      return await send(method);
+    });
+  }
+
+  /** A unary call is safe to repeat, so it is resent if its connection drops. */
+  #unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
     const leftMs = this.#countdown(timeoutMs);
     return this.#resending(leftMs, () =>
       this.#watched(method, (counted) => super.unary(counted, request, leftMs())),
@@ -80,11 +107,7 @@ export class ClientChannel extends Connection implements AdminCaller {
   }
 
   /** A mutation cannot be repeated, so a probe first proves that a used connection works. */
-  override async mutate<Q, R>(
-    method: MethodDefinition<Q, R>,
-    request: Q,
-    timeoutMs: number,
-  ): Promise<R> {
+  async #mutate<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
     const leftMs = this.#countdown(timeoutMs);
     if ((this.socket()?.bytesRead ?? 0) > 0) {
       const reply = await this.unary(PROBE, undefined, timeoutMs).catch(expected);

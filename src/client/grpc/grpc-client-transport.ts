@@ -3,6 +3,7 @@ import type { AdminCalls } from '../../core/admin-calls.js';
 import type { RestoreCalls } from '../../core/backup/restore-calls.js';
 import type { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import type { OnNotice } from '../../core/releases.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { LoginCalls } from '../../core/security/login-calls.js';
 import type { RoutedCaller } from '../../core/security/routed-caller.js';
@@ -33,6 +34,7 @@ import type { SystemEnv } from './system-env.js';
 export class GrpcClientTransport implements ClientTransport {
   readonly #env: StreamEnv & SystemEnv;
   readonly #dialMs: number | undefined;
+  readonly #onNotice: OnNotice | undefined;
   readonly #security: DialSecurity;
   readonly #group = { pending: 0 };
   readonly #watches = new Set<StaleWatch>();
@@ -41,16 +43,21 @@ export class GrpcClientTransport implements ClientTransport {
   /** `dialMs` overrides the dial timeout of 2 s, and makes it final for a client with `failFast`. */
   constructor(
     env: SystemEnv,
-    options: SecurityOptions & { readonly dialMs?: number | undefined } = {},
+    options: SecurityOptions & {
+      readonly dialMs?: number | undefined;
+      readonly onNotice?: OnNotice | undefined;
+    } = {},
   ) {
     this.#env = { ...env, redials: new RedialPacer(env.clock) };
     this.#dialMs = options.dialMs;
+    this.#onNotice = options.onNotice;
     this.#security = dialSecurityOf(options);
   }
 
   connect(endpoint: Endpoint, admits?: AdmitsCluster): ClientConnection {
     return new GrpcClientConnection(endpoint, this.#env, {
       dialMs: this.#dialMs,
+      onNotice: this.#onNotice,
       security: this.#security,
       group: this.#group,
       watches: this.#watches,
@@ -87,6 +94,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     env: StreamEnv & SystemEnv,
     {
       dialMs,
+      onNotice,
       admits,
       group,
       security,
@@ -94,6 +102,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       watches,
     }: {
       readonly dialMs?: number | undefined;
+      readonly onNotice?: OnNotice | undefined;
       readonly admits?: AdmitsCluster | undefined;
       readonly group?: SessionGroup | undefined;
       readonly security: DialSecurity;
@@ -104,6 +113,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     const connection = new ClientChannel(endpoint, {
       clock: env.clock,
       dialMs,
+      onNotice,
       security,
       watches,
       hasOperations: () => this.#session.isWaiting(),

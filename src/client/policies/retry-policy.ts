@@ -82,6 +82,7 @@ export function decideRetry(error: KvError, attempts: number): RetryDecision {
     case 'KV_RESTORE_REFUSED':
     case 'KV_STAGE_REFUSED':
     case 'KV_NOT_CONFIRMED':
+    case 'KV_NO_WAY_BACK':
     case 'KV_NOT_A_KV_NODE':
     case 'KV_DATA_DIR_UNUSABLE':
     case 'KV_DATA_DIR_LOCKED':

@@ -11,6 +11,8 @@ import type { Author } from './security-state.js';
 export interface Requester {
   /** Absent for a node that asks to join. */
   readonly author?: Author | undefined;
+  /** A change that ends the way back to a release fails, so that the caller can say so first. */
+  readonly wantsNotice?: boolean;
   /** Returns the error to reply with, or undefined if this state permits the request. */
   refusalAt(state: ClusterMetadata): KvError | undefined;
 }
@@ -21,9 +23,10 @@ export interface AdmittedCaller extends Requester {
 }
 
 /** Binds a caller to the permission that its call needs. */
-export function admittedCaller(caller: Caller, need: Need): AdmittedCaller {
+export function admittedCaller(caller: Caller, need: Need, wantsNotice = false): AdmittedCaller {
   return {
     caller,
+    wantsNotice,
     get author() {
       return authorOf(caller);
     },

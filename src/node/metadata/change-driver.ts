@@ -9,6 +9,7 @@ import { formatOf } from '../../core/metadata/metadata-format.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
@@ -22,13 +23,14 @@ import type { LogPuller } from './log-puller.js';
 import type { LogReplica } from './log-replica.js';
 import { newEntry } from './new-entry.js';
 import { noMajority, contentionTimeout } from './no-majority.js';
-import { refuseUnreadable } from './older-members.js';
+import { admitFormat } from './older-members.js';
 import { propose } from './proposer.js';
 import type { VoterCaller } from './voter-caller.js';
 
 export interface ChangeDriverOptions {
   readonly self: NodeId;
   readonly clock: Clock;
+  readonly log: Logger;
   readonly buggify: Buggify;
   readonly random: Random;
   readonly metrics: Metrics;
@@ -140,7 +142,7 @@ export class ChangeDriver {
       const entry = this.#entryFor(attempt, view);
       if (entry === undefined) return view;
       // An entry that voters may have accepted cannot be withdrawn.
-      if (!attempt.exposed) await this.#refuseUnreadable(view, entry);
+      if (!attempt.exposed) await this.#admitFormat(attempt, view, entry);
       await this.#settle(attempt, await this.#ballot(attempt, view, entry));
     }
   }
@@ -162,9 +164,18 @@ export class ChangeDriver {
     return entry;
   }
 
-  async #refuseUnreadable({ metadata }: ClusterView, { change }: MetadataEntry): Promise<void> {
-    const { self: ownId, directory: peers, liveness } = this.#options;
-    await refuseUnreadable({ ownId, peers, liveness }, metadata, formatOf(change));
+  async #admitFormat(
+    { by, ballots }: Attempt,
+    { metadata }: ClusterView,
+    { change }: MetadataEntry,
+  ): Promise<void> {
+    const { self: ownId, directory: peers, liveness, log } = this.#options;
+    const notice = await admitFormat({ ownId, peers, liveness }, metadata, {
+      format: formatOf(change),
+      by,
+    });
+    if (notice !== undefined && ballots === 0)
+      log.warn(notice, { code: 'KV_NO_WAY_BACK', change: change.kind });
   }
 
   async #ballot(attempt: Attempt, view: ClusterView, entry: MetadataEntry): Promise<RoundEnd> {

@@ -3,6 +3,8 @@ import { FEATURES, waitsForUpgrade, type Feature } from '../../core/features.js'
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import type { Hello } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { wayBackNotice } from '../../core/releases.js';
+import type { Requester } from '../../core/security/requester.js';
 import type { LivenessService, PeerDirectory } from '../services.js';
 
 /** The dependencies needed to contact other members. */
@@ -35,6 +37,21 @@ export async function refuseUnreadable(
   const older = await olderAmong(parts, ids, (hello) => hello.format >= format);
   if (older.length > 0)
     throw waitsForUpgrade(older, typeof needed === 'number' ? undefined : needed);
+}
+
+/**
+ * Checks that the log may move to a format, and returns which way back that ends, if any.
+ * @throws KvError KV_PLAN_REFUSED; KV_NO_WAY_BACK if the requester wants to know first
+ */
+export async function admitFormat(
+  parts: LiveMembers,
+  state: Pick<ClusterMetadata, 'members' | 'minFormat'>,
+  { format, by }: { readonly format: number; readonly by: Requester | undefined },
+): Promise<string | undefined> {
+  await refuseUnreadable(parts, state, format);
+  const notice = wayBackNotice('metadata', state.minFormat, format);
+  if (notice !== undefined && by?.wantsNotice === true) throw new KvError('KV_NO_WAY_BACK', notice);
+  return notice;
 }
 
 /**

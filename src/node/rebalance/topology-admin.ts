@@ -29,7 +29,7 @@ import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { RecoveryRequest } from '../metadata/log-recovery.js';
-import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
+import { admitFormat, refuseOlder } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
 import { editsFor } from './dc-decisions.js';
@@ -153,7 +153,7 @@ export class TopologyAdmin {
       .reduce((state, change) => tryOut(state, withDecisions(state, change, decisions)), before);
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
     // Check this here too, or a dry run would pass for a change that is later refused.
-    await refuseUnreadable(this.#parts, before, formatNeeded(tried, wanted));
+    await admitFormat(this.#parts, before, { format: formatNeeded(tried, wanted), by });
     if (begins) refuseBlocked(this.#previewOf(tried, inputs), request);
     if (request.dryRun) return this.#viewOf(tried, inputs);
     const { metadata } = this.#parts;
@@ -209,7 +209,7 @@ export class TopologyAdmin {
     const inputs = { ...context.inputs, removal };
     const tried = tryOut(before, entry);
     refuseDeadEnd(tried);
-    await refuseUnreadable(this.#parts, before, tried.minFormat);
+    await admitFormat(this.#parts, before, { format: tried.minFormat, by });
     const shown = this.#viewOf(tried, inputs);
     refuseBlocked(shown.preview, request);
     if (isLost && needsNewVoters(before, dc) && blockersOf(own, 'skip').length === 0)
@@ -231,7 +231,7 @@ export class TopologyAdmin {
     { request: { dryRun }, inputs, leftMs, by }: RequestContext,
   ): Promise<TopologyView> {
     const before = this.#current().metadata;
-    await refuseUnreadable(this.#parts, before, formatOf(entry));
+    await admitFormat(this.#parts, before, { format: formatOf(entry), by });
     if (dryRun) return this.#viewOf(tryOut(before, entry), inputs);
     const decide = ({ metadata }: ClusterView): MetadataChange | undefined =>
       isForgotten(metadata, entry) ? undefined : entry;

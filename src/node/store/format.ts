@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { wayBackNotice } from '../../core/releases.js';
 import type { Disk } from '../../env/storage.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 
@@ -15,17 +16,20 @@ const FIRST_FORMAT = 'kv-data 1\n';
 
 /**
  * Claims a new data directory, or rejects one in an unknown format. Call it before reading anything
- * else.
+ * else. Returns which way back ends when an existing directory is converted, if any.
  * @throws KvError KV_FORMAT_UNKNOWN
  */
-export async function checkFormat(disk: Pick<Disk, 'readFile' | 'replaceFile'>): Promise<void> {
+export async function checkFormat(
+  disk: Pick<Disk, 'readFile' | 'replaceFile'>,
+): Promise<string | undefined> {
   const found = await disk.readFile(FORMAT_FILE);
   if (found === undefined) {
     await disk.replaceFile(FORMAT_FILE, utf8Encode(FIRST_FORMAT));
-    return;
+    return undefined;
   }
   const text = utf8Decode(found);
-  if (text === DATA_FORMAT || text === FIRST_FORMAT) return;
+  if (text === DATA_FORMAT || text === FIRST_FORMAT)
+    return wayBackNotice('data', Number(text.split(' ')[1]), DATA_FORMAT_NUMBER);
   throw new KvError(
     'KV_FORMAT_UNKNOWN',
     `the data directory has format ${JSON.stringify(text.slice(0, 40).trim())}, ` +

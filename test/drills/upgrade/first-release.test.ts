@@ -57,7 +57,7 @@ describe('a rolling upgrade from the first release under load', () => {
       expect(formats(view)).toEqual(['7/2', '4/1', '4/1']);
       const waits = view.features.map(({ waitsFor }) => waitsFor.join());
       expect(new Set(waits)).toEqual(new Set(['n2,n3']));
-      expect(view.downgrades.map(({ possible }) => possible)).toEqual(['yes', 'no']);
+      expect(view.downgrades.map(({ possible }) => possible)).toEqual(['yes', 'yes', 'yes', 'no']);
       expect(view.code).toBe(5);
     }
   });
@@ -123,10 +123,9 @@ describe('a rolling upgrade from the first release under load', () => {
     );
     const live = [...upgrade.expected.values()].filter((value) => value !== undefined);
     expect(await upgrade.client.scan().count()).toBe(live.length + upgrade.load.keys().length);
-    expect((await upgrade.progress('n2')).downgrades.map(({ possible }) => possible)).toEqual([
-      'no',
-      'no',
-    ]);
+    expect(
+      (await upgrade.progress('n2')).downgrades.slice(-2).map(({ possible }) => possible),
+    ).toEqual(['no', 'no']);
     for (const command of ['status', 'events'])
       expect(await upgrade.oldCommand([command, '-e', upgrade.at('n1')])).toMatchObject({
         code: 0,

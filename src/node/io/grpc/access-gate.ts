@@ -2,6 +2,7 @@ import type { EventEmitter } from 'node:events';
 import type { Metadata } from '@grpc/grpc-js';
 import { asKvError, KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
+import { isNotice } from '../../../core/releases.js';
 import { authorize, authorizeNeed } from '../../../core/security/authorize.js';
 import { Caller, type MetadataSource } from '../../../core/security/caller.js';
 import { admittedCaller, type AdmittedCaller } from '../../../core/security/requester.js';
@@ -11,7 +12,7 @@ import type { Credentials } from '../../../env/login.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
 import type { ForwardRequest, ForwardResponse } from '../../../generated/kv/v1/admin.js';
 import { VIEW, type Rule } from '../../../rpc/access-rule.js';
-import { claimIn } from '../../../rpc/caller-header.js';
+import { claimIn, NOTICE_HEADER } from '../../../rpc/caller-header.js';
 import { assert } from '../../../stdx/assert.js';
 import { AdmittedCalls, type Admitted } from '../../security/io/admitted-calls.js';
 import type { CallerSource } from '../../security/io/authenticator.js';
@@ -112,7 +113,7 @@ export class AccessGate {
     const { need } = forwardedCallOf(call);
     const refusal = authorizeNeed(caller, need);
     if (refusal !== undefined) throw refusal;
-    return admittedCaller(caller, need);
+    return admittedCaller(caller, need, call.wantsNotice);
   }
 
   /** Logs in a connection of another protocol, with the same checks and limits. @throws KvError */
@@ -187,7 +188,8 @@ export class AccessGate {
       }
       // The client may have left during the password check, and the handler would never learn it.
       if (arrival.call.cancelled) return;
-      this.#callers.set(arrival.call, admittedCaller(caller, requested.need));
+      const wantsNotice = arrival.call.metadata.get(NOTICE_HEADER).length > 0;
+      this.#callers.set(arrival.call, admittedCaller(caller, requested.need, wantsNotice));
       const admitted = this.admitted.admit(connection, sender);
       if (arrival.respond === undefined) this.#stream(arrival, requested, admitted);
       else this.#unary(arrival, requested, admitted);
@@ -226,12 +228,15 @@ export class AccessGate {
         admitted.pendingCalls -= 1;
         respond?.(error, response);
       };
-      const recorded = observer?.call({
-        ...observed(caller, requested),
-        ...(error === null
-          ? outcomeOf(requested, response)
-          : { error: asKvError(error.cause ?? error) }),
-      });
+      // A notice changes nothing, and the call that follows it is recorded.
+      const recorded = isNotice(error?.cause)
+        ? undefined
+        : observer?.call({
+            ...observed(caller, requested),
+            ...(error === null
+              ? outcomeOf(requested, response)
+              : { error: asKvError(error.cause ?? error) }),
+          });
       if (recorded instanceof Promise) void recorded.finally(onResponse);
       else onResponse();
     });

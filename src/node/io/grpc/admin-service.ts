@@ -1,6 +1,7 @@
 import type { ServerWritableStream, ServiceDefinition, UntypedHandleCall } from '@grpc/grpc-js';
 import { asKvError, KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
+import { isNotice } from '../../../core/releases.js';
 import { authorOf } from '../../../core/security/caller.js';
 import {
   AdminService,
@@ -35,11 +36,15 @@ export function addAdminService(env: ClientServiceEnv): Watches {
     ...Object.fromEntries(handlers),
     forward: unary(
       env,
-      async ({ node, ...call }: ForwardRequest, ms, { caller }): Promise<ForwardResponse> => ({
+      async (
+        { node, ...call }: ForwardRequest,
+        ms,
+        { caller, wantsNotice },
+      ): Promise<ForwardResponse> => ({
         body: bodyOf(
           await env.facade.forward(
             node,
-            { ...call, by: authorOf(caller), login: caller.login() },
+            { ...call, by: authorOf(caller), login: caller.login(), wantsNotice },
             ms,
           ),
         ),
@@ -85,6 +90,8 @@ function bodyOf(forwarded: Forwarded): ForwardResponse['body'] {
     case 'response':
       return { $case: 'response', value: forwarded.response };
     case 'failed':
+      // The client's channel handles a notice, and does not look inside a response.
+      if (isNotice(forwarded.error)) throw forwarded.error;
       return { $case: 'failed', value: errorToMessage(forwarded.error) };
     case 'too-old':
       return { $case: 'tooOld', value: forwarded.node };

@@ -377,7 +377,11 @@ export interface AdminCall {
     | Author
     | undefined;
   /** Absent for an anonymous client, and from older nodes. */
-  readonly login?: VerifiedLogin | undefined;
+  readonly login?:
+    | VerifiedLogin
+    | undefined;
+  /** The client sent the header `kv-notice`. */
+  readonly wantsNotice?: boolean | undefined;
 }
 
 /** How a user logged in to the forwarding node. A receiver at a later epoch checks it again. */
@@ -2989,7 +2993,14 @@ export const MetaResponse: MessageFns<MetaResponse> = {
 };
 
 function createBaseAdminCall(): AdminCall {
-  return { method: "", request: new Uint8Array(0), order: false, by: undefined, login: undefined };
+  return {
+    method: "",
+    request: new Uint8Array(0),
+    order: false,
+    by: undefined,
+    login: undefined,
+    wantsNotice: undefined,
+  };
 }
 
 export const AdminCall: MessageFns<AdminCall> = {
@@ -3008,6 +3019,9 @@ export const AdminCall: MessageFns<AdminCall> = {
     }
     if (message.login !== undefined) {
       VerifiedLogin.encode(message.login, writer.uint32(42).fork()).join();
+    }
+    if (message.wantsNotice !== undefined) {
+      writer.uint32(48).bool(message.wantsNotice);
     }
     return writer;
   },
@@ -3063,6 +3077,14 @@ export const AdminCall: MessageFns<AdminCall> = {
             }
 
             message.login = VerifiedLogin.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.wantsNotice = reader.bool();
             continue;
           }
         }

@@ -1,0 +1,37 @@
+import { KvError } from './errors.js';
+
+/** The earlier releases, newest first, with the newest formats that each reads. */
+export const EARLIER_RELEASES = [
+  { release: '0.3.0', metadata: 7, data: 2 },
+  { release: '0.2.0', metadata: 6, data: 2 },
+  { release: '0.1.0', metadata: 4, data: 1 },
+] as const;
+
+/** Whether a node has held back a change, so that the caller can first say what it ends. */
+export function isNotice(error: unknown): error is KvError {
+  return error instanceof KvError && error.code === 'KV_NO_WAY_BACK';
+}
+
+/** Says which releases can no longer be returned to once a format rises, if there are any. */
+export function wayBackNotice(
+  kind: 'metadata' | 'data',
+  from: number,
+  to: number,
+): string | undefined {
+  const lost = EARLIER_RELEASES.filter(
+    // A node that changes the metadata has already converted its data.
+    (one) =>
+      from <= one[kind] &&
+      one[kind] < to &&
+      (kind === 'data' || one.data === EARLIER_RELEASES[0].data),
+  );
+  if (lost.length === 0) return undefined;
+  const releases = lost.map(({ release }) => release).join(' and ');
+  return `this change ends the way back to kv ${releases}, which cannot read ${kind} format ${to}`;
+}
+
+/**
+ * Hears that a change would end the way back to a release. The call is sent again after the returned
+ * milliseconds, unless the client closes first.
+ */
+export type OnNotice = (notice: KvError, isMutation: boolean) => number;

@@ -1,0 +1,58 @@
+import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { connect } from '../../../src/cli/connect.js';
+import { startNode } from '../../support/processes/real-node.js';
+import { Stage } from '../../support/processes/stage.js';
+
+const stage = new Stage();
+afterAll(() => stage.clear());
+
+const LIMIT = {
+  action: 'alter',
+  name: 'default',
+  defaultTtlMs: undefined,
+  defaultLevel: undefined,
+  limit: { count: 9, periodMs: 1000 },
+} as const;
+
+it('a command says that it ends the way back before it does, and only then', async () => {
+  const n1 = await startNode(stage, 'n1', ['--init']);
+  const n2 = await startNode(stage, 'n2', ['--join', n1.ready.listen]);
+  const kv = (line: string) => stage.json([...line.split(' '), '-e', n1.ready.listen]);
+  const downgrade = (release: string, possible: string) => ({
+    downgrades: expect.arrayContaining([expect.objectContaining({ release, possible })]) as unknown,
+  });
+  expect(await kv('namespace create plain --mode serial')).toMatchObject({
+    code: 0,
+    stderr: expect.not.stringContaining('way back') as unknown,
+  });
+
+  // A client that closes at the notice changes nothing, directly or through another node.
+  for (const target of [n1.client, { ...n2.client, node: 'n2' }]) {
+    const notices: string[] = [];
+    const client = connect({
+      ...{ endpoints: [n1.client], dialTimeoutMs: undefined, timeoutMs: undefined },
+      onNotice: ({ message }) => {
+        notices.push(message);
+        void client.close();
+        return 60_000;
+      },
+    });
+    onTestFinished(() => client.close());
+    await client.describe();
+    await expect(
+      client.askNode(target, (node, ms) => node.changeNamespace(LIMIT, ms)),
+    ).rejects.toThrow();
+    expect(notices).toEqual([expect.stringContaining('0.2.0')]);
+  }
+  expect((await kv('cluster upgrade')).document.result).toMatchObject(downgrade('0.2.0', 'yes'));
+
+  expect(await kv('namespace alter default --limit 9/s')).toMatchObject({
+    code: 0,
+    document: { warnings: [{ code: 'KV_NO_WAY_BACK' }] },
+  });
+  await n1.process.line(/KV_NO_WAY_BACK/);
+  expect(await kv('namespace alter default --limit 8/s')).toMatchObject({ code: 0, stderr: '' });
+  const { result } = (await kv('cluster upgrade')).document;
+  expect(result).toMatchObject(downgrade('0.2.0', 'no'));
+  expect(result).toMatchObject(downgrade('0.3.0', 'yes'));
+});
