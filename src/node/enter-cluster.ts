@@ -1,6 +1,7 @@
 import { KvError } from '../core/errors.js';
 import type { NodeDescriptor } from '../core/metadata/cluster-metadata.js';
 import type { NodeEnv } from '../env/env.js';
+import type { PeerAddress } from '../env/transport.js';
 import { writeIdentity } from './identity/identity-file.js';
 import { initCluster } from './metadata/init-cluster.js';
 import { joinCluster } from './metadata/join-cluster.js';
@@ -25,6 +26,7 @@ export interface Entering {
   readonly descriptor: NodeDescriptor;
   readonly vnodes: number;
   readonly initialNodes: number | undefined;
+  readonly onWaiting: ((why: KvError) => void) | undefined;
 }
 
 /**
@@ -72,10 +74,17 @@ async function begin({
 
 /**
  * Joins the cluster. It waits without a limit while older releases run a plan, because they stage
- * no join meanwhile, and while the voters have no majority.
+ * no join meanwhile, while a silent member has its name, and while the voters have no majority.
  */
 async function join(entering: Entering): Promise<string> {
   const { clock, log } = entering.env;
+  const { intent, descriptor } = entering;
+  if (intent.kind !== 'join')
+    throw new KvError('KV_INTERNAL', 'a node that has not joined needs --join');
+  const { host, peerPort } = descriptor.addresses;
+  // The members may still list this address, for the node that this one replaces.
+  const others = intent.seeds.filter((seed) => seed.host !== host || seed.port !== peerPort);
+  const cluster = { clusterId: intent.clusterId, seeds: others.slice(0, JOIN_MS / SEED_MS) };
   let logged = '';
   let remindAtMs = -Infinity;
   for (;;) {
@@ -89,12 +98,13 @@ async function join(entering: Entering): Promise<string> {
       log.warn(`waiting to join: ${message}`);
     };
     try {
-      return await joinNow(entering, onRetry);
+      return await joinNow(entering, cluster, onRetry);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       if (error.code === 'KV_PLAN_REFUSED') {
         if (error.message !== logged) log.warn(`waiting to join: ${error.message}`);
         logged = error.message;
+        entering.onWaiting?.(new KvError('KV_NOT_READY', `waiting to join: ${logged}`));
       } else if (!error.row.retryable || !round.lacksVoters) throw error;
       await new Promise<void>((resolve) => {
         clock.after(JOIN_RETRY_MS, resolve);
@@ -103,18 +113,15 @@ async function join(entering: Entering): Promise<string> {
   }
 }
 
-/** Tries the first few seeds in order. Any member can admit this node. */
+/** Tries the seeds in order, and moves one that fails to the end. Any member can admit this node. */
 async function joinNow(
-  { env, metadata, intent, descriptor, vnodes }: Entering,
+  { env, metadata, descriptor, vnodes }: Entering,
+  { clusterId, seeds }: { readonly clusterId: string; readonly seeds: PeerAddress[] },
   onRetry: (error: KvError) => void,
 ): Promise<string> {
-  if (intent.kind !== 'join')
-    throw new KvError('KV_INTERNAL', 'a node that has not joined needs --join');
-  const { clusterId } = intent;
-  const seeds = intent.seeds.slice(0, JOIN_MS / SEED_MS);
   const remainingMs = JOIN_MS / seeds.length;
   let last = new KvError('KV_UNREACHABLE', 'no --join address leads to a cluster member');
-  for (const seed of seeds) {
+  for (const seed of [...seeds]) {
     const link = env.transport.link(seed);
     try {
       await joinCluster(
@@ -126,6 +133,7 @@ async function joinNow(
     } catch (error) {
       if (!(error instanceof KvError) || !error.row.retryable) throw error;
       last = error;
+      seeds.push(...seeds.splice(0, 1));
     } finally {
       // This link's hello carried no cluster id. The next link sends an updated hello.
       link.close();

@@ -1,3 +1,4 @@
+import type { KvError } from '../core/errors.js';
 import type { NodeAddresses, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
 import type { RedisReport } from '../core/views/node-views.js';
 import type { BackupFiles } from '../env/backup-files.js';
@@ -22,6 +23,8 @@ export interface NodeOptions {
   readonly intent: NodeIntent;
   /** The members that a cluster without data needs before it accepts writes. */
   readonly initialNodes?: number | undefined;
+  /** Receives the reason while the node waits to be admitted. */
+  readonly onWaiting?: ((why: KvError) => void) | undefined;
   /** Opens a store that has lost data instead of refusing to start. */
   readonly acceptLoss?: boolean | undefined;
   readonly storage?: StorageOptions | undefined;

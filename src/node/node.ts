@@ -266,6 +266,7 @@ export class KvNode {
       descriptor,
       vnodes,
       initialNodes,
+      onWaiting: this.#options.onWaiting,
     });
     const view = metadata.current();
     if (view === undefined)

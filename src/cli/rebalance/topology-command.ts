@@ -1,6 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
+import { isInPlace } from '../../core/rebalance/in-place.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import {
   commitCommand,
@@ -113,6 +115,7 @@ export abstract class TopologyCommand extends ClientCommand {
       // An older node ignores the host, and looks for a node without a name.
       const isOlder =
         ('host' in change && /has no node named\s*$/.test(message)) ||
+        (isInPlace(change) && message.includes('already owns ranges')) ||
         ('dc' in change && message.startsWith('unknown topology action'));
       throw isOlder ? waitsForUpgrade([described.name]) : error;
     }
@@ -128,7 +131,9 @@ export abstract class TopologyCommand extends ClientCommand {
   ): Promise<void> {
     const { change, checks, stage, dryRun, decisions } = request;
     const how = { checks, commit: !stage, decisions };
-    const shown = await this.change(described, change, { ...how, dryRun: true });
+    const preview = (): Promise<TopologyView> =>
+      this.change(described, change, { ...how, dryRun: true });
+    const shown = await (isInPlace(change) ? settled(preview, ['dead'], signal) : preview());
     if (shown.repeats !== undefined) {
       await this.#repeat(described, { view: shown, request }, signal);
       return;
@@ -149,6 +154,11 @@ export abstract class TopologyCommand extends ClientCommand {
       );
     if (blockers.length > 0 && !stage) throw refusal(blockers, hints);
     await request.confirm();
+    if (isInPlace(change) && !stage) {
+      // The new node becomes a member first, so that the checks cover its disk and its release.
+      await this.change(described, change, { checks });
+      await settled(preview, ['dead', 'up'], signal);
+    }
     const expected = stage ? undefined : shown.plan?.changes.map(({ text }) => text);
     const view = await this.change(described, change, { ...how, expected });
     if (view.repeats !== undefined) await this.#repeat(described, { view, request }, signal);
@@ -312,6 +322,23 @@ export abstract class TopologyCommand extends ClientCommand {
   }
 }
 
+/** Long enough for gossip to notice that a node has gone or come. */
+const SETTLE = { tries: 30, everyMs: 500 };
+
+/** Repeats a preview while a check of liveness fails, and returns the last one. */
+async function settled(
+  preview: () => Promise<TopologyView>,
+  checks: readonly PlanCheck['name'][],
+  signal: AbortSignal,
+): Promise<TopologyView> {
+  for (let left = SETTLE.tries; ; left--) {
+    const view = await preview();
+    const fails = view.preview?.checks.some(({ name, passed }) => checks.includes(name) && !passed);
+    if (fails !== true || left === 0) return view;
+    await sleep(SETTLE.everyMs, undefined, { signal });
+  }
+}
+
 /** A plan is never final when it starts, so the command has forgotten a node in a running one. */
 function startedText({ isFinal }: PlanView): string {
   return isFinal === true ? 'proceeds without the forgotten nodes' : 'started';
@@ -345,9 +372,14 @@ function refusal(blockers: readonly PlanCheck[], hints: readonly string[]): KvEr
 /** Suggests the missing decision, or else a strictness that would allow the plan. */
 function workarounds(
   found: readonly PlanCheck[],
-  { decisionHints = ['--accept-link'] }: PlanRequest,
+  { change, decisionHints = ['--accept-link'] }: PlanRequest,
 ): readonly string[] {
   if (needsDecision(found)) return decisionHints;
   const passingChecks = strictestPassingChecks(found);
-  return ['kv status', ...(passingChecks === undefined ? [] : [`--checks ${passingChecks}`])];
+  const losesCopy = found.some(({ name, passed }) => name === 'copies' && !passed);
+  const first =
+    losesCopy && change.action === 'remove' && 'node' in change
+      ? `kv node replace ${change.node} --with ${change.node} --dry-run`
+      : 'kv status';
+  return [first, ...(passingChecks === undefined ? [] : [`--checks ${passingChecks}`])];
 }

@@ -16,9 +16,10 @@ export type NodeId = string;
  * The newest supported metadata format. Format 2 adds namespace changes, 3 adds plans, 4 adds
  * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, 6 adds
  * security, scheduled backups, and the author and time of each entry, and 7 adds final plans,
- * interrupted plans, plans for data centres and the wait for initial nodes.
+ * interrupted plans, plans for data centres and the wait for initial nodes. Format 8 adds
+ * replacement in place and derived replication.
  */
-export const METADATA_FORMAT = 7;
+export const METADATA_FORMAT = 8;
 
 export interface NodeAddresses {
   /** The advertised host for all three ports. */
@@ -49,6 +50,8 @@ export interface Member extends NodeDescriptor {
   readonly joinedEpoch: number;
   /** The node is refused like a removed one, and the quorums of moving ranges do without it. */
   readonly isForgotten?: boolean | undefined;
+  /** The name in its directory and certificate, if its replacement has taken that name. */
+  readonly formerName?: string | undefined;
 }
 
 /** How a namespace handles concurrent writes: keep the last, order them, or keep them all. */
@@ -185,6 +188,8 @@ export type MetadataChange =
       readonly tokens: readonly number[];
       /** The dead member whose tokens are taken over. */
       readonly replaces: NodeId | undefined;
+      /** That member's name from now on, if the new node takes its own. */
+      readonly alias?: string | undefined;
       /** Allows the entry while a plan runs. */
       readonly duringPlan?: boolean | undefined;
     }

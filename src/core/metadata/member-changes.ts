@@ -1,5 +1,6 @@
 import { formatAddress } from '../../stdx/address.js';
 import { KvError } from '../errors.js';
+import { holderOf } from '../rebalance/in-place.js';
 import type {
   ChangeOf,
   ClusterMetadata,
@@ -46,13 +47,13 @@ export function joinAtOnce(state: ClusterMetadata, change: ChangeOf<'join'>): Cl
  */
 export function checkAdmission(state: ClusterMetadata, joiner: NodeDescriptor): void {
   if (memberOf(state, joiner.nodeId)?.state === 'removed') throw removedIdentity(state, joiner);
-  const taken = state.members.find((m) => m.name === joiner.name && m.state !== 'removed');
+  const taken = holderOf(state, joiner.name);
   if (taken !== undefined && taken.nodeId !== joiner.nodeId)
     throw new KvError(
       'KV_JOIN_REFUSED',
       `the name ${joiner.name} belongs to the member at ${formatAddress({ host: taken.addresses.host, port: taken.addresses.clientPort })}: ` +
-        `give the new node another --name; if that member has lost its directory, remove ${taken.name} first`,
-      { hints: ['kv node list', 'kv help node remove'] },
+        'give the new node another --name, or stop that member to replace it in place',
+      { hints: ['kv node list', 'kv help node replace'] },
     );
 }
 

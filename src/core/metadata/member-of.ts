@@ -1,4 +1,4 @@
-import type { ClusterMetadata, Member, NodeId } from './cluster-metadata.js';
+import type { ClusterMetadata, Member, NodeId, NodeDescriptor } from './cluster-metadata.js';
 
 /** Cached per member list. Lists are immutable, and most epochs reuse the previous one. */
 const byList = new WeakMap<readonly Member[], ReadonlyMap<NodeId, Member>>();
@@ -14,4 +14,10 @@ export function memberOf(
     byList.set(members, byId);
   }
   return byId.get(nodeId);
+}
+
+/** Returns what a member has said of itself, without what the cluster has decided. */
+export function descriptorOf(member: Member): NodeDescriptor {
+  const { nodeId, name, host, rack, dc, addresses, release } = member;
+  return { nodeId, name, host, rack, dc, addresses, release };
 }

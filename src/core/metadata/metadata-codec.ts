@@ -179,6 +179,7 @@ const readMember: Read<Member> = objectOf({
   tokens: counts,
   joinedEpoch: count,
   isForgotten: optional(flag),
+  formerName: optional(text),
 });
 
 const readState: Read<ClusterMetadata> = objectOf({

@@ -45,6 +45,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
  * the cluster makes such a change.
  */
 export function formatOf(change: MetadataChange): number {
+  if (change.kind === 'stage-join' && change.alias !== undefined) return 8;
   if (change.kind === 'init' && change.initialNodes !== undefined) return 7;
   if (change.kind === 'revoke-certs' && change.holder === 'router') return 7;
   if ('duringPlan' in change && change.duringPlan !== undefined) return 7;

@@ -4,6 +4,7 @@ import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
 import { alterAndBegin, removeDc } from '../rebalance/dc-entries.js';
 import { forgetMembers, revisePlan } from '../rebalance/forget-entries.js';
+import { restoreNames, withAlias } from '../rebalance/in-place.js';
 import { interruptPlan } from '../rebalance/interrupt-plan.js';
 import {
   beginPlan,
@@ -104,7 +105,7 @@ export function applyEntry(
   const minFormat = Math.max(state.minFormat, formatOfEntry(entry));
   if (change.kind === 'recover')
     return { ...recoverVoters(state, change, entry), epoch, minFormat };
-  const next = { ...applyChange(state, change), epoch, minFormat };
+  const next = { ...restoreNames(applyChange(state, change)), epoch, minFormat };
   return entry.atMs === undefined ? next : revokeRemoved(state, next, entry.atMs);
 }
 
@@ -183,8 +184,11 @@ function stageJoiner(state: ClusterMetadata, change: ChangeOf<'stage-join'>): Cl
   // A node that is staged again may take a different position, so discard its earlier change.
   const isWaiting = memberOf(state, change.member.nodeId)?.state === 'joining';
   const without = isWaiting ? discardStaged(state, change.member.nodeId) : state;
-  checkJoiner(without, change.member);
-  return stageJoin(without, change);
+  const { replaces, alias } = change;
+  const freed =
+    replaces === undefined || alias === undefined ? without : withAlias(without, replaces, alias);
+  checkJoiner(freed, change.member);
+  return stageJoin(freed, change);
 }
 
 function init(state: ClusterMetadata | undefined, change: ChangeOf<'init'>): ClusterMetadata {

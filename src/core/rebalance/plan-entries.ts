@@ -32,9 +32,9 @@ import {
  */
 export function stageJoin(
   state: ClusterMetadata,
-  { member, tokens, replaces, duringPlan }: ChangeOf<'stage-join'>,
+  { member, tokens, replaces, alias, duringPlan }: ChangeOf<'stage-join'>,
 ): ClusterMetadata {
-  if (!state.opened)
+  if (!state.opened && alias === undefined)
     throw new KvError(
       'KV_JOIN_REFUSED',
       `cluster ${state.clusterName} holds no data, so ${member.name} can join without a plan`,

@@ -33,6 +33,7 @@ export const PLAN_CHANGES = {
     member: readNode,
     tokens: counts,
     replaces: orUndefined(text),
+    alias: optional(text),
     duringPlan: optional(flag),
   },
   'stage-leave': { ...LEAVE, duringPlan: optional(flag) },

@@ -4,6 +4,7 @@ import type { ChangeOf, ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { MAX_ITEMS } from '../metadata/json-reader.js';
 import { isName, NAME_RULE } from '../metadata/names.js';
 import { unknownNode } from '../metadata/unknown-node.js';
+import { holderOf } from '../rebalance/in-place.js';
 import {
   ADMIN_USER,
   certsSinceOf,
@@ -44,7 +45,10 @@ export function changeSecurity(state: ClusterMetadata, change: SecurityChange): 
   }
 }
 
-/** Revokes the certificates of the members that an entry removed: a new node may take the name. */
+/**
+ * Revokes the certificates of the members that an entry removed: a new node may take the name.
+ * In a replacement in place, the member that keeps the name also keeps its certificate.
+ */
 export function revokeRemoved(
   before: ClusterMetadata,
   after: ClusterMetadata,
@@ -53,12 +57,13 @@ export function revokeRemoved(
   const earlier = new Set(
     before.members.filter(({ state }) => state === 'removed').map(({ nodeId }) => nodeId),
   );
-  const removed = after.members.filter(
-    ({ state, nodeId }) => state === 'removed' && !earlier.has(nodeId),
-  );
+  const removed = after.members
+    .filter(({ state, nodeId }) => state === 'removed' && !earlier.has(nodeId))
+    .map(({ name, formerName }) => formerName ?? name)
+    .filter((name) => holderOf(after, name) === undefined);
   if (removed.length === 0) return after;
   const security = removed.reduce(
-    (result, { name }) => revoke(result, { holder: 'node', name, certsSince }),
+    (result, name) => revoke(result, { holder: 'node', name, certsSince }),
     securityOf(after),
   );
   return { ...after, security };

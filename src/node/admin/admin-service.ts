@@ -8,6 +8,7 @@ import {
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
+import { holderOf } from '../../core/rebalance/in-place.js';
 import type { RepairResult, RepairCall } from '../../core/repair/repair-views.js';
 import { afterMoves } from '../../core/ring/rebalance.js';
 import { tokenOf } from '../../core/ring/token.js';
@@ -320,7 +321,7 @@ export class AdminService {
   #idOf(name: string): string | undefined {
     if (name === '') return undefined;
     const { members } = this.#view().metadata;
-    const member = members.findLast((one) => one.name === name || one.nodeId === name);
+    const member = holderOf({ members }, name) ?? members.findLast((one) => one.name === name || one.nodeId === name);
     if (member === undefined)
       throw unknownNode(
         name,

@@ -44,6 +44,7 @@ export interface ReportParts {
     readonly waitsFor: string;
     readonly stalledMs: number;
   };
+  readonly claims: () => NodeReport['claims'];
   readonly securityReport: () => NodeReport['security'];
   readonly audit?: AuditSink | undefined;
   readonly clientStreams: () => number;
@@ -108,6 +109,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       planReport: plan.report,
       planWaitsFor: plan.waitsFor,
       planStalledMs: plan.stalledMs,
+      claims: parts.claims(),
       redis: parts.redis?.(),
       hotKey: parts.hot.report(),
       ...parts.repairs(),

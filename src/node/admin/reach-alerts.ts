@@ -1,5 +1,7 @@
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { NodeId, ClusterMetadata, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import { majority } from '../../core/metadata/voters.js';
+import { inPlaceCommand } from '../../core/rebalance/in-place.js';
 import { levelsText, type LevelsView } from '../../core/views/level-views.js';
 import {
   brokenLinksText,
@@ -19,6 +21,7 @@ import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 import type { Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
+import { claimantsIn } from '../metadata/name-claims.js';
 import { brokenLinks } from './broken-links.js';
 import { nameOf, unavailableNodes, type ViewContext } from './context.js';
 import { heldByTarget, hintText } from './hint-alerts.js';
@@ -57,6 +60,14 @@ export function* reachAlerts(
       return liveness !== 'up' && !maintenance && !refusing.has(nodeId);
     }),
   );
+  const { metadata } = context.view;
+  const claimants = claimantsIn(metadata, nodes.flatMap(({ report }) => report ?? []));
+  for (const node of nodes.filter(({ liveness }) => liveness !== 'up')) {
+    const alert = inPlaceAlert(metadata, node, claimants);
+    if (alert === undefined) continue;
+    alerts.push(alert);
+    silent.delete(node);
+  }
   for (const place of silent.size === 0 ? [] : placesOf(nodes)) {
     const lost = place.nodes.filter((node) => silent.has(node));
     const isLost = place.nodes.every(
@@ -236,6 +247,26 @@ function sharedCauseText({ context }: Reach, lost: readonly NodeView[]): string 
     to: namesText(lost.map(({ name }) => name)),
   };
   return `; ${isRefusal(first) ? causeText(first, ends) : remedyText(first, ends)}`;
+}
+
+/** Names the next step for a member that a new node of its name is to replace. */
+function inPlaceAlert(
+  metadata: ClusterMetadata,
+  { nodeId, name, liveness, forMs }: NodeView,
+  claimants: readonly NodeDescriptor[],
+): AlertView | undefined {
+  const member = memberOf(metadata, nodeId);
+  const down = (text: string, hint: string): AlertView => {
+    const message = `${liveness} ${formatDuration(forMs)}: ${text}`;
+    return { severity: 'bad', code: 'KV_NODE_DOWN', node: name, message, hints: [hint] };
+  };
+  if (member?.formerName !== undefined)
+    return down(`it lost its data, and the new ${member.formerName} replaces it`, 'kv cluster plan');
+  if (member === undefined || !claimants.some((one) => one.name === name)) return undefined;
+  return down(
+    `it was started without its data, and waits; mount its volume, or if the data is lost, run \`${inPlaceCommand(metadata, member)}\``,
+    `kv node replace ${name} --with ${name} --dry-run`,
+  );
 }
 
 function nodeAlert(reach: Reach, node: NodeView): AlertView {

@@ -127,6 +127,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       ...tuningOf(config),
       measurePinned: new PinnedFiles(config.dataDir).measure,
       countsKeys: true,
+      onWaiting: setStartingError,
       acceptLoss: context.acceptLoss,
       intent: await intentOf(config, {
         env,

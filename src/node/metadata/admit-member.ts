@@ -5,19 +5,28 @@ import type { ClusterMetadata, MetadataChange } from '../../core/metadata/cluste
 import { checkAdmission } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { checkDescriptor } from '../../core/metadata/member-rules.js';
+import { holderOf } from '../../core/rebalance/in-place.js';
 import { afterStaged } from '../../core/rebalance/later-changes.js';
 import { duringPlanOf } from '../../core/rebalance/plan-entries.js';
 import type { Random } from '../../env/random.js';
 import type { ChangeDriver } from './change-driver.js';
+import type { NameClaims } from './name-claims.js';
 import { chooseTokens } from './token-choice.js';
+
+interface AdmitParts {
+  readonly driver: Pick<ChangeDriver, 'change'>;
+  readonly random: Random;
+  /** Present if the node asks for the name of a member that does not respond. */
+  readonly claims?: NameClaims | undefined;
+}
 
 /**
  * Admits a node as a member. Repeated requests from the same node have no effect.
- * @throws KvError KV_JOIN_REFUSED, KV_IDENTITY_REMOVED, KV_CONFIG_INVALID, or any error from
- * `ChangeDriver.change`
+ * @throws KvError KV_JOIN_REFUSED, KV_IDENTITY_REMOVED, KV_CONFIG_INVALID, KV_PLAN_REFUSED while it
+ * must wait, or any error from `ChangeDriver.change`
  */
 export async function admitMember(
-  { driver, random }: { readonly driver: Pick<ChangeDriver, 'change'>; readonly random: Random },
+  { driver, random, claims }: AdmitParts,
   { member, vnodes, authenticate }: Omit<Extract<MetaRequest, { kind: 'join' }>, 'kind'>,
   remainingMs: number,
 ): Promise<MetaReply> {
@@ -30,6 +39,8 @@ export async function admitMember(
   }): MetadataChange | undefined => {
     const known = memberOf(metadata, member.nodeId);
     if (known !== undefined && known.state !== 'removed') return undefined;
+    const holder = known === undefined ? holderOf(metadata, member.name) : undefined;
+    if (holder !== undefined && claims !== undefined) throw claims.add(metadata, holder, member);
     checkAdmission(metadata, member);
     // Staged nodes already have tokens, so place the new tokens between theirs.
     const state = afterStaged(metadata);

@@ -9,7 +9,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { changesWait } from '../../core/metadata/initial-nodes.js';
 import { refuseRetired, sameLocation } from '../../core/metadata/member-changes.js';
-import { memberOf } from '../../core/metadata/member-of.js';
+import { memberOf, descriptorOf } from '../../core/metadata/member-of.js';
 import { nextVoters } from '../../core/metadata/voters.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
@@ -176,7 +176,7 @@ export class LogUpkeep {
     const { self } = this.#options;
     const member = memberOf(metadata, self);
     if (member === undefined || this.#descriptor === undefined) return undefined;
-    const { state: _state, tokens: _tokens, joinedEpoch: _joinedEpoch, ...known } = member;
+    const known = descriptorOf(member);
     let wanted: NodeDescriptor = { ...this.#descriptor, name: known.name };
     if (metadata.opened && !sameLocation(known, wanted)) {
       this.#warnOfPlace(known, wanted);

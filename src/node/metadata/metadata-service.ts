@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { FEATURES } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Hello, MetaReply, MetaRequest } from '../../core/messages.js';
 import type {
@@ -9,6 +10,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { refuseRequest } from '../../core/metadata/peer-rights.js';
 import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
+import { holderOf } from '../../core/rebalance/in-place.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Storage } from '../../env/storage.js';
@@ -29,6 +31,7 @@ import { LogPuller } from './log-puller.js';
 import { recoverLog, type LogRecoveryParts, type RecoveryRequest } from './log-recovery.js';
 import { LogReplica } from './log-replica.js';
 import { LogUpkeep } from './log-upkeep.js';
+import { NameClaims } from './name-claims.js';
 import { VoterCaller } from './voter-caller.js';
 
 export interface LogServiceOptions {
@@ -59,6 +62,7 @@ type JoinMessage = Extract<MetaRequest, { kind: 'join' }>;
 
 /** Runs one node's part of the metadata log: voting, the local replica and proposals. */
 export class LogService implements MetadataService {
+  readonly claims: NameClaims;
   readonly #options: LogServiceOptions;
   readonly #logReplica: LogReplica;
   readonly #puller: LogPuller;
@@ -74,6 +78,7 @@ export class LogService implements MetadataService {
     const onFailed = (error: KvError): void => readiness.fail(error);
     const onFatal = (error: KvError): void => this.#end(error);
     this.#options = options;
+    this.claims = new NameClaims(env.clock, directory);
     this.#logReplica = new LogReplica({ ...options, ...env, onFailed, onFatal });
     const logReplica = this.#logReplica;
     const parts = { ...env, log, self, directory, liveness, readiness, logReplica, onFatal };
@@ -176,7 +181,7 @@ export class LogService implements MetadataService {
       case 'pull':
         return { kind: 'log', ...this.#logReplica.after(request.after) };
       case 'join':
-        return await this.#admit(request, remainingMs);
+        return await this.#admit(from, request, remainingMs);
       default:
         return unreachable(request);
     }
@@ -213,8 +218,16 @@ export class LogService implements MetadataService {
    * Admits a node, reporting a local disk failure as KV_NOT_READY. The joining node would mistake
    * KV_STORE_FAILED for its own failure and not try another member.
    */
-  async #admit(request: JoinMessage, remainingMs: number): Promise<MetaReply> {
-    const parts = { driver: this.#driver, random: this.#options.env.random };
+  async #admit(from: Hello, request: JoinMessage, remainingMs: number): Promise<MetaReply> {
+    const { self, env } = this.#options;
+    const holder = holderOf(this.#logReplica.state() ?? { members: [] }, request.member.name);
+    const mayClaim =
+      holder !== undefined &&
+      ![self, request.member.nodeId].includes(holder.nodeId) &&
+      from.format >= FEATURES.inPlace.format &&
+      !(await this.claims.responds(holder));
+    const claims = mayClaim ? this.claims : undefined;
+    const parts = { driver: this.#driver, random: env.random, claims };
     try {
       return await admitMember(parts, request, remainingMs);
     } catch (error) {

@@ -210,13 +210,14 @@ function quorumCheck(
   return { name: 'quorum', passed: true, message };
 }
 
-function upCheck({ view, changes }: CheckedPlan, { stateOf, reports }: PlanInputs): PlanCheck {
+function upCheck({ view, changes }: CheckedPlan, { stateOf, reports, claimants = [] }: PlanInputs): PlanCheck {
   const exempt = new Set(
     changes.flatMap((change) => {
       if (change.kind === 'leave' && change.isDead) return [change.nodeId];
       return change.kind === 'join' && change.replaces !== undefined ? [change.replaces] : [];
     }),
   );
+  for (const { nodeId } of claimants) exempt.add(nodeId);
   // A node that waits for a later plan has no part in this one.
   const joiners = new Set(changes.flatMap((one) => (one.kind === 'join' ? [one.nodeId] : [])));
   for (const { nodeId, state } of view.metadata.members)

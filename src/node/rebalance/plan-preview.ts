@@ -1,4 +1,4 @@
-import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace, NodeId, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import type { PlanNodeView, PlanPreview } from '../../core/rebalance/topology-views.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
@@ -68,6 +68,8 @@ function isCopied({ old, next }: MovedPiece): boolean {
 export interface PlanInputs {
   readonly reports: ReadonlyMap<NodeId, NodeReport>;
   readonly stateOf: (nodeId: NodeId) => LivenessState;
+  /** The new nodes that wait for a member's name. They give no report until they are staged. */
+  readonly claimants?: readonly NodeDescriptor[];
 }
 
 /** Estimates how much data the view's plan moves. Does not run the checks. */

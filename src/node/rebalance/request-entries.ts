@@ -1,11 +1,9 @@
 import { KvError } from '../../core/errors.js';
-import type {
-  ClusterMetadata,
-  Member,
-  MetadataChange,
-} from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata, Member, MetadataChange, ChangeOf, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import { descriptorOf } from '../../core/metadata/member-of.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { aliasFor, holderOf, inPlaceCommand, isInPlace } from '../../core/rebalance/in-place.js';
 import { duringPlanOf, departingIn } from '../../core/rebalance/plan-entries.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { DcChange, HostChange, TopologyChange } from '../../core/rebalance/topology-views.js';
@@ -17,7 +15,8 @@ export type LoggedChange = Exclude<TopologyChange, { action: 'recover' } | DcCha
  * Returns the log entries that implement a change.
  * @throws KvError KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED
  */
-export function entriesOf(state: ClusterMetadata, change: LoggedChange): readonly MetadataChange[] {
+export function entriesOf(state: ClusterMetadata, change: LoggedChange, claimants: readonly NodeDescriptor[] = []): readonly MetadataChange[] {
+  if (change.action === 'replace' && isInPlace(change)) return inPlaceEntries(state, change.node, claimants);
   return nodeChangesOf(state, change).flatMap((one) => {
     const entry = entryOf(state, one);
     return [...withdrawnFor(state, entry), entry];
@@ -150,6 +149,9 @@ function replaceEntry(
       'KV_PLAN_REFUSED',
       `${by} already owns ranges: start a new node with --join and use it as the replacement`,
     );
+  const namesake = state.members.find((one) => one.formerName === by && one.state !== 'removed');
+  if (namesake !== undefined && namesake !== dead)
+    throw new KvError('KV_PLAN_REFUSED', `${by} replaces ${namesake.name}: use another new node`);
   const busy = [state.plan, state.plan?.interrupted].find((plan) =>
     plan?.changes.some((one) => one.kind === 'join' && one.nodeId === joiner.nodeId),
   );
@@ -159,6 +161,51 @@ function replaceEntry(
       `${by} is already joining in plan ${jobOf(busy)}: remove ${node} instead, or start another new node`,
       { hints: [`kv node remove ${node} --dry-run`] },
     );
+  return takeOverEntry(state, dead, descriptorOf(joiner));
+}
+
+/** Stages the new node that waits for a member's name, unless an earlier request has. */
+function inPlaceEntries(
+  state: ClusterMetadata,
+  name: string,
+  claimants: readonly NodeDescriptor[],
+): readonly MetadataChange[] {
+  const holder = memberNamed(state, name);
+  const [claimant, rival] = claimants.filter((one) => one.name === name);
+  const refused = (message: string, hint: string): KvError =>
+    new KvError('KV_PLAN_REFUSED', message, { hints: [hint] });
+  if (claimant === undefined) {
+    const isOwn = (one: PlannedChange): boolean =>
+      one.kind === 'join' && one.nodeId === holder.nodeId && one.replaces !== undefined;
+    if (state.staged?.some(isOwn) === true) return [];
+    if (state.plan?.changes.some(isOwn) === true)
+      throw refused(`${name} is already being replaced`, `kv job watch ${jobOf(state.plan)}`);
+    throw refused(
+      `no new node is waiting to replace ${name}: if its data is lost, start ${name} with an empty data directory and --join, then repeat this command`,
+      `kv node show ${name}`,
+    );
+  }
+  if (rival !== undefined)
+    throw refused(`two new nodes are named ${name}: stop one, and try again`, 'kv status');
+  if (holder.state === 'joining')
+    throw refused(
+      `the previous ${name} had not finished joining: run \`${inPlaceCommand(state, holder)}\` first`,
+      'kv cluster plan',
+    );
+  const { nodeId } = holder;
+  const leaves = state.staged?.some((one) => one.kind === 'leave' && one.nodeId === nodeId);
+  return [
+    ...(leaves === true ? [{ kind: 'discard', nodeId } as const] : []),
+    { ...takeOverEntry(state, holder, claimant), alias: aliasFor(state, holder) },
+  ];
+}
+
+function takeOverEntry(
+  state: ClusterMetadata,
+  dead: Member,
+  member: NodeDescriptor,
+): ChangeOf<'stage-join'> {
+  const node = dead.name;
   // The replacement would get all of the dead node's vnodes, including any that the rebalance
   // assigns to another member.
   if (state.staged?.some(({ kind }) => kind === 'rebalance') === true)
@@ -167,7 +214,6 @@ function replaceEntry(
       `a staged rebalance may move vnodes of ${node}: discard it and replace ${node} first`,
       { hints: ['kv cluster plan'] },
     );
-  const { state: _state, tokens: _tokens, joinedEpoch: _joined, ...member } = joiner;
   return {
     kind: 'stage-join',
     member,
@@ -179,7 +225,7 @@ function replaceEntry(
 
 /** Finds a member by name, ignoring removed members. @throws KvError KV_USAGE */
 export function memberNamed({ members, clusterName }: ClusterMetadata, name: string): Member {
-  const found = members.find((member) => member.name === name && member.state !== 'removed');
+  const found = holderOf({ members }, name);
   if (found !== undefined) return found;
   throw new KvError('KV_USAGE', `${clusterName} has no node named ${name}`, {
     hints: ['kv node list'],

@@ -64,12 +64,12 @@ export function refuseOutage(
  */
 export function refuseBesides(state: ClusterMetadata, change: TopologyChange): void {
   if (change.action === 'commit') return;
-  // The replacement node's own staged join is expected.
+  // The replacement node's own staged change is expected.
   const by = change.action === 'replace' ? memberNamed(state, change.by).nodeId : undefined;
   const own: readonly PlannedChange[] = stagedFor(state, change);
   const staged = (state.staged ?? [])
     .filter((one) => !own.includes(one))
-    .filter((one) => one.kind !== 'join' || one.nodeId !== by)
+    .filter((one) => !('nodeId' in one) || one.nodeId !== by)
     // An interruption leaves the other changes staged.
     .filter((one) => state.plan === undefined || isUrgent(one));
   if (staged.length === 0) return;

@@ -1,14 +1,10 @@
 import { KvError } from '../../core/errors.js';
-import type {
-  ChangeOf,
-  ClusterMetadata,
-  MetadataChange,
-  NodeId,
-} from '../../core/metadata/cluster-metadata.js';
+import type { ChangeOf, ClusterMetadata, MetadataChange, NodeId, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
 import { formatOf } from '../../core/metadata/metadata-format.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import { majority, recoveryVoters } from '../../core/metadata/voters.js';
 import { forgottenIn } from '../../core/rebalance/forgotten.js';
+import { isInPlace } from '../../core/rebalance/in-place.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { beginPlan } from '../../core/rebalance/plan-entries.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
@@ -29,7 +25,8 @@ import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { RecoveryRequest } from '../metadata/log-recovery.js';
-import { admitFormat, refuseOlder } from '../metadata/older-members.js';
+import { claimantsIn } from '../metadata/name-claims.js';
+import { admitFormat, refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
 import { editsFor } from './dc-decisions.js';
@@ -72,6 +69,7 @@ export interface TopologyAdminParts {
 /** A request that is carried out through ordinary log entries. */
 interface LoggedRequest extends Pick<TopologyChangeRequest, 'commit'> {
   readonly change: LoggedChange;
+  readonly claimants: readonly NodeDescriptor[];
 }
 
 /** What the checks of a plan need to know beyond the metadata. */
@@ -141,12 +139,13 @@ export class TopologyAdmin {
       );
       return await this.#forget(entry, context);
     }
-    const logged: LoggedRequest = { change: wanted, commit };
+    const logged: LoggedRequest = { change: wanted, commit, claimants: inputs.claimants };
     if (request.commit) refuseBesides(before, request.change);
     if (request.change.action === 'resume') refuseWithout(before, inputs);
     if (request.change.action === 'maintain' && request.checks !== 'skip')
       refuseOutage(this.#current(), namesIn(before, request.change), inputs);
     if (wanted.action === 'cancel') refuseLossyCancel(before);
+    if (isInPlace(wanted)) await refuseUnreadable(this.#parts, before, 'inPlace');
     const begins = request.commit || request.change.action === 'commit';
     const tried = this.#entriesOf(before, logged)
       .filter((change) => !isDone(before, change))
@@ -239,14 +238,17 @@ export class TopologyAdmin {
     return this.#viewOf(metadata, inputs);
   }
 
-  #entriesOf(state: ClusterMetadata, { change, commit }: LoggedRequest): readonly MetadataChange[] {
-    const entries = entriesOf(state, change);
+  #entriesOf(state: ClusterMetadata, { change, commit, claimants }: LoggedRequest): readonly MetadataChange[] {
+    const entries = entriesOf(state, change, claimants);
     return commit && change.action !== 'commit' ? [...entries, startEntryOf(state)] : entries;
   }
 
-  async #inputs(): Promise<PlanInputs> {
+  async #inputs(): Promise<Required<PlanInputs>> {
     const { liveness, fetch } = this.#parts;
-    return { reports: await fetch(), stateOf: (nodeId) => liveness.stateOf(nodeId) };
+    const reports = await fetch();
+    const claimants = claimantsIn(this.#current().metadata, reports.values());
+    const waiting = new Set(claimants.map(({ nodeId }) => nodeId));
+    return { reports, claimants, stateOf: (id) => (waiting.has(id) ? 'up' : liveness.stateOf(id)) };
   }
 
   #viewOf(state: ClusterMetadata, inputs: CheckInputs): TopologyView {

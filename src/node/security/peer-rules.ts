@@ -30,7 +30,7 @@ export function peerRules(
         return isAccepted ? undefined : forbidden(TLS_REQUIRED_MESSAGE);
       }
       const { name } = certificate;
-      if (sender.name !== name || (member !== undefined && member.name !== name))
+      if (sender.name !== name || (member?.formerName ?? member?.name ?? name) !== name)
         return forbidden(`the certificate of ${name} was presented for another node`);
       if (allows(certificate)) return undefined;
       // A removed node stops only when it gets this code.

@@ -13,6 +13,7 @@ import type {
   RouterReport as RouterMessage,
   Sighting,
 } from '../../generated/kv/v1/admin.js';
+import { required } from './required.js';
 import { wordOf } from './words.js';
 
 // Outgoing views need no conversion, because the generated types have the same fields. Incoming
@@ -45,6 +46,9 @@ export function reportFromMessage(message: ReportMessage): NodeReport {
     ...message,
     reads: operationsFromMessage(message.reads),
     writes: operationsFromMessage(message.writes),
+    claims: message.claims && {
+      nodes: message.claims.nodes.map((one) => ({ ...one, addresses: required(one.addresses) })),
+    },
     damage: message.damage ?? NO_DAMAGE,
     sightings: message.sightings.map(peerLivenessFromMessage),
     hints: message.hints.map((one) => ({ ...one, state: hintStateOf(one.state) })),

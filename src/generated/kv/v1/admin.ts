@@ -451,8 +451,9 @@ export interface NodeReport {
   /** An operator has redirected the node's clients. */
   readonly drained: boolean;
   /** How long the plan has made no progress. 0 unless this node is the driver. */
-  readonly planStalledMs?:
-    | number
+  readonly planStalledMs?: number | undefined;
+  readonly claims?:
+    | NameClaims
     | undefined;
   /**
    * False until the node has counted hints from earlier runs, so `hints` may be incomplete. Absent
@@ -591,6 +592,30 @@ export interface PlanReport {
   readonly slowedBy: string;
   /** Active streams that are not listed. */
   readonly moreStreams?: number | undefined;
+}
+
+/** The new nodes that wait to replace the members of their names. */
+export interface NameClaims {
+  readonly nodes: readonly Claimant[];
+}
+
+/** A new node's description of itself. */
+export interface Claimant {
+  readonly nodeId: string;
+  readonly name: string;
+  readonly host: string;
+  readonly rack: string;
+  readonly dc: string;
+  readonly addresses: ClaimantAddresses | undefined;
+  readonly release: string;
+}
+
+/** The advertised addresses of a new node. */
+export interface ClaimantAddresses {
+  readonly host: string;
+  readonly clientPort: number;
+  readonly peerPort: number;
+  readonly httpPort: number;
 }
 
 /** Ranges that are being moved together. */
@@ -4466,6 +4491,7 @@ function createBaseNodeReport(): NodeReport {
     planWaitsFor: undefined,
     drained: false,
     planStalledMs: undefined,
+    claims: undefined,
     hintsRecovered: undefined,
     diskBytes: undefined,
     log: undefined,
@@ -4591,6 +4617,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.planStalledMs !== undefined) {
       writer.uint32(281).double(message.planStalledMs);
+    }
+    if (message.claims !== undefined) {
+      NameClaims.encode(message.claims, writer.uint32(722).fork()).join();
     }
     if (message.hintsRecovered !== undefined) {
       writer.uint32(288).bool(message.hintsRecovered);
@@ -4933,6 +4962,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.planStalledMs = reader.double();
+            continue;
+          }
+          case 90: {
+            if (tag !== 722) {
+              break;
+            }
+
+            message.claims = NameClaims.decode(reader, reader.uint32());
             continue;
           }
           case 36: {
@@ -5791,6 +5828,243 @@ export const PlanReport: MessageFns<PlanReport> = {
             }
 
             message.moreStreams = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNameClaims(): NameClaims {
+  return { nodes: [] };
+}
+
+export const NameClaims: MessageFns<NameClaims> = {
+  encode(message: NameClaims, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.nodes) {
+      Claimant.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NameClaims {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNameClaims() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodes.push(Claimant.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseClaimant(): Claimant {
+  return { nodeId: "", name: "", host: "", rack: "", dc: "", addresses: undefined, release: "" };
+}
+
+export const Claimant: MessageFns<Claimant> = {
+  encode(message: Claimant, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.host !== "") {
+      writer.uint32(26).string(message.host);
+    }
+    if (message.rack !== "") {
+      writer.uint32(34).string(message.rack);
+    }
+    if (message.dc !== "") {
+      writer.uint32(42).string(message.dc);
+    }
+    if (message.addresses !== undefined) {
+      ClaimantAddresses.encode(message.addresses, writer.uint32(50).fork()).join();
+    }
+    if (message.release !== "") {
+      writer.uint32(58).string(message.release);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Claimant {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClaimant() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.host = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.rack = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.dc = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.addresses = ClaimantAddresses.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.release = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseClaimantAddresses(): ClaimantAddresses {
+  return { host: "", clientPort: 0, peerPort: 0, httpPort: 0 };
+}
+
+export const ClaimantAddresses: MessageFns<ClaimantAddresses> = {
+  encode(message: ClaimantAddresses, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.host !== "") {
+      writer.uint32(10).string(message.host);
+    }
+    if (message.clientPort !== 0) {
+      writer.uint32(16).uint32(message.clientPort);
+    }
+    if (message.peerPort !== 0) {
+      writer.uint32(24).uint32(message.peerPort);
+    }
+    if (message.httpPort !== 0) {
+      writer.uint32(32).uint32(message.httpPort);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClaimantAddresses {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClaimantAddresses() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.host = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.clientPort = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.peerPort = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.httpPort = reader.uint32();
             continue;
           }
         }

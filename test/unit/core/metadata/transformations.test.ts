@@ -63,8 +63,8 @@ describe('join', () => {
 
   it("rejects a name in use and reports that member's address", () => {
     refusal(clusterOfSize(2), joinOf(nodeOf(3, { name: 'n2' }))).toThrow(
-      'the name n2 belongs to the member at 10.0.0.1:7402: give the new node another --name; ' +
-        'if that member has lost its directory, remove n2 first',
+      'the name n2 belongs to the member at 10.0.0.1:7402: give the new node another --name, ' +
+        'or stop that member to replace it in place',
     );
   });
 
