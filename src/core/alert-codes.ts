@@ -188,6 +188,19 @@ export const ALERTS = {
     means: 'Some nodes have not confirmed a metadata change yet.',
     next: 'Bring back any nodes that are down; they catch up automatically.',
   },
+  KV_UNDECIDED: {
+    means:
+      'A plan copies a namespace to a new data centre, or makes it need the link, without a decision.',
+    next: 'To choose, add --decide, --keep or --accept-link to the command.',
+  },
+  KV_UNNAMED_DC: {
+    means: 'One replica count also applies to a data centre that had no replicas.',
+    next: 'Name the data centres, as in --replication dc1=3.',
+  },
+  KV_ONE_DATA_CENTRE: {
+    means: 'After a plan, a namespace has replicas in only one of several data centres.',
+    next: 'To copy it, name it in `kv dc add` with --copy or --copy-local.',
+  },
   KV_NEEDS_LINK: {
     means: "A namespace's default level counts replicas in several data centres.",
     next: 'To keep working in a partition, use local-quorum, or give a serial namespace a home.',

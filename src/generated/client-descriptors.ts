@@ -2474,9 +2474,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"passed","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"passed"},
             {"name":"message","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"message"},
             {"name":"needs_decision","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"needsDecision","proto3Optional":true},
+            {"name":"code","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"code","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_needs_decision"},
+            {"name":"_code"},
           ],
         },
         {

@@ -102,7 +102,6 @@ export function wireServices(resources: NodeResources): NodeServices {
     scrub: () => keeping.scrubber.report(),
     pinned: () => keeping.pinned.all(),
     plan: () => topology.report(),
-    claims: () => metadata.claims.report(),
     stats: () => coordinator.stats(),
     queuedBytes: () => budget.usedBytes,
   });

@@ -32,6 +32,7 @@ export abstract class NodeChangeCommand extends TopologyCommand {
         detach: flags.detach,
         decisions: decisionsIn(flags),
         decisionHints: change.action === 'replace' ? DECISION_HINTS : undefined,
+        isConfirmed: flags.confirm !== undefined,
         confirm: () =>
           confirmByName({
             name: change.action === 'forget' ? described.described.cluster : name,

@@ -1,3 +1,4 @@
+import { sameCopies } from '../../core/metadata/replication.js';
 import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
 import type { DescribedNode } from '../../core/views/describe-views.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
@@ -45,13 +46,4 @@ function isMade(change: PlannedChangeView, { nodes, namespaces }: AfterPlan): bo
     default:
       return unreachable(change.kind);
   }
-}
-
-/** Whether the replica counts match in every data centre. */
-export function sameCopies(
-  a: Readonly<Record<string, number>>,
-  b: Readonly<Record<string, number>>,
-): boolean {
-  const dcs = new Set([...Object.keys(a), ...Object.keys(b)]);
-  return [...dcs].every((dc) => (a[dc] ?? 0) === (b[dc] ?? 0));
 }

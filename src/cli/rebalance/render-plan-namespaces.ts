@@ -1,10 +1,10 @@
+import { sameCopies } from '../../core/metadata/replication.js';
 import type { PlanNamespaceView } from '../../core/rebalance/topology-views.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { countsText } from '../namespace/render-namespaces.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import type { Column } from '../output/table.js';
-import { sameCopies } from './plan-end.js';
 
 type NamespaceColumn = Column<PlanNamespaceView>;
 

@@ -3,7 +3,7 @@ import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
-import { blockersOf } from '../../core/rebalance/plan-blockers.js';
+import { blockersOf, unasked } from '../../core/rebalance/plan-blockers.js';
 import {
   commitCommand,
   needsDecision,
@@ -49,6 +49,8 @@ export interface PlanRequest {
   readonly decisions?: DcDecisions | undefined;
   /** The flags to suggest if a decision is missing. The default is `--accept-link`. */
   readonly decisionHints?: readonly string[] | undefined;
+  /** The command line confirms the plan, as in a script. */
+  readonly isConfirmed?: boolean | undefined;
   /** Asks the user to confirm the previewed plan. @throws KvError KV_NOT_CONFIRMED */
   readonly confirm: () => Promise<void>;
 }
@@ -130,10 +132,15 @@ export abstract class TopologyCommand extends ClientCommand {
     signal: AbortSignal,
   ): Promise<void> {
     const { change, checks, stage, dryRun, decisions } = request;
-    const how = { checks, commit: !stage, decisions };
+    const asks =
+      decisions !== undefined ||
+      change.action === 'add-dc' ||
+      !(dryRun || request.isConfirmed === true);
+    const how = { checks, commit: !stage, decisions: asks ? (decisions ?? {}) : undefined };
     const preview = (): Promise<TopologyView> =>
       this.change(described, change, { ...how, dryRun: true });
-    const shown = await (isInPlace(change) ? settled(preview, ['dead'], signal) : preview());
+    const tried = await (isInPlace(change) ? settled(preview, ['dead'], signal) : preview());
+    const shown = asks ? tried : withWarnings(tried);
     if (shown.repeats !== undefined) {
       await this.#repeat(described, { view: shown, request }, signal);
       return;
@@ -144,6 +151,7 @@ export abstract class TopologyCommand extends ClientCommand {
     const found = shown.preview?.checks ?? [];
     const blockers = blockersOf(found, checks);
     const hints = blockers.length === 0 ? [] : workarounds(found, request);
+    this.#repeatWarnings(found);
     if (dryRun) {
       await this.#printDryRun(shown, { checks, isBlocked: blockers.length > 0, next: hints });
       return;
@@ -228,6 +236,14 @@ export abstract class TopologyCommand extends ClientCommand {
         return `${paint('warn', 'Cancelled')} ${job}: the ring is unchanged\n${again}`;
       },
     });
+  }
+
+  /** The printed plan has these warnings, but JSON and --quiet do not show it. */
+  #repeatWarnings(checks: readonly PlanCheck[]): void {
+    for (const { code } of this.wantsJson || this.quiet ? checks : []) {
+      const messages = checks.filter((one) => one.code === code).map(({ message }) => message);
+      if (code !== undefined) this.warnOnce({ code, message: messages.join('; ') });
+    }
   }
 
   /** Continues a command for a data centre that an earlier one has started or finished. */
@@ -352,6 +368,11 @@ const ALREADY: Readonly<Record<DcChange['action'], string>> = {
 
 /** Same as KV_PLAN_REFUSED. */
 const REFUSED_EXIT = 6;
+
+/** Shows a plan as a script would start it: a missing decision is only a warning. */
+export function withWarnings({ preview, ...view }: TopologyView): TopologyView {
+  return { ...view, preview: preview && { ...preview, checks: unasked(preview.checks) } };
+}
 
 /** Builds the JSON result for staged and running changes, adding the plan's job id. */
 export function topologyResult({ epoch, staged, plan, preview, ended }: TopologyView): object {

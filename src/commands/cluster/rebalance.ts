@@ -64,6 +64,7 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
         stage: flags.stage,
         dryRun: flags['dry-run'],
         detach: flags.detach,
+        isConfirmed: flags.yes,
         confirm: () =>
           confirmYes({
             what: flags.stage ? 'Stage this change' : 'Start this plan',

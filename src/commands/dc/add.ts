@@ -10,7 +10,7 @@ export default class DcAdd extends TopologyCommand {
 
   static override readonly description = `First start all its nodes with --dc and --join, so that they are waiting to join. They join in one plan.
 
-Every namespace without explicit replication needs a decision, \`default\` included. The others stay where they are unless you name them. A copied namespace whose default level is \`quorum\` counts the replicas of both data centres, and so depends on the link. --copy-local avoids that with \`local-quorum\`, at which one data centre may read older values than the other has written.
+Every namespace whose data centres you have not chosen needs a decision, \`default\` included. The others stay where they are unless you name them, and the plan lists those that are left in one data centre. A copied namespace whose default level is \`quorum\` counts the replicas of both data centres, and so depends on the link. --copy-local avoids that with \`local-quorum\`, at which one data centre may read older values than the other has written.
 
 The command is safe to repeat: it watches its plan if that is still running. Run it later to copy more namespaces. Ctrl-C detaches.`;
 

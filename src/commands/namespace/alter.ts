@@ -13,11 +13,11 @@ import {
   replicationNow,
 } from '../../cli/namespace/namespace-flags.js';
 import { countsText } from '../../cli/namespace/render-namespaces.js';
-import { sameCopies } from '../../cli/rebalance/plan-end.js';
 import type { Described } from '../../cli/rebalance/topology-command.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { sameCopies } from '../../core/metadata/replication.js';
 import { countIn, dcsIn } from '../../core/rebalance/link-need.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
@@ -65,7 +65,7 @@ Each node applies the limits by itself, and refuses the excess with KV_RATE_LIMI
 
 Changing replication or the home moves data. Like \`kv cluster commit\`, the command shows the plan, asks for confirmation, then starts and watches it. Ctrl-C detaches.
 
-If the default level would begin to need the link between data centres, add --local-level or --accept-link.`;
+If the default level would begin to need the link between data centres, add --local-level or --accept-link. With --yes alone, the command warns and proceeds.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> sessions --default-ttl 30m',
@@ -147,6 +147,7 @@ If the default level would begin to need the link between data centres, add --lo
         detach: flags.detach,
         decisions: decisionsIn({ 'accept-link': flags['accept-link'], 'copy-local': copyLocal }),
         decisionHints: ['--local-level', '--accept-link'],
+        isConfirmed: flags.yes,
         confirm: () =>
           confirmYes({
             what: flags.stage ? 'Stage this change' : 'Start this plan',
@@ -165,7 +166,7 @@ If the default level would begin to need the link between data centres, add --lo
   async #target(
     { client, described }: Described,
     name: string,
-    { replication: choice, home }: ReplicationFlags,
+    { replication: choice, home, yes, 'dry-run': isDryRun }: ReplicationFlags,
   ): Promise<{
     readonly replication: Readonly<Record<string, number>>;
     readonly isUnchanged: boolean;
@@ -183,7 +184,9 @@ If the default level would begin to need the link between data centres, add --lo
         'KV_WRONG_MODE',
         `--home needs serial mode, but ${name} is in ${found.mode} mode`,
       );
-    if (typeof choice === 'number') refuseUnnamedDc(found, choice, described);
+    const unnamed = typeof choice === 'number' ? unnamedDc(found, choice, described) : undefined;
+    if (unnamed !== undefined && !yes && !isDryRun) throw unnamed;
+    if (unnamed !== undefined) this.warnOnce({ code: 'KV_UNNAMED_DC', message: unnamed.message });
     const now = replicationNow(found, described);
     const replication = choice === undefined ? now : replicationIn(choice, described);
     const isPending = changes.some(({ namespace }) => namespace === name);
@@ -192,18 +195,18 @@ If the default level would begin to need the link between data centres, add --lo
   }
 }
 
-/** Refuses a single count that would send stored data to a data centre that nobody has named. */
-function refuseUnnamedDc(
+/** Objects to a single count that would send stored data to a data centre that nobody has named. */
+function unnamedDc(
   { name, copies }: NamespaceView,
   count: number,
   { opened, nodes }: DescribeView,
-): void {
+): KvError | undefined {
   const dcs = new Set(nodes.filter((node) => node.membership !== 'removed').map(({ dc }) => dc));
   const added = [...dcs].filter((dc) => countIn(copies, dc) === 0);
-  if (!opened || added.length === 0) return;
+  if (!opened || added.length === 0) return undefined;
   const hintOf = (names: readonly string[]): string =>
     `--replication ${names.map((dc) => `${dc}=${count}`).join()}`;
-  throw new KvError(
+  return new KvError(
     'KV_PLAN_REFUSED',
     `${name} has no replicas in ${added.join(' or ')}, and one count applies to every data centre: name the ones that you mean`,
     { hints: [hintOf(dcsIn(copies)), hintOf([...dcsIn(copies), ...added])] },

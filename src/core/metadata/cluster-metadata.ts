@@ -78,6 +78,11 @@ export interface NamespaceSpec extends NamespaceLimits {
  */
 export interface Namespace extends NamespaceSpec {
   readonly id: number;
+  /**
+   * A plan spelled out the replication, and no operator has chosen its data centres. Like one
+   * without any, the namespace is part of the decisions on each new data centre.
+   */
+  readonly isDerived?: boolean | undefined;
   /** The latest restore into it; absent if there was none. */
   readonly restore?: NamespaceRestore | undefined;
 }
@@ -207,6 +212,7 @@ export type MetadataChange =
       readonly home?: string | undefined;
       readonly namespace: number;
       readonly replication: Readonly<Record<string, number>>;
+      readonly isDerived?: boolean | undefined;
     }
   | {
       readonly kind: 'stage-rebalance';
@@ -253,6 +259,7 @@ export interface NamespaceEdit {
   readonly id: number;
   readonly replication?: Readonly<Record<string, number>> | undefined;
   readonly home?: string | undefined;
+  readonly isDerived?: boolean | undefined;
   readonly defaultLevel?: string | undefined;
 }
 

@@ -191,7 +191,14 @@ const readState: Read<ClusterMetadata> = objectOf({
   voters: listOf(text),
   opened: flag,
   settings: readSettings,
-  namespaces: listOf(objectOf({ id: count, ...NAMESPACE_SPEC, restore: optional(readRestore) })),
+  namespaces: listOf(
+    objectOf({
+      id: count,
+      ...NAMESPACE_SPEC,
+      isDerived: optional(flag),
+      restore: optional(readRestore),
+    }),
+  ),
   placementEpoch: count,
   staged: optional(listOf(readPlannedChange)),
   plan: optional(readPlan),

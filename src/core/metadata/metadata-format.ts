@@ -46,6 +46,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
  */
 export function formatOf(change: MetadataChange): number {
   if (change.kind === 'stage-join' && change.alias !== undefined) return 8;
+  if (withoutDerived(change) !== change) return DERIVED_SINCE;
   if (change.kind === 'init' && change.initialNodes !== undefined) return 7;
   if (change.kind === 'revoke-certs' && change.holder === 'router') return 7;
   if ('duringPlan' in change && change.duringPlan !== undefined) return 7;
@@ -58,6 +59,17 @@ export function formatOf(change: MetadataChange): number {
   const isForgotten = change.kind === 'stage-leave' && change.isForgotten !== undefined;
   const isPausedFor = change.kind === 'pause-plan' && change.pausedFor !== undefined;
   return isForgotten || isPausedFor ? 4 : FORMATS[change.kind];
+}
+
+export const DERIVED_SINCE = 8;
+
+/** Leaves out the marks of derived replication, which older nodes cannot read. */
+export function withoutDerived(change: MetadataChange): MetadataChange {
+  if (change.kind === 'stage-replication' && change.isDerived === true)
+    return { ...change, isDerived: undefined };
+  if (change.kind !== 'alter-and-begin' && change.kind !== 'remove-dc') return change;
+  if (!change.namespaces.some(({ isDerived }) => isDerived === true)) return change;
+  return { ...change, namespaces: change.namespaces.map(({ isDerived: _, ...edit }) => edit) };
 }
 
 /** The first format in which entries have an author and a time. */

@@ -63,3 +63,17 @@ export function copiesByCentre(
   const dcs = Object.keys({ ...kept, ...replication });
   return dcs.map((dc) => ({ dc, wanted: replication?.[dc] ?? fallback, kept: kept[dc] ?? 0 }));
 }
+
+/** Whether no operator has chosen the data centres of a namespace. */
+export function followsCluster(one: Pick<Namespace, 'replication' | 'isDerived'>): boolean {
+  return one.replication === undefined || one.isDerived === true;
+}
+
+/** Whether the replica counts match in every data centre. */
+export function sameCopies(
+  a: Readonly<Record<string, number>>,
+  b: Readonly<Record<string, number>>,
+): boolean {
+  const dcs = new Set([...Object.keys(a), ...Object.keys(b)]);
+  return [...dcs].every((dc) => (a[dc] ?? 0) === (b[dc] ?? 0));
+}

@@ -134,13 +134,21 @@ function withEdits(
   edits: readonly NamespaceEdit[],
 ): readonly PlannedChange[] {
   const after = stateAfter(state, changes);
-  const added = edits.flatMap(({ id, replication, home }): readonly PlannedChange[] => {
+  const added = edits.flatMap(({ id, replication, home, isDerived }): readonly PlannedChange[] => {
     if (replication === undefined) return [];
     const namespace = namespaceWithId(state, id);
     checkReplication(after, { name: namespace.name, replication });
     checkHome(after, { ...namespace, replication, home: home ?? namespace.home });
     const moved = home === undefined ? {} : { home };
-    return [{ kind: 'replication', namespace: id, replication, ...moved }];
+    return [
+      {
+        kind: 'replication',
+        namespace: id,
+        replication,
+        ...moved,
+        ...(isDerived && { isDerived }),
+      },
+    ];
   });
   const edited = new Set(edits.flatMap(({ id, replication }) => (replication ? [id] : [])));
   const kept = changes.filter((one) => one.kind !== 'replication' || !edited.has(one.namespace));

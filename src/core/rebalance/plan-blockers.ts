@@ -14,3 +14,10 @@ export function blockersOf(
     needsDecision === true ? strictness !== 'skip' : !passed && required[strictness].includes(name),
   );
 }
+
+/** Turns the checks that lack a decision into warnings, for a caller who cannot be asked. */
+export function unasked(checks: readonly PlanCheck[]): readonly PlanCheck[] {
+  return checks.map(({ needsDecision, ...check }) =>
+    needsDecision === true ? { ...check, name: 'nodes', code: 'KV_UNDECIDED' } : check,
+  );
+}

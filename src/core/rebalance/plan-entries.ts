@@ -103,7 +103,7 @@ function whyNot({ plan }: ClusterMetadata, { state, name, nodeId }: Member): str
  */
 export function stageReplication(
   state: ClusterMetadata,
-  { namespace, replication, home }: ChangeOf<'stage-replication'>,
+  { namespace, replication, home, isDerived }: ChangeOf<'stage-replication'>,
 ): ClusterMetadata {
   const found = state.namespaces.find(({ id }) => id === namespace);
   if (found === undefined)
@@ -119,6 +119,7 @@ export function stageReplication(
     namespace,
     replication,
     ...(home === undefined ? {} : { home }),
+    ...(isDerived && { isDerived }),
   });
 }
 

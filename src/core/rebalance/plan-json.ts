@@ -16,13 +16,19 @@ import { readNode } from '../metadata/node-json.js';
 import type { PlannedChange, TopologyPlan } from './topology-plan.js';
 
 const LEAVE = { nodeId: text, isDead: flag, isForgotten: optional(flag) };
-const REPLICATION = { namespace: count, replication: mapOf(count), home: optional(text) };
+const REPLICATION = {
+  namespace: count,
+  replication: mapOf(count),
+  home: optional(text),
+  isDerived: optional(flag),
+};
 const REBALANCE = { moves: listOf(objectOf({ token: count, to: text })) };
 const EDITS = listOf(
   objectOf({
     id: count,
     replication: optional(mapOf(count)),
     home: optional(text),
+    isDerived: optional(flag),
     defaultLevel: optional(text),
   }),
 );

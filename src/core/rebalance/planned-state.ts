@@ -6,7 +6,7 @@ type PlannedMember = Pick<Member, 'nodeId' | 'state' | 'tokens'>;
 
 interface Planned {
   readonly members: readonly PlannedMember[];
-  readonly namespaces: readonly Pick<Namespace, 'id' | 'replication'>[];
+  readonly namespaces: readonly Pick<Namespace, 'id' | 'replication' | 'isDerived'>[];
 }
 
 /**
@@ -19,10 +19,12 @@ export function stateAfter<S extends Planned>(state: S, changes: readonly Planne
 
 function afterChange<S extends Planned>(state: S, change: PlannedChange): S {
   if (change.kind === 'replication') {
-    const { namespace, replication, home } = change;
-    const namespaces = state.namespaces.map((one) =>
-      one.id === namespace ? { ...one, replication, ...(home === undefined ? {} : { home }) } : one,
-    );
+    const { namespace, replication, home, isDerived } = change;
+    const namespaces = state.namespaces.map((one) => {
+      if (one.id !== namespace) return one;
+      const { isDerived: _, ...rest } = one;
+      return { ...rest, replication, ...(home && { home }), ...(isDerived && { isDerived }) };
+    });
     return { ...state, namespaces };
   }
   if (change.kind === 'rebalance')

@@ -31,6 +31,8 @@ export type PlannedChange =
       readonly namespace: number;
       /** The new replica count per data centre. */
       readonly replication: Readonly<Record<string, number>>;
+      /** See `Namespace`. */
+      readonly isDerived?: boolean | undefined;
     };
 
 /**

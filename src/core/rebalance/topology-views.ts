@@ -69,6 +69,8 @@ export interface PlanCheck {
   readonly message: string;
   /** Present if the check failed for lack of `DcDecisions`. It blocks unless checks are skipped. */
   readonly needsDecision?: boolean | undefined;
+  /** Present if the command's result repeats the message as a warning with this code. */
+  readonly code?: string | undefined;
 }
 
 /** The data movement of a staged or running plan. */
@@ -223,6 +225,6 @@ export interface TopologyChangeRequest {
    * Defaults to the changes that were checked.
    */
   readonly expected?: readonly string[] | undefined;
-  /** Applies to a request that starts a plan. */
+  /** Applies to a request that starts a plan. If absent, only `add-dc` is refused for lack of one. */
   readonly decisions?: DcDecisions | undefined;
 }

@@ -321,7 +321,9 @@ export class AdminService {
   #idOf(name: string): string | undefined {
     if (name === '') return undefined;
     const { members } = this.#view().metadata;
-    const member = holderOf({ members }, name) ?? members.findLast((one) => one.name === name || one.nodeId === name);
+    const member =
+      holderOf({ members }, name) ??
+      members.findLast((one) => one.name === name || one.nodeId === name);
     if (member === undefined)
       throw unknownNode(
         name,

@@ -337,7 +337,10 @@ function foreignNodeAt(
     ({ state, addresses }) =>
       state !== 'removed' && addresses.host === host && addresses.peerPort === port,
   );
-  const step = member === undefined ? '' : `. If ${member.name} lost its data, restart it with an empty directory and --join, and replace it in place`;
+  const step =
+    member === undefined
+      ? ''
+      : `. If ${member.name} lost its data, restart it with an empty directory and --join, and replace it in place`;
   const whose = member === undefined ? '' : `, the address of ${member.name},`;
   const message = `${formatAddress({ host, port })}${whose} belongs to cluster ${clusterId}, not to ${clusterName} (${ownId}): was a node started there with --init on an empty directory? ${CLIENTS}${step}`;
   const hints =

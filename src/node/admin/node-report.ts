@@ -7,6 +7,7 @@ import type { NodeReport, OperationView } from '../../core/views/node-views.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { Clock } from '../../env/clock.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
+import type { NameClaims } from '../metadata/name-claims.js';
 import type { LivenessService, MetadataService } from '../services.js';
 import type { Store, StoreEngine } from '../store/store.js';
 import type { NodeReadiness } from './node-readiness.js';
@@ -18,7 +19,7 @@ export interface ReportParts {
   readonly boot: number;
   readonly clock: Clock;
   readonly facts: ProcessFacts;
-  readonly metadata: MetadataService;
+  readonly metadata: MetadataService & { readonly claims: NameClaims };
   readonly liveness: LivenessService;
   readonly readiness: Pick<NodeReadiness, 'notReady' | 'isDrained'>;
   readonly store: Pick<
@@ -44,7 +45,6 @@ export interface ReportParts {
     readonly waitsFor: string;
     readonly stalledMs: number;
   };
-  readonly claims: () => NodeReport['claims'];
   readonly securityReport: () => NodeReport['security'];
   readonly audit?: AuditSink | undefined;
   readonly clientStreams: () => number;
@@ -109,7 +109,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       planReport: plan.report,
       planWaitsFor: plan.waitsFor,
       planStalledMs: plan.stalledMs,
-      claims: parts.claims(),
+      claims: metadata.claims.report(),
       redis: parts.redis?.(),
       hotKey: parts.hot.report(),
       ...parts.repairs(),

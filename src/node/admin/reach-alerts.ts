@@ -1,4 +1,8 @@
-import type { NodeId, ClusterMetadata, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import type {
+  NodeId,
+  ClusterMetadata,
+  NodeDescriptor,
+} from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { majority } from '../../core/metadata/voters.js';
 import { inPlaceCommand } from '../../core/rebalance/in-place.js';
@@ -61,7 +65,10 @@ export function* reachAlerts(
     }),
   );
   const { metadata } = context.view;
-  const claimants = claimantsIn(metadata, nodes.flatMap(({ report }) => report ?? []));
+  const claimants = claimantsIn(
+    metadata,
+    nodes.flatMap(({ report }) => report ?? []),
+  );
   for (const node of nodes.filter(({ liveness }) => liveness !== 'up')) {
     const alert = inPlaceAlert(metadata, node, claimants);
     if (alert === undefined) continue;
@@ -261,7 +268,10 @@ function inPlaceAlert(
     return { severity: 'bad', code: 'KV_NODE_DOWN', node: name, message, hints: [hint] };
   };
   if (member?.formerName !== undefined)
-    return down(`it lost its data, and the new ${member.formerName} replaces it`, 'kv cluster plan');
+    return down(
+      `it lost its data, and the new ${member.formerName} replaces it`,
+      'kv cluster plan',
+    );
   if (member === undefined || !claimants.some((one) => one.name === name)) return undefined;
   return down(
     `it was started without its data, and waits; mount its volume, or if the data is lost, run \`${inPlaceCommand(metadata, member)}\``,

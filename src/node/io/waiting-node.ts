@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { linkWarning } from '../../core/rebalance/link-need.js';
-import { needsDecision } from '../../core/rebalance/plan-text.js';
+import { unasked } from '../../core/rebalance/plan-blockers.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
 import type { KvNode } from '../node.js';
@@ -50,7 +50,7 @@ export async function reportWaiting(
   const begun = (job: string): void => {
     print(`the plan to add ${node.name} has started\ntry: kv job watch ${job} ${at}`);
   };
-  const refusal = commit ? await begin(node, begun) : '';
+  const refusal = commit ? await begin(node, begun, print) : '';
   if (refusal === undefined) return;
   const why = refusal === '' ? '' : `; no plan was started: ${refusal}`;
   const isNewDc = nodes.every((one) => one.dc !== dc || one.tokens.length === 0);
@@ -64,7 +64,11 @@ export async function reportWaiting(
  * Starts a plan for all staged joins. Returns the reason on failure, or undefined once a plan
  * includes this node.
  */
-async function begin(node: WaitingNode, begun: (job: string) => void): Promise<string | undefined> {
+async function begin(
+  node: WaitingNode,
+  begun: (job: string) => void,
+  print: WaitingOptions['print'],
+): Promise<string | undefined> {
   const { name, admin, readiness } = node;
   for (let tries = 1; ; tries++) {
     const { plan, staged, preview } = await admin.topology.view();
@@ -76,11 +80,11 @@ async function begin(node: WaitingNode, begun: (job: string) => void): Promise<s
     // The plan has already finished.
     if (!staged.some((change) => isJoinOf(change, name))) return undefined;
     if (staged.some(({ kind }) => kind !== 'join')) return 'other changes are also staged';
-    if (plan === undefined && needsDecision(preview?.checks ?? []))
-      return 'an operator must decide which namespaces are copied, and whether they may need the link';
     const request = { change: { action: 'commit' }, checks: 'strict', commit: true } as const;
     try {
       await admin.topology.change({ ...request, dryRun: false }, LIMITS.clientTotalMs);
+      for (const { code, message } of unasked(preview?.checks ?? []))
+        if (code !== undefined) print(`warning: ${message}`);
       continue;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;

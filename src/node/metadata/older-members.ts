@@ -25,18 +25,27 @@ type LiveMembers = OtherMembers & { readonly liveness: Pick<LivenessService, 'st
  */
 export async function refuseUnreadable(
   parts: LiveMembers,
-  { members, minFormat }: Pick<ClusterMetadata, 'members' | 'minFormat'>,
+  state: Pick<ClusterMetadata, 'members' | 'minFormat'>,
   needed: number | Feature,
 ): Promise<void> {
   const format = typeof needed === 'number' ? needed : FEATURES[needed].format;
-  if (format <= minFormat) return;
+  if (format <= state.minFormat) return;
+  const older = await olderThan(parts, state, format);
+  if (older.length > 0)
+    throw waitsForUpgrade(older, typeof needed === 'number' ? undefined : needed);
+}
+
+/** Returns the names of the live members that do not support a format. */
+export async function olderThan(
+  parts: LiveMembers,
+  { members }: Pick<ClusterMetadata, 'members'>,
+  format: number,
+): Promise<readonly string[]> {
   const up = members.filter(
     ({ nodeId, state }) => state !== 'removed' && parts.liveness.stateOf(nodeId) !== 'down',
   );
   const ids = up.map(({ nodeId }) => nodeId);
-  const older = await olderAmong(parts, ids, (hello) => hello.format >= format);
-  if (older.length > 0)
-    throw waitsForUpgrade(older, typeof needed === 'number' ? undefined : needed);
+  return await olderAmong(parts, ids, (hello) => hello.format >= format);
 }
 
 /**

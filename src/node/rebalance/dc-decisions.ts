@@ -5,7 +5,7 @@ import type {
   NamespaceEdit,
 } from '../../core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import { effectiveReplication, wantedReplication } from '../../core/metadata/replication.js';
+import { wantedReplication, followsCluster, sameCopies } from '../../core/metadata/replication.js';
 import {
   countIn,
   dcsBeginningToNeedLink,
@@ -14,7 +14,13 @@ import {
 } from '../../core/rebalance/link-need.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
 import type { DcChoice, DcDecisions } from '../../core/rebalance/topology-views.js';
-import { choiceFor, effectsOf, placedOf, type NamespaceEffect } from './namespace-effects.js';
+import {
+  choiceFor,
+  effectsOf,
+  placedOf,
+  type NamespaceEffect,
+  dcsOf,
+} from './namespace-effects.js';
 
 /** The planned changes that an operator decides on. */
 interface Decided {
@@ -48,17 +54,15 @@ export function editsFor(
   const named = namesOf(state, decisions);
   const changes = state.staged ?? [];
   const after = stateAfter(state, changes);
-  const [now, then] = [state, after].map((one) =>
-    dcsIn(effectiveReplication(one, { replication: undefined })),
-  );
-  const added = dc === undefined ? (then ?? []).filter((one) => !now?.includes(one)) : [dc];
+  const now = dcsOf(state);
+  const added = dc === undefined ? dcsOf(after).filter((one) => !now.includes(one)) : [dc];
   const decided = { state, after, added, replicas: decisions.replicas };
   return effectsOf({ before: state, begun: state, changes }).flatMap((effect) => {
     const { name, id } = effect.before;
     const choice = choiceFor(decisions, name);
     const isOpen = effect.undecidedDcs.length + effect.linkDcs.length > 0;
-    const followsCluster = dc !== undefined && effect.after.replication === undefined;
-    if (choice === undefined || !(named.has(name) || isOpen || followsCluster)) return [];
+    const follows = dc !== undefined && followsCluster(effect.after);
+    if (choice === undefined || !(named.has(name) || isOpen || follows)) return [];
     const isThere = dc !== undefined && countIn(effect.before.copies, dc) > 0 && state.opened;
     if (choice === 'keep' && isThere && !isOpen) {
       if (named.has(name)) throw alreadyThere(name, dc);
@@ -105,14 +109,14 @@ function editOf(
   const isLocal = choice === 'copy-local';
   const needsHome = isLocal && after.mode === 'serial' && dcsIn(replication).length > 1;
   const home = after.home ?? (needsHome ? homeOf(before.copies, decided.added) : undefined);
+  const isDerived = choice !== 'keep' && followsCluster(after);
   const isSame =
     home === after.home &&
-    Object.keys({ ...planned, ...replication }).every(
-      (dc) => countIn(planned, dc) === countIn(replication, dc),
-    );
+    sameCopies(planned, replication) &&
+    (isDerived || after.isDerived !== true);
   const defaultLevel = isLocal ? LOCAL_LEVELS[after.defaultLevel] : undefined;
   return {
-    ...(isSame ? {} : { replication }),
+    ...(isSame ? {} : { replication, ...(isDerived && { isDerived }) }),
     ...(isSame || home === before.home ? {} : { home }),
     ...(defaultLevel === undefined ? {} : { defaultLevel }),
   };
@@ -129,10 +133,12 @@ function kept({ state, after, added }: Decided, effect: NamespaceEffect): Replic
   return dcsBeginningToNeedLink(before, placed).length === 0 ? replication : before.copies;
 }
 
-/** A data centre that the replication does not name gets as many replicas as the largest. */
+/** A data centre that the replication does not name gets as many replicas as the largest, or the default. */
 function copied({ after, added, replicas }: Decided, effect: NamespaceEffect): ReplicaCounts {
   const wanted = wantedReplication(after, effect.after);
-  const max = Math.max(...Object.values(wanted));
+  const max = followsCluster(effect.after)
+    ? after.settings.defaultReplicationFactor
+    : Math.max(...Object.values(wanted));
   const counts = added.map((dc) => [dc, replicas ?? (countIn(wanted, dc) || max)] as const);
   return { ...wanted, ...Object.fromEntries(counts) };
 }

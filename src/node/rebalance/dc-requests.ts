@@ -11,6 +11,7 @@ import {
   effectiveReplication,
   ringMembers,
   wantedReplication,
+  followsCluster,
 } from '../../core/metadata/replication.js';
 import { majority } from '../../core/metadata/voters.js';
 import { afterCancellingAdd, isCancellable } from '../../core/rebalance/dc-entries.js';
@@ -126,7 +127,8 @@ function removalEdits(state: ClusterMetadata, change: Removal): readonly Namespa
     const copies = effectiveReplication(after, { replication });
     const isFit = (one: string | undefined): boolean => countIn(copies, one ?? dc) > 0;
     const home = next.home && ([next.home, now.home, to].find(isFit) ?? homeOf(copies));
-    return [{ id: now.id, replication, ...(home === now.home ? {} : { home }) }];
+    const derived = followsCluster(next) && { isDerived: true };
+    return [{ id: now.id, replication, ...derived, ...(home === now.home ? {} : { home }) }];
   });
 }
 

@@ -62,8 +62,14 @@ export function diskChecks(
     return [{ name: 'disk', passed: true, message: 'the moved data fits on the disks' }];
   const message = `${namesText(silent)} did not report free disk space`;
   // A replacement in place reports once it is staged, and the command then checks again.
-  if (silent.every((name) => metadata.members.some((one) => one.formerName === name && one.state !== 'removed')))
-    return [{ name: WARNS, passed: false, message: `${message} yet: it is checked before data moves` }];
+  if (
+    silent.every((name) =>
+      metadata.members.some((one) => one.formerName === name && one.state !== 'removed'),
+    )
+  )
+    return [
+      { name: WARNS, passed: false, message: `${message} yet: it is checked before data moves` },
+    ];
   return [{ name: WARNS, passed: false, message }];
 }
 

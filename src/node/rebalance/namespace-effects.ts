@@ -29,7 +29,7 @@ export interface NamespaceEffect {
   readonly after: Placed;
   /** The data centres that receive its data for the first time. */
   readonly newDcs: readonly string[];
-  /** Those of them that no replication change in the plan names. */
+  /** The data centres that get it, or could if it is derived, although the plan does not say so. */
   readonly undecidedDcs: readonly string[];
   /** The data centres in which its default level begins to need the link. */
   readonly linkDcs: readonly string[];
@@ -53,6 +53,8 @@ export function effectsOf({ before, begun, changes }: StartedPlan): readonly Nam
   const forgotten = forgottenBy(begun, changes);
   const living = ringMembers(before).filter(({ nodeId }) => !forgotten.has(nodeId));
   const livingDcs = new Set(living.map(({ dc }) => dc));
+  const dcs = dcsOf(before);
+  const added = dcsOf(end).filter((dc) => !dcs.includes(dc));
   return end.namespaces.map((namespace) => {
     const { id } = namespace;
     const was = before.namespaces.find((one) => one.id === id) ?? namespace;
@@ -65,11 +67,16 @@ export function effectsOf({ before, begun, changes }: StartedPlan): readonly Nam
       before: now,
       after,
       newDcs,
-      undecidedDcs: isRequested ? [] : newDcs,
+      undecidedDcs: isRequested ? [] : namespace.isDerived === true ? added : newDcs,
       linkDcs: linkDcs.filter((dc) => besidesDead.includes(dc)),
       lostDcs: dcsIn(now.copies).filter((dc) => !livingDcs.has(dc)),
     };
   });
+}
+
+/** Returns the data centres that have nodes on the ring. */
+export function dcsOf(state: ClusterMetadata): readonly string[] {
+  return dcsIn(effectiveReplication(state, { replication: undefined }));
 }
 
 /** Adds the replica counts of the data centres that have any. */
@@ -136,9 +143,12 @@ export function decisionChecks(
     dc && linkReason(after, dc);
   const unaccepted = effects.filter((one) => !isAccepted(one));
   return [
-    ...grouped(effects.filter(isUndecided), (one) => one.undecidedDcs.join(' and ')).map(
-      ([dcs, names]) =>
-        open(`${names} would be copied to ${dcs}: decide with --keep, --copy or --copy-local`),
+    ...grouped(
+      effects.filter(isUndecided),
+      (one) =>
+        `${one.newDcs.length === 0 ? 'not ' : ''}be copied to ${one.undecidedDcs.join(' and ')}`,
+    ).map(([what, names]) =>
+      open(`${names} would ${what}: decide with --keep, --copy or --copy-local`),
     ),
     ...grouped(unaccepted.filter(isUndecided), linkOf).map(([why, names]) =>
       open(`${names} would begin to need the link: ${why}`),
@@ -155,6 +165,26 @@ export function decisionChecks(
       warning(`${names} will need the link: ${why}`),
     ),
   ];
+}
+
+/** Names the namespaces that are left in one of several data centres by a plan that concerns them. */
+export function oneDcChecks(
+  effects: readonly NamespaceEffect[],
+  { before, begun, changes }: StartedPlan,
+): readonly PlanCheck[] {
+  const dcs = dcsOf(stateAfter(begun, changes));
+  const isAboutDcs =
+    dcs.length !== dcsOf(before).length ||
+    effects.some((one) => dcsIn(one.before.copies).join() !== dcsIn(one.after.copies).join());
+  if (dcs.length < 2 || !isAboutDcs) return [];
+  const onlyDc = ({ after }: NamespaceEffect): string | undefined =>
+    dcsIn(after.copies).length === 1 ? dcsIn(after.copies)[0] : undefined;
+  return grouped(effects, onlyDc).map(([dc, names]) => ({
+    ...warning(
+      `${names} will stay only in ${dc}, and would be lost with it: \`kv dc add\` copies a namespace that you name with --copy or --copy-local`,
+    ),
+    code: 'KV_ONE_DATA_CENTRE',
+  }));
 }
 
 /** Warns of default levels that cannot be met during the plan or after it. */

@@ -210,7 +210,10 @@ function quorumCheck(
   return { name: 'quorum', passed: true, message };
 }
 
-function upCheck({ view, changes }: CheckedPlan, { stateOf, reports, claimants = [] }: PlanInputs): PlanCheck {
+function upCheck(
+  { view, changes }: CheckedPlan,
+  { stateOf, reports, claimants = [] }: PlanInputs,
+): PlanCheck {
   const exempt = new Set(
     changes.flatMap((change) => {
       if (change.kind === 'leave' && change.isDead) return [change.nodeId];

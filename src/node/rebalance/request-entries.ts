@@ -1,8 +1,15 @@
 import { KvError } from '../../core/errors.js';
-import type { ClusterMetadata, Member, MetadataChange, ChangeOf, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import type {
+  ClusterMetadata,
+  Member,
+  MetadataChange,
+  ChangeOf,
+  NodeDescriptor,
+} from '../../core/metadata/cluster-metadata.js';
 import { descriptorOf } from '../../core/metadata/member-of.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { followsCluster, sameCopies, wantedReplication } from '../../core/metadata/replication.js';
 import { aliasFor, holderOf, inPlaceCommand, isInPlace } from '../../core/rebalance/in-place.js';
 import { duringPlanOf, departingIn } from '../../core/rebalance/plan-entries.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
@@ -15,8 +22,13 @@ export type LoggedChange = Exclude<TopologyChange, { action: 'recover' } | DcCha
  * Returns the log entries that implement a change.
  * @throws KvError KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED
  */
-export function entriesOf(state: ClusterMetadata, change: LoggedChange, claimants: readonly NodeDescriptor[] = []): readonly MetadataChange[] {
-  if (change.action === 'replace' && isInPlace(change)) return inPlaceEntries(state, change.node, claimants);
+export function entriesOf(
+  state: ClusterMetadata,
+  change: LoggedChange,
+  claimants: readonly NodeDescriptor[] = [],
+): readonly MetadataChange[] {
+  if (change.action === 'replace' && isInPlace(change))
+    return inPlaceEntries(state, change.node, claimants);
   return nodeChangesOf(state, change).flatMap((one) => {
     const entry = entryOf(state, one);
     return [...withdrawnFor(state, entry), entry];
@@ -101,12 +113,15 @@ function entryOf(state: ClusterMetadata, change: SingleChange): MetadataChange {
     case 'replace':
       return replaceEntry(state, change);
     case 'replicate': {
-      const { id } = namespaceNamed(state.namespaces, change.namespace);
+      const now = namespaceNamed(state.namespaces, change.namespace);
+      const movesHomeOnly =
+        change.home !== undefined && sameCopies(wantedReplication(state, now), change.replication);
       return {
         kind: 'stage-replication',
-        namespace: id,
+        namespace: now.id,
         replication: change.replication,
         home: change.home,
+        ...(movesHomeOnly && followsCluster(now) && { isDerived: true }),
       };
     }
     case 'rebalance': {

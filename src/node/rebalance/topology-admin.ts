@@ -1,11 +1,17 @@
 import { KvError } from '../../core/errors.js';
-import type { ChangeOf, ClusterMetadata, MetadataChange, NodeId, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
-import { formatOf } from '../../core/metadata/metadata-format.js';
+import type {
+  ChangeOf,
+  ClusterMetadata,
+  MetadataChange,
+  NodeId,
+  NodeDescriptor,
+} from '../../core/metadata/cluster-metadata.js';
+import { formatOf, DERIVED_SINCE, withoutDerived } from '../../core/metadata/metadata-format.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import { majority, recoveryVoters } from '../../core/metadata/voters.js';
 import { forgottenIn } from '../../core/rebalance/forgotten.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
-import { blockersOf } from '../../core/rebalance/plan-blockers.js';
+import { blockersOf, unasked } from '../../core/rebalance/plan-blockers.js';
 import { beginPlan } from '../../core/rebalance/plan-entries.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type {
@@ -26,7 +32,12 @@ import { joinedView } from '../joined-view.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { RecoveryRequest } from '../metadata/log-recovery.js';
 import { claimantsIn } from '../metadata/name-claims.js';
-import { admitFormat, refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
+import {
+  admitFormat,
+  olderThan,
+  refuseOlder,
+  refuseUnreadable,
+} from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
 import { editsFor } from './dc-decisions.js';
@@ -38,7 +49,13 @@ import {
   needsNewVoters,
 } from './dc-requests.js';
 import { forgetDuringPlan, isForgotten, refuseLossyCancel } from './forget-requests.js';
-import { decisionChecks, effectsOf, effectView, levelChecks } from './namespace-effects.js';
+import {
+  decisionChecks,
+  effectsOf,
+  effectView,
+  levelChecks,
+  oneDcChecks,
+} from './namespace-effects.js';
 import { checksOf, nodesThatSee } from './plan-checks.js';
 import { previewOf, type PlanInputs } from './plan-preview.js';
 import { plannedViews } from './planned-views.js';
@@ -83,6 +100,8 @@ interface RequestContext {
   readonly request: TopologyChangeRequest;
   readonly inputs: CheckInputs;
   readonly leftMs: () => number;
+  /** Adapts an entry to the oldest live member. */
+  readonly readable: (entry: MetadataChange) => MetadataChange;
   readonly by: Requester | undefined;
 }
 
@@ -124,7 +143,8 @@ export class TopologyAdmin {
     const leftMs = (): number => Math.max(1, endMs - clock.monotonicMs());
     const { change: wanted, commit, decisions } = request;
     const inputs = { ...(await this.#inputs()), decisions };
-    const context = { request, inputs, leftMs, by };
+    const readable = await this.#readable(wanted);
+    const context = { request, inputs, leftMs, by, readable };
     const before = this.#current().metadata;
     if ('dc' in wanted) return await this.#changeDc(wanted, context);
     if (wanted.action === 'recover') {
@@ -149,7 +169,10 @@ export class TopologyAdmin {
     const begins = request.commit || request.change.action === 'commit';
     const tried = this.#entriesOf(before, logged)
       .filter((change) => !isDone(before, change))
-      .reduce((state, change) => tryOut(state, withDecisions(state, change, decisions)), before);
+      .reduce(
+        (state, change) => tryOut(state, readable(withDecisions(state, change, decisions))),
+        before,
+      );
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
     // Check this here too, or a dry run would pass for a change that is later refused.
     await admitFormat(this.#parts, before, { format: formatNeeded(tried, wanted), by });
@@ -161,14 +184,14 @@ export class TopologyAdmin {
       if (isStart(change)) {
         // The plan that was to be interrupted may have ended since the trial.
         const start = change.kind === 'begin-plan' ? change : startEntryOf(state);
-        return checkedStart(state, withDecisions(state, start, decisions), {
+        return checkedStart(state, readable(withDecisions(state, start, decisions)), {
           ...request,
           expected,
         });
       }
       if (wanted.action === 'cancel') refuseLossyCancel(state);
       if (wanted.action === 'discard') refuseUnseenDiscard(state, change, request.expected);
-      return isDone(state, change) ? undefined : change;
+      return isDone(state, change) ? undefined : readable(change);
     };
     const entries = this.#entriesOf(before, logged);
     for (const [at, change] of entries.entries())
@@ -179,6 +202,15 @@ export class TopologyAdmin {
         throw halfDone(error, entries.slice(0, at), wanted);
       }
     return this.#viewOf(this.#current().metadata, inputs);
+  }
+
+  /** A plan does not wait for an upgrade only to mark a replication as derived. */
+  async #readable(change: TopologyChange): Promise<RequestContext['readable']> {
+    const mayMark = 'dc' in change || PLANS.has(change.action);
+    const older = mayMark
+      ? await olderThan(this.#parts, this.#current().metadata, DERIVED_SINCE)
+      : [];
+    return older.length === 0 ? (entry) => entry : withoutDerived;
   }
 
   async #recover(isMinorityMeant: boolean, context: RequestContext): Promise<void> {
@@ -206,7 +238,7 @@ export class TopologyAdmin {
     const own = isLost ? abandonChecks(before, dc, context.inputs) : [handOverCheck(dc)];
     const removal = action === 'add-dc' ? undefined : { dc, checks: own };
     const inputs = { ...context.inputs, removal };
-    const tried = tryOut(before, entry);
+    const tried = tryOut(before, context.readable(entry));
     refuseDeadEnd(tried);
     await admitFormat(this.#parts, before, { format: tried.minFormat, by });
     const shown = this.#viewOf(tried, inputs);
@@ -219,7 +251,7 @@ export class TopologyAdmin {
       const now = dcEntryOf(metadata, change, request.decisions);
       return typeof now === 'string'
         ? undefined
-        : checkedStart(metadata, now, { ...request, expected });
+        : checkedStart(metadata, context.readable(now), { ...request, expected });
     };
     const { metadata } = await this.#parts.metadata.change(decide, leftMs(), by);
     return this.#viewOf(metadata, context.inputs);
@@ -238,7 +270,10 @@ export class TopologyAdmin {
     return this.#viewOf(metadata, inputs);
   }
 
-  #entriesOf(state: ClusterMetadata, { change, commit, claimants }: LoggedRequest): readonly MetadataChange[] {
+  #entriesOf(
+    state: ClusterMetadata,
+    { change, commit, claimants }: LoggedRequest,
+  ): readonly MetadataChange[] {
     const entries = entriesOf(state, change, claimants);
     return commit && change.action !== 'commit' ? [...entries, startEntryOf(state)] : entries;
   }
@@ -271,7 +306,8 @@ export class TopologyAdmin {
     const view = this.#viewWith(state, changes);
     const before = this.#current().metadata;
     const { epoch, plan: running } = before;
-    const effects = effectsOf({ before, begun: state, changes });
+    const started = { before, begun: state, changes };
+    const effects = effectsOf(started);
     const figures = { ...previewOf(view, inputs), namespaces: effects.map(effectView) };
     const { removal, decisions } = inputs;
     // A running plan was already checked when it started.
@@ -280,6 +316,7 @@ export class TopologyAdmin {
     const checks = [
       ...checksOf({ view, changes, running: running?.id, removedDc: removal?.dc }, inputs),
       ...(removal?.checks ?? decisionChecks(effects, state, decisions)),
+      ...oneDcChecks(effects, started),
       ...levelChecks(effects),
     ];
     return { ...figures, checks };
@@ -308,9 +345,12 @@ function tryOut(state: ClusterMetadata, change: MetadataChange): ClusterMetadata
 /** @throws KvError KV_PLAN_REFUSED if a check blocks a request that is not a dry run */
 function refuseBlocked(
   preview: Pick<PlanPreview, 'checks'> | undefined,
-  { checks, dryRun }: TopologyChangeRequest,
+  { change, checks, dryRun, decisions }: TopologyChangeRequest,
 ): void {
-  const blockers = blockersOf(preview?.checks ?? [], checks);
+  const found = preview?.checks ?? [];
+  // A program that is older than the decisions sends none.
+  const asks = decisions !== undefined || change.action === 'add-dc';
+  const blockers = blockersOf(asks ? found : unasked(found), checks);
   if (blockers.length === 0 || dryRun) return;
   throw new KvError(
     'KV_PLAN_REFUSED',

@@ -77,13 +77,16 @@ it('a data centre is added and retired, and a third outlives the first', async (
     'dc1=1,dc3=1',
   );
   const spread = 'kv namespace alter sessions --replication dc1=1,dc3=1 --dry-run';
-  expect(await run(`${spread} # exits with 6`)).toContain('sessions would begin to need the link');
+  expect(await run(spread)).toMatch(/WARN +sessions would begin to need the link/);
+  expect(await run('kv namespace alter sessions --replication 1 --dry-run --json')).toContain(
+    'KV_UNNAMED_DC',
+  );
   expect(await run(`${spread} --local-level`)).toContain('quorum -> local-quorum');
 
-  const second = await start('n3', 'dc2', ['--commit']);
+  const second = await start('n3', 'dc2');
   await until('kv dc add dc2 --decide keep --dry-run');
   const added = await runBlock('add-a-data-centre');
-  expect(second.process.stderr).toMatch(/an operator must decide[^]*kv dc add dc2/);
+  expect(second.process.stderr).toMatch(/kv dc add dc2/);
   expect(added).toMatch(/FAIL +default, audit, accounts would be copied to dc2/);
   expect(added).toMatch(/default +dc1=1,dc3=1 +dc1=1,dc2=1,dc3=1 +quorum -> local-quorum/);
   expect(added).toMatch(/dc2 +up +1\/1 .* 2 +- +accounts/);
@@ -105,5 +108,17 @@ it('a data centre is added and retired, and a third outlives the first', async (
   expect(abandoned).toContain('dc1 held 1 of 1 voter');
   expect(await run('kv get hello && kv get -n accounts alice')).toMatch(/world\s*5/);
   expect(await run('kv dc list --json && kv namespace list --json')).not.toMatch(/dc[12]"/);
+
+  // Scripts that are older than the decisions get a warning.
+  await start('n4', 'dc4');
+  await until('kv cluster commit --dry-run');
+  await run('kv cluster commit # exits with 6');
+  await run('kv dc add dc4 --yes # exits with 6');
+  const committed = await run('kv cluster commit --yes --json');
+  expect(committed).toMatch(/KV_UNDECIDED[^]*default would be copied to dc4[^]*KV_ONE_DATA_CENTRE/);
+  const fifth = await start('n5', 'dc5', ['--commit']);
+  await expect
+    .poll(() => fifth.process.stderr, { timeout: 30_000 })
+    .toContain('warning: default would be copied to dc5');
   expect([...unrun]).toEqual([]);
-}, 180_000);
+}, 360_000);

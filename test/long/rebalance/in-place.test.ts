@@ -47,6 +47,7 @@ describe('a node that lost its volume and keeps its name', () => {
       expect(await cluster.get(name, 'k0', 'all')).toBe(name);
       expect(certsSinceOf(cluster.view('n3').metadata, 'node', name)).toBe(0);
     }
+    await cluster.scheduler.advance(30_000);
     expect(await nextSteps(cluster)).toBe('');
   });
 
@@ -87,8 +88,8 @@ describe('a node that lost its volume and keeps its name', () => {
     const { plan } = await cluster.change('n3', inPlace('n2'), { commit: true });
     await cluster.stepped('n3', 'write-both');
     await wipe(cluster, 'n2');
-    expect(await nextSteps(cluster)).toContain(`kv job cancel p-${plan!.id}`);
-    await cluster.change('n3', { action: 'cancel', plan: plan!.id });
+    expect(await nextSteps(cluster)).toContain(`kv job cancel p-${plan?.id ?? 0}`);
+    await cluster.change('n3', { action: 'cancel', plan: plan?.id ?? 0 });
     await replace(cluster, 'n2');
     expect(cluster.keysOn('n2')).toEqual(KEYS.toSorted());
     expect(certsSinceOf(cluster.view('n3').metadata, 'node', 'n2')).toBe(0);
@@ -98,7 +99,7 @@ describe('a node that lost its volume and keeps its name', () => {
     const cluster = await ChangingCluster.of(3);
     await cluster.join('n4');
     const { plan } = await cluster.change('n3', { action: 'commit' });
-    await cluster.change('n3', { action: 'pause', plan: plan!.id });
+    await cluster.change('n3', { action: 'pause', plan: plan?.id ?? 0 });
     await wipe(cluster, 'n2');
     await stage(cluster, 'n2');
     await cluster.change('n3', inPlace('n2'), { commit: true });

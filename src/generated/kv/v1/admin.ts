@@ -1524,7 +1524,11 @@ export interface PlanCheck {
   readonly passed: boolean;
   readonly message: string;
   /** Present if the check failed for lack of decisions. It blocks unless checks are skipped. */
-  readonly needsDecision?: boolean | undefined;
+  readonly needsDecision?:
+    | boolean
+    | undefined;
+  /** Set if a command repeats the message as a warning with this code. */
+  readonly code?: string | undefined;
 }
 
 export interface DrainRequest {
@@ -13609,7 +13613,7 @@ export const PlanNode: MessageFns<PlanNode> = {
 };
 
 function createBasePlanCheck(): PlanCheck {
-  return { name: "", passed: false, message: "", needsDecision: undefined };
+  return { name: "", passed: false, message: "", needsDecision: undefined, code: undefined };
 }
 
 export const PlanCheck: MessageFns<PlanCheck> = {
@@ -13625,6 +13629,9 @@ export const PlanCheck: MessageFns<PlanCheck> = {
     }
     if (message.needsDecision !== undefined) {
       writer.uint32(32).bool(message.needsDecision);
+    }
+    if (message.code !== undefined) {
+      writer.uint32(42).string(message.code);
     }
     return writer;
   },
@@ -13672,6 +13679,14 @@ export const PlanCheck: MessageFns<PlanCheck> = {
             }
 
             message.needsDecision = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.code = reader.string();
             continue;
           }
         }

@@ -28,7 +28,7 @@ describe('the progress of an upgrade', () => {
   });
 
   it('rules out going back once any node has a newer metadata entry', () => {
-    const view = viewOf(NEW, { ...NEW, metadataInUse: 7 }, DOWN);
+    const view = viewOf(NEW, { ...NEW, metadataInUse: METADATA_FORMAT }, DOWN);
     expect(view.downgrades.slice(-3).map(({ possible }) => possible)).toEqual(['no', 'no', 'no']);
     expect(view.features.flatMap(({ unconfirmed }) => unconfirmed)).toEqual([]);
   });

@@ -5,7 +5,12 @@ import type {
   MetadataChange,
   NamespaceSpec,
 } from '../../../../src/core/metadata/cluster-metadata.js';
-import { decodeEntry, encodeEntry } from '../../../../src/core/metadata/metadata-codec.js';
+import {
+  decodeEntry,
+  encodeEntry,
+  decodeSnapshot,
+  encodeSnapshot,
+} from '../../../../src/core/metadata/metadata-codec.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../../../src/core/metadata/namespaces.js';
 import { targetVoters } from '../../../../src/core/metadata/voters.js';
 import { afterStaged } from '../../../../src/core/rebalance/later-changes.js';
@@ -66,6 +71,14 @@ class Cluster extends ViewsUnderTest {
     return this;
   }
 
+  /** Carries out a request and its plan, and passes the result through a snapshot. */
+  async finish(change: TopologyChange, how: How = {}): Promise<void> {
+    const plan = (await this.request(change, how)).plan?.id ?? 0;
+    for (const to of ['write-both', 'read-new', 'done'] as const)
+      this.change({ kind: 'step-plan', plan, to });
+    expect(decodeSnapshot(encodeSnapshot(this.state))).toEqual(this.state);
+  }
+
   /** The settings of a namespace once everything planned is done. */
   planned(name: string): Pick<NamespaceSpec, 'replication' | 'home' | 'defaultLevel'> {
     const { replication, home, defaultLevel } = namespaceNamed(
@@ -76,7 +89,14 @@ class Cluster extends ViewsUnderTest {
   }
 
   async request(change: TopologyChange, how: How = {}): Promise<TopologyView> {
-    const sent = { change, checks: 'enabled', commit: true, dryRun: false, ...how } as const;
+    const sent = {
+      change,
+      checks: 'enabled',
+      commit: true,
+      dryRun: false,
+      decisions: {},
+      ...how,
+    } as const;
     const request = changeRequestFromMessage(changeRequestToMessage(sent));
     return topologyFromMessage(topologyToMessage(await this.#admin().change(request, 1_000)));
   }
@@ -127,7 +147,7 @@ function creation(name: string, spec: Partial<NamespaceSpec> = {}): MetadataChan
 
 const failed = ({ preview }: TopologyView): readonly string[] =>
   (preview?.checks ?? [])
-    .filter(({ passed, message }) => !passed && !message.includes('disk'))
+    .filter(({ passed, message }) => !passed && !/disk|stay only/.test(message))
     .map(({ message }) => message);
 
 const SERIAL = { mode: 'serial', defaultLevel: 'serial' } as const;
@@ -159,8 +179,17 @@ describe('a plan that reaches a new data centre', () => {
   });
 
   it.each([COMMIT, ADD])('is refused without one: $action', async (change) => {
-    for (const decisions of [undefined, { acceptsLink: true }])
+    for (const decisions of [{}, { acceptsLink: true }])
       expect(await waiting().refusal(change, { decisions })).toContain('would be copied to dc2');
+  });
+
+  it('starts for a program that knows no decisions, unless it adds the data centre', async () => {
+    const how = { decisions: undefined };
+    expect((await waiting().request(COMMIT, how)).plan).toBeDefined();
+    expect(
+      (await Cluster.of([3, 2]).request({ action: 'leave', node: 'n3' }, how)).plan,
+    ).toBeDefined();
+    expect(await waiting().refusal(ADD, how)).toContain('would be copied to dc2');
   });
 
   it('is refused when a replacement is in another data centre', async () => {
@@ -381,5 +410,67 @@ describe('a data centre that is retired or abandoned', () => {
     expect(cluster.entries).toEqual([]);
     expect((await cluster.request(change)).plan?.changes).toHaveLength(150);
     expect(cluster.entries).toEqual(['recover', 'remove-dc']);
+  });
+});
+
+describe('a data centre that is added again', () => {
+  const fresh = (): Cluster =>
+    Cluster.of([3])
+      .create('accounts', SERIAL)
+      .create('homed', { ...SERIAL, home: 'dc1' })
+      .create('audit', { ...SERIAL, home: 'dc1', replication: { dc1: 3 } })
+      .stage('dc2', 4, 5, 6);
+  const settings = (cluster: Cluster): unknown[] =>
+    cluster.state.namespaces.map(({ name }) => {
+      const planned = cluster.planned(name);
+      return { ...planned, replication: planned.replication ?? { dc1: 3, dc2: 3 } };
+    });
+  const ENDS: Record<string, (cluster: Cluster, how: How) => Promise<unknown>> = {
+    abandoned: (cluster, how) =>
+      cluster.finish(ADD, how).then(() => cluster.lose('dc2').finish(ABANDON)),
+    retired: (cluster, how) => cluster.finish(ADD, how).then(() => cluster.finish(RETIRE)),
+    cancelled: async (cluster, how) => {
+      const { plan } = await cluster.request(ADD, how);
+      await cluster.request({ action: 'cancel', plan: plan?.id ?? 0 }, { commit: false });
+    },
+    'made a home, and abandoned': async (cluster, how) => {
+      await cluster.finish(ADD, how);
+      const { replication = { dc1: 3, dc2: 3 } } = cluster.planned('homed');
+      const move = { action: 'replicate', namespace: 'homed', replication, home: 'dc2' } as const;
+      await cluster.finish(move, { decisions: undefined });
+      await cluster.lose('dc2').finish(ABANDON);
+    },
+  };
+
+  it.each(Object.keys(ENDS))('gets the same namespaces after it was %s', async (end) => {
+    for (const decisions of [{ others: 'copy-local' }, { others: 'copy', replicas: 2 }] as const) {
+      const [first, again] = [fresh(), fresh()];
+      await first.request(ADD, { decisions });
+      await ENDS[end]!(again, { decisions });
+      again.stage('dc2', 7, 8, 9);
+      expect(await again.refusal(ADD, { decisions: { copy: ['default'] } })).toContain('accounts');
+      await again.request(ADD, { decisions });
+      expect(settings(again)).toEqual(settings(first));
+    }
+  });
+
+  it('is like a third one, whose plan names what stays in one', async () => {
+    const [cluster, how] = [fresh(), { decisions: { others: 'copy-local' } } as const];
+    await cluster.finish(ADD, how);
+    const third = { ...ADD, dc: 'dc3' };
+    const { preview } = await cluster.stage('dc3', 7).request(third, { ...how, dryRun: true });
+    const warning = preview?.checks.find(({ code }) => code === 'KV_ONE_DATA_CENTRE');
+    expect(warning?.message).toContain('audit will stay only in dc1');
+    await cluster.request(third, how);
+    expect(cluster.planned('accounts').replication).toEqual({ dc1: 3, dc2: 3, dc3: 3 });
+  });
+
+  it('does not get a namespace that an operator has taken out of it', async () => {
+    const [cluster, how] = [fresh(), { decisions: { others: 'copy-local' } } as const];
+    await cluster.finish(ADD, how);
+    await cluster.finish({ action: 'replicate', namespace: 'accounts', replication: { dc1: 3 } });
+    await cluster.finish(RETIRE);
+    await cluster.stage('dc2', 7).request(ADD, how);
+    expect(cluster.planned('accounts').replication).toEqual({ dc1: 3 });
   });
 });
