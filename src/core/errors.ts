@@ -301,12 +301,12 @@ export const ERRORS = {
   KV_ROLLED_BACK: row(
     [78, 'FAILED_PRECONDITION', false],
     "This node's disk is older than the state its peers have seen, or the tail of its log is lost.",
-    'Start from the newest image of the data directory, or replace the node; --accept-loss does not help, because the node may have lost its votes.',
+    'Start from the newest data directory; if that is lost, start once with --accept-rollback --confirm NAME.',
   ),
   KV_CLONE: row(
     [78, 'FAILED_PRECONDITION', false],
-    'Two processes are running with the same node identity.',
-    'Stop both, keep only the original directory, and restart the node.',
+    'This data directory is a copy: another process runs, or has run, with the same node identity.',
+    'Keep the original, and give a new node an empty directory; if the original is lost, start once with --accept-rollback --confirm NAME.',
   ),
   KV_FORMAT_UNKNOWN: row(
     [78, 'FAILED_PRECONDITION', false],

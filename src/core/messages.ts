@@ -53,6 +53,23 @@ export interface Hello {
   readonly format: number;
   /** History of the sender's metadata log; absent if it has no log. */
   readonly history?: LogHistory | undefined;
+  /** Absent before release 0.4.0. */
+  readonly lineage?: Lineage | undefined;
+}
+
+/** The starts of a data directory, which show whether it continues the one that a peer has seen. */
+export interface Lineage {
+  /** Oldest first, including the current one. There may be gaps. */
+  readonly starts: readonly PastStart[];
+  /** The latest boot at which an operator accepted a rollback, or 0. */
+  readonly acceptedBoot: number;
+  /** The receiver checks the hello, but does not record the boot. */
+  readonly isTentative: boolean;
+}
+
+/** The state in which a start found its data directory. */
+export interface PastStart extends Pick<Hello, 'boot' | 'nonce' | 'sequence'> {
+  readonly epoch: number;
 }
 
 // --- data: the hot path, batched per event-loop turn over one stream per peer ---

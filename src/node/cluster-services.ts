@@ -4,6 +4,7 @@ import { METADATA_FORMAT, type ClusterMetadata } from '../core/metadata/cluster-
 import { historyOf } from '../core/metadata/recoveries.js';
 import type { EventLog } from './admin/event-log.js';
 import { Departure } from './identity/departure.js';
+import { Introduction } from './identity/introduction.js';
 import { OtherClusters } from './identity/other-clusters.js';
 import { PeerAdmission } from './identity/peer-admission.js';
 import { PeerMemoryWriter } from './identity/peer-memory-writer.js';
@@ -30,6 +31,7 @@ export interface ClusterServices {
   readonly metadata: LogService;
   readonly peerMemory: PeerMemoryWriter;
   readonly admission: PeerAdmission;
+  readonly introduction: Introduction;
   readonly departure: Departure;
   readonly security: SecurityAdmin;
   /** Builds the hello that this node sends to its peers. */
@@ -41,7 +43,11 @@ export function wireCluster(resources: NodeResources): ClusterServices {
   const { env, directory, events, readiness, end } = resources;
   const { nodeId, name, boot, meta: storage, stored } = directory;
   // The hello includes the history of the metadata log.
-  const hello = helloOf(resources, () => metadata.current()?.metadata);
+  const hello = helloOf(
+    resources,
+    () => metadata.current()?.metadata,
+    () => introduction.isTentative(),
+  );
   // Gossip triggers log pulls and identity checks, and both depend on gossip. The callbacks break
   // that cycle.
   const membership: Membership = new Membership({
@@ -71,22 +77,24 @@ export function wireCluster(resources: NodeResources): ClusterServices {
   const log = { env, self: nodeId, storage, stored, onFatal: end, ...shared };
   const metadata: LogService = new LogService({
     ...log,
+    abstains: directory.starts.abstains(),
     readiness: { fail: failLog, refusesToVote: () => readiness.refusesToVote() },
   });
   const peerMemory = peerMemoryOf(resources, failLog);
   const admission: PeerAdmission = new PeerAdmission({
     own: hello,
     metadata: () => metadata.current()?.metadata,
-    nameOf: (id) => membership.nameOf(id),
     memory: peerMemory.memory,
     events,
-    onOwnConflict: end,
+    onOwnConflict: resources.endRefused,
   });
+  const introduction: Introduction = new Introduction(resources, membership);
   const departure = new Departure(directory);
   const known = { ...shared, others: othersOf(resources) };
   const { stopping } = resources;
   const security = new SecurityAdmin({ ...env, ...shared, ownId: nodeId, metadata, stopping });
-  return { shared: known, membership, metadata, peerMemory, admission, departure, security, hello };
+  const identity = { peerMemory, admission, introduction, departure, hello };
+  return { shared: known, membership, metadata, security, ...identity };
 }
 
 /** Creates the tracker for nodes of other clusters and registers its metric. */
@@ -117,6 +125,7 @@ function peerMemoryOf(
 function helloOf(
   { directory, store, clusterId }: NodeResources,
   metadata: () => ClusterMetadata | undefined,
+  isTentative: () => boolean,
 ): () => Hello {
   return () => {
     const state = metadata();
@@ -130,6 +139,7 @@ function helloOf(
       wireMax: WIRE_VERSION.max,
       format: METADATA_FORMAT,
       history: state && historyOf(state),
+      lineage: directory.starts.lineage(isTentative()),
     };
   };
 }

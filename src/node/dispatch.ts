@@ -1,4 +1,4 @@
-import { refusesIdentity, type KvError } from '../core/errors.js';
+import type { KvError } from '../core/errors.js';
 import type {
   BriefRequest,
   ControlReply,
@@ -13,6 +13,7 @@ import type { DataCall, PeerAddress, PeerHandler } from '../env/transport.js';
 import { formatAddress } from '../stdx/address.js';
 import type { HotKeys } from './hot/hot-keys.js';
 import type { Departure } from './identity/departure.js';
+import type { Introduction } from './identity/introduction.js';
 import type { OtherClusters } from './identity/other-clusters.js';
 import type { PeerAdmission } from './identity/peer-admission.js';
 import type { Membership } from './membership/membership.js';
@@ -40,8 +41,7 @@ export interface DispatchParts {
   readonly clusterId: () => string;
   /** Records contact with nodes of other clusters. */
   readonly others: OtherClusters;
-  /** Called when a peer rejects this node's identity. Retrying cannot help. */
-  readonly onRefused: (error: KvError) => void;
+  readonly introduction: Introduction;
 }
 
 /** Routes each peer request to the service that handles it. */
@@ -69,6 +69,9 @@ export class Dispatch implements PeerHandler {
   async control(from: Hello, request: ControlRequest, remainingMs: number): Promise<ControlReply> {
     const refusal = this.#parts.admission.admitRequest(from, 'control');
     if (refusal !== undefined) throw refusal;
+    const { introduction } = this.#parts;
+    if (introduction.isTentative() || from.lineage?.isTentative === true)
+      await introduction.check(from, request);
     return await this.#parts.membership.handleControl(from, request, remainingMs);
   }
 
@@ -104,7 +107,7 @@ export class Dispatch implements PeerHandler {
   }
 
   refused(address: PeerAddress, error: KvError, by?: Hello): void {
-    const { others, departure, events, onRefused } = this.#parts;
+    const { others, departure, events, introduction } = this.#parts;
     // An abandoned data centre may have removed this node from its own copy of the metadata.
     // A refusal of a revoked certificate comes without a hello.
     const nodeId = by?.nodeId ?? address.nodeId;
@@ -120,7 +123,7 @@ export class Dispatch implements PeerHandler {
         severity: isOfOther ? 'bad' : 'warn',
         message: `${where} refused this node: ${error.message}`,
       });
-    if (refusesIdentity(error.code)) onRefused(error);
+    introduction.onRefused(error, by);
   }
 
   #isOfOther({ clusterId }: Hello): boolean {

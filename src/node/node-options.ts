@@ -27,6 +27,8 @@ export interface NodeOptions {
   readonly onWaiting?: ((why: KvError) => void) | undefined;
   /** Opens a store that has lost data instead of refusing to start. */
   readonly acceptLoss?: boolean | undefined;
+  /** Continues from an old disk image, as a node that has lost data and votes. */
+  readonly acceptRollback?: boolean | undefined;
   readonly storage?: StorageOptions | undefined;
   /** The period in which every range is repaired once. */
   readonly repairCycleMs?: number | undefined;

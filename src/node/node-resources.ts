@@ -41,4 +41,6 @@ export interface NodeResources {
   readonly gossipIntervalMs?: number | undefined;
   /** Stops the node with a fatal error. */
   readonly end: (error: KvError) => void;
+  /** Like `end`, for a peer's refusal of this node's identity, which later starts must obey. */
+  readonly endRefused: (error: KvError) => void;
 }

@@ -78,7 +78,7 @@ function inspectingOf(
 
 /** Creates a node's services without starting them. */
 export function wireServices(resources: NodeResources): NodeServices {
-  const { env, directory, store, hlc, expiry, readiness, end } = resources;
+  const { env, directory, store, hlc, expiry, readiness } = resources;
   const { nodeId, name, boot } = directory;
   const cluster = wireCluster(resources);
   const budget = budgetOf(resources);
@@ -129,7 +129,6 @@ export function wireServices(resources: NodeResources): NodeServices {
     report: (brief) => reportReply(reporting, brief),
     replica: new AdmittedReplica(replica, budget),
     repair: repair.replica,
-    onRefused: end,
   });
   return {
     ...cluster,

@@ -1,4 +1,4 @@
-import { KvError } from '../core/errors.js';
+import { asKvError, KvError } from '../core/errors.js';
 import { GOSSIP_LIMITS } from '../core/gossip-limits.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
@@ -6,6 +6,7 @@ import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
 import type { Timer } from '../env/clock.js';
+import { within } from '../env/within.js';
 import type { AdminForwarder } from './admin/admin-forwarder.js';
 import type { AdminService } from './admin/admin-service.js';
 import type { EventLog } from './admin/event-log.js';
@@ -15,7 +16,7 @@ import { PART_METHOD } from './backup/part-messages.js';
 import { enterCluster } from './enter-cluster.js';
 import type { HintService } from './hints/hint-service.js';
 import { formatAddresses } from './membership/address-fact.js';
-import { FACT } from './membership/fact-names.js';
+import { ABSTAINS, FACT } from './membership/fact-names.js';
 import type { NodeOptions } from './node-options.js';
 import { wireServices, type NodeServices } from './node-services.js';
 import { openNode, type OpenedNode } from './open-node.js';
@@ -52,6 +53,8 @@ export class KvNode {
   #left: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
   #ended = false;
+  #notingRefusal: Promise<void> | undefined;
+  #abstaining: Promise<void> | undefined;
   #counting: Promise<void> | undefined;
   readonly #stopping = new AbortController();
 
@@ -90,6 +93,9 @@ export class KvNode {
       end: (error) => {
         this.#end(error);
       },
+      endRefused: (error) => {
+        this.#end(error, () => opened.directory.starts.noteRefusal(error));
+      },
     });
     this.#shutOut = new ShutOut({ tls: given.env.tls, liveness: this.#services.membership });
     this.#dropped = new DroppedCleaner({
@@ -118,6 +124,7 @@ export class KvNode {
     const opened = await openNode(options, () => (node === undefined ? undefined : node.#services));
     try {
       node = new KvNode(options, opened);
+      await node.#introduce();
       await node.#enter();
       return node;
     } catch (error) {
@@ -252,10 +259,22 @@ export class KvNode {
     await this.#stopped;
   }
 
+  async #introduce(): Promise<void> {
+    const { dispatch, hello, introduction, membership } = this.#services;
+    const { starts, peers } = this.#opened.directory;
+    const { boot, nonce, sequence, history } = hello();
+    await starts.noteStart(
+      { boot, nonce, sequence, epoch: history?.epoch ?? 0 },
+      peers.seen.values(),
+    );
+    if (starts.abstains()) membership.setFact(FACT.votes, ABSTAINS);
+    this.#options.env.transport.start(dispatch, hello);
+    await introduction.run(this.#options.addresses);
+  }
+
   async #enter(): Promise<void> {
     const { env, addresses, intent, vnodes, initialNodes } = this.#options;
-    const { dispatch, hello, membership, metadata } = this.#services;
-    env.transport.start(dispatch, hello);
+    const { membership, metadata } = this.#services;
     const descriptor = this.#descriptor();
     const directory = this.#opened.directory;
     this.#clusterId = await enterCluster({
@@ -305,6 +324,18 @@ export class KvNode {
     this.#checkPeersAccept();
     this.readiness.ready();
     metadata.resume();
+    if (directory.starts.abstains())
+      this.#abstaining = this.#regainVote().catch((error: unknown) => this.#end(asKvError(error)));
+  }
+
+  async #regainVote(): Promise<void> {
+    const { signal } = this.#stopping;
+    await this.#services.metadata.regainVote(signal);
+    if (signal.aborted) return;
+    await this.#opened.directory.starts.endAbstention();
+    this.#services.membership.setFact(FACT.votes, 'counted');
+    const message = 'takes part in metadata decisions again after its rollback';
+    this.events.emit({ kind: 'metadata', severity: 'info', message });
   }
 
   /**
@@ -362,13 +393,20 @@ export class KvNode {
     this.#services.membership.setFact(FACT.sequence, String(this.#opened.store.sequence()));
   }
 
-  /** Handles a fatal error: the node stops serving immediately and its process exits. */
-  #end(error: KvError): void {
+  /** Handles a fatal error: the node stops serving immediately, and exits after `note`. */
+  #end(error: KvError, note?: () => Promise<void>): void {
     if (this.#ended) return;
     this.#ended = true;
     const why = this.#services.departure.endOf(error) ?? error;
     this.readiness.fail(why);
-    this.#options.env.fatal(why);
+    const { env } = this.#options;
+    if (note === undefined) env.fatal(why);
+    else
+      this.#notingRefusal = within(env.clock, LIMITS.drainMs, note())
+        .catch((cause: unknown) =>
+          env.log.error('could not record the refusal on disk', { error: cause }),
+        )
+        .then(() => env.fatal(why));
   }
 
   #note(metadata: ClusterMetadata): void {
@@ -405,6 +443,8 @@ export class KvNode {
     await storage.tables.stop();
     await storage.jobs.stop();
     await this.#counting;
+    await this.#abstaining;
+    await this.#notingRefusal;
     // The ceiling cannot be lowered after a failed write. The only effect is that the clock starts
     // slightly ahead on the next boot.
     if (this.readiness.failure() === undefined) await this.#opened.hlc.close();

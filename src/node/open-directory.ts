@@ -11,6 +11,7 @@ import { countBoot, type Boot } from './identity/boot-counter.js';
 import { settleIdentity, type StartIntent, type StartPlan } from './identity/identity.js';
 import { readIdentity } from './identity/identity-file.js';
 import { loadPeers, type StoredPeers } from './identity/peer-memory-writer.js';
+import { StartLog } from './identity/start-log.js';
 import { loadAddresses, type KnownAddresses } from './membership/address-book.js';
 import { loadMetadata } from './metadata/metadata-store.js';
 import { checkFormat } from './store/format.js';
@@ -48,6 +49,7 @@ export interface OpenedDirectory {
   /** The members' addresses from earlier runs. */
   readonly addresses: KnownAddresses;
   readonly boot: Boot;
+  readonly starts: StartLog;
   readonly plan: StartPlan;
   readonly nodeId: string;
   readonly name: string;
@@ -69,11 +71,15 @@ const META_OPTIONS: StorageOptions = {
 /**
  * Locks the directory, increments the boot counter and determines the node's identity.
  * @throws KvError KV_DATA_DIR_UNUSABLE, KV_DATA_DIR_LOCKED, KV_FORMAT_UNKNOWN, or any error from
- * `settleIdentity`
+ * `settleIdentity` or `StartLog.open`
  */
 export async function openDirectory(
   env: DirectoryEnv,
-  options: { readonly name: string | undefined; readonly intent: NodeIntent },
+  options: {
+    readonly name: string | undefined;
+    readonly intent: NodeIntent;
+    readonly acceptRollback?: boolean | undefined;
+  },
 ): Promise<OpenedDirectory> {
   const { disk, random } = env;
   await disk.lock();
@@ -84,6 +90,8 @@ export async function openDirectory(
   };
   try {
     const notice = await checkFormat(disk);
+    const { acceptRollback = false } = options;
+    const starts = await StartLog.open(disk, acceptRollback);
     const isKnown = (await readIdentity(disk)) !== undefined;
     if (isKnown && notice !== undefined)
       env.log.warn(`converting the data directory: ${notice}`, { code: 'KV_NO_WAY_BACK' });
@@ -95,7 +103,8 @@ export async function openDirectory(
     if (peers.damaged.length > 0)
       env.log.warn('ignoring corrupt peer boot records', { nodes: peers.damaged });
     const found = { disk, random, name: options.name, metadata: stored.log.state };
-    const boot = await countBoot(disk, random);
+    const leap = acceptRollback ? starts.beginRollback.bind(starts) : undefined;
+    const boot = await countBoot(disk, random, leap);
     const plan = await settleIdentity(found, startIntent(options.intent));
     const known = plan.kind === 'init' ? { ...plan, clusterId: '' } : plan.identity;
     return {
@@ -105,6 +114,7 @@ export async function openDirectory(
       peers,
       addresses: await loadAddresses(meta),
       boot,
+      starts,
       plan,
       nodeId: known.nodeId,
       name: known.name,

@@ -54,8 +54,11 @@ export async function openNode(
       cacheBytes: options.cacheBytes,
       treeCacheBytes: options.treeCacheBytes,
       isExpected: directory.plan.kind === 'member',
+      isRolledBack: options.acceptRollback,
       acceptLoss:
-        options.acceptLoss === true ? (what): void => reportLoss(events, what) : undefined,
+        options.acceptLoss === true || options.acceptRollback === true
+          ? (what): void => reportLoss(events, what)
+          : undefined,
     });
     disk.reclaimFrom(store.engine);
     const rebuilt = store.engine.logFigures()?.rebuilt;

@@ -91,6 +91,8 @@ export interface LivenessService {
    * failed, it still applies metadata entries.
    */
   hasFailed(nodeId: NodeId): boolean;
+  /** Whether a node, possibly this one, was rolled back and does not vote on metadata yet. */
+  abstains?(nodeId: NodeId): boolean;
   livenessOf(nodeId: NodeId): PeerLivenessView | undefined;
   /** Returns why this node cannot dial a peer, if it has tried and failed. */
   linkFailure(nodeId: NodeId): PeerLinkFailure | undefined;

@@ -78,6 +78,8 @@ export class SimCluster {
   });
   /** Settings for the cluster that `boot` creates. */
   settings: ClusterSettings = DEFAULT_SETTINGS;
+  /** The machines that start with `--accept-rollback`, until their node is up. */
+  readonly acceptingRollback = new Set<string>();
   readonly #machines = new Map<string, SimMachine>();
   readonly #runs = new Map<string, NodeRun>();
   #unsettled: NodeRun | undefined;
@@ -214,11 +216,13 @@ export class SimCluster {
       vnodes: VNODES,
       repairCycleMs: Math.min(REPAIR_CYCLE_MS, this.settings.graceMs),
       acceptLoss: this.acceptingLoss.has(name),
+      acceptRollback: this.acceptingRollback.has(name),
       ...this.startOptions,
       intent,
     }).then((node) => {
       if (!process.alive()) return;
       this.acceptingLoss.delete(name);
+      this.acceptingRollback.delete(name);
       run.markServing(node);
       this.observer?.up(run);
     }, failed);

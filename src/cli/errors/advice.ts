@@ -50,6 +50,7 @@ const HARMFUL: ReadonlySet<string> = new Set([
 /** Flags that discard data or skip a confirmation. */
 const HARMFUL_FLAGS = [
   '--accept-loss',
+  '--accept-rollback',
   '--confirm',
   '--delete',
   '--force',

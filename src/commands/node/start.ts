@@ -4,6 +4,7 @@ import { confirmByName, hasUser } from '../../cli/confirm.js';
 import { CONFIG_FLAG, nodeFlags, settingsOf } from '../../cli/node/node-flags.js';
 import { startAgain } from '../../cli/node/start-again.js';
 import { terminalText } from '../../cli/output/terminal-text.js';
+import { KvError } from '../../core/errors.js';
 import { leaveClusterWorker } from '../../host/supervised.js';
 
 /** Runs a storage node in this process until a signal stops it. */
@@ -41,17 +42,24 @@ SIGTERM or SIGINT drains and stops the node; a second signal stops it immediatel
       helpGroup: 'DAMAGE',
       summary: 'start even though a damaged store has lost data; recover what other replicas have',
     }),
+    'accept-rollback': Flags.boolean({
+      helpGroup: 'DAMAGE',
+      summary: 'start from an old disk image or snapshot; recover what other replicas have',
+    }),
     confirm: Flags.string({
       helpGroup: 'DAMAGE',
       helpValue: 'NAME',
-      summary: 'confirm --accept-loss without a prompt by giving the node name',
-      dependsOn: ['accept-loss'],
+      summary: 'confirm a loss or rollback without a prompt by giving the node name',
     }),
   };
 
   async run(): Promise<void> {
     await leaveClusterWorker();
     const { flags } = await this.parse(NodeStart);
+    const acceptRollback = flags['accept-rollback'];
+    const accepts = acceptRollback || flags['accept-loss'];
+    if (flags.confirm !== undefined && !accepts)
+      throw new KvError('KV_USAGE', '--confirm needs --accept-loss or --accept-rollback');
     const { runNode } = await import('../../node/io/run-node.js');
     const end = await runNode({
       settings: () => settingsOf(flags, process.env),
@@ -63,8 +71,10 @@ SIGTERM or SIGINT drains and stops the node; a second signal stops it immediatel
         },
       },
       startAgain: (settings, dataDir) => startAgain(settings, { dataDir, file: flags.config }),
-      confirmLoss: flags['accept-loss']
-        ? (name, dataDir): Promise<void> => confirmLoss({ name, dataDir, given: flags.confirm })
+      acceptRollback,
+      confirmLoss: accepts
+        ? (name, dataDir): Promise<void> =>
+            confirmLoss({ name, dataDir, acceptRollback, given: flags.confirm })
         : undefined,
     });
     switch (end.kind) {
@@ -89,11 +99,14 @@ SIGTERM or SIGINT drains and stops the node; a second signal stops it immediatel
 async function confirmLoss(node: {
   readonly name: string;
   readonly dataDir: string;
+  readonly acceptRollback: boolean;
   readonly given: string | undefined;
 }): Promise<void> {
   await confirmByName({
     ...node,
-    what: `Data missing from the store of ${node.name} in ${node.dataDir} will be permanently lost unless another replica has it. First check the cluster status: make sure no other node is recovering or down.`,
+    what: node.acceptRollback
+      ? `Everything that ${node.name} stored after the image in ${node.dataDir} was taken will be permanently lost unless another node has it. First make sure that no newer data directory of ${node.name} exists.`
+      : `Data missing from the store of ${node.name} in ${node.dataDir} will be permanently lost unless another replica has it. First check the cluster status: make sure no other node is recovering or down.`,
     interactive: hasUser(),
   });
 }

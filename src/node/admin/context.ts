@@ -24,6 +24,7 @@ export interface ViewContext {
   readonly livenessOf: (nodeId: NodeId) => PeerLivenessView | undefined;
   readonly linkFailure: (nodeId: NodeId) => PeerLinkFailure | undefined;
   readonly addressesOf: (nodeId: NodeId) => NodeAddresses | undefined;
+  readonly abstains?: (nodeId: NodeId) => boolean;
   /** What the nodes gossip about their disks. It is present if their reports were not requested. */
   readonly disks?: { hasFailed(nodeId: NodeId): boolean; isFull(nodeId: NodeId): boolean };
 }
@@ -45,6 +46,7 @@ export function viewContext(
     stateOf: (id) => (id === parts.ownId ? 'up' : (states.get(id) ?? liveness.stateOf(id))),
     livenessOf: (id) => liveness.livenessOf(id),
     linkFailure: (id) => failures.get(id),
+    abstains: (id) => liveness.abstains?.(id) === true,
     addressesOf: (id) => liveness.addressesOf(id),
   };
 }

@@ -35,7 +35,12 @@ export class NodeReadiness implements Readiness {
       case 'draining':
         return new KvError('KV_NOT_READY', 'the node is draining and will stop soon');
       case 'failed':
-        return new KvError(state.error.code, state.error.message, { cause: state.error });
+        // A client must try another node, and a peer must not take the refusal for its own.
+        return new KvError(
+          refusesIdentity(state.error.code) ? 'KV_NOT_READY' : state.error.code,
+          state.error.message,
+          { cause: state.error },
+        );
     }
   }
 
@@ -49,9 +54,6 @@ export class NodeReadiness implements Readiness {
 
   refusesClients(): KvError | undefined {
     const notReady = this.notReady();
-    // Report lost membership as KV_NOT_READY, so that the client tries another node.
-    if (notReady !== undefined && refusesIdentity(notReady.code))
-      return new KvError('KV_NOT_READY', notReady.message, { cause: notReady });
     if (notReady !== undefined || !this.isDrained()) return notReady;
     const why = this.#maintained ? 'is in maintenance' : 'is drained';
     const message = `the node ${why}: it rejects clients but still serves as a replica`;

@@ -108,7 +108,7 @@ export function voterAlerts(context: ViewContext, nodes: readonly NodeView[]): A
   const { voters } = context.view.metadata;
   const lost = lostVoters(context, nodes);
   const alive = voters.length - lost.length;
-  if (alive >= majority(voters.length)) return [];
+  if (alive >= majority(voters.length)) return abstentionAlerts(context, nodes);
   const names = lost.map((id) => nameOf(context, id)).join(', ');
   const message = `${alive} of ${voters.length} voters alive (${names} down): metadata cannot change, and no node can join, until a majority is up; reads and writes need no voters`;
   // Voters that respond, or that are behind a cut link, may still decide without this node.
@@ -117,6 +117,21 @@ export function voterAlerts(context: ViewContext, nodes: readonly NodeView[]): A
     ({ nodeId, link, dc }) => lost.includes(nodeId) && (isRefusal(link) || !reached.has(dc)),
   );
   const hints = mayRun ? [] : ['kv cluster recover --dry-run'];
+  return [{ severity: 'bad', code: 'KV_NO_VOTER_MAJORITY', node: undefined, message, hints }];
+}
+
+/** Voters that were rolled back need a majority of the others, or else every member. */
+function abstentionAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertView[] {
+  const { voters } = context.view.metadata;
+  const lost = lostVoters(context, nodes);
+  const voting = voters.filter((id) => !lost.includes(id) && context.abstains?.(id) !== true);
+  if (voting.length >= majority(voters.length)) return [];
+  const down = nodes.filter(
+    ({ liveness, membership }) => liveness === 'down' && membership !== 'removed',
+  );
+  const awaited = namesText(down.map(({ name }) => name)) || 'all members';
+  const message = `${voting.length} of ${voters.length} voters can vote after a rollback: metadata cannot change until it has been compared with ${awaited}`;
+  const hints = down.length === 0 ? [] : ['kv cluster recover --dry-run'];
   return [{ severity: 'bad', code: 'KV_NO_VOTER_MAJORITY', node: undefined, message, hints }];
 }
 

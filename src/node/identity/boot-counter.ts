@@ -19,9 +19,14 @@ export const BOOT_FILE = 'boot';
 
 /**
  * Durably increments the boot counter, so no two starts from one directory share a number.
+ * @param leap chooses a higher number than the next one
  * @throws KvError KV_DATA_DIR_UNUSABLE if the file is corrupt or missing, KV_STORE_FAILED
  */
-export async function countBoot(disk: Disk, random: Random): Promise<Boot> {
+export async function countBoot(
+  disk: Disk,
+  random: Random,
+  leap?: (last: number) => Promise<number>,
+): Promise<Boot> {
   const bytes = await disk.readFile(BOOT_FILE);
   // The counter is written before the identity, so only damage can leave an identity without one.
   if (bytes === undefined && (await readIdentity(disk)) !== undefined)
@@ -30,7 +35,7 @@ export async function countBoot(disk: Disk, random: Random): Promise<Boot> {
       `the data directory has ${IDENTITY_FILE} but no ${BOOT_FILE}: restore the file, or replace the node`,
     );
   const last = bytes === undefined ? 0 : parseSmallFile(BOOT_FILE, () => parse(bytes)).boot;
-  const next = { boot: last + 1, nonce: toHex(random.bytes(8)) };
+  const next = { boot: (await leap?.(last)) ?? last + 1, nonce: toHex(random.bytes(8)) };
   await disk.replaceFile(BOOT_FILE, utf8Encode(`${canonicalJson(next)}\n`));
   return next;
 }

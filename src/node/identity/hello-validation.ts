@@ -4,7 +4,7 @@ import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { areForked, historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
-import { evaluateStart, type SeenStart, type StartClaim } from './peer-memory.js';
+import { contradicts, evaluateStart, type SeenStart, type StartClaim } from './peer-memory.js';
 
 export interface HelloCheck {
   readonly own: Hello;
@@ -76,43 +76,58 @@ function refuseIncarnation({ own, remote, seen }: HelloCheck): KvError | undefin
   if (remote.nodeId === own.nodeId)
     return remote.nonce === own.nonce ? undefined : cloneError(remote);
   const { verdict } = evaluateStart(seen, claimOf(remote));
-  if (verdict === 'clone') return cloneError(remote);
+  if (verdict === 'clone') return repeatedBootError(remote);
   if (verdict !== 'rolled-back' || seen === undefined) return undefined;
   return rolledBackError(remote, seen);
 }
 
 /** Extracts the boot claim from a hello. */
-export function claimOf({ nodeId, boot, nonce, sequence, history }: Hello): StartClaim {
-  return { nodeId, boot, nonce, sequence, epoch: history?.epoch, direct: true };
+export function claimOf({ nodeId, boot, nonce, sequence, history, lineage }: Hello): StartClaim {
+  return { nodeId, boot, nonce, sequence, epoch: history?.epoch, lineage, direct: true };
 }
 
 /**
- * Builds the error for a node whose state has gone backwards, which the operator cannot override. A
- * lower sequence means either a truncated record log or an old image of the whole directory, and
- * the two look the same. An old image also loses Paxos promises, and a voter that has lost one
- * could help commit two entries for one epoch.
+ * Builds the error for a node whose state has gone backwards. A lower sequence means either a
+ * truncated record log or an old image of the whole directory, and the two look the same.
  */
 function rolledBackError(remote: Hello, seen: SeenStart): KvError {
+  const start = remote.lineage?.starts.find((one) => contradicts(one, seen)) ?? claimOf(remote);
   const what =
-    remote.boot < seen.boot
+    start.boot <= seen.boot
       ? 'started from an old disk image'
       : 'started from an old disk image or lost the end of its log';
   return new KvError(
     'KV_ROLLED_BACK',
-    `${remote.name} (${remote.nodeId}) ${what}: it reports boot ${remote.boot}, ` +
-      `sequence ${remote.sequence}, epoch ${remote.history?.epoch ?? 0}, but was seen at boot ${seen.boot}, sequence ${seen.sequence}, epoch ${seen.epoch ?? 0}. ` +
-      'Start it from the newest image of its directory, or replace it; --accept-loss does not help, ' +
-      'because it may also have lost its metadata votes',
+    `${remote.name} (${remote.nodeId}) ${what}: it reports boot ${start.boot}, ` +
+      `sequence ${start.sequence ?? 0}, epoch ${start.epoch ?? 0}, but was seen at boot ${seen.boot}, sequence ${seen.sequence}, epoch ${seen.epoch ?? 0}. ` +
+      rollbackAdvice(remote.name),
   );
 }
 
-/**
- * Builds the error for two processes that started from copies of one directory. Both are refused.
- */
-export function cloneError(node: Pick<Hello, 'nodeId' | 'name' | 'boot'>): KvError {
+/** Builds the error for a copy of a stopped node, whose original has started since. */
+export function repeatedBootError(node: Pick<Hello, 'nodeId' | 'name' | 'boot'>): KvError {
   return new KvError(
     'KV_CLONE',
-    `two processes run as ${node.name} (${node.nodeId}) with boot ${node.boot}: ` +
-      'stop both, then start only the one with the original data directory',
+    `another process has started as ${node.name} (${node.nodeId}) with boot ${node.boot}, ` +
+      `so this one runs from a copy or an old disk image. ${rollbackAdvice(node.name)}`,
   );
+}
+
+/** Builds the error for a copy whose original is running. */
+export function cloneError({ name, nodeId }: Pick<Hello, 'nodeId' | 'name'>): KvError {
+  return new KvError(
+    'KV_CLONE',
+    `${name} (${nodeId}) is already running, so this process runs from a copy of its data directory: ` +
+      'leave the copy off, and give a new node an empty directory',
+  );
+}
+
+/** Says what to do with a refused data directory. */
+export function rollbackAdvice(name: string): string {
+  return `Use the newest data directory of ${name}; if that is lost, start this one with --accept-rollback --confirm ${name}`;
+}
+
+/** Returns the highest boot that a refusal names, or 0. Every release gives it in this form. */
+export function highestBootIn({ message }: { readonly message: string }): number {
+  return Math.max(0, ...[...message.matchAll(/ boot (\d+)/g)].map(([, boot]) => Number(boot)));
 }

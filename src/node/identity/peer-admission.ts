@@ -8,13 +8,18 @@ import type { LogHistory } from '../../core/metadata/recoveries.js';
 import type { EventView } from '../../core/views/event-views.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import type { EventSink } from '../services.js';
-import { validateHello, claimOf, cloneError, refuseHistory } from './hello-validation.js';
+import {
+  validateHello,
+  claimOf,
+  refuseHistory,
+  repeatedBootError,
+  rollbackAdvice,
+} from './hello-validation.js';
 import type { PeerMemory, SeenStart, StartClaim } from './peer-memory.js';
 
 export interface PeerAdmissionOptions {
   readonly own: () => Hello;
   readonly metadata: () => ClusterMetadata | undefined;
-  readonly nameOf: (nodeId: string) => string;
   readonly memory: PeerMemory;
   readonly events: EventSink;
   /**
@@ -24,10 +29,9 @@ export interface PeerAdmissionOptions {
   readonly onOwnConflict: (error: KvError) => void;
 }
 
-/** The cached verdict on a connection's data requests, and the inputs it was computed from. */
+/** The cached verdict on a connection's data requests, and the metadata it was computed from. */
 interface DataVerdict {
   readonly metadata: ClusterMetadata | undefined;
-  readonly clones: number;
   readonly refusal: KvError | undefined;
 }
 
@@ -45,6 +49,8 @@ export class PeerAdmission {
   readonly #dataVerdicts = new WeakMap<Hello, DataVerdict>();
   /** Connections to peers whose metadata log has forked. */
   readonly #forked = new WeakMap<Hello, KvError>();
+  /** Each node's latest tentative hello that was admitted. Its gossip confirms it. */
+  readonly #tentative = new LruCache<string, Hello>({ maxEntries: LIMITS.peersRemembered });
   /** The verdict on each node's latest hello, and the key under which it was reported. */
   readonly #reported = new LruCache<string, { event: string; refusal: KvError | undefined }>({
     maxEntries: LIMITS.peersRemembered,
@@ -66,6 +72,8 @@ export class PeerAdmission {
     // Do not record the boots of nodes in other clusters.
     const isForeign = refusal?.code === 'KV_CLUSTER_MISMATCH';
     if (remote.nodeId !== own().nodeId && !isForeign) this.#memory.observe(claimOf(remote));
+    if (refusal === undefined && remote.lineage?.isTentative === true)
+      this.#tentative.set(remote.nodeId, remote);
     // A refused peer reconnects every second, so report it only once.
     const event = refusal === undefined ? '' : `${refusal.code} ${remote.boot} ${remote.nonce}`;
     const known = this.#reported.get(remote.nodeId)?.event ?? '';
@@ -82,8 +90,7 @@ export class PeerAdmission {
   }
 
   /**
-   * Validates a request from an admitted peer, which may have been removed or detected as a clone
-   * after its hello.
+   * Validates a request from an admitted peer, which may have been removed after its hello.
    */
   admitRequest(
     from: Hello,
@@ -96,12 +103,11 @@ export class PeerAdmission {
       this.#refuseForked(from, forked);
       return forked;
     }
-    if (requestKind !== 'data') return this.#evaluate(from, requestKind, metadata);
-    const clones = this.#memory.clones();
+    if (requestKind !== 'data') return refuseRequest(from, metadata, requestKind);
     const known = this.#dataVerdicts.get(from);
-    if (known?.metadata === metadata && known?.clones === clones) return known.refusal;
-    const refusal = this.#evaluate(from, requestKind, metadata);
-    this.#dataVerdicts.set(from, { metadata, clones, refusal });
+    if (known !== undefined && known.metadata === metadata) return known.refusal;
+    const refusal = refuseRequest(from, metadata, requestKind);
+    this.#dataVerdicts.set(from, { metadata, refusal });
     return refusal;
   }
 
@@ -113,17 +119,17 @@ export class PeerAdmission {
 
   /** Processes a gossiped boot claim about a peer or about this node. */
   onBootClaim(claim: StartClaim): void {
-    const { own, events } = this.#options;
-    if (claim.nodeId === own().nodeId) {
+    if (claim.nodeId === this.#options.own().nodeId) {
       this.#onOwnClaim(claim);
       return;
     }
-    const before = this.#memory.seen(claim.nodeId)?.clonedBoot ?? 0;
-    const verdict = this.#memory.observe(claim);
-    if (verdict !== 'clone' || claim.boot <= before) return;
-    const name = this.#options.nameOf(claim.nodeId);
-    const { message } = cloneError({ ...claim, name });
-    events.emit({ kind: 'gossip', severity: 'bad', message });
+    const seen = this.#memory.seen(claim.nodeId);
+    const { nonce, lineage } = this.#tentative.get(claim.nodeId) ?? {};
+    // Only a hello shows where a boot began. Gossip from a peer that was deceived must not replace
+    // the record that would expose an old image.
+    if (seen === undefined || seen.boot === claim.boot) this.#memory.observe(claim);
+    else if (lineage !== undefined && nonce === claim.nonce)
+      this.#memory.observe({ ...claim, lineage: { ...lineage, isTentative: false } });
   }
 
   /** Refuses all further requests on a forked peer's connection, and reports it once. */
@@ -137,26 +143,16 @@ export class PeerAdmission {
     });
   }
 
-  #evaluate(
-    from: Hello,
-    requestKind: PeerRequestKind,
-    metadata: ClusterMetadata | undefined,
-  ): KvError | undefined {
-    const seen = this.#memory.seen(from.nodeId);
-    if (seen !== undefined && from.boot <= seen.clonedBoot) return cloneError(from);
-    return refuseRequest(from, metadata, requestKind);
-  }
-
   #onOwnClaim(claim: StartClaim): void {
     const own = this.#options.own();
     if (claim.boot < own.boot || claim.nonce === own.nonce) return;
     this.#options.onOwnConflict(
       claim.boot === own.boot
-        ? cloneError(own)
+        ? repeatedBootError(own)
         : new KvError(
             'KV_ROLLED_BACK',
             `this node is at boot ${own.boot}, but its peers have seen boot ${claim.boot}: ` +
-              'it started from an old disk image, or a copy of it runs elsewhere',
+              `it started from an old disk image, or a copy has taken its place. ${rollbackAdvice(own.name)}`,
           ),
     );
   }

@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { count, JsonReader, objectOf, optional, text } from '../../core/metadata/json-reader.js';
+import { count, JsonReader, optional, text } from '../../core/metadata/json-reader.js';
 import { isId } from '../../core/metadata/member-rules.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
@@ -174,7 +174,9 @@ function peerOf(key: Uint8Array): NodeId {
 /** Encodes a boot record, or returns undefined if its values are not valid in this release. */
 function encodeSeen(seen: SeenStart): Uint8Array | undefined {
   const isPlain = [seen.boot, seen.sequence].every(Number.isSafeInteger) && isId(seen.nonce);
-  return isPlain ? utf8Encode(canonicalJson({ format: FORMAT, seen })) : undefined;
+  // Release 0.3.0 requires `clonedBoot`.
+  const record = { format: FORMAT, seen: { clonedBoot: 0, ...seen } };
+  return isPlain ? utf8Encode(canonicalJson(record)) : undefined;
 }
 
 /** Decodes a boot record. @throws KvError KV_FORMAT_UNKNOWN */
@@ -186,12 +188,7 @@ function decodeSeen(bytes: Uint8Array): SeenStart {
       'KV_FORMAT_UNKNOWN',
       `a peer boot record has format ${format}, but this version of kv supports ${FORMAT}`,
     );
-  const seen = objectOf({
-    boot: count,
-    nonce: text,
-    sequence: count,
-    clonedBoot: count,
-    epoch: optional(count),
-  });
-  return reader.object({ format: count, seen }).seen;
+  return reader
+    .field('seen')
+    .pick({ boot: count, nonce: text, sequence: count, epoch: optional(count) });
 }

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
+import type { Lineage } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { LruCache } from '../../stdx/lru-cache.js';
-import { unreachable } from '../../stdx/unreachable.js';
 
 /** The latest known boot of a node. */
 export interface SeenStart {
@@ -11,8 +11,6 @@ export interface SeenStart {
   readonly sequence: number;
   /** Highest metadata epoch seen, in this boot or an earlier one. Absent until one is seen. */
   readonly epoch?: number | undefined;
-  /** The highest boot seen with two different nonces, or 0. */
-  readonly clonedBoot: number;
 }
 
 /** A node's boot as reported by a hello or by gossip. */
@@ -23,6 +21,8 @@ export interface StartClaim {
   /** Undefined if not reported. */
   readonly sequence: number | undefined;
   readonly epoch?: number | undefined;
+  /** Only a hello has it. */
+  readonly lineage?: Lineage | undefined;
   /** True if the claim came from the node itself. False for relayed gossip, which may be stale. */
   readonly direct: boolean;
 }
@@ -34,12 +34,15 @@ export type StartVerdict = 'plausible' | 'stale' | 'rolled-back' | 'clone';
  *
  * - Same boot, same nonce: the same process. Messages can be reordered, so a lower sequence proves
  *   nothing.
- * - Same boot, different nonce: two copies of one directory, whatever the source of the claim. That
- *   boot stays refused with either nonce. The next boot is checked normally.
+ * - Same boot, different nonce: two copies of one directory, whatever the source of the claim. The
+ *   one seen first stays admitted.
  * - Lower boot: an old disk image if the claim is direct, otherwise stale gossip.
  * - Higher boot with a lower sequence or epoch: an old image that was restarted until its counter
  *   caught up. Both values are durable before they are reported, so a crash cannot lower them. For
  *   a voter that stores no data, the epoch is the only evidence.
+ * - The same goes for each start in the lineage, so an image gains nothing by running unseen until
+ *   its sequence has caught up as well.
+ * - An accepted rollback voids what was seen before it.
  */
 export function evaluateStart(
   seen: SeenStart | undefined,
@@ -47,25 +50,21 @@ export function evaluateStart(
 ): { readonly verdict: StartVerdict; readonly seen: SeenStart } {
   const { boot, nonce } = claim;
   const sequence = claim.sequence ?? 0;
-  if (seen === undefined)
+  const { starts = [], acceptedBoot = 0 } = claim.lineage ?? {};
+  if (seen === undefined || seen.boot < acceptedBoot)
     return {
       verdict: 'plausible',
       seen: {
         boot,
         nonce,
         sequence,
-        clonedBoot: 0,
         ...(claim.epoch === undefined ? {} : { epoch: claim.epoch }),
       },
     };
-  if (boot <= seen.clonedBoot) return { verdict: 'clone', seen };
   if (boot < seen.boot) return { verdict: claim.direct ? 'rolled-back' : 'stale', seen };
-  if (boot === seen.boot && nonce !== seen.nonce)
-    return { verdict: 'clone', seen: { ...seen, clonedBoot: boot } };
-  const isLower =
-    (claim.sequence !== undefined && sequence < seen.sequence) ||
-    (claim.epoch !== undefined && claim.epoch < (seen.epoch ?? 0));
-  if (boot > seen.boot && isLower) return { verdict: claim.direct ? 'rolled-back' : 'stale', seen };
+  if (boot === seen.boot && nonce !== seen.nonce) return { verdict: 'clone', seen };
+  if (boot > seen.boot && [claim, ...starts].some((start) => contradicts(start, seen)))
+    return { verdict: claim.direct ? 'rolled-back' : 'stale', seen };
   const highest = Math.max(seen.sequence, sequence);
   const epoch = Math.max(seen.epoch ?? 0, claim.epoch ?? 0);
   return {
@@ -74,9 +73,18 @@ export function evaluateStart(
   };
 }
 
+/** Whether a start cannot have come from the directory that was seen. */
+export function contradicts(
+  { boot, nonce, sequence, epoch }: Omit<StartClaim, 'nodeId' | 'direct'>,
+  seen: SeenStart,
+): boolean {
+  if (boot <= seen.boot) return boot === seen.boot && nonce !== seen.nonce;
+  return (sequence ?? Infinity) < seen.sequence || (epoch ?? Infinity) < (seen.epoch ?? 0);
+}
+
 /**
- * `start` means a new node, boot, nonce or clone. `sequence` means that only the sequence or epoch
- * changed.
+ * `start` means a new node or boot, or a record that has just exposed an impostor. `sequence` means
+ * that only the sequence or epoch changed.
  */
 export type MemoryChange = 'start' | 'sequence';
 
@@ -95,7 +103,6 @@ export interface PeerMemoryOptions {
 export class PeerMemory {
   readonly #seen: LruCache<NodeId, SeenStart>;
   readonly #onChanged: NonNullable<PeerMemoryOptions['onChanged']>;
-  #clones = 0;
 
   constructor({ stored, onChanged }: PeerMemoryOptions = {}) {
     this.#onChanged = onChanged ?? ((): void => undefined);
@@ -109,25 +116,10 @@ export class PeerMemory {
   observe(claim: StartClaim): StartVerdict {
     const before = this.#seen.get(claim.nodeId);
     const { verdict, seen } = evaluateStart(before, claim);
-    switch (verdict) {
-      case 'clone':
-        this.#clones += 1;
-        this.#remember(claim.nodeId, before, seen);
-        return verdict;
-      case 'plausible':
-        this.#remember(claim.nodeId, before, seen);
-        return verdict;
-      case 'stale':
-      case 'rolled-back':
-        return verdict;
-      default:
-        return unreachable(verdict);
-    }
-  }
-
-  /** Returns a counter that increases with each claim from a clone. */
-  clones(): number {
-    return this.#clones;
+    if (verdict !== 'plausible') {
+      if (claim.direct) this.#onChanged(claim.nodeId, 'start');
+    } else if (claim.lineage?.isTentative !== true) this.#remember(claim.nodeId, before, seen);
+    return verdict;
   }
 
   seen(nodeId: NodeId): SeenStart | undefined {
@@ -136,11 +128,7 @@ export class PeerMemory {
 
   #remember(nodeId: NodeId, before: SeenStart | undefined, seen: SeenStart): void {
     this.#seen.set(nodeId, seen);
-    const isStart =
-      before?.boot !== seen.boot ||
-      before.nonce !== seen.nonce ||
-      before.clonedBoot !== seen.clonedBoot;
-    if (isStart) this.#onChanged(nodeId, 'start');
+    if (before?.boot !== seen.boot) this.#onChanged(nodeId, 'start');
     else if (before.sequence !== seen.sequence || before.epoch !== seen.epoch)
       this.#onChanged(nodeId, 'sequence');
   }

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
+import { highestBootIn } from '../identity/hello-validation.js';
 import { readIdentity } from '../identity/identity-file.js';
 import { LateTableDamage } from '../store/loss/late-damage.js';
 import type { RawSettings } from './config/gather-settings.js';
@@ -27,6 +28,8 @@ export interface RunOptions {
    * @throws KvError KV_NOT_CONFIRMED
    */
   readonly confirmLoss?: ((name: string, dataDir: string) => Promise<void>) | undefined;
+  /** The confirmed loss is a rollback of the whole data directory. */
+  readonly acceptRollback: boolean;
 }
 
 /**
@@ -38,11 +41,11 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   const settings = options.settings();
   const config = nodeConfig(settings);
   const known = await readIdentity(new LevelDisk(config.dataDir));
-  const { confirmLoss } = options;
+  const { confirmLoss, acceptRollback } = options;
   if (confirmLoss !== undefined && known === undefined)
     throw new KvError(
       'KV_USAGE',
-      `there is no node in ${config.dataDir}, so there is no data loss to accept`,
+      `there is no node in ${config.dataDir}, so there is no ${acceptRollback ? 'rollback' : 'data loss'} to accept`,
     );
   if (known !== undefined) await confirmLoss?.(known.name, config.dataDir);
   const name = config.name ?? known?.name ?? config.defaultName;
@@ -63,13 +66,16 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     log,
     release: options.release,
     acceptLoss: confirmLoss !== undefined,
+    acceptRollback,
     startAgain: options.startAgain(settings, config.dataDir),
   };
   const stopListening = process.pid === 1 ? endAtSignals() : undefined;
   try {
     running = await startNode(config, context);
   } catch (error) {
-    if (!(error instanceof LateTableDamage)) {
+    if (acceptRollback && error instanceof KvError && highestBootIn(error) > 0)
+      log.info('peers have seen a later boot of this node: accepting the rollback above it');
+    else if (!(error instanceof LateTableDamage)) {
       if (known === undefined || config.join.length === 0 || !wasDiscarded(error)) throw error;
       // The node has only now learned that its join was discarded. Start again, so that it sends a
       // new request through --join.

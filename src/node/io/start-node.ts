@@ -66,6 +66,7 @@ export interface StartContext {
   readonly log: PinoLogger;
   readonly release: string;
   readonly acceptLoss: boolean;
+  readonly acceptRollback: boolean;
   /** The command that restarts this node with the same settings. */
   readonly startAgain: string;
 }
@@ -129,6 +130,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       countsKeys: true,
       onWaiting: setStartingError,
       acceptLoss: context.acceptLoss,
+      acceptRollback: context.acceptRollback,
       intent: await intentOf(config, {
         env,
         known,

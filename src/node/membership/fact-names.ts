@@ -22,6 +22,8 @@ export const FACT = {
   log: 'log',
   /** `full` while the node rejects writes for lack of disk space, then `free`; absent until then. */
   space: 'space',
+  /** `abstains` after a rollback, then `counted`; absent otherwise. */
+  votes: 'votes',
   /** In a tombstone: wall time of the removal in ms. */
   departed: 'departed',
 } as const;
@@ -34,6 +36,9 @@ export const STOPPING = 'stopping';
  * is excluded from work that must write there.
  */
 export const FAILED = 'failed';
+
+/** The value of the `votes` fact while the node may have forgotten metadata votes. */
+export const ABSTAINS = 'abstains';
 
 /** The value of the `space` fact while the node rejects writes. */
 export const FULL = 'full';

@@ -24,7 +24,7 @@ import {
   type Incarnation,
 } from './endpoint-state.js';
 import { EndpointTable } from './endpoint-table.js';
-import { FACT, FAILED, FULL, STOPPING } from './fact-names.js';
+import { ABSTAINS, FACT, FAILED, FULL, STOPPING } from './fact-names.js';
 import { GossipEvents, type PeerSeen } from './gossip-events.js';
 import { Gossiper } from './gossiper.js';
 import { LivenessView } from './liveness-view.js';
@@ -269,6 +269,11 @@ export class Membership implements LivenessService, PeerDirectory {
   isFull(nodeId: NodeId): boolean {
     const state = this.#endpointOf(nodeId);
     return state !== undefined && factOf(state, FACT.space) === FULL;
+  }
+
+  abstains(nodeId: NodeId): boolean {
+    const state = this.#endpointOf(nodeId);
+    return state !== undefined && factOf(state, FACT.votes) === ABSTAINS;
   }
 
   /** Gossips a change of this node's disk space. A node that was never full gossips nothing. */

@@ -1,6 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { MetadataEntry, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type {
+  ClusterMetadata,
+  MetadataChange,
+  MetadataEntry,
+  NodeId,
+} from '../../core/metadata/cluster-metadata.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
@@ -49,7 +54,25 @@ const BACKOFF_MS = { baseMs: 50, maxMs: 500 };
  */
 export async function recoverLog(
   parts: LogRecoveryParts,
-  request: RecoveryRequest,
+  { participants, voters, by }: RecoveryRequest,
+  remainingMs: number,
+): Promise<ClusterView> {
+  const decide = (): MetadataChange => ({ kind: 'recover', voters });
+  return await decideUnanimously(
+    parts,
+    { participants: () => participants, decide, by },
+    remainingMs,
+  );
+}
+
+/** Commits a change that all participants accept, voters or not. @throws KvError */
+export async function decideUnanimously(
+  parts: LogRecoveryParts,
+  request: {
+    readonly participants: (state: ClusterMetadata) => readonly NodeId[];
+    readonly decide: (state: ClusterMetadata) => MetadataChange | undefined;
+    readonly by?: Requester | undefined;
+  },
   remainingMs: number,
 ): Promise<ClusterView> {
   const { clock, random, logReplica, broadcaster, puller } = parts;
@@ -63,12 +86,13 @@ export async function recoverLog(
     if (view === undefined)
       throw new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
     if (logReplica.hasApplied(ids)) return view;
-    const change = { kind: 'recover', voters: request.voters } as const;
+    const change = request.decide(view.metadata);
     const entry = newEntry(parts, view.metadata, { by: request.by, decide: () => change });
-    assert(entry !== undefined, 'a change has an entry');
+    if (entry === undefined) return view;
     ids.add(entry.id);
     round = Math.max(round, logReplica.promisedRound()) + 1;
-    const end = await ballot(parts, { entry, round, request }, leftMs());
+    const participants = request.participants(view.metadata);
+    const end = await ballot(parts, { entry, round, participants }, leftMs());
     const { phase } = end.proposal;
     assert(phase.kind !== 'preparing' && phase.kind !== 'accepting', 'a ballot runs to completion');
     switch (phase.kind) {
@@ -104,12 +128,16 @@ async function ballot(
   {
     entry,
     round,
-    request: changeRequest,
-  }: { readonly entry: MetadataEntry; readonly round: number; readonly request: RecoveryRequest },
+    participants,
+  }: {
+    readonly entry: MetadataEntry;
+    readonly round: number;
+    readonly participants: readonly NodeId[];
+  },
   leftMs: number,
 ): Promise<RoundEnd> {
   const timeoutMs = Math.max(1, Math.min(LIMITS.requestMs, leftMs));
-  const proposal = proposeRecovery(changeRequest.participants, { round, nodeId: self }, entry);
+  const proposal = proposeRecovery(participants, { round, nodeId: self }, entry);
   return await runBallot(proposal, (voter, request) => caller.call(voter, request, timeoutMs));
 }
 

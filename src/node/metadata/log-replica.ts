@@ -34,6 +34,8 @@ export interface LogReplicaOptions {
   readonly self: NodeId;
   readonly storage: Storage;
   readonly stored: VoterState;
+  /** The node was rolled back, and may have forgotten votes. */
+  readonly abstains?: boolean | undefined;
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly metrics: Metrics;
@@ -55,10 +57,13 @@ export class LogReplica {
   readonly #waiters: EpochWaiters;
   readonly #listeners = new Set<(view: ClusterView) => void>();
   #view: ClusterView | undefined;
+  /** The node votes only in unanimous ballots until it has applied this epoch. */
+  #abstainsUntil: number;
 
   constructor(options: LogReplicaOptions) {
     const { clock, metrics } = options;
     this.#options = options;
+    this.#abstainsUntil = options.abstains === true ? Infinity : 0;
     this.#journal = new MetadataJournal(options);
     this.#waiters = new EpochWaiters(clock);
     metrics.gaugeFrom(
@@ -130,11 +135,26 @@ export class LogReplica {
     return entryAt(this.#journal.state().log, epoch);
   }
 
+  /** Whether votes that this node has forgotten may still matter. See `awaitNewEpoch`. */
+  abstains(): boolean {
+    return this.epoch() < this.#abstainsUntil;
+  }
+
+  resumeVoting(): void {
+    this.#abstainsUntil = 0;
+  }
+
   /**
    * Handles a prepare or an accept, and resolves when the vote is durable.
-   * @throws KvError KV_STORE_FAILED, or any error from `vote`
+   * @throws KvError KV_STORE_FAILED, KV_NOT_READY, or any error from `vote`
    */
   async vote(request: VoteRequest): Promise<MetaReply> {
+    if (this.abstains()) {
+      if (request.recovery !== true)
+        throw new KvError('KV_NOT_READY', 'this node does not vote yet after its rollback');
+      // Every participant has promised, so none of them knew of a later epoch.
+      if (request.kind === 'accept') this.#abstainsUntil = request.epoch;
+    }
     return await this.#journal.update((before) => {
       const { state, reply } = vote(before, this.#options.self, request);
       return { state, result: reply };

@@ -156,7 +156,9 @@ export class LogUpkeep {
   /** Votes must be persisted, so a live node with a failed disk cannot vote. */
   #canVote(id: NodeId): boolean {
     const { liveness } = this.#options;
-    return liveness.stateOf(id) === 'up' && !liveness.hasFailed(id);
+    return (
+      liveness.stateOf(id) === 'up' && !liveness.hasFailed(id) && liveness.abstains?.(id) !== true
+    );
   }
 
   #isUnfinished(): boolean {

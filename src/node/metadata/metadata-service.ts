@@ -24,6 +24,7 @@ import type {
   PeerDirectory,
   Readiness,
 } from '../services.js';
+import { awaitNewEpoch } from './abstention.js';
 import { admitMember } from './admit-member.js';
 import { ChangeDriver, type Decide } from './change-driver.js';
 import { CommitBroadcaster } from './commit-broadcaster.js';
@@ -41,6 +42,8 @@ export interface LogServiceOptions {
   readonly storage: Storage;
   /** The result of `loadMetadata`. */
   readonly stored: VoterState;
+  /** The node was rolled back, and does not vote until `regainVote` resolves. */
+  readonly abstains?: boolean | undefined;
   readonly directory: PeerDirectory;
   readonly liveness: LivenessService;
   readonly events: EventSink;
@@ -111,6 +114,11 @@ export class LogService implements MetadataService {
   /** Signals that this node may now vote and propose. */
   resume(): void {
     this.#upkeep.resume();
+  }
+
+  /** Resolves when this node votes again after a rollback, or when the signal aborts. */
+  async regainVote(signal: AbortSignal): Promise<void> {
+    await awaitNewEpoch({ ...this.#recovery, ...this.#options, driver: this.#driver }, signal);
   }
 
   stop(): void {

@@ -73,7 +73,7 @@ export interface TopologyAdminParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly ownId: NodeId;
   readonly metadata: MetadataService;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
+  readonly liveness: Pick<LivenessService, 'stateOf' | 'abstains'>;
   readonly peers: PeerDirectory;
   /** Collects the reports of all members that respond. */
   readonly fetch: () => Promise<ReadonlyMap<NodeId, NodeReport>>;
@@ -216,7 +216,8 @@ export class TopologyAdmin {
   async #recover(isMinorityMeant: boolean, context: RequestContext): Promise<void> {
     const { request, inputs, leftMs, by } = context;
     refuseShutOut(this.#current().metadata.voters, this.#parts);
-    const after = afterLostVoters(this.#current(), inputs, isMinorityMeant);
+    const abstains = (id: NodeId): boolean => this.#parts.liveness.abstains?.(id) === true;
+    const after = afterLostVoters(this.#current(), { abstains, ...inputs }, isMinorityMeant);
     await refuseOlder(this.#parts, after.participants, ({ wireMax }) => wireMax >= 2);
     if (!request.dryRun) await this.#parts.recover({ by, ...after }, leftMs());
   }
@@ -472,14 +473,14 @@ function refuseShutOut(nodeIds: readonly NodeId[], { peers, name }: TopologyAdmi
  */
 function afterLostVoters(
   { metadata }: ClusterView,
-  { stateOf, reports }: PlanInputs,
+  { stateOf, reports, abstains }: PlanInputs & { readonly abstains: (id: NodeId) => boolean },
   isMinorityMeant: boolean,
 ): { readonly participants: readonly NodeId[]; readonly voters: readonly NodeId[] } {
   const present = metadata.members.filter(({ state }) => state !== 'removed');
   const nameOf = (id: NodeId): string => present.find(({ nodeId }) => nodeId === id)?.name ?? id;
   const total = metadata.voters.length;
   const alive = metadata.voters.filter((id) => stateOf(id) !== 'down');
-  if (alive.length >= majority(total))
+  if (alive.filter((id) => !abstains(id)).length >= majority(total))
     throw refused(
       `${alive.length} of ${total} voters are alive (${alive.map(nameOf).join(' ')}) and a majority is ${majority(total)}: no recovery is needed`,
     );

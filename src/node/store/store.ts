@@ -55,6 +55,7 @@ export interface StoreParts {
   readonly readiness: Pick<Readiness, 'fail'>;
   readonly folder?: string | undefined;
   readonly acceptLoss?: ShardParts['acceptLoss'];
+  readonly isRolledBack?: ShardParts['isRolledBack'];
   readonly isExpected?: ShardParts['isExpected'];
   readonly options?: StorageOptions | undefined;
   /** Size of the record cache. 0 or undefined disables it. */

@@ -18,6 +18,9 @@ import type { Fault, ScheduledFault } from './fault.js';
  */
 const CLONE_AGE_MS = 5_000;
 
+/** How often a service manager restarts a refused image. */
+const RETRY_MS = 2_000;
+
 /**
  * Free space on a full disk: below any reserve, but enough that no write fails before the node
  * notices.
@@ -146,13 +149,33 @@ export class DiskFaults {
     const right = cluster.machine(node).disk;
     this.#wrongDisks.add(image);
     cluster.addMachine(node, image);
-    this.#impostors.add(cluster.launch(node).process);
+    let run = cluster.launch(node);
+    this.#impostors.add(run.process);
+    for (let atMs = RETRY_MS; atMs < forMs; atMs += RETRY_MS)
+      this.#after(atMs, () => {
+        if (run.ended() === undefined || cluster.machine(node).disk !== image) return;
+        run = cluster.launch(node);
+        this.#impostors.add(run.process);
+      });
     this.#after(forMs, () => {
       this.#record(node, 'gets its current disk back');
       this.#parts.kill(node);
       cluster.addMachine(node, right);
       supervisor.release(node);
     });
+    return true;
+  }
+
+  /** Returns whether the node was up. */
+  restore(scheduled: ScheduledFault, { node }: FaultOf<'restore'>): boolean {
+    const { cluster, supervisor } = this.#world;
+    const image = this.#images.get(scheduled);
+    this.#images.delete(scheduled);
+    if (image === undefined || cluster.find(node)?.isUp() !== true) return false;
+    this.#parts.kill(node);
+    cluster.addMachine(node, image.disk);
+    cluster.acceptingRollback.add(node);
+    supervisor.ensure(node);
     return true;
   }
 
@@ -170,16 +193,12 @@ export class DiskFaults {
     cluster.addMachine(copy, image);
     this.#impostors.add(cluster.launch(copy).process);
     this.#after(forMs, () => {
-      // If nothing was written after the image was taken, the later start wins and its disk becomes
-      // the current one.
+      // If the original was out of reach and wrote nothing after the image was taken, the later
+      // start wins and its disk becomes the current one.
       const took = cluster.find(copy)?.isUp() === true && !original.process.alive();
-      this.#record(
-        node,
-        took ? 'continues with the disk of its clone' : 'restarts after its clone is removed',
-      );
+      this.#record(node, took ? 'continues with the disk of its clone' : 'has its clone removed');
       this.#parts.kill(copy);
       cluster.removeMachine(copy);
-      this.#parts.kill(node);
       if (took) {
         this.#wrongDisks.delete(image);
         cluster.addMachine(node, image);
@@ -220,7 +239,7 @@ function isMember({ node }: NodeRun): boolean {
 
 /** Age of the disk image that the fault needs, or undefined if it needs none. */
 function imageAgeOf(fault: Fault): number | undefined {
-  if (fault.kind === 'rollback') return fault.ageMs;
+  if (fault.kind === 'rollback' || fault.kind === 'restore') return fault.ageMs;
   return fault.kind === 'clone' ? CLONE_AGE_MS : undefined;
 }
 

@@ -74,6 +74,30 @@ export function rollBack(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
+/**
+ * Has a stale image refused, and then leaves it alone with a node that was down since before the
+ * image was taken, and so cannot recognise it.
+ */
+export function rollBackUnwitnessed(plan: SchedulePlan, atMs: number): boolean {
+  const downMs = Math.max(atMs, plan.disturbedUntilMs() + WITNESS_MS);
+  const faultMs = downMs + START_MS + MIN_AGE_MS;
+  const aloneMs = faultMs + WITNESS_MS + START_MS;
+  const endMs = aloneMs + WITNESS_MS;
+  if (plan.nodes.length < 3 || endMs > plan.endMs || !plan.free('damage', downMs)) return false;
+  const node = plan.pick(plan.nodes);
+  const others = plan.nodes.filter((one) => one !== node);
+  const absent = plan.pick(others);
+  plan.add(faultMs, { kind: 'rollback', node, ageMs: MIN_AGE_MS, forMs: endMs - faultMs });
+  for (const other of others) {
+    const [fromMs, toMs] = other === absent ? [downMs, aloneMs] : [aloneMs - START_MS, endMs];
+    plan.add(fromMs, { kind: 'crash', node: other, forMs: toMs - fromMs, underWay: 'lost' });
+  }
+  for (const one of plan.nodes) plan.hold(`away ${one}`, endMs + START_MS);
+  plan.hold('damage', endMs + HEAL_MS);
+  plan.keepQuietUntil(endMs);
+  return true;
+}
+
 /** Runs a clone next to a node once the cluster is stable enough to tell them apart. */
 export function cloneNode(plan: SchedulePlan, atMs: number): boolean {
   const faultMs = Math.max(atMs, plan.disturbedUntilMs() + WITNESS_MS);

@@ -49,6 +49,7 @@ export const MIXES: readonly Mix[] = [
   { light: 0, heavy: 2, add: disk.fillDisk },
   { light: 0, heavy: 2, add: disk.rotRecord },
   { light: 0, heavy: 3, add: disk.loseData },
-  { light: 0, heavy: 2, add: disk.rollBack },
+  { light: 0, heavy: 1, add: disk.rollBack },
+  { light: 0, heavy: 1, add: disk.rollBackUnwitnessed },
   { light: 0, heavy: 2, add: disk.cloneNode },
 ];

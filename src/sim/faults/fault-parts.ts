@@ -42,6 +42,7 @@ export function machinesOf(fault: Fault): readonly string[] {
     case 'rot-tail':
     case 'rot':
     case 'rollback':
+    case 'restore':
     case 'clone':
       return [fault.node];
     case 'pause':

@@ -69,8 +69,8 @@ export type Fault =
   /** Flips a bit in one stored record. */
   | { readonly kind: 'rot'; readonly node: string }
   /**
-   * Restarts the node from a disk image taken `ageMs` earlier. Restores the current disk after
-   * `forMs`.
+   * Restarts the node from a disk image taken `ageMs` earlier, and again whenever it is refused.
+   * Restores the current disk after `forMs`.
    */
   | {
       readonly kind: 'rollback';
@@ -78,9 +78,11 @@ export type Fault =
       readonly ageMs: number;
       readonly forMs: number;
     }
+  /** Restarts the node with `--accept-rollback` from an image taken `ageMs` earlier, for good. */
+  | { readonly kind: 'restore'; readonly node: string; readonly ageMs: number }
   /**
-   * Runs a second process from a copy of a running node's disk. After `forMs` both stop and the
-   * node restarts.
+   * Runs a second process from a copy of a running node's disk. After `forMs` the copy is
+   * removed.
    */
   | { readonly kind: 'clone'; readonly node: string; readonly forMs: number }
   /** Starts a new node and commits its join, even while other nodes are down. */

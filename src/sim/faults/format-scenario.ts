@@ -58,6 +58,8 @@ export function formatFault(fault: Fault): string {
     case 'lose-store':
     case 'rot-tail':
       return `${fault.kind} ${fault.node} for ${exact(fault.forMs)}`;
+    case 'restore':
+      return `restore ${fault.node} by ${exact(fault.ageMs)}`;
     case 'join':
     case 'status':
       return fault.kind;

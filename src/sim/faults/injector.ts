@@ -135,6 +135,8 @@ export class FaultInjector {
         return this.#disks.rot(fault);
       case 'rollback':
         return this.#disks.rollBack(scheduled, fault);
+      case 'restore':
+        return this.#disks.restore(scheduled, fault);
       case 'clone':
         return this.#disks.clone(scheduled, fault);
       case 'join':

@@ -47,7 +47,8 @@ const TRIES = 8;
  * - A stale image is at least 20 s old, and its node has been up since it was taken. The node has
  *   therefore written data and reported its progress to its peers.
  * - No fault stops or partitions a machine within 10 s of the start of a stale image or clone. Only
- *   peers that know the node's progress can detect an impostor, so they must be reachable.
+ *   peers that know the node's progress can detect an impostor, so they must be reachable. One
+ *   mix keeps a single node down throughout, so that the image can meet it later.
  * - Node clocks are off by at most 4 s, which stays below the 10 s bound even after a crash. One
  *   node per run may be an hour ahead and must stop coordinating. Client clocks are off by up to 2
  *   s, or by 30 s, in which case their writes are rejected.

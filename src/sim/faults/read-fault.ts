@@ -1,3 +1,4 @@
+import type { FaultOf } from './fault-parts.js';
 import type { Fault } from './fault.js';
 import {
   dcOf,
@@ -39,6 +40,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
     (line, counts) => readMachines(line, counts, 'node').map((node) => ({ kind: 'rot', node })),
   ],
   ['rollback', readRollback],
+  ['restore', readRestore],
   ['clone', timedOnNodes('clone')],
   ['join', () => [{ kind: 'join' }]],
   ['status', () => [{ kind: 'status' }]],
@@ -156,12 +158,17 @@ function readFailDisk(line: ScenarioLine, counts: MachineCounts): readonly Fault
   return nodes.map((node) => ({ kind: 'disk-fail', node, how, forMs }));
 }
 
-function readRollback(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+function readRestore(line: ScenarioLine, counts: MachineCounts): readonly FaultOf<'restore'>[] {
   const nodes = readMachines(line, counts, 'node');
   line.expect('by');
   const ageMs = line.duration();
+  return nodes.map((node) => ({ kind: 'restore', node, ageMs }));
+}
+
+function readRollback(line: ScenarioLine, counts: MachineCounts): readonly Fault[] {
+  const images = readRestore(line, counts);
   const forMs = line.lasting();
-  return nodes.map((node) => ({ kind: 'rollback', node, ageMs, forMs }));
+  return images.map(({ node, ageMs }) => ({ kind: 'rollback', node, ageMs, forMs }));
 }
 
 function timedOnNodes(kind: 'disk-full' | 'lose-store' | 'rot-tail' | 'clone'): Reader {

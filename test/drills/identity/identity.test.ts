@@ -36,24 +36,19 @@ async function expectEnd(process: StagedProcess, code: string): Promise<void> {
 }
 
 describe('two processes on copies of one data directory', () => {
-  it('are both rejected by the other nodes, which keep serving', async () => {
+  it('leave only the one that started first', async () => {
     const { process } = cluster.node('n3');
     process.signal('SIGTERM');
     await process.ended;
     cpSync(data('n3'), data('n3-copy'), { recursive: true });
-    const original = await cluster.startNode('n3');
-    await cluster.settled();
-    const copy = spawnNode(stage, 'n3', ['--data-dir', data('n3-copy')]);
-    await Promise.all([expectEnd(original.process, 'KV_CLONE'), expectEnd(copy, 'KV_CLONE')]);
-
-    const put = await stage.json(['put', 'k', 'w', '-e', cluster.endpoints()]);
-    const { acks } = put.document.result as { acks: string[] };
-    expect([...acks].sort()).toEqual(['n1', 'n2']);
-  });
-
-  it('leave the original usable once it is started alone', async () => {
     await cluster.startNode('n3');
     await cluster.settled();
+    const copy = spawnNode(stage, 'n3', ['--data-dir', data('n3-copy')]);
+    await expectEnd(copy, 'KV_CLONE');
+
+    const put = await stage.json(['put', 'k', 'w', '-c', 'all', '-e', cluster.endpoints()]);
+    const { acks } = put.document.result as { acks: string[] };
+    expect([...acks].sort()).toEqual(['n1', 'n2', 'n3']);
   });
 });
 
@@ -80,5 +75,29 @@ describe('an old image of a data directory', () => {
     );
     putBack('n3-image');
     await expectEnd(spawnNode(stage, 'n3', []), 'KV_ROLLED_BACK');
+  });
+
+  it('needs the name of the node to be accepted', async () => {
+    const unconfirmed = spawnNode(stage, 'n3', ['--accept-rollback', '--confirm', 'n2']);
+    await unconfirmed.ended;
+    expect(unconfirmed.stderr).toContain('KV_NOT_CONFIRMED');
+    await expectEnd(spawnNode(stage, 'n3', ['--accept-loss', '--confirm', 'n3']), 'KV_ROLLED_BACK');
+  });
+
+  it('serves again with --accept-rollback, however often it is restored', async () => {
+    for (let i = 0; i < 2; i++) {
+      putBack('n3-image');
+      const { process } = await cluster.startNode('n3', ['--accept-rollback', '--confirm', 'n3']);
+      await cluster.settled();
+      const status = await stage.command([
+        'status',
+        '--until',
+        'healthy',
+        '-e',
+        cluster.endpoints(),
+      ]);
+      expect(status.code).toBe(0);
+      await process.kill();
+    }
   });
 });

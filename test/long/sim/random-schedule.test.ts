@@ -191,7 +191,7 @@ describe('a heavy schedule keeps the guarantees checkable:', () => {
       }
   });
 
-  it('only clock faults occur near the start of a rollback or clone', () => {
+  it('only clock faults and one long outage occur near the start of a rollback or clone', () => {
     for (const faults of heavy())
       for (const one of faults.filter(isImpostor)) {
         const others = faults.filter(({ fault }) => !fault.kind.startsWith('clock'));
@@ -199,7 +199,10 @@ describe('a heavy schedule keeps the guarantees checkable:', () => {
           (other) =>
             other !== one && endOf(other) > one.atMs - 10_000 && other.atMs < one.atMs + 10_000,
         );
-        expect(near).toEqual([]);
+        const absent = near.find(
+          ({ atMs, fault }) => fault.kind === 'crash' && atMs < one.atMs - 20_000,
+        );
+        expect(near.filter((other) => other !== absent)).toEqual([]);
       }
   });
 

@@ -206,7 +206,7 @@ describe('a node that lost the tail of its log', () => {
       const refused = await cluster.startRefused('n2');
       expect(refused.code).toBe('KV_ROLLED_BACK');
       expect(refused.message).toContain('lost the end of its log');
-      expect(refused.message).toContain('--accept-loss does not help');
+      expect(refused.message).toContain('--accept-rollback');
     }
     expect(disk.valueOf(SHARD_FOLDER, LOSS_KEY)).toBeUndefined();
     const put = { kind: 'put', key: 'after', value: 'v', level: 'quorum' } as const;

@@ -1,8 +1,11 @@
 import { describe, it, vi } from 'vitest';
+import { Introduction } from '../../../src/node/identity/introduction.js';
 import type * as PeerAdmissionModule from '../../../src/node/identity/peer-admission.js';
 import type * as PeerMemoryModule from '../../../src/node/identity/peer-memory.js';
-import { PeerSearch } from '../../../src/node/membership/peer-search.js';
+import { StartLog } from '../../../src/node/identity/start-log.js';
 import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { rollBackUnwitnessed } from '../../../src/sim/faults/disk-mixes.js';
+import { SchedulePlan } from '../../../src/sim/faults/schedule-plan.js';
 import { both, expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 
 type Mistake = 'every start is plausible';
@@ -48,14 +51,36 @@ describe('the simulator detects a vote from a copied disk when', { timeout: 120_
     await expectCaught({
       plant: both(
         named(planted, 'every start is plausible'),
-        // A clone that searches its earlier address would meet the original there, and exit.
-        inMethod(PeerSearch.prototype, 'runRound', () => () => undefined),
+        // A clone would learn that the original is running, and exit.
+        inMethod(Introduction.prototype, 'onRefused', () => () => undefined),
       ),
       rule: 'impostor-voted',
       seeds: 5,
       nodes: 3,
       minutes: 0.5,
       faults: [{ atMs: 12_000, fault }, ...RESTARTS],
+    });
+  });
+});
+
+describe('the simulator detects a stale read when', { timeout: 120_000 }, () => {
+  it('a node forgets that its disk image was refused', async () => {
+    const plan = new SchedulePlan({
+      seed: 1,
+      nodes: 3,
+      clients: 1,
+      dcs: 1,
+      endMs: 60_000,
+      graceMs: Infinity,
+    });
+    rollBackUnwitnessed(plan, 0);
+    await expectCaught({
+      plant: inMethod(StartLog.prototype, 'noteRefusal', () => () => Promise.resolve()),
+      rule: 'acknowledged-write-lost',
+      seeds: 2,
+      nodes: 3,
+      minutes: 1,
+      faults: plan.schedule(),
     });
   });
 });

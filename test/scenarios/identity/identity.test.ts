@@ -11,39 +11,52 @@ async function withData(size = 3): Promise<BootedCluster> {
 }
 
 describe("a copy of a node's data directory", () => {
-  it('is refused along with the original if both run, while the other nodes continue', async () => {
-    const cluster = await withData();
+  async function expectOnlyCopyRefused(cluster: BootedCluster): Promise<void> {
+    const original = cluster.at('n3');
+    for (let i = 0; i < 3; i++)
+      expect((await cluster.startRefused('n3-copy')).code).toMatch(/^KV_(CLONE|ROLLED_BACK)$/);
+    cluster.network.healAll();
+    await cluster.scheduler.advance(8_000);
+    expect(original.ended()).toBeUndefined();
+    for (const name of ['n1', 'n2', 'n3'])
+      await cluster.execute(name, { kind: 'put', key: 'k', value: name, level: 'all' });
+  }
+
+  async function copyStopped(cluster: BootedCluster): Promise<void> {
     cluster.kill('n3');
     cluster.addMachine('n3-copy', cluster.machine('n3').disk.copy());
-    const original = await cluster.start('n3');
-    await cluster.until(() => cluster.sees('n1', 'n3') === 'up');
-
-    const end = await cluster.startRefused('n3-copy');
-    expect(end.code).toBe('KV_CLONE');
-    expect(end.message).toContain('n3');
-    await cluster.until(() => original.ended() !== undefined);
-    expect(cluster.reasonOf(original).code).toBe('KV_CLONE');
-
-    const { client } = cluster.client('c2');
-    const put = await cluster.run(client.put(utf8Encode('k'), utf8Encode('w')));
-    expect([...put.acks].sort()).toEqual(['n1', 'n2']);
-  });
-
-  it('does not prevent the original from restarting alone', async () => {
-    const cluster = await withData();
-    cluster.kill('n3');
-    cluster.addMachine('n3-copy', cluster.machine('n3').disk.copy());
-    const original = await cluster.start('n3');
-    await cluster.until(() => cluster.sees('n1', 'n3') === 'up');
-    await cluster.startRefused('n3-copy');
-    await cluster.until(() => original.ended() !== undefined);
-
     await cluster.start('n3');
-    await cluster.scheduler.advance(5_000);
-    const { client } = cluster.client('c2');
-    const put = await cluster.run(client.put(utf8Encode('k'), utf8Encode('w'), { level: 'all' }));
-    expect(put.acks).toHaveLength(3);
+    await cluster.scheduler.advance(2_000);
+  }
+
+  it('is the only one refused if it starts after the original', async () => {
+    const cluster = await withData();
+    await copyStopped(cluster);
+    await expectOnlyCopyRefused(cluster);
   });
+
+  it('does not turn a peer that meets it first against the original', async () => {
+    const cluster = await withData();
+    cluster.network.cut('n2', 'n3');
+    cluster.network.cut('n3', 'n2');
+    await copyStopped(cluster);
+    await expectOnlyCopyRefused(cluster);
+  });
+
+  it.each([
+    { unreachable: ['n3'], accepts: false },
+    { unreachable: ['n3'], accepts: true },
+    { unreachable: ['n1', 'n2'], accepts: false },
+  ])(
+    'of a running node is refused although it is current: %j',
+    async ({ unreachable, accepts }) => {
+      const cluster = await withData();
+      cluster.addMachine('n3-copy', cluster.machine('n3').disk.copy());
+      for (const name of unreachable) cluster.network.cut('n3-copy', name);
+      if (accepts) cluster.acceptingRollback.add('n3-copy');
+      await expectOnlyCopyRefused(cluster);
+    },
+  );
 });
 
 describe('an old disk image', () => {
@@ -77,6 +90,17 @@ describe('a node that was removed from the cluster', () => {
 
     const again = await cluster.startRefused('n4');
     expect(again.code).toBe('KV_IDENTITY_REMOVED');
+  });
+
+  it('stays refused among peers that do not know of the removal', async () => {
+    const cluster = await withData(4);
+    cluster.kill('n4');
+    await cluster.remove('n1', 'n4');
+    await cluster.scheduler.advance(1_000);
+    await cluster.startRefused('n4');
+    cluster.isolate('n4');
+    cluster.acceptingRollback.add('n4');
+    expect((await cluster.startRefused('n4')).code).toBe('KV_IDENTITY_REMOVED');
   });
 
   it('while it was down is refused when it returns', async () => {

@@ -12,7 +12,7 @@ async function probe(link: PeerLink | undefined): Promise<unknown> {
 }
 
 describe('a copy of a data directory', () => {
-  it('is refused along with the original if both run', async () => {
+  it('is refused while the original continues', async () => {
     const cluster = await LogCluster.of(3);
     const original = cluster.node('n3');
     const image = original.disk.copy();
@@ -24,11 +24,12 @@ describe('a copy of a data directory', () => {
     expect(copy.boot.boot).toBe(first.boot.boot);
     await cluster.until(() => copy.refused.length > 2);
     expect(codes(copy.refused)).toEqual(['KV_CLONE']);
-    const cloned = cluster.node('n1').events.filter((event) => event.includes('two processes run'));
+    const cloned = cluster
+      .node('n1')
+      .events.filter((event) => event.includes('another process has started'));
     expect(cloned).toHaveLength(1);
     const link = first.membership.linkTo(cluster.node('n1').nodeId);
-    const failure = await failureOf(cluster.run(probe(link)));
-    expect(failure.code).toBe('KV_CLONE');
+    expect(await cluster.run(probe(link))).toMatchObject({ kind: 'alive' });
   });
 
   it('is not a clone if it starts after the original has stopped', async () => {

@@ -112,6 +112,8 @@ describe('a node that lost its store', () => {
   it('serves no quorum read while it still takes the other owners for down', async () => {
     const { cluster, key } = await recovering();
     await startAll(cluster, ['n2']);
+    // A node counts as up again only after its second heartbeat.
+    cluster.startOptions = { ...cluster.startOptions, gossipIntervalMs: 10_000 };
     cluster.launch('n3');
     await cluster.until(
       () => cluster.find('n3')?.isUp() === true && cluster.sees('n3', 'n2') === 'up',

@@ -141,7 +141,6 @@ export async function startLogNode(start: NodeStart): Promise<LogNode> {
   const admission = new PeerAdmission({
     own: hello,
     metadata: () => service.current()?.metadata,
-    nameOf: (id) => membership.nameOf(id),
     memory: new PeerMemory(),
     events,
     onOwnConflict: (error) => void ends.fatal.push(error),

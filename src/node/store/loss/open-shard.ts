@@ -19,6 +19,8 @@ export interface ShardParts {
    * such a store does not open.
    */
   readonly acceptLoss?: ((what: string) => void) | undefined;
+  /** Counts as a loss although the store is whole. */
+  readonly isRolledBack?: boolean | undefined;
 }
 
 /** A shard that has all its batches, or that was reset after losing some. */
@@ -34,6 +36,10 @@ export async function openShard(parts: ShardParts): Promise<OpenShard> {
   const { disk, log } = parts.env;
   const { state } = await readLoss(disk);
   try {
+    if (parts.isRolledBack === true) {
+      await noteDamage(parts);
+      throw new StoreDamage('The data directory was rolled back');
+    }
     // A partly reset store must not be treated as intact.
     if (state === 'begun') throw new StoreDamage('A start with --accept-loss was interrupted');
     const opened = await openWhole(parts);

@@ -54,7 +54,7 @@ describe('a node that is no longer a member', () => {
   it('rejects clients with a retryable error', () => {
     readiness.ready();
     readiness.fail(new KvError('KV_IDENTITY_REMOVED', 'n4 has left'));
-    expect(readiness.notReady()?.code).toBe('KV_IDENTITY_REMOVED');
+    expect(readiness.notReady()?.code).toBe('KV_NOT_READY');
     const refusal = readiness.refusesClients();
     expect(refusal).toMatchObject({ code: 'KV_NOT_READY', message: 'n4 has left' });
     expect(refusal?.row.retryable).toBe(true);

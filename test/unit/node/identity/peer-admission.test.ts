@@ -24,7 +24,7 @@ const helloOf = (n: number, more: Partial<Hello> = {}): Hello => ({
   format: 1,
   ...more,
 });
-const seen: SeenStart = { boot: 5, nonce: helloOf(2).nonce, sequence: 100, clonedBoot: 0 };
+const seen: SeenStart = { boot: 5, nonce: helloOf(2).nonce, sequence: 100 };
 
 /** Returns the error code with which n1 rejects this hello from n2. */
 function verdict(remote: Partial<Hello>, check: Partial<HelloCheck> = {}): string | undefined {
@@ -77,14 +77,12 @@ describe('a hello', () => {
     expect(verdict({ boot: 6, nonce: 'a'.repeat(16), sequence: 100 }, { seen })).toBeUndefined();
   });
 
-  it('rejected as a rollback explains why --accept-loss does not help', () => {
+  it('rejected as a rollback names the way back', () => {
     const refused = (hello: Partial<Hello>): string =>
       validateHello({ own: helloOf(1), remote: helloOf(2, hello), metadata, seen })?.message ?? '';
     const cut = refused({ boot: 6, nonce: 'a'.repeat(16), sequence: 99 });
     expect(cut).toContain('old disk image or lost the end of its log: it reports boot 6');
-    expect(cut).toContain(
-      '--accept-loss does not help, because it may also have lost its metadata votes',
-    );
+    expect(cut).toContain('--accept-rollback --confirm n2');
     expect(refused({ boot: 4 })).toContain('started from an old disk image: it reports boot 4');
   });
 
@@ -92,16 +90,16 @@ describe('a hello', () => {
     expect(verdict({ sequence: 7 }, { seen })).toBeUndefined();
   });
 
-  it('with a known boot and a different nonce marks both processes as clones', () => {
+  it('with a known boot and a different nonce is refused, and the first process is not', () => {
     const other = { nonce: 'f'.repeat(16) };
     expect(verdict(other, { seen })).toBe('KV_CLONE');
     const memory = new PeerMemory();
     memory.observe({ ...helloOf(2), direct: true });
     expect(memory.observe({ ...helloOf(2, other), direct: true })).toBe('clone');
     const known = { seen: memory.seen(idOf(2)) };
-    expect(verdict({}, known)).toBe('KV_CLONE');
+    expect(verdict({}, known)).toBeUndefined();
     expect(verdict(other, known)).toBe('KV_CLONE');
-    expect(verdict({ boot: 4 }, known)).toBe('KV_CLONE');
+    expect(verdict({ boot: 4 }, known)).toBe('KV_ROLLED_BACK');
     expect(verdict({ boot: 6 }, known)).toBeUndefined();
   });
 });
@@ -113,7 +111,7 @@ describe('an indirect boot claim', () => {
     const later = { ...claim, boot: 6, nonce: 'a'.repeat(16), sequence: 200 };
     expect(evaluateStart(seen, later)).toEqual({
       verdict: 'plausible',
-      seen: { boot: 6, nonce: later.nonce, sequence: 200, clonedBoot: 0 },
+      seen: { boot: 6, nonce: later.nonce, sequence: 200 },
     });
     expect(evaluateStart(undefined, { ...claim, sequence: undefined }).seen.sequence).toBe(0);
   });
@@ -129,7 +127,7 @@ describe('an indirect boot claim', () => {
   it('is enough to prove a clone', () => {
     expect(evaluateStart(seen, { ...claim, nonce: 'f'.repeat(16) })).toEqual({
       verdict: 'clone',
-      seen: { ...seen, clonedBoot: 5 },
+      seen,
     });
   });
 
@@ -149,7 +147,6 @@ describe('peer admission', () => {
     const peers = new PeerAdmission({
       own: () => helloOf(1),
       metadata: () => known,
-      nameOf: (id) => id,
       memory: new PeerMemory(),
       events: { emit: ({ severity, message }) => void events.push(`${severity}: ${message}`) },
       onOwnConflict: (error) => void conflicts.push(error.code),
@@ -177,16 +174,12 @@ describe('peer admission', () => {
     ]);
   });
 
-  it('rejects requests from both clones as soon as one is detected', () => {
-    const { peers, events } = admission();
-    const original = helloOf(2);
-    expect(peers.admit(original)).toBeUndefined();
-    expect(peers.admitRequest(original, 'data')).toBeUndefined();
-    peers.onBootClaim({ ...helloOf(2, { nonce: 'f'.repeat(16) }), direct: false });
-    expect(peers.admitRequest(original, 'data')?.code).toBe('KV_CLONE');
-    expect(peers.admit(original)?.code).toBe('KV_CLONE');
-    expect(events.length).toBeGreaterThan(0);
-    expect(peers.admit(helloOf(2, { boot: 6, nonce: 'a'.repeat(16) }))).toBeUndefined();
+  it('does not let relayed gossip vouch for an old image', () => {
+    const { peers } = admission();
+    peers.admit(helloOf(2));
+    const image = helloOf(2, { boot: 6, nonce: 'f'.repeat(16), sequence: 50 });
+    peers.onBootClaim({ ...image, sequence: 200, direct: false });
+    expect(peers.admit(image)?.code).toBe('KV_ROLLED_BACK');
   });
 
   it('detects that the local node is a clone or was rolled back', () => {

@@ -77,7 +77,7 @@ describe('a peer boot record', () => {
   it('is durable within a second of a boot, and within a few seconds of a sequence increase', async () => {
     see(2);
     await under.scheduler.advance(1_000);
-    expect(await durable(2)).toEqual({ boot: 1, nonce: NONCE, sequence: 10, clonedBoot: 0 });
+    expect(await durable(2)).toEqual({ boot: 1, nonce: NONCE, sequence: 10 });
     see(2, { sequence: 20 });
     await under.scheduler.advance(1_000);
     expect(await durable(2)).toMatchObject({ sequence: 10 });
@@ -91,7 +91,7 @@ describe('a peer boot record', () => {
     see(2, { sequence: 20 });
     see(2, { nonce: 'b'.repeat(16) });
     await under.scheduler.advance(1_000);
-    expect(await durable(2)).toMatchObject({ boot: 1, clonedBoot: 1, sequence: 20 });
+    expect(await durable(2)).toMatchObject({ boot: 1, nonce: NONCE, sequence: 20 });
   });
 
   it('costs one write every few seconds, however often it changes', async () => {

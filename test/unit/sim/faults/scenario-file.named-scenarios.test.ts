@@ -31,6 +31,8 @@ describe('the named scenarios', () => {
       'long-pause',
       'minority-partition',
       'node-clock-one-hour-ahead',
+      'refused-disk-returns',
+      'restored-snapshots',
       'rolled-back-disk',
       'rolling-restart',
       'slow-disk',

@@ -130,7 +130,29 @@ export interface Hello {
   /** Newest supported metadata format. */
   readonly format: number;
   /** History of the node's metadata log. Absent if it has no log. */
-  readonly history?: History | undefined;
+  readonly history?:
+    | History
+    | undefined;
+  /** Absent before release 0.4.0. */
+  readonly lineage?: Lineage | undefined;
+}
+
+/** The starts of the sender's data directory. */
+export interface Lineage {
+  /** At most 16, oldest first, including the current one. There may be gaps. */
+  readonly starts: readonly PastStart[];
+  /** The latest boot at which an operator accepted a rollback, or 0. */
+  readonly acceptedBoot: number;
+  /** The receiver checks this hello, but does not record the boot. */
+  readonly isTentative: boolean;
+}
+
+/** The state in which a start found its data directory. */
+export interface PastStart {
+  readonly boot: number;
+  readonly nonce: string;
+  readonly sequence: number;
+  readonly epoch: number;
 }
 
 export interface History {
@@ -896,6 +918,7 @@ function createBaseHello(): Hello {
     wireMax: 0,
     format: 0,
     history: undefined,
+    lineage: undefined,
   };
 }
 
@@ -930,6 +953,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.history !== undefined) {
       History.encode(message.history, writer.uint32(82).fork()).join();
+    }
+    if (message.lineage !== undefined) {
+      Lineage.encode(message.lineage, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -1025,6 +1051,161 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.history = History.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.lineage = Lineage.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLineage(): Lineage {
+  return { starts: [], acceptedBoot: 0, isTentative: false };
+}
+
+export const Lineage: MessageFns<Lineage> = {
+  encode(message: Lineage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.starts) {
+      PastStart.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.acceptedBoot !== 0) {
+      writer.uint32(16).uint64(message.acceptedBoot);
+    }
+    if (message.isTentative !== false) {
+      writer.uint32(24).bool(message.isTentative);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Lineage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLineage() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.starts.push(PastStart.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.acceptedBoot = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isTentative = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePastStart(): PastStart {
+  return { boot: 0, nonce: "", sequence: 0, epoch: 0 };
+}
+
+export const PastStart: MessageFns<PastStart> = {
+  encode(message: PastStart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.boot !== 0) {
+      writer.uint32(8).uint64(message.boot);
+    }
+    if (message.nonce !== "") {
+      writer.uint32(18).string(message.nonce);
+    }
+    if (message.sequence !== 0) {
+      writer.uint32(24).uint64(message.sequence);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(32).uint64(message.epoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PastStart {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePastStart() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.boot = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nonce = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sequence = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -1,0 +1,148 @@
+import { KvError } from '../../core/errors.js';
+import type { Lineage, PastStart } from '../../core/messages.js';
+import { canonicalJson } from '../../core/metadata/canonical-json.js';
+import {
+  count,
+  flag,
+  JsonReader,
+  listOf,
+  objectOf,
+  oneOf,
+  optional,
+  text,
+} from '../../core/metadata/json-reader.js';
+import type { Disk } from '../../env/storage.js';
+import { utf8Encode } from '../../stdx/bytes.js';
+import { Semaphore } from '../../stdx/semaphore.js';
+import { highestBootIn } from './hello-validation.js';
+import type { SeenStart } from './peer-memory.js';
+
+/** Name of the file in the data directory. Release 0.3.0 ignores it. */
+export const STARTS_FILE = 'starts.json';
+const STARTS_MAX = 16;
+/** An accepted rollback continues at a multiple of this, above the boots that the image lacks. */
+const BOOT_LEAP = 1_000;
+const REFUSALS = ['KV_ROLLED_BACK', 'KV_CLONE', 'KV_IDENTITY_REMOVED'] as const;
+
+interface Stored {
+  /** `contact` differs between two starts if the node heard of a peer between them. */
+  readonly starts: readonly (PastStart & { readonly contact: number })[];
+  readonly acceptedBoot: number;
+  readonly abstains: boolean;
+  readonly refusal?:
+    { readonly code: (typeof REFUSALS)[number]; readonly message: string } | undefined;
+}
+
+const EMPTY: Stored = { starts: [], acceptedBoot: 0, abstains: false };
+
+/**
+ * What a data directory remembers of its own starts: where each began, and whether a peer refused
+ * one. A refusal must outlive the process, because the next start may meet other peers.
+ */
+export class StartLog {
+  readonly #disk: Disk;
+  /** A run writes at most a refusal and the end of its abstention at the same time. */
+  readonly #turn = new Semaphore({ permits: 1, maxWaiting: 2 });
+  #stored: Stored;
+
+  private constructor(disk: Disk, stored: Stored) {
+    this.#disk = disk;
+    this.#stored = stored;
+  }
+
+  /** @throws KvError the refusal of an earlier start, unless accepting a rollback overrides it */
+  static async open(disk: Disk, acceptsRollback: boolean): Promise<StartLog> {
+    const bytes = await disk.readFile(STARTS_FILE);
+    const log = new StartLog(disk, bytes === undefined ? EMPTY : parse(bytes));
+    const { refusal } = log.#stored;
+    if (refusal !== undefined && (!acceptsRollback || refusal.code === 'KV_IDENTITY_REMOVED'))
+      throw new KvError(refusal.code, refusal.message);
+    return log;
+  }
+
+  lineage(isTentative: boolean): Lineage {
+    const { starts, acceptedBoot } = this.#stored;
+    return { starts, acceptedBoot, isTentative };
+  }
+
+  /** Whether the node may have forgotten metadata votes that still matter. */
+  abstains(): boolean {
+    return this.#stored.abstains;
+  }
+
+  /**
+   * Returns the boot with which an accepted rollback continues. The directory stays refused until
+   * `noteStart`, because peers may no longer recognise it.
+   * @throws KvError KV_STORE_FAILED
+   */
+  async beginRollback(lastBoot: number): Promise<number> {
+    const refusal =
+      this.#stored.refusal ?? unknownAge('a start with --accept-rollback was interrupted');
+    await this.#update({ refusal, abstains: true });
+    const highest = Math.max(lastBoot, highestBootIn(refusal));
+    return (Math.floor(highest / BOOT_LEAP) + 1) * BOOT_LEAP;
+  }
+
+  /** Records this start. Call it before any contact with peers. @throws KvError KV_STORE_FAILED */
+  async noteStart(start: PastStart, peers: Iterable<SeenStart>): Promise<void> {
+    let contact = 0;
+    for (const { boot, sequence } of peers) contact = (contact + boot + sequence) % 2 ** 32;
+    const latest = { contact, ...start };
+    if (this.#stored.refusal !== undefined) {
+      const acceptedBoot = start.boot;
+      await this.#update({ starts: [latest], acceptedBoot, refusal: undefined });
+      return;
+    }
+    const starts = [...this.#stored.starts, latest];
+    // Restarts that no peer saw must not push out the start that gives an old image away.
+    const unseen = starts.findIndex((one, i) =>
+      [i - 2, i - 1, i + 1].every((at) => starts[at]?.contact === one.contact),
+    );
+    if (starts.length > STARTS_MAX) starts.splice(Math.max(0, unseen), 1);
+    await this.#update({ starts });
+  }
+
+  /** Records a refusal of this node's identity. @throws KvError KV_STORE_FAILED */
+  async noteRefusal(error: KvError): Promise<void> {
+    const code = REFUSALS.find((one) => one === error.code);
+    const message = `this data directory was refused earlier: ${error.message}`;
+    if (code !== undefined) await this.#update({ refusal: { code, message } });
+  }
+
+  /** @throws KvError KV_STORE_FAILED */
+  async endAbstention(): Promise<void> {
+    await this.#update({ abstains: false });
+  }
+
+  async #update(change: Partial<Stored>): Promise<void> {
+    await this.#turn.acquire();
+    try {
+      const next = { ...this.#stored, ...change };
+      await this.#disk.replaceFile(STARTS_FILE, utf8Encode(`${canonicalJson(next)}\n`));
+      this.#stored = next;
+    } finally {
+      this.#turn.release();
+    }
+  }
+}
+
+function unknownAge(why: string): NonNullable<Stored['refusal']> {
+  const message = `${why}, so this data directory may be an old disk image: start it with --accept-rollback`;
+  return { code: 'KV_ROLLED_BACK', message };
+}
+
+/** A damaged file may have held a refusal, so it counts as one. */
+function parse(bytes: Uint8Array): Stored {
+  const start = { boot: count, nonce: text, sequence: count, epoch: count, contact: count };
+  try {
+    return JsonReader.parse(bytes, 'it').pick({
+      starts: listOf(objectOf(start)),
+      acceptedBoot: count,
+      abstains: flag,
+      refusal: optional(objectOf({ code: oneOf(REFUSALS), message: text })),
+    });
+  } catch (error) {
+    if (!(error instanceof KvError)) throw error;
+    return { ...EMPTY, refusal: unknownAge(`${STARTS_FILE} is damaged (${error.message})`) };
+  }
+}
