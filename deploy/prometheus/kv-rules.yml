@@ -400,6 +400,18 @@ groups:
           description: Routers replaced {{ $value | printf "%.0f" }} workers in 15 minutes; see their logs.
           runbook_url: docs/incidents.md#a-router-is-not-ready
 
+      - alert: KvLogLinesDropped
+        expr: |
+          sum by (cluster) (
+            increase(kv_output_dropped_lines_total[15m]) * on (job, instance) group_left (cluster) kv_node_info
+              or on (job, instance) increase(kv_output_dropped_lines_total{cluster!=""}[15m])
+          ) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Nodes or routers of {{ $labels.cluster }} drop log lines
+          description: Their output is blocked, full or closed; kv_output_dropped_lines_total names them.
+          runbook_url: docs/incidents.md#log-lines-are-dropped
+
       # Set the limit to your own target. Operations across data centres take a round trip or more.
       - alert: KvOperationsSlow
         expr: |

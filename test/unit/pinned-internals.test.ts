@@ -32,6 +32,9 @@ const INTERNALS = [
   },
 ];
 
+/** These use a stream's `_handle`. `test/drills/node/blocked-output.test.ts` shows that it works. */
+const OF_NODE_JS = ['host/bounded-output.ts'];
+
 /** A member that starts with an underscore, a field that the types hide, or a path into a build. */
 const PRIVATE_USE = /(?:\.|override )_[a-z]|Reflect\.get\(\w+, '|from '[^.'][^']*\/(?:build|lib)\//;
 
@@ -60,7 +63,7 @@ describe('the internals of other packages', () => {
   });
 
   it('are used only in the listed files', () => {
-    const listed = INTERNALS.flatMap(({ uses }) => Object.keys(uses));
+    const listed = [...INTERNALS.flatMap(({ uses }) => Object.keys(uses)), ...OF_NODE_JS];
     const using = [...sourcesIn('src/')].filter(([, text]) => PRIVATE_USE.test(text));
     expect(using.map(([path]) => path).filter((path) => !listed.includes(path))).toEqual([]);
   });

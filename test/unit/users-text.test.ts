@@ -8,7 +8,7 @@ import { auditLine } from '../../src/cli/security/render-audit.js';
 import { KvError } from '../../src/core/errors.js';
 import { PrometheusMetrics } from '../../src/node/io/metrics/prometheus-metrics.js';
 import { PinoLogger } from '../../src/node/io/process/pino-logger.js';
-import { pretty } from '../../src/node/io/process/pretty-log.js';
+import { pretty } from '../../src/node/io/process/process-log.js';
 import { formatLine, parseLine } from '../../src/node/security/io/audit-line.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { ACTIVE_TEXT as TEXT, TOOK_EFFECT } from '../support/active-text.js';

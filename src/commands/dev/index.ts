@@ -17,6 +17,7 @@ import { statusFacts } from '../../cli/output/results.js';
 import { loadTls } from '../../cli/security/load-login.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { leaveClusterWorker } from '../../host/supervised.js';
+import { boundOutputs } from '../../host/bounded-output.js';
 
 const TICK_MS = 1_000;
 
@@ -84,6 +85,8 @@ If the local cluster is already running, this command opens its dashboard and le
     if (running !== undefined && wanted.router === false) requireNoRouter(running);
     if (running !== undefined) await this.#attach(running, wanted, closing.signal);
     if (running !== undefined || closing.signal.aborted) return;
+    // The nodes stop with this process, so a closed pipe must not end it.
+    if (!(await this.#wantsDashboard(dashboard))) boundOutputs();
     this.#supervisor = new Supervisor({
       dir: wanted.dir,
       nodes,

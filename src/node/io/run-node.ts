@@ -9,8 +9,7 @@ import { LevelDisk } from './level/level-disk.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from './process/daemon.js';
 import { tuneHeap } from './process/heap.js';
 import { loadNativeSnappy } from './process/native-snappy.js';
-import { PinoLogger } from './process/pino-logger.js';
-import { logStream } from './process/pretty-log.js';
+import { processLog } from './process/process-log.js';
 import { startNode, type RunningNode } from './start-node.js';
 import type { WaitingOptions } from './waiting-node.js';
 
@@ -49,7 +48,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     );
   if (known !== undefined) await confirmLoss?.(known.name, config.dataDir);
   const name = config.name ?? known?.name ?? config.defaultName;
-  const log = PinoLogger.create(logStream(config.logFormat), config.logLevel, name);
+  const log = processLog(config, name);
   if (namedTilde(settings) !== undefined)
     log.warn(
       `this node's data is in ${config.dataDir}, but ~ now means the home directory: stop the node and move the data to ${settings['data-dir']?.value ?? ''}`,

@@ -39,6 +39,7 @@ import { PrometheusMetrics } from './metrics/prometheus-metrics.js';
 import { PeerFinder } from './peer-finder.js';
 import type { PinoLogger } from './process/pino-logger.js';
 import { NodeProcessFacts } from './process/process-facts.js';
+import { reportDroppedLines } from './process/process-log.js';
 import { clearReadyFile, readyFacts, writeReadyFile, type ReadyFacts } from './ready-file.js';
 import { nodeRedisPort } from './redis/node-redis-port.js';
 import type { RedisPort } from './redis/redis-port.js';
@@ -95,6 +96,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   const config = { ...given, ...sized.sizes };
   const metrics = new PrometheusMetrics();
   collectDefaultMetrics({ register: metrics.registry });
+  reportDroppedLines(metrics);
   const { log } = context;
   const facts = new NodeProcessFacts(context.release);
   const fatal = new Deferred<KvError>();

@@ -6,6 +6,7 @@ import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import { PrometheusMetrics } from '../../node/io/metrics/prometheus-metrics.js';
+import { reportDroppedLines } from '../../node/io/process/process-log.js';
 import { RedisPort } from '../../node/io/redis/redis-port.js';
 import { SystemClock } from '../../node/io/system-clock.js';
 import { SystemRandom } from '../../node/io/system-random.js';
@@ -98,6 +99,7 @@ export class RouterWorker {
         refusal: () => router.refusal(),
       });
     collectDefaultMetrics({ register: metrics.registry });
+    reportDroppedLines(metrics);
   }
 
   /**

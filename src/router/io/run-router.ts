@@ -10,8 +10,8 @@ import { listenHttp, type HttpListener } from '../../node/io/http/http-server.js
 import { PrometheusMetrics } from '../../node/io/metrics/prometheus-metrics.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../node/io/process/daemon.js';
 import { tuneHeap } from '../../node/io/process/heap.js';
-import { PinoLogger } from '../../node/io/process/pino-logger.js';
-import { logStream } from '../../node/io/process/pretty-log.js';
+import type { PinoLogger } from '../../node/io/process/pino-logger.js';
+import { processLog } from '../../node/io/process/process-log.js';
 import { clearReadyFile, writeReadyFile } from '../../node/io/ready-file.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Deferred } from '../../stdx/deferred.js';
@@ -50,7 +50,7 @@ export async function runRouter(options: RunRouterOptions): Promise<DaemonEnd> {
   const config = options.config();
   // A single worker stays, so that a supervisor's instances can share their ports.
   if (config.workers > 1) await leaveClusterWorker();
-  const log = PinoLogger.create(logStream(config.logFormat), config.logLevel, 'router');
+  const log = processLog(config, 'router');
   const primary = new Primary(config, log, options.release);
   reloadAtHangup(log, () => {
     const { logLevel } = options.config();

@@ -4,6 +4,8 @@ import { KvError } from '../../core/errors.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import { within } from '../../env/within.js';
 import type { LogLevel } from '../../node/io/config/setting-values.js';
+import { PrometheusMetrics } from '../../node/io/metrics/prometheus-metrics.js';
+import { reportDroppedLines } from '../../node/io/process/process-log.js';
 import { SystemClock } from '../../node/io/system-clock.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { unreachable } from '../../stdx/unreachable.js';
@@ -53,6 +55,8 @@ export class WorkerPool implements Workers {
   readonly #forkWorker: PoolEnv['fork'];
   readonly #members = new Set<Member>();
   readonly #started = new Deferred<KvError | undefined>();
+  /** This process's share of the workers' metrics. */
+  readonly #own = new PrometheusMetrics();
   #config: RouterConfig;
   #phase: 'starting' | 'running' | 'stopping' = 'starting';
   #restartsMs: readonly number[] = [];
@@ -66,6 +70,7 @@ export class WorkerPool implements Workers {
     this.#context = context;
     this.#clock = env.clock;
     this.#forkWorker = env.fork;
+    reportDroppedLines(this.#own);
   }
 
   async start(): Promise<void> {
@@ -94,8 +99,9 @@ export class WorkerPool implements Workers {
     });
     // A worker that does not answer in time counts with its previous values.
     await within(this.#clock, SCRAPE_MS, Promise.all(scrapes));
+    const own = await this.#own.registry.getMetricsAsJSON();
     const living = [...this.#members].map(({ metrics }) => metrics);
-    return await sum([...living, await this.#retired]).metrics();
+    return await sum([own, ...living, await this.#retired]).metrics();
   }
 
   reload(logLevel: LogLevel): void {

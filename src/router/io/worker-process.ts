@@ -3,8 +3,7 @@ import { asKvError, type ErrorCode } from '../../core/errors.js';
 import type { RouterReport } from '../../core/views/router-views.js';
 import type { LogFields } from '../../env/log.js';
 import type { LogLevel } from '../../node/io/config/setting-values.js';
-import { PinoLogger } from '../../node/io/process/pino-logger.js';
-import { logStream } from '../../node/io/process/pretty-log.js';
+import { processLog } from '../../node/io/process/process-log.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { RouterConfig } from './router-settings.js';
 import { RouterWorker, type WorkerStatus } from './router-worker.js';
@@ -65,7 +64,7 @@ export async function runWorkerProcess(): Promise<void> {
 }
 
 async function serve({ config, release }: Start): Promise<void> {
-  const log = PinoLogger.create(logStream(config.logFormat), config.logLevel, 'router');
+  const log = processLog(config, 'router');
   const logged = (level: 'info' | 'error') => (message: string, fields?: LogFields) =>
     void send({ kind: 'log', level, message, fields });
   let report: RouterReport | undefined;
