@@ -18,6 +18,24 @@ tests:
           - { labels: '{alertname="KvNoMetrics"}', value: 1 }
       - { expr: *firing, eval_time: 10m }
 
+  - name: a disk that also holds the log hangs for three minutes
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x30' }
+      - series: 'kv_alerts{instance="n1", code="KV_DISK_STALLED", severity="bad", scope="node", subject="n1"}'
+        values: _ 1 1 1 stale
+      - { series: 'kv_output_dropped_lines_total{instance="n1"}', values: '0 0 0 7x27' }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples:
+          - { labels: '{alertname="KvDiskStalled", code="KV_DISK_STALLED"}', value: 1 }
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="KvLogLinesDropped"}', value: 1 }
+      - { expr: *firing, eval_time: 20m }
+
   - name: every node is gone
     interval: 1m
     input_series:

@@ -242,6 +242,14 @@ groups:
           description: *any
           runbook_url: docs/incidents.md#the-store-has-failed
 
+      - alert: KvDiskStalled
+        expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_DISK_STALLED"})
+        labels: { severity: warning }
+        annotations:
+          summary: Disks of {{ $labels.cluster }} have stalled
+          description: *any
+          runbook_url: docs/incidents.md#the-disk-has-stalled
+
       - alert: KvIndexDamaged
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_STORE_UNREADABLE"})
         for: 5m

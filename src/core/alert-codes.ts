@@ -76,6 +76,11 @@ export const ALERTS = {
       "Part of a node's store is unreadable. A node with a damaged index stops serving; the other replicas take over.",
     next: 'Check the disk, then restart or replace the node as the alert advises.',
   },
+  KV_DISK_STALLED: {
+    means:
+      "A node's disk hangs or fails, or its store waits for file descriptors or inodes, so the node is not ready.",
+    next: 'Fix the cause that the alert names; the node serves again by itself.',
+  },
   KV_DISK_LOW: {
     means:
       'Live data takes three quarters of the space that a node can use, or little space is left.',

@@ -230,7 +230,7 @@ export const ERRORS = {
   ),
   KV_DISK_FULL: row(
     [75, 'RESOURCE_EXHAUSTED', true],
-    'A replica has less free disk space than --disk-reserve: it rejects new values, but still serves reads and deletes.',
+    'A replica has less free disk space than --disk-reserve, or no inodes: it rejects new values, but still serves reads and deletes.',
     'Delete keys, namespaces or backups, free other space on the named node, or restart it with a smaller --disk-reserve; levels that do not need this replica still work.',
   ),
   KV_READ_TIMEOUT: row(

@@ -137,6 +137,8 @@ export const STORE_LIMITS = {
   memoryBytesMin: 256 * 1024 * 1024,
   recordCacheBytesMax: 32 * 1024 * 1024 * 1024,
   diskPollMs: 2_000,
+  /** A node is not ready while a disk operation has been pending for this long. */
+  diskStallMs: 10_000,
   /** Reads of serial state gathered into one `getMany`. */
   readBatchKeys: 512,
   /** Reads waiting for the store before `overloaded`. */

@@ -239,6 +239,14 @@ export interface DamageCut {
   apply(): Promise<void>;
 }
 
+/** What a disk can run out of besides space, and what to do about it. */
+export const SHORTAGES = {
+  inodes: 'the data disk has run out of inodes: remove other files from it',
+  descriptors: 'the node has run out of file descriptors: raise `ulimit -n` or LimitNOFILE',
+};
+
+export type Shortage = keyof typeof SHORTAGES;
+
 /** The data directory of one node: a few small files and the ordered maps in it. */
 export interface Disk {
   /**
@@ -287,4 +295,8 @@ export interface Disk {
   openLog(folder: string): Promise<LogFolder>;
   /** Free bytes on the file system, or undefined if unknown. */
   freeBytes(): Promise<number | undefined>;
+  /** Resolves once a small synced write and all earlier operations have ended. @throws if it fails */
+  probe(): Promise<void>;
+  /** What operations are waiting for, or else what the last `freeBytes` found lacking. */
+  shortage(): Shortage | undefined;
 }

@@ -65,7 +65,9 @@ export function wireCluster(resources: NodeResources): ClusterServices {
     identityRefusalOf: (id) => admission.identityRefusalOf(id),
   });
   readiness.subscribe(() => {
-    if (readiness.failure() !== undefined) membership.setFact(FACT.disk, FAILED);
+    const hasFailed = readiness.failure() !== undefined || readiness.isStalled();
+    if (hasFailed !== membership.hasFailed(nodeId))
+      membership.setFact(FACT.disk, hasFailed ? FAILED : 'ok');
   });
   // The store is a separate database. If only the store fails, the node still applies committed
   // entries.

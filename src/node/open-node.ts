@@ -15,6 +15,7 @@ import { ExpiryClock } from './store/expiry-clock.js';
 import { DurableHlc } from './store/hlc-service.js';
 import { noteLateDamage } from './store/loss/late-damage.js';
 import { openStore } from './store/open-store.js';
+import { stallText, StallWatch } from './store/stall-watch.js';
 import { STORE_OPTIONS } from './store/store-options.js';
 
 /** The directory, store and clock, opened before the node services are created. */
@@ -38,11 +39,16 @@ export async function openNode(
   services: () => NodeServices | undefined,
 ): Promise<OpenedNode> {
   const { env } = options;
-  const directory = await openDirectory(env, options);
+  const late = env.clock.after(STORE_LIMITS.diskStallMs, () =>
+    env.log.error(`cannot start yet: ${stallText(env.disk)}`),
+  );
+  const directory = await openDirectory(env, options).finally(() => late.cancel());
   const events = new EventLog(env.clock, env.log.child('events'), () => directory.name);
   const readiness = new NodeReadiness(events);
   const reserveBytes = options.diskReserveBytes ?? STORE_LIMITS.diskReserveBytes;
   const disk = new DiskReserve({ env, events, reserveBytes });
+  const stalls = new StallWatch(env, (reason) => readiness.setStalled(reason));
+  stalls.start();
   try {
     await disk.start();
     const refuses = disk.refuse.bind(disk);
@@ -77,6 +83,7 @@ export async function openNode(
     const hlc = new DurableHlc(clocks);
     const expiry = new ExpiryClock({ hlc, ...clocks });
     const close = async (): Promise<void> => {
+      stalls.stop();
       disk.stop();
       await hashTree.stop();
       await store.close();
@@ -84,6 +91,7 @@ export async function openNode(
     };
     return { directory, store, disk, hashTree, hlc, expiry, events, readiness, close };
   } catch (error) {
+    stalls.stop();
     disk.stop();
     throw await noteLateDamage(env.disk, error).finally(() => directory.close());
   }

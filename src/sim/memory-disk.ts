@@ -1,11 +1,12 @@
 import { KvError } from '../core/errors.js';
-import type {
-  Disk,
-  KeyRange,
-  LogFolder,
-  Storage,
-  StorageOptions,
-  TableCheck,
+import {
+  type Disk,
+  type KeyRange,
+  type LogFolder,
+  type Shortage,
+  type Storage,
+  type StorageOptions,
+  type TableCheck,
 } from '../env/storage.js';
 import { StoreDamage } from '../env/store-damage.js';
 import { assert } from '../stdx/assert.js';
@@ -50,6 +51,8 @@ export interface MemoryDiskOptions {
  * a crash. Two nodes that share an instance behave like two processes that share a directory.
  */
 export class MemoryDisk implements Disk {
+  /** What the disk reports as having run out. */
+  lacks: Shortage | undefined;
   readonly #hold: DiskHold;
   readonly #files = new Map<string, Uint8Array>();
   readonly #folders = new Map<string, Folder>();
@@ -143,11 +146,21 @@ export class MemoryDisk implements Disk {
       clearStorage: (folder) => (silent() ? silence() : this.clearStorage(folder)),
       checkTables: (folder) => this.#checkTables(folder, hold),
       freeBytes: () => (silent() ? silence() : this.freeBytes()),
+      probe: async () => await (silent() ? silence() : hold('probe')),
+      shortage: () => this.shortage(),
     };
   }
 
   async freeBytes(): Promise<number | undefined> {
     return this.#freeBytes === undefined ? undefined : Math.max(0, this.#roomBytes());
+  }
+
+  async probe(): Promise<void> {
+    await this.#hold('probe');
+  }
+
+  shortage(): Shortage | undefined {
+    return this.lacks;
   }
 
   // --- fault injection and inspection ---

@@ -15,7 +15,7 @@ import { whenReady, type Eventually } from '../stdx/eventually.js';
 import type { MemoryTable } from './memory-table.js';
 
 /** A kind of disk operation. `file` replaces a whole file. */
-export type DiskStep = 'read' | 'write' | 'sync' | 'file';
+export type DiskStep = 'read' | 'write' | 'sync' | 'file' | 'probe';
 
 /**
  * Delays a disk operation until the promise resolves, to simulate latency or force an interleaving.

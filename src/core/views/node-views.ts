@@ -129,6 +129,8 @@ export interface NodeReport extends RepairReport {
   readonly security?: SecurityReport | undefined;
   /** Why audit records are late or lost. */
   readonly auditProblem?: string | undefined;
+  /** True if the node is not ready because its disk has stalled. */
+  readonly diskStalled?: boolean | undefined;
   /** Time since the last full scrub ended. Undefined before the first, and from older nodes. */
   readonly scrubAgeMs?: number | undefined;
   /** How long ago the current scrub should have ended. Undefined unless it is late. */

@@ -76,7 +76,8 @@ function reportAlerts(context: ViewContext, node: NodeView): AlertView[] {
   // A node that stopped because its store is damaged gets the damage alert instead.
   if (!report.ready && report.damage.unreadable === 0) {
     const message = `not ready: ${report.notReadyReason}`;
-    alerts.push(alert('bad', 'KV_NOT_READY', { node: node.name, message, hints: show }));
+    const code = report.diskStalled === true ? 'KV_DISK_STALLED' : 'KV_NOT_READY';
+    alerts.push(alert('bad', code, { node: node.name, message, hints: show }));
   }
   if (report.drained && !node.maintenance) {
     const hints = [`kv node resume ${node.name}`];

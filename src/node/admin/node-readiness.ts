@@ -19,6 +19,7 @@ export class NodeReadiness implements Readiness {
   #state: State = { kind: 'starting', waitsFor: undefined };
   #drained = false;
   #maintained = false;
+  #stall: string | undefined;
   #shutOut: string | undefined;
 
   constructor(events: EventSink) {
@@ -28,8 +29,10 @@ export class NodeReadiness implements Readiness {
   notReady(): KvError | undefined {
     const state = this.#state;
     switch (state.kind) {
-      case 'ready':
-        return this.#shutOut === undefined ? undefined : new KvError('KV_NOT_READY', this.#shutOut);
+      case 'ready': {
+        const reason = this.#stall ?? this.#shutOut;
+        return reason === undefined ? undefined : new KvError('KV_NOT_READY', reason);
+      }
       case 'starting':
         return new KvError('KV_NOT_READY', startingMessage(state.waitsFor));
       case 'draining':
@@ -98,10 +101,26 @@ export class NodeReadiness implements Readiness {
   setShutOut(reason: string | undefined): void {
     if (this.#shutOut === reason) return;
     this.#shutOut = reason;
+    this.#announce(reason, 'is no longer refused by its peers');
+  }
+
+  /** Makes the node not ready for as long as its disk does not work. Undefined ends that. */
+  setStalled(reason: string | undefined): void {
+    if (this.#stall === reason) return;
+    this.#stall = reason;
+    this.#announce(reason, 'its disk works again');
+  }
+
+  /** Whether a stalled disk is why the node is not ready. */
+  isStalled(): boolean {
+    return this.#state.kind === 'ready' && this.#stall !== undefined;
+  }
+
+  #announce(reason: string | undefined, ended: string): void {
     this.#events.emit({
       kind: 'node',
       severity: reason === undefined ? 'info' : 'bad',
-      message: reason === undefined ? 'is no longer refused by its peers' : `not ready: ${reason}`,
+      message: reason === undefined ? ended : `not ready: ${reason}`,
     });
     if (this.#state.kind === 'ready') this.#notify();
   }

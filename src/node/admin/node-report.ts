@@ -21,7 +21,7 @@ export interface ReportParts {
   readonly facts: ProcessFacts;
   readonly metadata: MetadataService & { readonly claims: NameClaims };
   readonly liveness: LivenessService;
-  readonly readiness: Pick<NodeReadiness, 'notReady' | 'isDrained'>;
+  readonly readiness: Pick<NodeReadiness, 'notReady' | 'isDrained' | 'isStalled'>;
   readonly store: Pick<
     Store,
     'recordBytes' | 'diskBytes' | 'sequence' | 'keysWithSiblings' | 'counts'
@@ -77,6 +77,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       uptimeMs: clock.monotonicMs() - startedMs,
       ready: notReady === undefined,
       notReadyReason: notReady?.message ?? '',
+      diskStalled: readiness.isStalled() || undefined,
       drained: readiness.isDrained(),
       writesRefused: parts.disk.fullness()?.message ?? '',
       loadBytes: store.recordBytes(),

@@ -5,6 +5,8 @@ import { readIdentity } from '../identity/identity-file.js';
 import { LateTableDamage } from '../store/loss/late-damage.js';
 import type { RawSettings } from './config/gather-settings.js';
 import { namedTilde, nodeConfig } from './config/node-config.js';
+import { awaitedShortage } from './files/descriptors.js';
+import { isIoLate } from './files/pending-io.js';
 import { LevelDisk } from './level/level-disk.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from './process/daemon.js';
 import { tuneHeap } from './process/heap.js';
@@ -87,7 +89,14 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     log.warn('could not determine whether this node is waiting to join', { error });
   });
   stopListening?.();
+  process.once('exit', abandonHungThreads);
   return await runDaemon({ log, drain, failed });
+}
+
+/** An ordinary exit waits for every thread of the pool, but the end by a signal does not. */
+function abandonHungThreads(code: number): void {
+  if (code === 0 || !isIoLate() || awaitedShortage() !== undefined) return;
+  process.kill(process.pid, 'SIGKILL');
 }
 
 /**

@@ -6,8 +6,10 @@ import type { MetadataSource } from '../../core/security/caller.js';
 import { stageOf } from '../../core/security/security-state.js';
 import { openNotice, stepsText } from '../../core/security/security-summary.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
+import { within } from '../../env/within.js';
 import type { HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Deferred } from '../../stdx/deferred.js';
@@ -22,12 +24,14 @@ import { keepMetadataPrivate } from '../security/io/private-metadata.js';
 import type { Inbound } from '../security/io/tls-inbound.js';
 import { serveRecoveries } from '../security/io/user-recovery.js';
 import { LogDisk } from '../store/log/log-disk.js';
+import { stallText } from '../store/stall-watch.js';
 import { adminFacade } from './admin-facade.js';
 import { tlsDirOf, type NodeConfig } from './config/node-config.js';
 import type { NodeSizes } from './config/node-sizes.js';
 import { memoryWarning, sizeNode, sizesText, type SizedNode } from './config/size-node.js';
 import { watchDescriptors } from './descriptor-watch.js';
 import { Ballast } from './files/ballast.js';
+import { awaitedShortage } from './files/descriptors.js';
 import { PinnedFiles } from './files/pinned-files.js';
 import { beginOrJoin, foundersOf, waitsToBegin } from './first-start.js';
 import { GrpcClientServer } from './grpc/grpc-client-server.js';
@@ -153,7 +157,16 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   try {
     logSizes(given, sized, log);
     const finder = new PeerFinder({ env: seedEnv(base, listeners.tls), node, join: config.join });
-    const running = serve({ config, log, listeners, node, failed: fatal.promise, finder, ballast });
+    const running = serve({
+      config,
+      log,
+      listeners,
+      node,
+      failed: fatal.promise,
+      finder,
+      ballast,
+      disk,
+    });
     finder.start();
     return running;
   } catch (error) {
@@ -188,6 +201,7 @@ function serve(parts: {
   readonly failed: Promise<KvError>;
   readonly finder: PeerFinder;
   readonly ballast: Ballast;
+  readonly disk: LogDisk;
 }): RunningNode {
   const { config, log, listeners, node, failed, finder, ballast } = parts;
   const follow = (): void => {
@@ -218,6 +232,18 @@ function serve(parts: {
   const watched = { clock: new SystemClock(), events: node.events, dataDir: config.dataDir };
   void watchDescriptors({ members, ...watched }, draining.signal);
   const filled = ballast.fill(draining.signal);
+  const drain = async (): Promise<void> => {
+    // A Redis command may need several operations, and its client cannot retry them elsewhere.
+    await listeners.redis?.drain();
+    // Redirect clients and deliver their pending replies before closing their sessions.
+    await Promise.all([
+      filled,
+      node.leave(),
+      finder.stop(),
+      listeners.client.drain(CLIENT_DRAIN_MS),
+    ]);
+    await node.drain();
+  };
   return {
     facts: ready,
     failed,
@@ -225,15 +251,28 @@ function serve(parts: {
     reportWaiting: (how) => reportWaiting(node, ready.listen, how),
     drain: async () => {
       draining.abort();
-      // A Redis command may need several operations, and its client cannot retry them elsewhere.
-      await Promise.all([filled, listeners.redis?.drain()]);
-      // Redirect clients and deliver their pending replies before closing their sessions.
-      await Promise.all([node.leave(), finder.stop(), listeners.client.drain(CLIENT_DRAIN_MS)]);
-      await node.drain();
+      const stall = await unlessStalled(parts.disk, drain());
       await closeListeners(listeners);
+      if (stall !== undefined)
+        throw new KvError(
+          'KV_STORE_FAILED',
+          `stopped without closing the store, which loses no acknowledged write, because ${stall}`,
+        );
       log.info('drained and stopped');
     },
   };
+}
+
+/** Waits for `work`, however long a working disk needs. If the disk stalls, returns why. */
+async function unlessStalled(disk: LogDisk, work: Promise<void>): Promise<string | undefined> {
+  const done = work.then(() => true);
+  for (;;) {
+    let hasResponded = false as boolean;
+    const responded = (): void => void (hasResponded = true);
+    disk.probe().then(responded, responded);
+    if (await within(new SystemClock(), STORE_LIMITS.diskStallMs, done)) return undefined;
+    if (!hasResponded || awaitedShortage() !== undefined) return stallText(disk);
+  }
 }
 
 async function openListeners(

@@ -3,7 +3,7 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Timer } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter } from '../../env/metrics.js';
-import type { Disk, Storage } from '../../env/storage.js';
+import { SHORTAGES, type Disk, type Storage } from '../../env/storage.js';
 import { formatSize } from '../../stdx/size.js';
 import type { EventSink } from '../services.js';
 import type { PinnedSpaceWatch } from './pinned-space.js';
@@ -26,7 +26,7 @@ type Engine = Pick<Storage, 'logFigures' | 'logUpkeep'>;
 
 export interface DiskReserveParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'> & {
-    readonly disk: Pick<Disk, 'freeBytes'>;
+    readonly disk: Pick<Disk, 'freeBytes' | 'shortage'>;
   };
   readonly events: EventSink;
   /** Records are rejected below this many free bytes. Zero lets the disk fill completely. */
@@ -43,6 +43,7 @@ export class DiskReserve {
   readonly #refusals: Counter;
   #freeBytes: number | undefined;
   #isLow = false;
+  #lacksInodes = false;
   #isChecking = false;
   #timer: Timer | undefined;
   #isStopped = false;
@@ -72,7 +73,7 @@ export class DiskReserve {
         name: 'kv_disk_full',
         help: '1 while records are rejected because the disk is nearly full.',
       },
-      () => Number(this.#isLow),
+      () => Number(this.#isLow || this.#lacksInodes),
     );
   }
 
@@ -89,7 +90,8 @@ export class DiskReserve {
 
   /** Returns KV_DISK_FULL while writes are rejected, otherwise undefined. */
   fullness(): KvError | undefined {
-    if (!this.#isLow) return undefined;
+    if (!this.#isLow)
+      return this.#lacksInodes ? new KvError('KV_DISK_FULL', SHORTAGES.inodes) : undefined;
     const free = formatSize(this.#freeBytes ?? 0);
     const reserve = formatSize(this.#parts.reserveBytes);
     const lacking = formatSize(Math.max(1, this.#resumeBytes() - (this.#freeBytes ?? 0)));
@@ -108,7 +110,7 @@ export class DiskReserve {
 
   /** Admits `bytes` for a use, or counts the rejection and returns KV_DISK_FULL. */
   refuse(use: SpaceUse = 'write', bytes = 0): KvError | undefined {
-    if (this.#isLow && (use === 'write' || !this.#hasRoom(use))) {
+    if ((this.#isLow || this.#lacksInodes) && (use === 'write' || !this.#hasRoom(use))) {
       this.#refusals.inc();
       return this.fullness();
     }
@@ -173,6 +175,7 @@ export class DiskReserve {
     try {
       const borrowedBytes = this.#borrowedBytes();
       this.#freeBytes = await disk.freeBytes();
+      this.#setLacksInodes(disk.shortage() === 'inodes');
       // The collector may have copied more, or deleted its segment, during the call.
       this.#evaluate(this.#freeBytes ?? Infinity, Math.max(borrowedBytes, this.#borrowedBytes()));
     } catch (error) {
@@ -180,6 +183,13 @@ export class DiskReserve {
       this.#uncheckedBytes = Infinity;
     }
     this.#isChecking = false;
+  }
+
+  #setLacksInodes(lacks: boolean): void {
+    if (lacks === this.#lacksInodes) return;
+    this.#lacksInodes = lacks;
+    if (lacks) this.#emitEvent('bad', `rejects writes: ${SHORTAGES.inodes}`);
+    else this.#emitEvent('info', 'inodes are available again');
   }
 
   async #reclaim(): Promise<void> {

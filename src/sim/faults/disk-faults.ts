@@ -47,13 +47,14 @@ export interface DiskFaultParts {
 }
 
 /**
- * Injects slow, failing and full disks and corrupt records, and starts nodes from stale or cloned
+ * Injects slow, hung, failing and full disks and corrupt records, and starts nodes from stale or cloned
  * disks.
  */
 export class DiskFaults {
   readonly #world: World;
   readonly #parts: DiskFaultParts;
   readonly #slowMs = new Map<string, number>();
+  readonly #hungUntilMs = new Map<string, number>();
   readonly #images = new Map<ScheduledFault, Image>();
   readonly #impostors = new Set<SimProcess>();
   readonly #wrongDisks = new Set<MemoryDisk>();
@@ -62,7 +63,9 @@ export class DiskFaults {
     this.#world = parts.world;
     this.#parts = parts;
     parts.world.cluster.diskDelayMs = (machine, step) =>
-      parts.stepMs(step) + (this.#slowMs.get(machine) ?? 0);
+      (step === 'probe' ? 0 : parts.stepMs(step)) +
+      (this.#slowMs.get(machine) ?? 0) +
+      this.#hungMs(machine);
   }
 
   /** True if the process runs from a stale or cloned disk. */
@@ -91,6 +94,7 @@ export class DiskFaults {
   /** Restores normal disk speed. */
   heal(): void {
     this.#slowMs.clear();
+    this.#hungUntilMs.clear();
   }
 
   slow({ node, stepMs, forMs }: FaultOf<'disk-slow'>): void {
@@ -100,6 +104,17 @@ export class DiskFaults {
       if (left > 0) this.#slowMs.set(node, left);
       else this.#slowMs.delete(node);
     });
+  }
+
+  hang({ node, forMs }: FaultOf<'disk-hang'>): void {
+    this.#hungUntilMs.set(
+      node,
+      this.#world.cluster.scheduler.nowMs() + Math.max(forMs, this.#hungMs(node)),
+    );
+  }
+
+  #hungMs(node: string): number {
+    return Math.max(0, (this.#hungUntilMs.get(node) ?? 0) - this.#world.cluster.scheduler.nowMs());
   }
 
   fail({ node, how, forMs }: FaultOf<'disk-fail'>): void {

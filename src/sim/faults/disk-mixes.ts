@@ -11,15 +11,22 @@ const MIN_AGE_MS = 20_000;
  */
 const WITNESS_MS = 10_000;
 const START_MS = 2_000;
+/** A disk that would be slower than this hangs instead. */
+const HANG_FROM_MS = 1_500;
 
-/** Slows one disk, sometimes so much that the node appears dead. */
+/** Slows one disk, sometimes so much that the node appears dead, or hangs it. */
 export function slowDisk(plan: SchedulePlan, atMs: number): boolean {
   const quick = plan.up(atMs).filter((node) => plan.free(`slow ${node}`, atMs));
   if (quick.length === 0) return false;
   const node = plan.pick(quick);
   const stepMs = plan.oneIn(5) ? plan.between(500, 2_500) : plan.between(2, 200);
   const forMs = plan.span(atMs, [3_000, 30_000]);
-  plan.add(atMs, { kind: 'disk-slow', node, stepMs, forMs });
+  plan.add(
+    atMs,
+    stepMs > HANG_FROM_MS
+      ? { kind: 'disk-hang', node, forMs }
+      : { kind: 'disk-slow', node, stepMs, forMs },
+  );
   plan.hold(`slow ${node}`, atMs + forMs);
   return true;
 }

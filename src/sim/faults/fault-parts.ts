@@ -40,6 +40,7 @@ export function machinesOf(fault: Fault): readonly string[] {
     case 'disk-full':
     case 'lose-store':
     case 'rot-tail':
+    case 'disk-hang':
     case 'rot':
     case 'rollback':
     case 'restore':

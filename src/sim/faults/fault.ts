@@ -66,6 +66,8 @@ export type Fault =
   | { readonly kind: 'lose-store'; readonly node: string; readonly forMs: number }
   /** A crash that flips a bit in the last durable frame of the log, then a start after `forMs`. */
   | { readonly kind: 'rot-tail'; readonly node: string; readonly forMs: number }
+  /** No disk operation ends until `forMs` has passed. */
+  | { readonly kind: 'disk-hang'; readonly node: string; readonly forMs: number }
   /** Flips a bit in one stored record. */
   | { readonly kind: 'rot'; readonly node: string }
   /**

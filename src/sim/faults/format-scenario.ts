@@ -52,6 +52,7 @@ export function formatFault(fault: Fault): string {
     case 'disk-slow':
     case 'disk-fail':
     case 'disk-full':
+    case 'disk-hang':
     case 'rot':
     case 'rollback':
       return formatDisk(fault);
@@ -69,7 +70,7 @@ export function formatFault(fault: Fault): string {
 }
 
 function formatDisk(
-  fault: FaultOf<'disk-slow' | 'disk-fail' | 'disk-full' | 'rot' | 'rollback'>,
+  fault: FaultOf<'disk-slow' | 'disk-fail' | 'disk-full' | 'disk-hang' | 'rot' | 'rollback'>,
 ): string {
   switch (fault.kind) {
     case 'disk-slow':
@@ -78,6 +79,8 @@ function formatDisk(
       return `fail-disk ${fault.node} on ${fault.how} for ${exact(fault.forMs)}`;
     case 'disk-full':
       return `fill-disk ${fault.node} for ${exact(fault.forMs)}`;
+    case 'disk-hang':
+      return `hang-disk ${fault.node} for ${exact(fault.forMs)}`;
     case 'rot':
       return `rot ${fault.node}`;
     case 'rollback':

@@ -125,6 +125,9 @@ export class FaultInjector {
       case 'disk-fail':
         this.#disks.fail(fault);
         break;
+      case 'disk-hang':
+        this.#disks.hang(fault);
+        break;
       case 'disk-full':
         this.#disks.fill(fault);
         break;

@@ -78,9 +78,9 @@ describe.each(Object.entries(OUTPUTS))('with its output on %s', (kind, output) =
 
 it('a node serves while its terminal is stopped, and then shows what it logged', async () => {
   const command = [...KV, ...nodeArguments(stage, 'n1', ['--init'])].join(' ');
-  const terminal = new TerminalSession(`read -r _; ${command}`);
+  const terminal = new TerminalSession(`stty -ixany; echo waiting; read -r _; ${command}`);
   onTestFinished(() => terminal.end());
-  await terminal.see('before');
+  await terminal.see('waiting');
   terminal.type('\x13\n');
   await vi.waitUntil(() => existsSync(readyFile(stage, 'n1')), WAIT_MS);
   const { http, pid } = JSON.parse(readFileSync(readyFile(stage, 'n1'), 'utf8')) as ReadyFacts;

@@ -3,12 +3,15 @@
  *
  * Usage: `node --import tsx descriptors-process.ts DIRECTORY`, under a low `ulimit -n`.
  */
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { devNull } from 'node:os';
+import { setImmediate } from 'node:timers/promises';
 import { StoreDamage } from '../../../src/env/store-damage.js';
 import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
+import { NodeProcessFacts } from '../../../src/node/io/process/process-facts.js';
 import { Acceptor } from '../../../src/node/security/io/tls-acceptor.js';
 
 const BYTE = Uint8Array.of(7);
@@ -63,6 +66,12 @@ const changes = [
   disk.replaceFile('note', BYTE),
 ].map(outcome);
 const starved = await outcome(Promise.resolve(log.read('b', 0, 1)));
+const shortage = disk.shortage();
+// A node's report must not fail either.
+const facts = new NodeProcessFacts('');
+facts.rssBytes();
+facts.heapBytes();
+facts.close();
 release();
 const changed = await Promise.all(changes);
 
@@ -74,4 +83,36 @@ const nearLimit = await connection();
 release();
 const belowLimit = await connection();
 await log.close();
-console.log(JSON.stringify({ starved, changed, afterEviction, nearLimit, belowLimit }));
+
+/** Writes and flushes while LevelDB runs out again and again. Returns the number of wrong values. */
+async function lostByIndex(): Promise<number> {
+  const options = { cacheBytes: 1 << 16, writeBufferBytes: 1 << 16, maxFileBytes: 1 << 20 };
+  let index = await disk.openStorage('index', options);
+  const values = new Map<string, Buffer>();
+  for (let round = 0; round < 12; round++) {
+    takeAll();
+    if (round % 3 > 0) release(round % 3);
+    const writes = Array.from({ length: 60 }, (_, i) => {
+      const [key, value] = [`k${round * 20 + (i % 40)}`, randomBytes(4_000)];
+      values.set(key, value);
+      return index.write([{ type: 'put', key: Buffer.from(key), value }], { sync: i % 7 === 0 });
+    });
+    const done = Promise.all([...writes, index.flush()]).then(() => true);
+    while (disk.shortage() === undefined && !(await Promise.race([done, setImmediate(false)])));
+    release();
+    await done;
+  }
+  const wrong = async (): Promise<number> => {
+    const found = await index.getMany([...values.keys()].map((key) => Buffer.from(key)));
+    return [...values.values()].filter((value, at) => !value.equals(found[at] ?? BYTE)).length;
+  };
+  const whileOpen = await wrong();
+  await index.close();
+  index = await disk.openStorage('index', options);
+  return whileOpen + (await wrong().finally(() => index.close()));
+}
+
+const lost = await lostByIndex();
+console.log(
+  JSON.stringify({ starved, changed, afterEviction, nearLimit, belowLimit, shortage, lost }),
+);

@@ -21,5 +21,7 @@ it('survives running out of descriptors, and keeps the last ones from connection
     afterEviction: 'done',
     nearLimit: 'refused',
     belowLimit: 'served',
+    shortage: 'descriptors',
+    lost: 0,
   });
 });

@@ -21,7 +21,11 @@ function flushWith(onSwitch: () => Promise<void>): Promise<void> {
     switches += 1;
     await onSwitch();
   };
-  return flushLog(path, { switchLog, betweenWrites: (step) => step() });
+  return flushLog(path, {
+    switchLog,
+    recover: () => Promise.resolve(false),
+    betweenWrites: (step) => step(),
+  });
 }
 
 const begin = (name: string): Promise<void> => writeFile(join(path, name), '');

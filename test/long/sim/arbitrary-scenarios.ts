@@ -62,7 +62,7 @@ function faultsOf(counts: {
       forMs,
       underWay: fc.constantFrom('lost', 'kept'),
     }),
-    fc.record({ kind: fc.constantFrom('restart', 'disk-full', 'clone'), node, forMs }),
+    fc.record({ kind: fc.constantFrom('restart', 'disk-full', 'disk-hang', 'clone'), node, forMs }),
     fc.record({ kind: fc.constant('pause'), machine, forMs }),
     partition,
     fc.record({

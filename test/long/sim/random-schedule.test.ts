@@ -269,6 +269,7 @@ describe('across seeds, heavy schedules include', () => {
       'crash',
       'disk-fail',
       'disk-full',
+      'disk-hang',
       'disk-slow',
       'lose-store',
       'network',

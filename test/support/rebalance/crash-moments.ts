@@ -83,7 +83,7 @@ function watch(cluster: ChangingCluster, victim: string): Acts {
   };
   cluster.diskDelayMs = (machine, step) => {
     const delayMs = diskDelayMs(machine, step);
-    if (machine === victim && step !== 'read') {
+    if (machine === victim && step !== 'read' && step !== 'probe') {
       acts.wrote = true;
       acts.syncedAtMs = scheduler.nowMs() + delayMs;
     }

@@ -30,7 +30,7 @@ const DOWN_MS = 5_000;
  * Disk latencies, so that a node can crash while it waits for its disk. Reads are instant: delaying
  * them would cost a third more and add almost no crash points.
  */
-const DISK_MS = { read: 0, write: 0.1, sync: 0.1, file: 0.1 };
+const DISK_MS = { probe: 0, read: 0, write: 0.1, sync: 0.1, file: 0.1 };
 /** The polling interval for expensive conditions. */
 const POLL_MS = 500;
 

@@ -482,6 +482,10 @@ export interface NodeReport {
   readonly auditProblem?:
     | string
     | undefined;
+  /** True if the node is not ready because its disk has stalled. */
+  readonly diskStalled?:
+    | boolean
+    | undefined;
   /** What this node stores of each namespace. Absent from older nodes. */
   readonly usage?:
     | Usage
@@ -4502,6 +4506,7 @@ function createBaseNodeReport(): NodeReport {
     keysWithSiblings: undefined,
     security: undefined,
     auditProblem: undefined,
+    diskStalled: undefined,
     usage: undefined,
     diskReserveBytes: undefined,
     pinned: [],
@@ -4642,6 +4647,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.auditProblem !== undefined) {
       writer.uint32(330).string(message.auditProblem);
+    }
+    if (message.diskStalled !== undefined) {
+      writer.uint32(696).bool(message.diskStalled);
     }
     if (message.usage !== undefined) {
       Usage.encode(message.usage, writer.uint32(338).fork()).join();
@@ -5022,6 +5030,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.auditProblem = reader.string();
+            continue;
+          }
+          case 87: {
+            if (tag !== 696) {
+              break;
+            }
+
+            message.diskStalled = reader.bool();
             continue;
           }
           case 42: {

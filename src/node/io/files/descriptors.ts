@@ -1,12 +1,16 @@
 import { closeSync, openSync } from 'node:fs';
 import { devNull } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Shortage } from '../../../env/storage.js';
+import { fullDiskAdvice } from '../../../host/full-disk.js';
 import { descriptorLimit } from '../../../host/machine-limits.js';
+import { errorMessage } from '../../../stdx/as-error.js';
+import { beginIo, trackIo } from './pending-io.js';
 
-/** How long to wait for a descriptor. Another replica can serve a read; a failed change stops the store. */
-const MAX_WAIT_MS = { read: 100, change: 10 * 60_000 };
+/** Another replica can serve a read. A failed change would stop the store, so it waits and is reported. */
+const MAX_WAIT_MS = { read: 100, change: Infinity };
 const RETRY_MS = { first: 1, max: 100 };
-/** The descriptors that only short-lived files and LevelDB may use. It stops if it gets none. */
+/** The descriptors that only short-lived files and LevelDB may use. */
 const SPARE = { share: 1 / 8, max: 1024 };
 
 /** A cache of open files. */
@@ -17,6 +21,7 @@ export interface DescriptorCache {
 
 /** Descriptors belong to the process, so this state does too. */
 const caches = new Set<DescriptorCache>();
+const waits = new Set<ShortageWait>();
 let shortages = 0;
 
 /** Lets a shortage of descriptors shrink the cache, until the returned function is called. */
@@ -31,25 +36,71 @@ export function descriptorShortages(): number {
 }
 
 /**
- * Runs `open`. While the process or the system has too many open files, it shrinks the caches and
- * runs `open` again.
+ * Runs `open` again while descriptors or inodes have run out.
  * @throws the last error of `open`
  */
 export async function withDescriptor<T>(
   use: keyof typeof MAX_WAIT_MS,
   open: () => Promise<T>,
 ): Promise<T> {
-  for (let waitedMs = 0; ;) {
-    try {
-      return await open();
-    } catch (error) {
-      if (!isOutOfDescriptors(error) || waitedMs >= MAX_WAIT_MS[use]) throw error;
+  const wait = new ShortageWait();
+  try {
+    for (;;) {
+      try {
+        return await trackIo(open());
+      } catch (error) {
+        const isShort = isOutOfDescriptors(error) || cannotCreate(error);
+        if (!isShort || wait.waitedMs >= MAX_WAIT_MS[use]) throw error;
+        await wait.pause(error);
+      }
     }
-    shrinkCaches();
-    const delayMs = Math.min(RETRY_MS.max, waitedMs + RETRY_MS.first);
-    await sleep(delayMs);
-    waitedMs += delayMs;
+  } finally {
+    wait.end();
   }
+}
+
+/** An operation that waits for descriptors or inodes, and so explains a stall until `end`. */
+export class ShortageWait {
+  waitedMs = 0;
+  cause: unknown;
+  #io: ReturnType<typeof beginIo> | undefined;
+
+  async pause(cause: unknown): Promise<void> {
+    this.cause = cause;
+    waits.add(this);
+    if (isOutOfDescriptors(cause)) shrinkCaches();
+    // Without inodes a node rejects writes and still serves reads, so that wait alone is no stall.
+    if (!/no space left/i.test(errorMessage(cause))) this.#io ??= beginIo();
+    const delayMs = Math.min(RETRY_MS.max, this.waitedMs + RETRY_MS.first);
+    await sleep(delayMs);
+    this.waitedMs += delayMs;
+  }
+
+  end(): void {
+    waits.delete(this);
+    this.#io?.end();
+  }
+}
+
+/** Says what the longest of the waiting operations lacks. */
+export function awaitedShortage(): Shortage | undefined {
+  const [wait] = waits;
+  return wait && (isOutOfDescriptors(wait.cause) ? 'descriptors' : 'inodes');
+}
+
+/** @throws EMFILE or ENFILE unless the process can open this many more files */
+export function requireDescriptors(count: number): void {
+  const opened: number[] = [];
+  try {
+    while (opened.length < count) opened.push(openSync(devNull, 'r'));
+  } finally {
+    for (const descriptor of opened) closeSync(descriptor);
+  }
+}
+
+/** Unlike a failed write, a file that was not created leaves nothing in doubt. */
+function cannotCreate(error: unknown): boolean {
+  return fullDiskAdvice(error) !== undefined && (error as NodeJS.ErrnoException).syscall === 'open';
 }
 
 /**
@@ -80,7 +131,7 @@ function shrinkCaches(): void {
 }
 
 /** Recognises EMFILE and ENFILE. LevelDB reports them only as text. */
-function isOutOfDescriptors(error: unknown): boolean {
+export function isOutOfDescriptors(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   const code = 'code' in error ? error.code : undefined;
   return code === 'EMFILE' || code === 'ENFILE' || /too many open files/i.test(error.message);

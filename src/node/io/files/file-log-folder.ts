@@ -14,6 +14,7 @@ import type { Eventually } from '../../../stdx/eventually.js';
 import { withDescriptor } from './descriptors.js';
 import { InlineReads } from './inline-reads.js';
 import { OpenFiles, WRITES_ARE_SYNCED } from './open-files.js';
+import { beginIo, trackIo } from './pending-io.js';
 
 /** Longer reads are background work or large values, and always use the thread pool. */
 const INLINE_BYTES = 64 * 1024;
@@ -63,7 +64,9 @@ export class FileLogFolder implements LogFolder {
   async list(): Promise<readonly LogFile[]> {
     this.#check();
     try {
-      const entries = await readdir(this.#path, { withFileTypes: true });
+      const entries = await withDescriptor('change', () =>
+        readdir(this.#path, { withFileTypes: true }),
+      );
       const names = entries.filter((entry) => entry.isFile()).map(({ name }) => name);
       return await Promise.all(
         names.sort().map(async (name) => {
@@ -80,8 +83,7 @@ export class FileLogFolder implements LogFolder {
     return this.#change('create', name, async () => {
       const file = await openToChange(join(this.#path, name), 'wx');
       try {
-        await file.writeFile(content);
-        await file.sync();
+        await trackIo(file.writeFile(content).then(() => file.sync()));
       } finally {
         await file.close();
       }
@@ -93,6 +95,7 @@ export class FileLogFolder implements LogFolder {
   async write(name: string, position: number, content: Uint8Array): Promise<void> {
     this.#beginChange();
     const file = this.#files.take(name, 'write');
+    const io = beginIo();
     try {
       const descriptor = file.opened ?? (await file.descriptor);
       for (let written = 0; written < content.length;)
@@ -101,6 +104,7 @@ export class FileLogFolder implements LogFolder {
     } catch (error) {
       throw this.#fail(`write ${name}`, error);
     } finally {
+      io.end();
       this.#files.release(file, 'write');
       this.#endChange();
     }
@@ -130,6 +134,7 @@ export class FileLogFolder implements LogFolder {
   async #readInPool(name: string, position: number, content: Uint8Array): Promise<Uint8Array> {
     this.#check();
     const file = this.#files.take(name, 'read');
+    const io = beginIo();
     try {
       const descriptor = file.opened ?? (await file.descriptor);
       for (let found = 0; found < content.length;) {
@@ -144,6 +149,7 @@ export class FileLogFolder implements LogFolder {
         ? new StoreDamage(`${what}: ${errorMessage(error)}`, error)
         : failure(what, error);
     } finally {
+      io.end();
       this.#files.release(file, 'read');
     }
   }
@@ -162,8 +168,7 @@ export class FileLogFolder implements LogFolder {
     return this.#change('shorten', name, async () => {
       const file = await openToChange(join(this.#path, name), 'r+');
       try {
-        await file.truncate(bytes);
-        await file.sync();
+        await trackIo(file.truncate(bytes).then(() => file.sync()));
       } finally {
         await file.close();
       }
@@ -176,7 +181,7 @@ export class FileLogFolder implements LogFolder {
       const file = await openToChange(path, 'r+');
       // Let reads that have already started open the file before it is unlinked.
       await this.#files.opened(name);
-      await unlink(path).finally(() => {
+      await trackIo(unlink(path)).finally(() => {
         void this.#removed.add(file, this.#files.forget(name));
       });
       await withDescriptor('change', () => syncDirectory(this.#path));

@@ -1,4 +1,5 @@
 import { performance } from 'node:perf_hooks';
+import { isIoLate } from './pending-io.js';
 
 /** A read that takes longer has probably waited for the disk. */
 const CACHED_MS = 0.15;
@@ -30,7 +31,7 @@ export class InlineReads {
   /** Returns whether to read inline. If so, call `end` after the read. */
   begin(): boolean {
     this.#beganMs = this.#nowMs();
-    return this.#beganMs >= this.#pausedUntilMs;
+    return this.#beganMs >= this.#pausedUntilMs && !isIoLate();
   }
 
   end(): void {

@@ -1,7 +1,8 @@
 import { execFile } from 'node:child_process';
-import { stat, statfs } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
+import { stat, statfs, unlink, writeFile } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { errorCode } from '../../../stdx/as-error.js';
 
 /** The size of a file system, and the part that an unprivileged process may still use. */
 export interface Volume {
@@ -19,6 +20,7 @@ interface Blocks {
 
 /** No file system uses a transfer size this small with another unit. */
 const PAGE_BYTES = 4096;
+const MIN_INODES = 16;
 const STAT_TIMEOUT_MS = 5_000;
 
 /** The unit of each device that needed asking. It never changes while the device is mounted. */
@@ -67,4 +69,19 @@ export async function statFragmentSize(path: string): Promise<number | undefined
     ({ stdout }) => (/^[1-9]\d*\n$/.test(stdout) ? Number(stdout) : undefined),
     () => undefined,
   );
+}
+
+/** Whether a directory's file system has too few inodes for a store to work. False if unknown. */
+export async function lacksInodes(directory: string): Promise<boolean> {
+  const trial = join(directory, 'inode.new');
+  try {
+    const { files, ffree } = await statfs(directory);
+    if (files === 0 || ffree !== 0) return files > 0 && ffree > 0 && ffree < MIN_INODES;
+    // Some network file systems always report none.
+    await writeFile(trial, '');
+    await unlink(trial);
+    return false;
+  } catch (error) {
+    return errorCode(error) === 'ENOSPC';
+  }
 }

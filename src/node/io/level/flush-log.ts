@@ -12,6 +12,8 @@ export interface FlushSteps {
   readonly switchLog: () => Promise<void>;
   /** Runs a step with no write in progress, and blocks new writes until it finishes. */
   readonly betweenWrites: (step: () => Promise<void>) => Promise<void>;
+  /** Waits until LevelDB can create files again. Returns whether it had to. */
+  readonly recover: () => Promise<boolean>;
 }
 
 const LOG_FILE = /^\d+\.log$/;
@@ -48,6 +50,7 @@ export async function flushLog(path: string, steps: FlushSteps): Promise<void> {
     await switchBetweenWrites(path, steps);
     const left = await logsIn(path);
     if (!before.some((name) => left.includes(name))) return;
+    if (await steps.recover()) tries -= 1;
   }
   throw unproven(path, `${before.join(', ')} is still in use`);
 }

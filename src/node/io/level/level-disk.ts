@@ -1,22 +1,25 @@
-import { open, readFile, rename, rm } from 'node:fs/promises';
+import { open, readFile, rename, rm, type FileHandle } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { KvError } from '../../../core/errors.js';
-import type {
-  DamageCut,
-  Disk,
-  LogFolder,
-  Storage,
-  StorageOptions,
-  TableCheck,
+import {
+  SHORTAGES,
+  type DamageCut,
+  type Disk,
+  type LogFolder,
+  type Shortage,
+  type Storage,
+  type StorageOptions,
+  type TableCheck,
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { makeDirectory, syncDirectory, SyncUnsupported } from '../../../host/directories.js';
 import { fullDiskAdvice } from '../../../host/full-disk.js';
 import { errorCode, errorMessage } from '../../../stdx/as-error.js';
-import { withDescriptor } from '../files/descriptors.js';
+import { awaitedShortage, requireDescriptors, withDescriptor } from '../files/descriptors.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
-import { volumeOf } from '../files/volume.js';
+import { earlierIo, trackIo } from '../files/pending-io.js';
+import { lacksInodes, volumeOf } from '../files/volume.js';
 import { planCut } from './cut-damage.js';
 import { clearDamageNote } from './damage-note.js';
 import { isHeadless } from './headless.js';
@@ -26,6 +29,7 @@ import { checkTables, repairTables } from './tables/check-tables.js';
 /** The folder of a separate, empty LevelDB that serves as the lock. */
 const LOCK = 'LOCK';
 const LOCK_HOLDER = 'holder';
+const HOLDER = new TextEncoder().encode(`${process.pid}\n`);
 const LOCK_OPTIONS: StorageOptions = {
   cacheBytes: 64 * 1024,
   writeBufferBytes: 64 * 1024,
@@ -45,6 +49,9 @@ export class LevelDisk implements Disk {
   readonly #path: string;
   readonly #openSegments: number;
   #lock: LevelStorage | undefined;
+  /** Stays open, so that a probe needs neither a descriptor nor an inode. */
+  #holder: FileHandle | undefined;
+  #lacksInodes = false;
   /** Open log folders. */
   readonly #logs = new Set<string>();
   #replaced: Promise<void> = Promise.resolve();
@@ -57,6 +64,11 @@ export class LevelDisk implements Disk {
 
   async lock(): Promise<void> {
     const folder = join(this.#path, LOCK);
+    if (await lacksInodes(this.#path))
+      throw new KvError(
+        'KV_DATA_DIR_UNUSABLE',
+        `${this.#path} cannot be used: ${SHORTAGES.inodes}`,
+      );
     try {
       await makeDirectory(folder);
       // A directory that already exists may have been copied to a system that cannot sync it.
@@ -65,18 +77,21 @@ export class LevelDisk implements Disk {
     } catch (error) {
       throw await this.#lockError(error);
     }
-    const holder = new TextEncoder().encode(`${process.pid}\n`);
-    await this.replaceFile(join(LOCK, LOCK_HOLDER), holder);
+    await this.replaceFile(join(LOCK, LOCK_HOLDER), HOLDER);
+    this.#holder = await withDescriptor('change', () => open(join(folder, LOCK_HOLDER), 'r+'));
   }
 
   async unlock(): Promise<void> {
+    const holder = this.#holder;
+    this.#holder = undefined;
+    await holder?.close();
     await this.#lock?.close();
     this.#lock = undefined;
   }
 
   async readFile(name: string): Promise<Uint8Array | undefined> {
     try {
-      return new Uint8Array(await readFile(join(this.#path, name)));
+      return new Uint8Array(await withDescriptor('change', () => readFile(join(this.#path, name))));
     } catch (error) {
       if (errorCode(error) === 'ENOENT') return undefined;
       throw unusable(`${join(this.#path, name)} cannot be read`, error);
@@ -151,7 +166,27 @@ export class LevelDisk implements Disk {
     }
   }
 
+  async probe(): Promise<void> {
+    const opened = withDescriptor('change', async () => requireDescriptors(1));
+    await Promise.all([opened, trackIo(this.#rewriteHolder()), earlierIo()]);
+  }
+
+  async #rewriteHolder(): Promise<void> {
+    try {
+      await this.#holder?.write(HOLDER, 0, HOLDER.length, 0);
+      await this.#holder?.datasync();
+    } catch (error) {
+      // A full copy-on-write file system has responded, and the disk reserve reports it.
+      if (fullDiskAdvice(error) === undefined) throw error;
+    }
+  }
+
+  shortage(): Shortage | undefined {
+    return awaitedShortage() ?? (this.#lacksInodes ? 'inodes' : undefined);
+  }
+
   async freeBytes(): Promise<number | undefined> {
+    this.#lacksInodes = await lacksInodes(this.#path);
     try {
       const { totalBytes, freeBytes } = await volumeOf(this.#path);
       return totalBytes === 0 ? undefined : freeBytes;

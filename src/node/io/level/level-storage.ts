@@ -13,13 +13,17 @@ import type {
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
+import { syncDirectory } from '../../../host/directories.js';
+import { Deferred } from '../../../stdx/deferred.js';
 import { whenReady, type Eventually } from '../../../stdx/eventually.js';
+import { isIoLate } from '../files/pending-io.js';
 import { noteDamage, refuseNotedDamage } from './damage-note.js';
 import { flushLog } from './flush-log.js';
 import { failed, openError } from './level-errors.js';
 import { readLevels } from './level-figures.js';
 import { LevelReader } from './level-reader.js';
 import { Memtable } from './memtable.js';
+import { isShortage, outlastShortage } from './outlast-shortage.js';
 import { LiveTables } from './tables/live-tables.js';
 import { TableCache } from './tables/table-cache.js';
 import { WriteBuffer, type Level } from './write-buffer.js';
@@ -66,6 +70,12 @@ export class LevelStorage implements Storage {
   #memtables: readonly Memtable[] = [new Memtable()];
   /** Resolves when the last flush has finished or failed. */
   #flushed: Promise<void> = Promise.resolve();
+  readonly #options: StorageOptions;
+  readonly #closing = new AbortController();
+  /** Set from when LevelDB is closed for a reopening until it has all writes again. */
+  #reopening: Deferred<void> | undefined;
+  #reopenings = 0;
+  #unlocked: Promise<unknown> | undefined;
   #isFollowing = false;
   #purging: Promise<void> | undefined;
   #nextPurgeMs = 0;
@@ -77,13 +87,15 @@ export class LevelStorage implements Storage {
 
   private constructor(path: string, options: StorageOptions, { level, tables, cache }: Opened) {
     this.#path = path;
+    this.#options = options;
     this.#level = level;
     this.#tables = tables;
     this.#cache = cache;
     this.#flushBytes = options.writeBufferBytes * FLUSH_SHARE;
     this.#writes = new WriteBuffer({
       level,
-      memtable: () => this.#memtables[0]!,
+      memtables: () => this.#memtables,
+      recover: (error, rewrite) => this.#recover(error, rewrite),
       describe: (cause) => failed('write a batch', cause),
     });
     this.#reader = new LevelReader({
@@ -102,9 +114,8 @@ export class LevelStorage implements Storage {
   static async open(path: string, options: StorageOptions): Promise<LevelStorage> {
     await refuseNotedDamage(path);
     const level: Level = new ClassicLevel(path, { keyEncoding: 'view', valueEncoding: 'view' });
-    const { writeBufferBytes: writeBufferSize, maxFileBytes: maxFileSize } = options;
     try {
-      await level.open({ writeBufferSize, maxFileSize, ...LEVEL_CACHES });
+      await openLevel(level, options);
     } catch (error) {
       throw openError(path, error);
     }
@@ -152,6 +163,34 @@ export class LevelStorage implements Storage {
     if (earlierFlush !== undefined) await earlierFlush;
   }
 
+  /** LevelDB never forgets that it could not open a file, so it is reopened. Reads do not need it. */
+  async #recover(error: unknown, rewrite: () => Promise<void>): Promise<void> {
+    if (!(await isShortage(this.#path, error))) throw error;
+    try {
+      await outlastShortage(this.#path, this.#closing.signal, async () => {
+        this.#reopening ??= new Deferred();
+        this.#reopenings += 1;
+        await this.#tables.followReopen(async () => {
+          await this.#level.close();
+          await openLevel(this.#level, this.#options);
+        });
+        await rewrite();
+        await syncDirectory(this.#path);
+      });
+    } finally {
+      this.#reopening?.resolve();
+      this.#reopening = undefined;
+    }
+  }
+
+  /** `getProperty` blocks on a mutex that LevelDB holds during some I/O, so a thread waits for it first. */
+  async #whenUnlocked(): Promise<void> {
+    await (this.#unlocked ??= this.approximateSize({ gte: NOTHING, lt: NOTHING }).finally(
+      () => (this.#unlocked = undefined),
+    ));
+    await this.#reopening?.promise;
+  }
+
   iterate(range: KeyRange): AsyncIterable<StorageEntry> {
     if (this.#stopped !== undefined) throw this.#stopped;
     return this.#reader.iterate(range);
@@ -163,6 +202,7 @@ export class LevelStorage implements Storage {
 
   async approximateSize({ gte, lt }: KeyRange): Promise<number> {
     try {
+      if (this.#reopening !== undefined) await this.#reopening.promise;
       return await this.#level.approximateSize(gte, lt);
     } catch (error) {
       throw failed('measure a range', error);
@@ -170,6 +210,9 @@ export class LevelStorage implements Storage {
   }
 
   async properties(): Promise<Readonly<Record<string, string>>> {
+    // An operator who inspects a stalled node must get the rest of its details.
+    if (isIoLate()) return {};
+    await this.#whenUnlocked();
     const names = [...PROPERTIES];
     for (let level = 0; level < LEVELS; level++) names.push(`leveldb.num-files-at-level${level}`);
     try {
@@ -180,6 +223,7 @@ export class LevelStorage implements Storage {
   }
 
   async figures(): Promise<StorageFigures> {
+    await this.#whenUnlocked();
     try {
       const stats = this.#level.getProperty('leveldb.stats');
       const tables = this.#level.getProperty('leveldb.sstables');
@@ -217,6 +261,7 @@ export class LevelStorage implements Storage {
 
   async #compact(gte: Uint8Array, lt: Uint8Array): Promise<void> {
     try {
+      if (this.#reopening !== undefined) await this.#reopening.promise;
       await this.#level.compactRange(gte, lt);
     } catch (error) {
       throw failed('compact a range', error);
@@ -241,11 +286,25 @@ export class LevelStorage implements Storage {
     this.#memtables = [new Memtable(), ...frozen];
     const flushed = this.#flushed.then(async () => {
       await submitted;
-      await flushLog(this.#path, {
-        switchLog: () => this.#compact(NOTHING, NOTHING),
-        betweenWrites: (step) => this.#writes.inTurn(step),
-      });
-      await this.#refresh();
+      for (let seen = -1; seen !== this.#reopenings;) {
+        // A reopening also deletes logs, which proves nothing.
+        await this.#reopening?.promise;
+        seen = this.#reopenings;
+        await flushLog(this.#path, {
+          switchLog: () => this.#compact(NOTHING, NOTHING),
+          betweenWrites: (step) => this.#writes.inTurn(step),
+          recover: async () => {
+            const hasWaited = await outlastShortage(this.#path, this.#closing.signal).catch(
+              (cause: unknown) => {
+                throw failed('flush its memtable', cause);
+              },
+            );
+            await this.#writes.check();
+            return hasWaited;
+          },
+        });
+        await this.#refresh();
+      }
       this.#memtables = this.#memtables.filter((memtable) => !frozen.includes(memtable));
     });
     // The caller gets the error below. The next flush covers these memtables too.
@@ -279,6 +338,7 @@ export class LevelStorage implements Storage {
 
   async #close(): Promise<void> {
     this.#stopped ??= closedError();
+    this.#closing.abort();
     clearInterval(this.#timer);
     await Promise.all([this.#reader.stop(), this.#flushed, this.#purging]);
     await this.#writes.drained();
@@ -287,6 +347,11 @@ export class LevelStorage implements Storage {
     await this.#refresh().catch(() => undefined);
     await this.#tables.close();
   }
+}
+
+function openLevel(level: Level, options: StorageOptions): Promise<void> {
+  const { writeBufferBytes: writeBufferSize, maxFileBytes: maxFileSize } = options;
+  return level.open({ writeBufferSize, maxFileSize, ...LEVEL_CACHES });
 }
 
 function closedError(): KvError {

@@ -79,6 +79,15 @@ export class Memtable {
       visit(this.#keyOf(node), this.#valueOf(this.#word(node, NEWEST), viewOf));
   }
 
+  /** Like `takeChanges`, but visits every key. */
+  takeAll(visit: Parameters<Memtable['takeChanges']>[0]): void {
+    this.#link();
+    this.#changed = [];
+    for (let node = this.#word(HEAD, LINKS); node !== HEAD; node = this.#word(node, LINKS))
+      this.#changed.push(node);
+    this.takeChanges(visit);
+  }
+
   /** What a reader sees now. Later changes do not alter the result. */
   get visible(): Visible {
     return this.#visible;

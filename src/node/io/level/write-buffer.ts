@@ -1,5 +1,6 @@
 import type { ClassicLevel } from 'classic-level';
 import type { KvError } from '../../../core/errors.js';
+import { trackIo } from '../files/pending-io.js';
 import type { Memtable } from './memtable.js';
 
 export type Level = ClassicLevel<Uint8Array, Uint8Array>;
@@ -7,10 +8,15 @@ export type Level = ClassicLevel<Uint8Array, Uint8Array>;
 /** Unsynced changes are submitted at this size or age. */
 const BUFFER = { bytes: 128 * 1024, ms: 50 };
 
+/** No store has this key. */
+const UNUSED_KEY = new Uint8Array(64);
+
 export interface WriteBufferParts {
   readonly level: Level;
-  /** The memtable that takes the writes. */
-  readonly memtable: () => Memtable;
+  /** All that may not be in tables yet, newest first. The first takes the writes. */
+  readonly memtables: () => readonly Memtable[];
+  /** Reopens LevelDB and runs `rewrite`, if that can cure the error. Otherwise it throws. */
+  readonly recover: (error: unknown, rewrite: () => Promise<void>) => Promise<void>;
   readonly describe: (cause: unknown) => KvError;
 }
 
@@ -20,6 +26,8 @@ export interface WriteBufferParts {
  */
 export class WriteBuffer {
   readonly #parts: WriteBufferParts;
+  /** Counts the times that all memtables were written again. That covers every earlier batch. */
+  #rewrites = 0;
   #timer: NodeJS.Timeout | undefined;
   /** Resolves when the last queued step has finished or failed. */
   #turn: Promise<unknown> = Promise.resolve();
@@ -42,7 +50,7 @@ export class WriteBuffer {
 
   /** Call it after an unsynced change. Returns a promise if the writer must wait for LevelDB. */
   changed(): Promise<void> | undefined {
-    if (this.#parts.memtable().changedBytes < BUFFER.bytes && this.#unapplied <= 1) {
+    if (this.#parts.memtables()[0]!.changedBytes < BUFFER.bytes && this.#unapplied <= 1) {
       this.#timer ??= setTimeout(() => void this.submit(), BUFFER.ms);
       return undefined;
     }
@@ -59,19 +67,44 @@ export class WriteBuffer {
   submit(options = { sync: false }): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    if (this.#parts.memtable().changedBytes === 0) return this.#lastBatch;
-    const batch = this.#takeBatch();
+    if (this.#parts.memtables()[0]!.changedBytes === 0) return this.#lastBatch;
+    // While LevelDB is reopened, the changes stay for the rewrite that follows.
+    const batch = this.#parts.level.status === 'open' ? this.#takeBatch() : undefined;
+    const rewrites = this.#rewrites;
     this.#unapplied += 1;
     this.#lastBatch = this.inTurn(async () => {
       if (this.#failed !== undefined) throw this.#failed;
-      try {
-        await batch?.write(options);
-      } catch (error) {
-        throw (this.#failed ??= this.#parts.describe(error));
-      }
+      if (batch !== undefined)
+        await (rewrites === this.#rewrites ? this.#apply(batch.write(options)) : batch.close());
       this.#unapplied -= 1;
     });
     return this.#lastBatch;
+  }
+
+  /** Meets any error of LevelDB's background work, which only a write reports. */
+  check(): Promise<void> {
+    return this.inTurn(async () => {
+      if (this.#failed !== undefined) throw this.#failed;
+      await this.#apply(this.#parts.level.del(UNUSED_KEY));
+    });
+  }
+
+  async #apply(written: Promise<void>): Promise<void> {
+    try {
+      await trackIo(
+        written.catch((error: unknown) => this.#parts.recover(error, () => this.#rewrite())),
+      );
+    } catch (error) {
+      throw (this.#failed ??= this.#parts.describe(error));
+    }
+  }
+
+  /** Relies on no log of LevelDB, which skips one that it cannot open. */
+  async #rewrite(): Promise<void> {
+    const batch = this.#parts.level.batch();
+    for (const memtable of [...this.#parts.memtables()].reverse()) memtable.takeAll(adderTo(batch));
+    this.#rewrites += 1;
+    await batch.write({ sync: true });
   }
 
   /** Runs a step between batches. Concurrent writes use separate threads and could be reordered. */
@@ -94,14 +127,15 @@ export class WriteBuffer {
       // A chained batch passes operations straight to LevelDB. An array batch clones them and looks
       // up their properties by name, which takes five times as long.
       const batch = this.#parts.level.batch();
-      this.#parts.memtable().takeChanges((key, value) => {
-        if (value === undefined) batch.del(key);
-        else batch.put(key, value);
-      });
+      this.#parts.memtables()[0]!.takeChanges(adderTo(batch));
       return batch;
     } catch (error) {
       this.#failed ??= this.#parts.describe(error);
       return undefined;
     }
   }
+}
+
+function adderTo(batch: ReturnType<Level['batch']>): Parameters<Memtable['takeChanges']>[0] {
+  return (key, value) => void (value === undefined ? batch.del(key) : batch.put(key, value));
 }

@@ -1,4 +1,5 @@
 import { monitorEventLoopDelay, performance, type IntervalHistogram } from 'node:perf_hooks';
+import { getHeapStatistics } from 'node:v8';
 import type { ProcessFacts } from '../../../env/process-facts.js';
 
 const WINDOW_MS = 60_000;
@@ -21,11 +22,16 @@ export class NodeProcessFacts implements ProcessFacts {
   }
 
   rssBytes(): number {
-    return process.memoryUsage.rss();
+    try {
+      return process.memoryUsage.rss();
+    } catch {
+      // On Linux that needs a descriptor, and a node without one must still report. This is the peak.
+      return process.resourceUsage().maxRSS * 1024;
+    }
   }
 
   heapBytes(): number {
-    return process.memoryUsage().heapUsed;
+    return getHeapStatistics().used_heap_size;
   }
 
   eventLoopDelayP99Ms(): number {

@@ -1,3 +1,4 @@
+import { STORE_LIMITS } from '../../../core/store-limits.js';
 import type { Clock, Timer } from '../../../env/clock.js';
 import type { Logger } from '../../../env/log.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
@@ -130,12 +131,15 @@ export class AuditWriter {
   }
 
   async #writeQueued(): Promise<void> {
-    const { files, log } = this.#parts;
+    const { clock, files, log } = this.#parts;
     try {
       for (let left = this.#queue.length; left > 0 && this.#node !== undefined;) {
         const node = this.#node;
         const batch = this.#queue.slice(0, BATCH_MAX);
-        await files.append(batch.map((record) => formatLine(record, node)).join(''));
+        const late = clock.after(STORE_LIMITS.diskStallMs, () => this.#fail('the disk hangs'));
+        await files
+          .append(batch.map((record) => formatLine(record, node)).join(''))
+          .finally(() => late.cancel());
         this.#queue.splice(0, batch.length);
         this.#written.inc(batch.length);
         left = this.#noteGap() ? this.#queue.length : left - batch.length;
@@ -143,11 +147,14 @@ export class AuditWriter {
         this.#failure = undefined;
       }
     } catch (error) {
-      const why = fullDiskAdvice(error) === undefined ? asError(error).message : 'the disk is full';
-      if (this.#failure === undefined) log.error(`cannot write the audit log: ${why}`);
-      this.#failure = why;
+      this.#fail(fullDiskAdvice(error) === undefined ? asError(error).message : 'the disk is full');
       this.#schedule(RETRY_MS);
     }
+  }
+
+  #fail(why: string): void {
+    if (this.#failure === undefined) this.#parts.log.error(`cannot write the audit log: ${why}`);
+    this.#failure = why;
   }
 
   /** Queues a record in the place of the dropped ones, if there are any. */

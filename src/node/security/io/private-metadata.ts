@@ -1,4 +1,4 @@
-import { chmodSync } from 'node:fs';
+import { chmod } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from '../../../env/log.js';
 import { asError } from '../../../stdx/as-error.js';
@@ -10,11 +10,9 @@ export function keepMetadataPrivate(metadata: MetadataService, dataDir: string, 
   const restrict = (): void => {
     if (metadata.current()?.metadata.security === undefined) return;
     unsubscribe();
-    try {
-      chmodSync(join(dataDir, META_FOLDER), 0o700);
-    } catch (error) {
+    chmod(join(dataDir, META_FOLDER), 0o700).catch((error: unknown) => {
       log.warn(`other accounts may be able to read password hashes: ${asError(error).message}`);
-    }
+    });
   };
   const unsubscribe = metadata.subscribe(restrict);
   restrict();

@@ -143,6 +143,14 @@ export class LogDisk implements Disk {
     return this.#disk.openLog(folder);
   }
 
+  probe(): Promise<void> {
+    return this.#disk.probe();
+  }
+
+  shortage(): ReturnType<Disk['shortage']> {
+    return this.#disk.shortage();
+  }
+
   freeBytes(): Promise<number | undefined> {
     return this.#disk.freeBytes();
   }

@@ -21,6 +21,7 @@ let responses: boolean;
 function reserveOf(reserveBytes: number): DiskReserve {
   const clock = new SimProcess('n1', scheduler);
   const requested = {
+    shortage: () => undefined,
     freeBytes: () => (responses ? disk.freeBytes() : Promise.reject(new Error('no such mount'))),
   };
   const env = { clock, disk: requested, metrics, log: log.logger('disk') };

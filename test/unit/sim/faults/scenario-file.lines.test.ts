@@ -118,6 +118,7 @@ const FORMS: readonly (readonly [line: string, fault: Fault, written?: string])[
   ['slow-disk n3 by 20ms for 30s', { kind: 'disk-slow', node: 'n3', stepMs: 20, forMs: 30_000 }],
   ['fail-disk n3 on write for 20s', { kind: 'disk-fail', node: 'n3', how: 'write', forMs: 20_000 }],
   ['fail-disk n3 on sync for 20s', { kind: 'disk-fail', node: 'n3', how: 'sync', forMs: 20_000 }],
+  ['hang-disk n3 for 20s', { kind: 'disk-hang', node: 'n3', forMs: 20_000 }],
   ['fill-disk n3 for 20s', { kind: 'disk-full', node: 'n3', forMs: 20_000 }],
   ['rot n3', { kind: 'rot', node: 'n3' }],
   ['rollback n3 by 30s for 20s', { kind: 'rollback', node: 'n3', ageMs: 30_000, forMs: 20_000 }],

@@ -27,6 +27,7 @@ describe('the named scenarios', () => {
       'cut-data-centres',
       'flapping-node',
       'full-disk',
+      'hung-disk',
       'isolated-coordinator',
       'long-pause',
       'minority-partition',

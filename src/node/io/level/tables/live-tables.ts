@@ -43,9 +43,9 @@ export interface HeldTables {
  */
 export class LiveTables {
   readonly #parts: TableParts;
-  readonly #manifestPath: string;
-  readonly #file: FileHandle;
-  readonly #manifest = new Manifest();
+  #manifestPath: string;
+  #file: FileHandle;
+  #manifest = new Manifest();
   readonly #buffer = new Uint8Array(PART_BYTES);
   /** The tables of the current generation, and any that an unfinished refresh has opened. */
   readonly #tables = new Map<number, Table>();
@@ -61,6 +61,8 @@ export class LiveTables {
   #closing: Promise<unknown> = Promise.resolve();
   #unread: Deferred<void> | undefined;
   #isStopped = false;
+  /** After a failed reopening, the MANIFEST that is open may list deleted tables. */
+  #isStale = false;
 
   private constructor(parts: TableParts, manifestPath: string, file: FileHandle) {
     this.#parts = parts;
@@ -70,14 +72,7 @@ export class LiveTables {
 
   /** Call it when LevelDB is open. @throws StoreDamage, KvError KV_STORE_FAILED */
   static async open(parts: TableParts): Promise<LiveTables> {
-    let path = join(parts.path, 'CURRENT');
-    let tables: LiveTables;
-    try {
-      path = join(parts.path, (await readFile(path, 'utf8')).trim());
-      tables = new LiveTables(parts, path, await open(path, 'r'));
-    } catch (error) {
-      throw tableFailure(path, error);
-    }
+    const tables = new LiveTables(parts, ...(await openManifest(parts.path)));
     try {
       await tables.refresh();
     } catch (error) {
@@ -107,7 +102,25 @@ export class LiveTables {
    * @throws StoreDamage, KvError KV_STORE_FAILED
    */
   refresh(): Promise<void> {
-    const refreshed = this.#refreshed.then(() => this.#refresh());
+    return this.#inTurn(() => this.#refresh());
+  }
+
+  /** Follows the new MANIFEST that LevelDB starts in `reopen`. Readers keep their tables meanwhile. */
+  followReopen(reopen: () => Promise<void>): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#isStale = true;
+      await reopen();
+      const old = this.#file;
+      [this.#manifestPath, this.#file] = await openManifest(this.#parts.path);
+      this.#manifest = new Manifest();
+      this.#appliedRecords = 0;
+      this.#isStale = false;
+      await old.close();
+    });
+  }
+
+  #inTurn(step: () => Promise<void>): Promise<void> {
+    const refreshed = this.#refreshed.then(step);
     // The caller gets the error. The next refresh still runs.
     this.#refreshed = refreshed.catch(() => undefined);
     return refreshed;
@@ -129,7 +142,7 @@ export class LiveTables {
   }
 
   async #refresh(): Promise<void> {
-    if (this.#isStopped) return;
+    if (this.#isStopped || this.#isStale) return;
     await this.#readManifest();
     if (this.#manifest.records === this.#appliedRecords) return;
     await this.#openListed();
@@ -246,5 +259,15 @@ export class LiveTables {
               cache.keepFilters(table, new Uint8Array(0), level);
           }
         }
+  }
+}
+
+async function openManifest(folder: string): Promise<[path: string, file: FileHandle]> {
+  let path = join(folder, 'CURRENT');
+  try {
+    path = join(folder, (await readFile(path, 'utf8')).trim());
+    return [path, await open(path, 'r')];
+  } catch (error) {
+    throw tableFailure(path, error);
   }
 }

@@ -1,5 +1,6 @@
 import { read } from 'node:fs';
 import { nextTurn } from '../../../../host/turn.js';
+import { beginIo } from '../../files/pending-io.js';
 import { FileDamage, type FileCheck } from './file-check.js';
 
 /**
@@ -26,7 +27,9 @@ export async function runCheck<T>(
 export function readWhole(descriptor: number, part: Uint8Array, offset: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const readFrom = (at: number): void => {
+      const io = beginIo();
       read(descriptor, part, at, part.length - at, offset + at, (error, bytes) => {
+        io.end();
         if (error !== null) reject(error);
         else if (bytes === 0) reject(new FileDamage('is truncated'));
         else if (at + bytes < part.length) readFrom(at + bytes);
