@@ -36,6 +36,25 @@ tests:
           - { labels: '{alertname="KvLogLinesDropped"}', value: 1 }
       - { expr: *firing, eval_time: 20m }
 
+  - name: a certificate of one hour runs low, and is then revoked
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x30' }
+      - series: 'kv_alerts{instance="n1", code="KV_CERT_EXPIRING", severity="warn", scope="node", subject="n1"}'
+        values: 1x8 stale
+      - series: 'kv_alerts{instance="n1", code="KV_CERT_INVALID", severity="bad", scope="node", subject="n1"}'
+        values: _x9 1x9 stale
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="KvCertificateNeedsRenewal", code="KV_CERT_EXPIRING"}', value: 1 }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="KvCertificateInvalid", code="KV_CERT_INVALID"}', value: 1 }
+      - { expr: *firing, eval_time: 20m }
+
   - name: every node is gone
     interval: 1m
     input_series:
@@ -112,7 +131,10 @@ tests:
       - series: 'kv_coordinator_replica_late_seconds{instance="n1", replica="n3"}'
         values: 0+60x89 stale
     promql_expr_test:
-      - { expr: *firing, eval_time: 4m }
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="KvCertificateExpiring", code="KV_CERT_EXPIRING"}', value: 1 }
       - expr: *firing
         eval_time: 89m
         exp_samples:
@@ -405,7 +427,7 @@ tests:
       - series: 'kv_alerts{instance="n2", code="KV_CERT_EXPIRING", severity="warn", scope="node", subject="n2"}'
         values: 1x29 stale
     promql_expr_test:
-      - { expr: *firing, eval_time: 14m }
+      - { expr: *firing, eval_time: 4m }
       - expr: *firing
         eval_time: 15m
         exp_samples:

@@ -158,12 +158,13 @@ groups:
             {{ .Labels.scope }}{{ with .Labels.subject }} {{ . }}{{ end }};{{ end }} see kv status.
           runbook_url: docs/incidents.md#there-are-two-clusters
 
+      # The nodes scale the notice to each certificate's lifetime, so it may be only minutes.
       - alert: KvCertificateExpiring
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_CERT_EXPIRING", severity="bad"})
-        for: 5m
+        for: 1m
         labels: { severity: critical }
         annotations:
-          summary: A certificate of {{ $labels.cluster }} expires within 7 days
+          summary: A certificate of {{ $labels.cluster }} has expired or is about to
           description: *any
           runbook_url: docs/incidents.md#certificates-expire-or-are-refused
 
@@ -234,7 +235,7 @@ groups:
       - alert: KvStoreFailed
         expr: |
           sum by (cluster, code) (cluster:kv_alerts:any{code=~"KV_NOT_READY|KV_RECOVERING"})
-            unless on (cluster) ALERTS{alertname="KvLinkRefused"}
+            unless on (cluster) ALERTS{alertname=~"KvLinkRefused|KvCertificateInvalid"}
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -345,10 +346,19 @@ groups:
           sum by (cluster, code) (
             cluster:kv_alerts:any{code=~"KV_CERT_EXPIRING|KV_CERT_NOT_LOADED", severity="warn"}
           )
-        for: 15m
+        for: 5m
         labels: { severity: warning }
         annotations:
           summary: A certificate of {{ $labels.cluster }} expires soon or cannot be loaded
+          description: *any
+          runbook_url: docs/incidents.md#certificates-expire-or-are-refused
+
+      - alert: KvCertificateInvalid
+        expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_CERT_INVALID"})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A certificate of {{ $labels.cluster }} is revoked or not valid yet
           description: *any
           runbook_url: docs/incidents.md#certificates-expire-or-are-refused
 

@@ -216,8 +216,12 @@ export const ALERTS = {
   },
   KV_CERT_EXPIRING: {
     means:
-      "A node's or router's certificate expires within 30 days, or an authority within 180 days.",
+      'The certificate of a node, router or authority has expired, or is near the end of its lifetime.',
     next: 'Issue and install a new one; nodes load it without a restart.',
+  },
+  KV_CERT_INVALID: {
+    means: "A node's certificate is revoked, or is not valid yet.",
+    next: 'Issue and install a new one, or set the clock, as the message says.',
   },
   KV_CERT_NOT_LOADED: {
     means:

@@ -1,5 +1,6 @@
 import type { KvError } from '../core/errors.js';
 import type { Hello } from '../core/messages.js';
+import type { CertificateFault } from '../core/security/certificate-times.js';
 import type { TlsReport } from '../core/security/security-views.js';
 import type { EventView } from '../core/views/event-views.js';
 import type { PeerAddress, PeerLink } from './transport.js';
@@ -57,6 +58,8 @@ export interface NodeTls {
   attach(owner: TlsOwner): void;
   /** Counts the sets of certificate files loaded so far; 0 means that there is no certificate. */
   generation(): number;
+  /** The loaded certificate, and why its dates make it invalid now. */
+  own(): (NodeCertificate & { readonly fault?: CertificateFault | undefined }) | undefined;
   /** Reads the certificate files now. */
   reload(): void;
   /** Like `Transport.link`. TLS needs a certificate. */

@@ -1445,8 +1445,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           name: "SecurityReport",
           field: [
             {"name":"stage","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"stage"},
+            {"name":"certificate_fault","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"certificateFault","proto3Optional":true},
+            {"name":"revoked_peers","number":21,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"revokedPeers"},
             {"name":"directory","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"directory"},
-            {"name":"certificate","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport.Certificate","oneofIndex":0,"jsonName":"certificate","proto3Optional":true},
+            {"name":"certificate","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport.Certificate","oneofIndex":1,"jsonName":"certificate","proto3Optional":true},
             {"name":"authorities","number":4,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport.Authority","jsonName":"authorities"},
             {"name":"load_error","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"loadError"},
             {"name":"exposed","number":6,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"exposed"},
@@ -1462,6 +1464,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
               field: [
                 {"name":"authority","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"authority"},
                 {"name":"expires_at_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"expiresAtMs"},
+                {"name":"valid_from_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"validFromMs","proto3Optional":true},
+              ],
+              oneofDecl: [
+                {"name":"_valid_from_ms"},
               ],
             },
             {
@@ -1471,6 +1477,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
                 {"name":"fingerprint","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"fingerprint"},
                 {"name":"expires_at_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"expiresAtMs"},
                 {"name":"connections","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"connections"},
+                {"name":"valid_from_ms","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"validFromMs","proto3Optional":true},
+              ],
+              oneofDecl: [
+                {"name":"_valid_from_ms"},
               ],
             },
             {
@@ -1488,10 +1498,15 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
                 {"name":"authority","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"authority"},
                 {"name":"expires_at_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"expiresAtMs"},
                 {"name":"workers","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"workers"},
+                {"name":"valid_from_ms","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"validFromMs","proto3Optional":true},
+              ],
+              oneofDecl: [
+                {"name":"_valid_from_ms"},
               ],
             },
           ],
           oneofDecl: [
+            {"name":"_certificate_fault"},
             {"name":"_certificate"},
           ],
         },

@@ -115,12 +115,14 @@ async function join(entering: Entering): Promise<string> {
 
 /** Tries the seeds in order, and moves one that fails to the end. Any member can admit this node. */
 async function joinNow(
-  { env, metadata, descriptor, vnodes }: Entering,
+  { env, intent, metadata, descriptor, vnodes }: Entering,
   { clusterId, seeds }: { readonly clusterId: string; readonly seeds: PeerAddress[] },
   onRetry: (error: KvError) => void,
 ): Promise<string> {
   const remainingMs = JOIN_MS / seeds.length;
-  let last = new KvError('KV_UNREACHABLE', 'no --join address leads to a cluster member');
+  const refusal = intent.kind === 'join' ? intent.refusal : undefined;
+  let last =
+    refusal ?? new KvError('KV_UNREACHABLE', 'no --join address leads to a cluster member');
   for (const seed of [...seeds]) {
     const link = env.transport.link(seed);
     try {

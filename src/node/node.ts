@@ -20,6 +20,7 @@ import { ABSTAINS, FACT } from './membership/fact-names.js';
 import type { NodeOptions } from './node-options.js';
 import { wireServices, type NodeServices } from './node-services.js';
 import { openNode, type OpenedNode } from './open-node.js';
+import { forbidden, revokedText } from './security/peer-rules.js';
 import { PeerSecurity } from './security/peer-security.js';
 import { ShutOut } from './security/shut-out.js';
 import type { MetadataService } from './services.js';
@@ -97,7 +98,11 @@ export class KvNode {
         this.#end(error, () => opened.directory.starts.noteRefusal(error));
       },
     });
-    this.#shutOut = new ShutOut({ tls: given.env.tls, liveness: this.#services.membership });
+    this.#shutOut = new ShutOut({
+      tls: given.env.tls,
+      liveness: this.#services.membership,
+      fault: () => this.#peerSecurity.blockingFault(),
+    });
     this.#dropped = new DroppedCleaner({
       env: options.env,
       store: opened.store,
@@ -354,6 +359,8 @@ export class KvNode {
     unsubscribe();
     const failure = this.readiness.failure();
     if (failure !== undefined) throw failure;
+    this.#checkPeersAccept();
+    if (this.#shutOut.isRevoked()) throw forbidden(revokedText(this.name));
     if (!compared) this.#options.env.log.warn('too few peers responded to verify the local clock');
     await this.#opened.hlc.start();
   }

@@ -36,6 +36,7 @@ export type NodeIntent =
       readonly clusterId: string;
       /** Peer addresses of members. */
       readonly seeds: readonly PeerAddress[];
+      readonly refusal?: KvError | undefined;
     }
   | { readonly kind: 'restart' };
 

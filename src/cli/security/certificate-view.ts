@@ -2,7 +2,8 @@ import type { X509Certificate } from 'node:crypto';
 // In Node.js 20, `toLegacyObject` leaves this module half loaded unless it was loaded before.
 import 'node:tls';
 import { hostsIn } from '../../core/security/certificate-hosts.js';
-import { isAuthority } from '../../host/security/certificate-chain.js';
+import { expirySeverity, timeFault } from '../../core/security/certificate-times.js';
+import { isAuthority, validityOf } from '../../host/security/certificate-chain.js';
 
 /** What a certificate says, and where it is stored. */
 export interface CertificateView {
@@ -21,8 +22,6 @@ export interface CertificateView {
   readonly fingerprint: string;
 }
 
-const DAY_MS = 86_400_000;
-
 export function certificateView(certificate: X509Certificate, file: string): CertificateView {
   const { subject, issuer } = certificate.toLegacyObject();
   return {
@@ -39,11 +38,13 @@ export function certificateView(certificate: X509Certificate, file: string): Cer
   };
 }
 
-function stateOf({ validFrom, validTo, ca }: X509Certificate): CertificateView['state'] {
-  if (Date.parse(validFrom) > Date.now()) return 'not yet valid';
-  const leftMs = Date.parse(validTo) - Date.now();
-  if (leftMs <= 0) return 'expired';
-  return leftMs < (ca ? 180 : 30) * DAY_MS ? 'expires soon' : 'valid';
+function stateOf(certificate: X509Certificate): CertificateView['state'] {
+  const [validity, nowMs] = [validityOf(certificate), Date.now()];
+  const fault = timeFault([validity], nowMs);
+  if (fault === 'expired' || fault === 'not yet valid') return fault;
+  return expirySeverity(validity, certificate.ca ? 'authority' : 'certificate', nowMs)
+    ? 'expires soon'
+    : 'valid';
 }
 
 /** Returns the first value of a field. A repeated field is an array, and an empty name is absent. */

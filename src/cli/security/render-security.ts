@@ -1,5 +1,7 @@
+import type { Validity } from '../../core/security/certificate-times.js';
 import {
   anonymousHosts,
+  certificateFaults,
   securityReports,
   securitySummary,
   someOf,
@@ -33,10 +35,15 @@ const MEANINGS: ReadonlyMap<string, string> = new Map([
 export function renderSecurity(view: StatusView, options: RenderOptions): string {
   const { stage, authorities, anonymousClients, routers } = securitySummary(view.nodes);
   const title = `${cleanText(view.cluster)}  stage ${stageText(stage, options)}`;
+  const faults = certificateFaults(view.nodes);
   const sections = [
     flow([title, MEANINGS.get(stage) ?? ''], options.width, ': '),
     renderLongTable(
-      { columns: NODE_COLUMNS, rank: exposure, first: 'the least secure' },
+      {
+        columns: nodeColumns(faults),
+        rank: (node) => (faults.has(node.name) ? 4 : exposure(node)),
+        first: 'the least secure',
+      },
       view.nodes,
       options,
     ),
@@ -150,8 +157,10 @@ function hostOf(address: string): string {
   return address.replaceAll(/^\[|\]?:\d+$/g, '');
 }
 
-function dayOf(atMs: number): string {
-  return new Date(atMs).toISOString().slice(0, 10);
+/** A lifetime of a few days needs the time of day too. */
+function endOf({ validFromMs = -Infinity, expiresAtMs }: Validity): string {
+  const end = new Date(expiresAtMs).toISOString();
+  return expiresAtMs - validFromMs > 7 * 86_400_000 ? end.slice(0, 10) : `${end.slice(0, 16)}Z`;
 }
 
 function reported(title: string, cell: (report: SecurityReport) => string): Column<NodeView> {
@@ -167,13 +176,19 @@ function issuerOf({ certificate, authorities }: SecurityReport): string {
   );
 }
 
-const NODE_COLUMNS: readonly Column<NodeView>[] = [
+function certificateText(report: SecurityReport | undefined): string {
+  if (report === undefined) return UNKNOWN;
+  return report.certificate === undefined ? 'none' : `until ${endOf(report.certificate)}`;
+}
+
+const nodeColumns = (faults: ReadonlyMap<string, string>): readonly Column<NodeView>[] => [
   { title: 'NODE', cell: ({ name }) => name },
   { title: 'STATE', cell: ({ state }) => state, role: nodeRole },
   reported('STAGE', ({ stage }) => stage),
-  reported('CERTIFICATE', ({ certificate }) =>
-    certificate === undefined ? 'none' : `until ${dayOf(certificate.expiresAtMs)}`,
-  ),
+  {
+    title: 'CERTIFICATE',
+    cell: ({ name, report }) => faults.get(name) ?? certificateText(report?.security),
+  },
   { ...reported('CLIENTS', (report) => String(report.clientConnections)), align: 'right', drop: 1 },
   { ...reported('ANONYMOUS', (report) => String(report.anonymousConnections)), align: 'right' },
   reported('PLAIN PEERS', ({ plainPeers }) => someOf(plainPeers) || 'none'),
@@ -186,7 +201,7 @@ function routerColumns(authorities: readonly AuthorityUse[]): readonly Column<Ro
     authorities.find(({ fingerprint }) => fingerprint === authority)?.name ?? UNKNOWN;
   return [
     { title: 'ROUTER', cell: ({ name }) => name },
-    { title: 'CERTIFICATE', cell: ({ expiresAtMs }) => `until ${dayOf(expiresAtMs)}` },
+    { title: 'CERTIFICATE', cell: (router) => `until ${endOf(router)}` },
     { title: 'WORKERS', cell: ({ workers }) => String(workers), align: 'right' },
     { title: 'AUTHORITY', cell: issuer, drop: 1 },
   ];
@@ -194,7 +209,7 @@ function routerColumns(authorities: readonly AuthorityUse[]): readonly Column<Ro
 
 const AUTHORITY_COLUMNS: readonly Column<AuthorityUse>[] = [
   { title: 'AUTHORITY', cell: ({ name }) => name },
-  { title: 'EXPIRES', cell: ({ expiresAtMs }) => dayOf(expiresAtMs), drop: 1 },
+  { title: 'EXPIRES', cell: endOf, drop: 1 },
   { title: 'TRUSTED BY', cell: ({ trustedBy }) => countOf(trustedBy.length, 'node') },
   { title: 'NODES', cell: ({ nodes }) => String(nodes.length), align: 'right' },
   { title: 'CONNECTIONS', cell: ({ connections }) => String(connections), align: 'right' },

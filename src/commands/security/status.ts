@@ -1,7 +1,11 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { statusFacts } from '../../cli/output/results.js';
 import { renderSecurity } from '../../cli/security/render-security.js';
-import { SECURITY_ALERTS, securitySummary } from '../../core/security/security-summary.js';
+import {
+  certificateFaults,
+  SECURITY_ALERTS,
+  securitySummary,
+} from '../../core/security/security-summary.js';
 
 /** Shows the security stage, the certificates and the remaining anonymous clients. */
 export default class SecurityStatus extends ClientCommand {
@@ -22,11 +26,13 @@ export default class SecurityStatus extends ClientCommand {
       ...status,
       alerts: status.alerts.filter(({ code }) => SECURITY_ALERTS.includes(code)),
     };
+    const faults = certificateFaults(view.nodes);
     const nodes = view.nodes.map(({ name, state, report, error }) => ({
       name,
       state,
       error,
       ...report?.security,
+      certificateFault: faults.get(name),
     }));
     await this.print({
       ...statusFacts(view),

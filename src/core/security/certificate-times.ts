@@ -24,3 +24,52 @@ export function revokedUpTo(clusterMs: number, callerMs = 0): number {
     `this machine's clock is ${formatDuration(callerMs - clusterMs)} ahead of the cluster's, so a revocation would miss its newest certificates: correct the wrong clock and try again`,
   );
 }
+
+/** When a certificate is valid. Releases before 0.4.0 do not report the start. */
+export interface Validity {
+  readonly validFromMs?: number | undefined;
+  readonly expiresAtMs: number;
+}
+
+const DAY_MS = 86_400_000;
+/** Replacing an authority involves every client, so it needs more notice. */
+const NOTICE_MS = { certificate: 30 * DAY_MS, authority: 180 * DAY_MS, urgent: 7 * DAY_MS };
+/** Automatic renewal usually begins with a third of the lifetime left, and must raise no alert. */
+const NOTICE_SHARE = { first: 1 / 4, urgent: 1 / 10 };
+
+/** Says how urgent a renewal is, if it is due. A short lifetime gets a short notice. */
+export function expirySeverity(
+  { validFromMs = -Infinity, expiresAtMs }: Validity,
+  kind: 'certificate' | 'authority',
+  atMs: number,
+): 'warn' | 'bad' | undefined {
+  const spanMs = expiresAtMs - validFromMs;
+  const lifetimeMs = spanMs > BACKDATE_MS ? spanMs - BACKDATE_MS : spanMs;
+  const leftMs = expiresAtMs - atMs;
+  if (leftMs <= Math.min(NOTICE_MS.urgent, lifetimeMs * NOTICE_SHARE.urgent)) return 'bad';
+  return leftMs <= Math.min(NOTICE_MS[kind], lifetimeMs * NOTICE_SHARE.first) ? 'warn' : undefined;
+}
+
+/** Why nobody accepts a certificate, worded to follow "the certificate of NAME". */
+export const CERTIFICATE_FAULTS = {
+  revoked: 'was revoked: issue and install a new one',
+  expired: 'has expired: issue and install a new one',
+  'not yet valid': 'is not valid yet: set the clock',
+  'authority expired': 'is from an authority that has expired: rotate the authority',
+  'authority not yet valid': 'is from an authority that is not valid yet: set the clock',
+};
+
+export type CertificateFault = keyof typeof CERTIFICATE_FAULTS;
+
+/** Checks a certificate and its issuers. An expired issuer comes first, as it allows no renewal. */
+export function timeFault(
+  [own, ...issuers]: readonly Validity[],
+  atMs: number,
+): CertificateFault | undefined {
+  const isEarly = ({ validFromMs = 0 }: Validity): boolean => validFromMs > atMs;
+  if (own === undefined) return undefined;
+  if (issuers.some(({ expiresAtMs }) => expiresAtMs <= atMs)) return 'authority expired';
+  if (own.expiresAtMs <= atMs) return 'expired';
+  if (isEarly(own)) return 'not yet valid';
+  return issuers.some(isEarly) ? 'authority not yet valid' : undefined;
+}

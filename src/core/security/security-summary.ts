@@ -13,6 +13,7 @@ import type {
 export const SECURITY_ALERTS: readonly string[] = [
   'KV_OPEN_ACCESS',
   'KV_CERT_EXPIRING',
+  'KV_CERT_INVALID',
   'KV_CERT_NOT_LOADED',
   'KV_CERT_UNTRUSTED',
   'KV_USER_RECOVERED',
@@ -32,6 +33,25 @@ export function securityReports(nodes: readonly NodeView[]): NamedSecurity[] {
   return nodes.flatMap(({ name, report }) =>
     report?.security === undefined ? [] : [{ name, ...report.security }],
   );
+}
+
+/** The causes of a failed link that are a fault of the peer's certificate. */
+const LINK_FAULTS: readonly string[] = ['revoked', 'expired', 'not-yet-valid', 'authority-expired'];
+
+/** Returns the known fault of each node's certificate by its name, even if the node is down. */
+export function certificateFaults(nodes: readonly NodeView[]): ReadonlyMap<string, string> {
+  const revoked = new Set(nodes.flatMap(({ report }) => report?.security?.revokedPeers ?? []));
+  const faults = new Map<string, string>();
+  for (const { name, report, link, viewing } of nodes) {
+    const own = report?.security?.certificateFault;
+    const isRevoked = viewing
+      ? nodes.some((peer) => peer.link?.cause === 'own-revoked')
+      : report === undefined && revoked.has(name);
+    if (own !== undefined || isRevoked) faults.set(name, own ?? 'revoked');
+    else if (link !== undefined && LINK_FAULTS.includes(link.cause))
+      faults.set(name, link.cause.replaceAll('-', ' '));
+  }
+  return faults;
 }
 
 /** The security of a cluster, as far as its nodes responded. */

@@ -1,11 +1,11 @@
+import type { Validity } from './certificate-times.js';
 import type { SecurityStage } from './security-state.js';
 
 /** A certificate authority that a node trusts. */
-export interface AuthorityReport {
+export interface AuthorityReport extends Validity {
   readonly name: string;
   /** SHA-256, as OpenSSL prints it. */
   readonly fingerprint: string;
-  readonly expiresAtMs: number;
   /** Inbound connections with a certificate from this authority. */
   readonly connections: number;
 }
@@ -18,11 +18,10 @@ export interface AnonymousClient {
 }
 
 /** The routers with one certificate that have just had their logins rechecked by a node. */
-export interface RouterCertificate {
+export interface RouterCertificate extends Validity {
   readonly name: string;
   /** The fingerprint of its authority. */
   readonly authority: string;
-  readonly expiresAtMs: number;
   readonly workers: number;
 }
 
@@ -30,7 +29,7 @@ export interface RouterCertificate {
 export interface TlsReport {
   readonly directory: string;
   /** Undefined if the node has no certificate. `authority` is a fingerprint. */
-  readonly certificate?: { readonly authority: string; readonly expiresAtMs: number } | undefined;
+  readonly certificate?: (Validity & { readonly authority: string }) | undefined;
   readonly authorities: readonly AuthorityReport[];
   /** Why the files in `directory` were not loaded; otherwise empty. */
   readonly loadError: string;
@@ -50,6 +49,10 @@ export interface TlsReport {
 export interface SecurityReport extends TlsReport {
   /** The stage that this node has applied. */
   readonly stage: string;
+  /** A `CertificateFault` of its own certificate. Later releases may add faults. */
+  readonly certificateFault?: string | undefined;
+  /** The members whose newest certificate that this node has seen is revoked. */
+  readonly revokedPeers: readonly string[];
 }
 
 /** A request to change the stage. */

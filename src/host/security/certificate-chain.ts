@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate } from 'node:tls';
+import type { Validity } from '../../core/security/certificate-times.js';
 
 const LONGEST_CHAIN = 8;
 const BEGIN = '-----BEGIN CERTIFICATE-----';
@@ -7,6 +8,10 @@ const BEGIN = '-----BEGIN CERTIFICATE-----';
 /** Whether a certificate can sign others. A root of X.509 version 1 has no extension to say so. */
 export function isAuthority(certificate: X509Certificate): boolean {
   return certificate.ca || certificate.checkIssued(certificate);
+}
+
+export function validityOf({ validFrom, validTo }: X509Certificate): Validity {
+  return { validFromMs: Date.parse(validFrom), expiresAtMs: Date.parse(validTo) };
 }
 
 /** Returns a certificate and then its issuers, as far as they are known. */

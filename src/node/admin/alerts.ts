@@ -25,7 +25,7 @@ import { backupAlerts } from '../backup/schedule-status.js';
 import { hotKeyAlerts } from '../hot/hot-key-alerts.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
-import { securityAlerts } from '../security/security-alerts.js';
+import { invalidCertificateAlerts, securityAlerts } from '../security/security-alerts.js';
 import { recoveredUserAlerts } from '../security/user-admin.js';
 import { agreement, type ViewContext } from './context.js';
 import { diskAlerts } from './disk-alerts.js';
@@ -52,6 +52,7 @@ export function* alertsOf(
     ...backupAlerts(context.view.metadata, context.atMs),
     ...restoreAlerts(context.view.metadata),
     ...recoveredUserAlerts(context),
+    ...invalidCertificateAlerts(nodes),
     ...securityAlerts(context.view.metadata.clusterName, securityReports(nodes), context.atMs),
   ];
   return [

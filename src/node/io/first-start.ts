@@ -3,11 +3,13 @@ import type { HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';
 import {
-  querySeeds,
   clusterIn,
+  failuresIn,
+  isRevocation,
+  querySeeds,
   type FoundCluster,
-  type SeedResponse,
   type SeedEnv,
+  type SeedResponse,
 } from './seeds.js';
 
 /** On first start, a node may have to wait for machines that are still being provisioned. */
@@ -40,7 +42,8 @@ export function foundersOf(join: readonly HostPort[]): readonly string[] {
  * At most one cluster is created. Only the first founder creates it, and only after every other
  * founder reports that it has no cluster and is waiting with the same list. A node that lost its
  * data directory therefore finds or waits for its old cluster, and never creates a second one.
- * @throws KvError KV_CLUSTER_MISMATCH if the other nodes belong to different clusters
+ * @throws KvError KV_CLUSTER_MISMATCH if the other nodes belong to different clusters; KV_FORBIDDEN
+ * if the certificate of this node is revoked
  */
 export function firstStep(
   { own, founders }: FirstStart,
@@ -48,6 +51,8 @@ export function firstStep(
 ): FirstStep {
   const cluster = clusterIn(responses);
   if (cluster !== undefined) return { kind: 'join', cluster };
+  const revocation = failuresIn(responses).find(isRevocation);
+  if (revocation !== undefined) throw revocation;
   const missing = responses.flatMap(({ address, ...reply }) => {
     const error = 'error' in reply ? reply.error : undefined;
     const waiting = error === undefined ? undefined : waitingFounders(error);

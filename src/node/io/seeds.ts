@@ -16,6 +16,8 @@ export interface FoundCluster {
   readonly clusterId: string;
   /** Peer addresses of its live members, starting with the node that replied. */
   readonly seeds: readonly PeerAddress[];
+  /** Why there are no seeds, if a certificate is the reason. */
+  readonly refusal?: KvError | undefined;
 }
 
 /** The reply from one --join address: a cluster view or an error. */
@@ -65,11 +67,11 @@ export async function findCluster(join: readonly HostPort[], env: SeedEnv): Prom
     const responses = await querySeeds(join, env);
     const found = clusterIn(responses);
     if (found !== undefined) return found;
-    const failures = responses.flatMap((reply) => ('error' in reply ? [reply.error] : []));
+    const failures = failuresIn(responses);
     const delayMs = backoff.nextMs();
-    const isPermanent = failures.every(
-      (error) => !error.row.retryable || error instanceof HandshakeError,
-    );
+    const isPermanent =
+      failures.some(isRevocation) ||
+      failures.every((error) => !error.row.retryable || error instanceof HandshakeError);
     if (isPermanent || clock.monotonicMs() + delayMs > deadlineMs) throw noSeed(join, failures);
     log.info('no --join address has responded yet', { addresses: join.map(formatAddress) });
     await new Promise<void>((resolve) => {
@@ -96,12 +98,16 @@ export async function checkJoin(
   if (foreign !== undefined && foreignNodes.length === join.length) return foundIn(foreign);
   for (const reply of responses)
     if (!('view' in reply))
-      env.log.info(`${reply.address} in --join is not responding yet: ${reply.error.message}`);
+      env.log.info(
+        `${reply.address} in --join ${isRefusal(reply.error) ? 'cannot be used' : 'is not responding yet'}: ${reply.error.message}`,
+      );
     else if (reply.view.clusterId !== clusterId)
       env.log.warn(
         `${reply.address} in --join belongs to another cluster, ${reply.view.clusterId}; this node belongs to ${clusterId}`,
       );
-  return own === undefined ? { clusterId, seeds: [] } : foundIn(own);
+  if (own !== undefined) return foundIn(own);
+  const refusals = failuresIn(responses).filter(isRefusal);
+  return { clusterId, seeds: [], refusal: refusals[0] && noSeed(join, refusals) };
 }
 
 /**
@@ -154,8 +160,22 @@ function needsCertificate(address: string): KvError {
   );
 }
 
+/** One node proves a revocation, because it has applied the entry. */
+export function isRevocation({ code, message }: KvError): boolean {
+  return code === 'KV_FORBIDDEN' && message.includes(' is revoked');
+}
+
+export function failuresIn(responses: readonly SeedResponse[]): readonly KvError[] {
+  return responses.flatMap((reply) => ('error' in reply ? [reply.error] : []));
+}
+
+function isRefusal(error: KvError): boolean {
+  return error instanceof HandshakeError || error.code === 'KV_FORBIDDEN';
+}
+
 function noSeed(join: readonly HostPort[], failures: readonly KvError[]): KvError {
-  const [first] = failures;
+  // A node that refuses this one says more than one that is away.
+  const first = failures.find(isRefusal) ?? failures[0];
   const addresses = join.map(formatAddress).join(', ');
   const reasons = failures.map((error) => error.message).join('; ');
   return new KvError(

@@ -446,7 +446,7 @@ async function intentOf(
 
 function warnOfOpenPorts(node: KvNode, tls: PortSecurity, log: PinoLogger): void {
   const metadata = node.metadata.current()?.metadata;
-  const report = { stage: stageOf(metadata), ...tls.report() };
+  const report = { stage: stageOf(metadata), revokedPeers: [], ...tls.report() };
   const notice = openNotice(metadata?.clusterName ?? '', [report]);
   if (notice !== undefined) log.warn(`${notice.message}; ${stepsText(notice)}`);
 }

@@ -43,6 +43,6 @@ export function revokedText(name: string): string {
   return `the certificate of ${name} was revoked: issue and install a new one`;
 }
 
-function forbidden(message: string): KvError {
+export function forbidden(message: string): KvError {
   return new KvError('KV_FORBIDDEN', message, { hints: ['kv help cert node'] });
 }

@@ -1,9 +1,10 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import type { CertificateFault } from '../../core/security/certificate-times.js';
 import { stageOf, type SecurityStage } from '../../core/security/security-state.js';
 import type { SecurityReport } from '../../core/security/security-views.js';
 import type { NodeEnv } from '../../env/env.js';
-import type { NodeTls } from '../../env/tls.js';
+import type { NodeCertificate, NodeTls, PeerRules } from '../../env/tls.js';
 import type { Transport } from '../../env/transport.js';
 import type { EventSink } from '../services.js';
 import { peerRules } from './peer-rules.js';
@@ -17,17 +18,23 @@ export interface PeerSecurityParts {
   readonly isMember: boolean;
 }
 
+const MAX_LISTED = 32;
+
 /** Makes a node's peer connections follow the stage and the revocations in the metadata log. */
 export class PeerSecurity {
   /** The transport for all of the node's services. */
   readonly transport: Transport;
   readonly #parts: PeerSecurityParts;
   readonly #links = new Set<SwitchingLink>();
+  /** The newest certificate that each peer has shown, which explains its absence once it is revoked. */
+  readonly #seen = new Map<string, NodeCertificate>();
+  readonly #rules: PeerRules;
   #isMember: boolean;
 
   constructor(parts: PeerSecurityParts) {
     const { tls, transport } = parts.env;
     this.#parts = parts;
+    this.#rules = peerRules(parts.metadata, () => this.#stage());
     this.#isMember = parts.isMember;
     this.transport = tls === undefined ? transport : this.#switching(tls);
   }
@@ -35,12 +42,41 @@ export class PeerSecurity {
   /** Call when the node has entered its cluster, and after each later entry of the log. */
   applied(): void {
     this.#isMember = true;
+    const names = new Set(this.#seen.size === 0 ? [] : this.#memberNames());
+    for (const name of this.#seen.keys()) if (!names.has(name)) this.#seen.delete(name);
     this.#follow();
   }
 
   report(): SecurityReport | undefined {
     const { tls } = this.#parts.env;
-    return tls && { stage: this.#stage(), ...tls.report() };
+    if (tls === undefined) return undefined;
+    const revokedPeers = [...this.#seen.values()]
+      .filter((one) => this.#isRevoked(one))
+      .slice(0, MAX_LISTED)
+      .map(({ name }) => name);
+    return { stage: this.#stage(), certificateFault: this.#fault(), revokedPeers, ...tls.report() };
+  }
+
+  /** The fault of this node's certificate, if its peers or all its clients depend on that. */
+  blockingFault(): CertificateFault | undefined {
+    const [stage, fault] = [this.#stage(), this.#fault()];
+    if (fault === undefined || stage === 'off') return undefined;
+    return stage === 'required' || this.#memberNames().length > 1 ? fault : undefined;
+  }
+
+  #fault(): CertificateFault | undefined {
+    const own = this.#parts.env.tls?.own();
+    return own && (this.#isRevoked(own) ? 'revoked' : own.fault);
+  }
+
+  /** A removal also revokes, but is reported as a removal. */
+  #isRevoked(certificate: NodeCertificate): boolean {
+    return !this.#rules.allows(certificate) && this.#memberNames().includes(certificate.name);
+  }
+
+  #memberNames(): readonly string[] {
+    const members = this.#parts.metadata()?.members ?? [];
+    return members.filter(({ state }) => state !== 'removed').map(({ name }) => name);
   }
 
   #stage(): SecurityStage {
@@ -79,7 +115,7 @@ export class PeerSecurity {
   }
 
   #attach(tls: NodeTls): void {
-    const { events, metadata } = this.#parts;
+    const { events } = this.#parts;
     if (this.#stage() !== 'off' && tls.generation() === 0)
       throw new KvError(
         'KV_CONFIG_INVALID',
@@ -87,7 +123,17 @@ export class PeerSecurity {
         { hints: ['kv help cert node'] },
       );
     tls.attach({
-      rules: peerRules(metadata, () => this.#stage()),
+      rules: {
+        ...this.#rules,
+        refuse: (sender, shown) => {
+          if (
+            shown !== undefined &&
+            shown.issuedMs > (this.#seen.get(shown.name)?.issuedMs ?? -Infinity)
+          )
+            this.#seen.set(shown.name, shown);
+          return this.#rules.refuse(sender, shown);
+        },
+      },
       emit: (event) => events.emit(event),
       filesRead: () => this.#follow(),
     });

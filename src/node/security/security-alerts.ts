@@ -1,5 +1,7 @@
+import { CERTIFICATE_FAULTS, expirySeverity } from '../../core/security/certificate-times.js';
 import {
   authorityUses,
+  certificateFaults,
   mergeRouters,
   openNotice,
   someOf,
@@ -7,15 +9,11 @@ import {
   type NamedSecurity,
 } from '../../core/security/security-summary.js';
 import type { RouterCertificate } from '../../core/security/security-views.js';
+import type { NodeView } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 
-const DAY_MS = 86_400_000;
-const CERTIFICATE_NOTICE_MS = 30 * DAY_MS;
-/** Replacing an authority involves every client, so it needs more notice. */
-const AUTHORITY_NOTICE_MS = 180 * DAY_MS;
-const URGENT_MS = 7 * DAY_MS;
 const hints = ['kv security status'];
 
 /** Alerts on open ports, and on certificates that expire soon or cannot be used. */
@@ -43,33 +41,49 @@ function nodeAlerts({ name, certificate, loadError }: NamedSecurity, atMs: numbe
     const message = `${what}: ${loadError}`;
     alerts.push({ severity: 'warn', code: 'KV_CERT_NOT_LOADED', node: name, message, hints });
   }
-  const leftMs = (certificate?.expiresAtMs ?? Infinity) - atMs;
-  if (leftMs <= CERTIFICATE_NOTICE_MS) {
-    const message = `has a certificate that ${expiryText(leftMs)}: renew it`;
-    alerts.push(expiring(name, message, leftMs));
+  const severity = certificate && expirySeverity(certificate, 'certificate', atMs);
+  if (certificate !== undefined && severity !== undefined) {
+    const message = `has a certificate that ${expiryText(certificate.expiresAtMs - atMs)}: renew it`;
+    alerts.push(expiring(name, message, severity));
   }
   return alerts;
 }
 
-function routerAlerts({ name, expiresAtMs }: RouterCertificate, atMs: number): AlertView[] {
-  const leftMs = expiresAtMs - atMs;
-  if (leftMs > CERTIFICATE_NOTICE_MS) return [];
-  const message = `the certificate of router ${name} ${expiryText(leftMs)}: renew it`;
+/** Alerts on node certificates that are revoked or not yet valid. Expiry has its own alert. */
+export function invalidCertificateAlerts(nodes: readonly NodeView[]): AlertView[] {
+  const texts: Readonly<Record<string, string>> = CERTIFICATE_FAULTS;
+  return [...certificateFaults(nodes)]
+    .filter(([, fault]) => !fault.endsWith('expired'))
+    .map(([node, fault]) => ({
+      severity: 'bad',
+      code: 'KV_CERT_INVALID',
+      node,
+      message: `has a certificate that ${texts[fault] ?? `is not valid: ${fault}`}`,
+      hints: fault === 'revoked' ? [`kv cert node ${node}`] : hints,
+    }));
+}
+
+function routerAlerts({ name, ...validity }: RouterCertificate, atMs: number): AlertView[] {
+  const severity = expirySeverity(validity, 'certificate', atMs);
+  if (severity === undefined) return [];
+  const message = `the certificate of router ${name} ${expiryText(validity.expiresAtMs - atMs)}: renew it`;
   return [
-    { ...expiring(undefined, message, leftMs), hints: [`kv cert router ${shellQuote(name)}`] },
+    { ...expiring(undefined, message, severity), hints: [`kv cert router ${shellQuote(name)}`] },
   ];
 }
 
 function authorityAlerts(
-  { name, expiresAtMs, nodes, trustedBy }: AuthorityUse,
+  { name, nodes, trustedBy, connections, ...validity }: AuthorityUse,
   reports: readonly NamedSecurity[],
   atMs: number,
 ): AlertView[] {
   const alerts: AlertView[] = [];
-  const leftMs = expiresAtMs - atMs;
-  if (leftMs <= AUTHORITY_NOTICE_MS) {
-    const message = `the authority ${name} ${expiryText(leftMs)}: rotate it`;
-    alerts.push(expiring(undefined, message, leftMs));
+  const severity = expirySeverity(validity, 'authority', atMs);
+  if (severity !== undefined) {
+    const isUsed = nodes.length + connections > 0;
+    const next = isUsed ? 'rotate it' : 'nothing connected uses it, so remove it from ca.crt';
+    const message = `the authority ${name} ${expiryText(validity.expiresAtMs - atMs)}: ${next}`;
+    alerts.push(expiring(undefined, message, isUsed ? severity : 'warn'));
   }
   const trusting = new Set(trustedBy);
   const lacking = reports
@@ -82,8 +96,11 @@ function authorityAlerts(
   return alerts;
 }
 
-function expiring(node: string | undefined, message: string, leftMs: number): AlertView {
-  const severity = leftMs <= URGENT_MS ? 'bad' : 'warn';
+function expiring(
+  node: string | undefined,
+  message: string,
+  severity: AlertView['severity'],
+): AlertView {
   const hint = node === undefined ? 'kv help cert rotate' : `kv cert node ${node}`;
   return { severity, code: 'KV_CERT_EXPIRING', node, message, hints: [hint] };
 }

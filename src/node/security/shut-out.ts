@@ -1,10 +1,16 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import {
+  CERTIFICATE_FAULTS,
+  type CertificateFault,
+} from '../../core/security/certificate-times.js';
 import { faultOf, remedyText } from '../../core/views/link-failures.js';
 import type { NodeTls } from '../../env/tls.js';
 import type { LivenessService } from '../services.js';
 
 export interface ShutOutParts {
   readonly tls: Pick<NodeTls, 'generation'> | undefined;
+  /** What the node knows without its peers. They prove nothing if their certificates fail too. */
+  readonly fault: () => CertificateFault | undefined;
   readonly liveness: Pick<LivenessService, 'stateOf' | 'linkFailure'>;
 }
 
@@ -20,6 +26,11 @@ export class ShutOut {
     this.#parts = parts;
   }
 
+  /** Whether the last `reason` was a revocation. */
+  isRevoked(): boolean {
+    return this.#revoked !== undefined || this.#parts.fault() === 'revoked';
+  }
+
   /**
    * Returns why the node is shut out, if it is. One peer proves a revocation, because it has
    * applied the entry. For any other cause, no link may work.
@@ -27,6 +38,8 @@ export class ShutOut {
   reason(peers: readonly NodeId[]): string | undefined {
     const { tls, liveness } = this.#parts;
     if (tls === undefined) return undefined;
+    const fault = this.#parts.fault();
+    if (fault !== undefined) return `the certificate of this node ${CERTIFICATE_FAULTS[fault]}`;
     const generation = tls.generation();
     const failures = peers.map((nodeId) => liveness.linkFailure(nodeId));
     const revoked = failures.find((failure) => failure?.cause === 'own-revoked');

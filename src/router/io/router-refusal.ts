@@ -34,6 +34,6 @@ export function routerRefusal(error: KvError, node = 'a node'): KvError | undefi
   return code === 'KV_PLAN_REFUSED' ? error : undefined;
 }
 
-function refusal(message: string): KvError {
+export function refusal(message: string): KvError {
   return new KvError('KV_FORBIDDEN', message, { hints: ['kv help cert router'] });
 }

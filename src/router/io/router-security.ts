@@ -3,6 +3,7 @@ import { GrpcClientTransport } from '../../client/grpc/grpc-client-transport.js'
 import type { SystemEnv } from '../../client/grpc/system-env.js';
 import type { ClientConnection, ClientTransport } from '../../client/transport.js';
 import type { KvError } from '../../core/errors.js';
+import { CERTIFICATE_FAULTS } from '../../core/security/certificate-times.js';
 import { mergeClients } from '../../core/security/security-summary.js';
 import type { AnonymousClient } from '../../core/security/security-views.js';
 import type { Clock, Timer } from '../../env/clock.js';
@@ -16,7 +17,7 @@ import { Refusals } from '../../node/security/io/tls-refusals.js';
 import { toHex } from '../../stdx/bytes.js';
 import { ClientRights } from './client-rights.js';
 import { RouterAuthenticator } from './router-authenticator.js';
-import { routerRefusal } from './router-refusal.js';
+import { refusal, routerRefusal } from './router-refusal.js';
 
 export interface RouterSecurityParts {
   /** Without it, the router and all its clients are anonymous and use no TLS. */
@@ -127,6 +128,7 @@ export class RouterSecurity {
   stop(): void {
     this.#rights?.stop();
     this.#reloadTimer?.cancel();
+    this.#reloadTimer = undefined;
     this.#running?.gate.admitted.stop();
     for (const [timer, connections] of this.#retiring) {
       timer.cancel();
@@ -141,6 +143,9 @@ export class RouterSecurity {
 
   /** Returns why nodes refuse the router, if they do. `failure` is that of one of its own calls. */
   problem(failure?: KvError): KvError | undefined {
+    const fault = this.#directory?.fault();
+    if (fault !== undefined)
+      return refusal(`the certificate of this router ${CERTIFICATE_FAULTS[fault]}`);
     return this.#rights?.refusal ?? (failure && routerRefusal(failure));
   }
 
@@ -171,7 +176,9 @@ export class RouterSecurity {
   #reloadLater(): void {
     if (this.#directory === undefined) return;
     this.#reloadTimer = this.#parts.clock.after(RELOAD_MS, () => {
-      this.reload();
+      this.#directory?.whenReadable(() => {
+        if (this.#reloadTimer !== undefined) this.reload();
+      });
       this.#reloadLater();
     });
   }

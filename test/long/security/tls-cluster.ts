@@ -143,6 +143,10 @@ class SimTls implements NodeTls {
     return this.#loaded.length;
   }
 
+  own(): NodeCertificate | undefined {
+    return this.#loaded.at(-1);
+  }
+
   reload(): void {
     const found = this.#cluster.installed.get(this.#name);
     if (found === undefined || found === this.#loaded.at(-1)) return;

@@ -10,7 +10,11 @@ it('a revoked node says so, is not ready, and returns with a new certificate', a
   await cluster.scheduler.advance(12_000);
 
   const own = await cluster.run(admin.status());
-  expect(own.alerts.map(({ code }) => code)).toEqual(['KV_LINK_REFUSED', 'KV_NOT_READY']);
+  expect(own.alerts.map(({ code }) => code)).toEqual([
+    'KV_LINK_REFUSED',
+    'KV_NOT_READY',
+    'KV_CERT_INVALID',
+  ]);
   expect(own.alerts[0]?.links).toMatchObject({ cause: 'own-revoked', to: ['n1', 'n2'] });
   expect(readiness.refusesClients()?.message).toMatch('revoked');
   const recover = { action: 'recover', isMinorityMeant: true } as const;
@@ -19,7 +23,11 @@ it('a revoked node says so, is not ready, and returns with a new certificate', a
   expect((await cluster.failure(revoke)).hints.join()).not.toMatch('recover');
 
   const other = await cluster.run(cluster.at('n1').node.admin.status());
-  expect(other.alerts.map(({ code }) => code)).toEqual(['KV_LINK_REFUSED', 'KV_NODE_DOWN']);
+  expect(other.alerts.map(({ code }) => code)).toEqual([
+    'KV_LINK_REFUSED',
+    'KV_NODE_DOWN',
+    'KV_CERT_INVALID',
+  ]);
   expect(other.alerts[0]?.message).toMatch('the certificate of n3 was revoked');
 
   cluster.install('n3');

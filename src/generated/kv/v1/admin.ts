@@ -532,6 +532,15 @@ export interface PinnedSpace {
 export interface SecurityReport {
   /** off, optional or required. */
   readonly stage: string;
+  /**
+   * Why nobody accepts its certificate: revoked, expired, not yet valid, authority expired or
+   * authority not yet valid. Later releases may add faults.
+   */
+  readonly certificateFault?:
+    | string
+    | undefined;
+  /** The members whose newest certificate that this node has seen is revoked. */
+  readonly revokedPeers: readonly string[];
   readonly directory: string;
   readonly certificate?: SecurityReport_Certificate | undefined;
   readonly authorities: readonly SecurityReport_Authority[];
@@ -552,6 +561,8 @@ export interface SecurityReport_Certificate {
   /** The fingerprint of its authority. */
   readonly authority: string;
   readonly expiresAtMs: number;
+  /** Absent from older nodes. */
+  readonly validFromMs?: number | undefined;
 }
 
 export interface SecurityReport_Authority {
@@ -561,6 +572,8 @@ export interface SecurityReport_Authority {
   readonly expiresAtMs: number;
   /** Inbound connections with a certificate from this authority. */
   readonly connections: number;
+  /** Absent from older nodes. */
+  readonly validFromMs?: number | undefined;
 }
 
 export interface SecurityReport_AnonymousClient {
@@ -575,6 +588,8 @@ export interface SecurityReport_RouterCertificate {
   readonly authority: string;
   readonly expiresAtMs: number;
   readonly workers: number;
+  /** Absent from older nodes. */
+  readonly validFromMs?: number | undefined;
 }
 
 /** One node's progress in a plan. */
@@ -5259,6 +5274,8 @@ export const PinnedSpace: MessageFns<PinnedSpace> = {
 function createBaseSecurityReport(): SecurityReport {
   return {
     stage: "",
+    certificateFault: undefined,
+    revokedPeers: [],
     directory: "",
     certificate: undefined,
     authorities: [],
@@ -5276,6 +5293,12 @@ export const SecurityReport: MessageFns<SecurityReport> = {
   encode(message: SecurityReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.stage !== "") {
       writer.uint32(10).string(message.stage);
+    }
+    if (message.certificateFault !== undefined) {
+      writer.uint32(162).string(message.certificateFault);
+    }
+    for (const v of message.revokedPeers) {
+      writer.uint32(170).string(v!);
     }
     if (message.directory !== "") {
       writer.uint32(18).string(message.directory);
@@ -5329,6 +5352,22 @@ export const SecurityReport: MessageFns<SecurityReport> = {
             }
 
             message.stage = reader.string();
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.certificateFault = reader.string();
+            continue;
+          }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.revokedPeers.push(reader.string());
             continue;
           }
           case 2: {
@@ -5425,7 +5464,7 @@ export const SecurityReport: MessageFns<SecurityReport> = {
 };
 
 function createBaseSecurityReport_Certificate(): SecurityReport_Certificate {
-  return { authority: "", expiresAtMs: 0 };
+  return { authority: "", expiresAtMs: 0, validFromMs: undefined };
 }
 
 export const SecurityReport_Certificate: MessageFns<SecurityReport_Certificate> = {
@@ -5435,6 +5474,9 @@ export const SecurityReport_Certificate: MessageFns<SecurityReport_Certificate> 
     }
     if (message.expiresAtMs !== 0) {
       writer.uint32(17).double(message.expiresAtMs);
+    }
+    if (message.validFromMs !== undefined) {
+      writer.uint32(25).double(message.validFromMs);
     }
     return writer;
   },
@@ -5468,6 +5510,14 @@ export const SecurityReport_Certificate: MessageFns<SecurityReport_Certificate> 
             message.expiresAtMs = reader.double();
             continue;
           }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.validFromMs = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5482,7 +5532,7 @@ export const SecurityReport_Certificate: MessageFns<SecurityReport_Certificate> 
 };
 
 function createBaseSecurityReport_Authority(): SecurityReport_Authority {
-  return { name: "", fingerprint: "", expiresAtMs: 0, connections: 0 };
+  return { name: "", fingerprint: "", expiresAtMs: 0, connections: 0, validFromMs: undefined };
 }
 
 export const SecurityReport_Authority: MessageFns<SecurityReport_Authority> = {
@@ -5498,6 +5548,9 @@ export const SecurityReport_Authority: MessageFns<SecurityReport_Authority> = {
     }
     if (message.connections !== 0) {
       writer.uint32(32).uint32(message.connections);
+    }
+    if (message.validFromMs !== undefined) {
+      writer.uint32(41).double(message.validFromMs);
     }
     return writer;
   },
@@ -5545,6 +5598,14 @@ export const SecurityReport_Authority: MessageFns<SecurityReport_Authority> = {
             }
 
             message.connections = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.validFromMs = reader.double();
             continue;
           }
         }
@@ -5629,7 +5690,7 @@ export const SecurityReport_AnonymousClient: MessageFns<SecurityReport_Anonymous
 };
 
 function createBaseSecurityReport_RouterCertificate(): SecurityReport_RouterCertificate {
-  return { name: "", authority: "", expiresAtMs: 0, workers: 0 };
+  return { name: "", authority: "", expiresAtMs: 0, workers: 0, validFromMs: undefined };
 }
 
 export const SecurityReport_RouterCertificate: MessageFns<SecurityReport_RouterCertificate> = {
@@ -5645,6 +5706,9 @@ export const SecurityReport_RouterCertificate: MessageFns<SecurityReport_RouterC
     }
     if (message.workers !== 0) {
       writer.uint32(32).uint32(message.workers);
+    }
+    if (message.validFromMs !== undefined) {
+      writer.uint32(41).double(message.validFromMs);
     }
     return writer;
   },
@@ -5692,6 +5756,14 @@ export const SecurityReport_RouterCertificate: MessageFns<SecurityReport_RouterC
             }
 
             message.workers = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.validFromMs = reader.double();
             continue;
           }
         }

@@ -39,8 +39,8 @@ export function routersOn(
     const recheck = RECHECKS.get(connection);
     if (certificate === undefined || recheck === undefined || nowMs - recheck.atMs > FORGET_MS)
       continue;
-    const { name, authority, expiresMs: expiresAtMs } = certificate;
-    routers.push({ name, authority, expiresAtMs, workers: 1 });
+    const { name, authority, issuedMs: validFromMs, expiresMs: expiresAtMs } = certificate;
+    routers.push({ name, authority, validFromMs, expiresAtMs, workers: 1 });
     anonymousClients.push(...recheck.anonymousClients);
   }
   return { routers, anonymousClients };

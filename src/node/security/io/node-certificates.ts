@@ -3,8 +3,9 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { KvError } from '../../../core/errors.js';
+import { timeFault, type Validity } from '../../../core/security/certificate-times.js';
 import type { AuthorityReport } from '../../../core/security/security-views.js';
-import { rootOf } from '../../../host/security/certificate-chain.js';
+import { pathOf, rootOf, validityOf } from '../../../host/security/certificate-chain.js';
 import {
   certificatesPem,
   keyPem,
@@ -38,6 +39,8 @@ interface PairNames {
 /** A node's certificate files, which have been checked against each other. */
 export interface NodeFiles extends ReadFiles {
   readonly own: VerifiedCertificate;
+  /** Of the certificate, and then of its issuers. */
+  readonly validities: readonly Validity[];
   readonly authorities: readonly Omit<AuthorityReport, 'connections'>[];
 }
 
@@ -105,6 +108,18 @@ export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles 
       kind,
       `${path(names.key)} is not the key of ${names.cert}: install both files of one pair`,
     );
+  // An authority can be renewed with the same key, and both certificates may be listed.
+  const isLapsed = (one: X509Certificate): number =>
+    Number(timeFault([validityOf(one)], expected.nowMs) !== undefined);
+  const issuers = [...trusted, ...chain].sort(
+    (a, b) => isLapsed(a) - isLapsed(b) || Date.parse(b.validTo) - Date.parse(a.validTo),
+  );
+  const validities = pathOf(leaf, issuers).map(validityOf);
+  if (timeFault(validities, expected.nowMs) === 'authority expired')
+    throw invalid(
+      kind,
+      `the authority of ${path(names.cert)} has expired: issue it from a new authority`,
+    );
   const holder = checkHolder(leaf, path(names.cert), expected);
   const roots = new Map(
     trusted.filter((one) => one.checkIssued(one)).map((one) => [one.fingerprint256, one]),
@@ -115,18 +130,13 @@ export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles 
       kind,
       `${path(names.cert)} is from an authority that is not in ${CA}: add that authority`,
     );
-  if (Date.parse(root.validTo) <= expected.nowMs)
-    throw invalid(
-      kind,
-      `the authority of ${path(names.cert)} has expired: issue it from a new authority`,
-    );
   checkUsable(files, expected);
-  const authorities = [...roots].map(([fingerprint, { subject, validTo }]) => ({
-    name: /^CN=(.*)$/m.exec(subject)?.[1] ?? fingerprint,
+  const authorities = [...roots].map(([fingerprint, one]) => ({
+    name: /^CN=(.*)$/m.exec(one.subject)?.[1] ?? fingerprint,
     fingerprint,
-    expiresAtMs: Date.parse(validTo),
+    ...validityOf(one),
   }));
-  return { own: { authority: root.fingerprint256, ...holder }, authorities, ...files };
+  return { own: { authority: root.fingerprint256, ...holder }, validities, authorities, ...files };
 }
 
 function checkHolder(

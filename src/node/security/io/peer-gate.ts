@@ -88,7 +88,7 @@ export class PeerGate {
       return problem;
     };
     const explainRejection = (): string =>
-      this.#parts.directory.hasExpired()
+      this.#parts.directory.fault()?.endsWith('expired')
         ? "this node's certificate has expired"
         : "the peer does not accept this node's certificate";
     return {

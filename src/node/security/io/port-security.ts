@@ -1,4 +1,5 @@
 import { isIPv4 } from 'node:net';
+import type { Validity } from '../../../core/security/certificate-times.js';
 import { mergeClients, mergeRouters } from '../../../core/security/security-summary.js';
 import type { TlsReport } from '../../../core/security/security-views.js';
 import type { Timer } from '../../../env/clock.js';
@@ -10,6 +11,7 @@ import { formatAddress } from '../../../stdx/address.js';
 import { assert } from '../../../stdx/assert.js';
 import type { EventSink } from '../../services.js';
 import { routersOn } from './connected-routers.js';
+import type { NodeFiles } from './node-certificates.js';
 import { PeerGate } from './peer-gate.js';
 import type { TlsFiles, TlsSource } from './tls-acceptor.js';
 import {
@@ -96,7 +98,8 @@ export class PortSecurity implements NodeTls {
   start(ports: Ports): void {
     this.#ports = ports;
     this.#timer = this.#env.clock.after(RELOAD_MS, () => {
-      this.reload();
+      this.closeUntrusted();
+      this.directory.whenReadable(() => this.reload());
       this.start(ports);
     });
   }
@@ -112,6 +115,11 @@ export class PortSecurity implements NodeTls {
 
   generation(): number {
     return this.directory.generation();
+  }
+
+  own(): ReturnType<NodeTls['own']> {
+    const own = this.directory.current()?.own;
+    return own && { fault: this.directory.fault(), ...own };
   }
 
   reload(): void {
@@ -145,7 +153,7 @@ export class PortSecurity implements NodeTls {
     ]);
     return {
       directory: this.directory.path,
-      certificate: files && { authority: files.own.authority, expiresAtMs: files.own.expiresMs },
+      certificate: files && { authority: files.own.authority, ...firstToExpire(files) },
       authorities: (files?.authorities ?? []).slice(0, MAX_LISTED).map((one) => ({
         ...one,
         connections: all.filter((each) => each.certificate?.authority === one.fingerprint).length,
@@ -170,6 +178,13 @@ export class PortSecurity implements NodeTls {
     assert(this.#ports !== undefined, 'the ports open before the node starts');
     return this.#ports;
   }
+}
+
+/** A certificate ends with its intermediate authorities. The root is reported separately. */
+function firstToExpire({ validities }: NodeFiles): Validity {
+  return validities
+    .slice(0, Math.max(1, validities.length - 1))
+    .reduce((first, one) => (one.expiresAtMs < first.expiresAtMs ? one : first));
 }
 
 function isLoopback(host: string): boolean {

@@ -1,6 +1,8 @@
 import { accessSync, constants } from 'node:fs';
-import { resolve } from 'node:path';
+import { readFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 import { KvError } from '../../../core/errors.js';
+import { timeFault, type CertificateFault } from '../../../core/security/certificate-times.js';
 import type { Clock } from '../../../env/clock.js';
 import type { Metrics } from '../../../env/metrics.js';
 import { errorCode } from '../../../stdx/as-error.js';
@@ -37,6 +39,7 @@ export class TlsDirectory implements TlsSource {
   #files: NodeFiles | undefined;
   #generation = 0;
   #loadError = '';
+  #isReading = false;
 
   /** @throws KvError KV_CONFIG_INVALID if the files are unusable */
   constructor(parts: TlsDirectoryParts) {
@@ -64,9 +67,20 @@ export class TlsDirectory implements TlsSource {
     return this.#removed.has(authority) || expiresMs < this.#parts.clock.wallMs();
   }
 
-  /** Whether this node's own certificate has expired since it was loaded. */
-  hasExpired(): boolean {
-    return (this.#files?.own.expiresMs ?? Infinity) < this.#parts.clock.wallMs();
+  /** Why the loaded certificate is not valid now, if it is not. */
+  fault(): CertificateFault | undefined {
+    return timeFault(this.#files?.validities ?? [], this.#parts.clock.wallMs());
+  }
+
+  /** Calls `reload` once a thread has read the directory, so that a hung disk does not block the main one. */
+  whenReadable(reload: () => void): void {
+    if (this.#isReading) return;
+    this.#isReading = true;
+    // The reload reports any error.
+    void Promise.allSettled([readFile(join(this.path, 'ca.crt'))]).then(() => {
+      this.#isReading = false;
+      reload();
+    });
   }
 
   /** Checks the loaded set again, once the cluster is known. @throws KvError KV_CONFIG_INVALID */

@@ -18,6 +18,7 @@ const OPEN: NamedSecurity = {
   ...{
     exposed: ['0.0.0.0:7400'],
     plainPeers: [],
+    revokedPeers: [],
     routers: [],
     clientConnections: 2,
     anonymousConnections: 2,
@@ -45,6 +46,34 @@ function statusWith({ name, ...security }: NamedSecurity): StatusView {
 }
 
 describe('expiry alerts', () => {
+  it.each([
+    [0, ''],
+    [17, ''],
+    [19, 'warn,warn,warn'],
+    [22, 'bad,bad,bad'],
+  ])('follow a lifetime of one day: after %i hours', (hours, expected) => {
+    const day = { validFromMs: 0, expiresAtMs: DAY_MS, authority: 'A', name: 'a' };
+    const report = {
+      ...secured(1, 1),
+      certificate: day,
+      authorities: [{ fingerprint: 'A', connections: 0, ...day }],
+      routers: [{ workers: 1, ...day }],
+    };
+    const alerts = securityAlerts('prod', [report], (hours * DAY_MS) / 24);
+    expect(alerts.map(({ severity }) => severity).join()).toBe(expected);
+  });
+
+  it('only warn of an expired authority that nothing uses', () => {
+    const report = secured(99, 999);
+    const authorities = [
+      ...report.authorities,
+      { name: 'b', fingerprint: 'B', expiresAtMs: 0, connections: 0 },
+    ];
+    expect(securityAlerts('prod', [{ ...report, authorities }], 1)).toMatchObject([
+      { severity: 'warn' },
+    ]);
+  });
+
   it.each([
     [31, 181, /^$/],
     [30, 181, /^warn has a certificate that expires in 30d/],
