@@ -131,10 +131,7 @@ tests:
       - series: 'kv_coordinator_replica_late_seconds{instance="n1", replica="n3"}'
         values: 0+60x89 stale
     promql_expr_test:
-      - expr: *firing
-        eval_time: 4m
-        exp_samples:
-          - { labels: '{alertname="KvCertificateExpiring", code="KV_CERT_EXPIRING"}', value: 1 }
+      - { expr: *firing, eval_time: 4m }
       - expr: *firing
         eval_time: 89m
         exp_samples:
@@ -385,7 +382,10 @@ tests:
       - series: 'kv_alerts{instance="n1", code="KV_NODE_DRAINED", severity="warn"}'
         values: 1x89 stale
     promql_expr_test:
-      - { expr: *firing, eval_time: 4m }
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="KvCertificateExpiring", code="KV_CERT_EXPIRING"}', value: 1 }
       - expr: *firing
         eval_time: 89m
         exp_samples:
