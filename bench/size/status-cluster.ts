@@ -63,7 +63,14 @@ const AUTHORITY = {
   connections: 900,
 };
 const SECURITY: NodeReport['security'] = {
-  ...{ stage: 'required', directory: '/etc/kv/tls', loadError: '', exposed: [], plainPeers: [], revokedPeers: [] },
+  ...{
+    stage: 'required',
+    directory: '/etc/kv/tls',
+    loadError: '',
+    exposed: [],
+    plainPeers: [],
+    revokedPeers: [],
+  },
   ...{ clientConnections: 40, anonymousConnections: 0, anonymousClients: [], routers: [] },
   certificate: { authority: AUTHORITY.fingerprint, expiresAtMs: 4e12 },
   authorities: [AUTHORITY],

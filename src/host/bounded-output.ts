@@ -111,6 +111,8 @@ function bound(stream: StandardStream): BoundedOutput {
   if (!outputs.has(file))
     process.once('exit', () => output.finish(isFile ? EXIT_MS.file : EXIT_MS.stream));
   outputs.set(file, output);
+  // A supervisor that runs in this process, such as pm2, collects these writes itself.
+  if (Object.hasOwn(stream, 'write')) return output;
   stream.write = (chunk: string | Uint8Array, ...rest: unknown[]): boolean => {
     output.write(chunk);
     const done = rest.at(-1);

@@ -68,6 +68,9 @@ export function wireCluster(resources: NodeResources): ClusterServices {
     const hasFailed = readiness.failure() !== undefined || readiness.isStalled();
     if (hasFailed !== membership.hasFailed(nodeId))
       membership.setFact(FACT.disk, hasFailed ? FAILED : 'ok');
+    // A stall also stops the metadata log, but only while it lasts.
+    if (readiness.failure() === undefined && hasFailed !== membership.hasFailedLog(nodeId))
+      membership.setFact(FACT.log, hasFailed ? FAILED : 'ok');
   });
   // The store is a separate database. If only the store fails, the node still applies committed
   // entries.

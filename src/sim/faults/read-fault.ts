@@ -32,10 +32,10 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['drift', readDrift],
   ['slow-disk', readSlowDisk],
   ['fail-disk', readFailDisk],
+  ['hang-disk', timedOnNodes('disk-hang')],
   ['fill-disk', timedOnNodes('disk-full')],
   ['lose-store', timedOnNodes('lose-store')],
   ['rot-tail', timedOnNodes('rot-tail')],
-  ['hang-disk', timedOnNodes('disk-hang')],
   [
     'rot',
     (line, counts) => readMachines(line, counts, 'node').map((node) => ({ kind: 'rot', node })),
@@ -172,7 +172,9 @@ function readRollback(line: ScenarioLine, counts: MachineCounts): readonly Fault
   return images.map(({ node, ageMs }) => ({ kind: 'rollback', node, ageMs, forMs }));
 }
 
-function timedOnNodes(kind: 'disk-full' | 'disk-hang' | 'lose-store' | 'rot-tail' | 'clone'): Reader {
+function timedOnNodes(
+  kind: 'disk-full' | 'disk-hang' | 'lose-store' | 'rot-tail' | 'clone',
+): Reader {
   return (line, counts) => {
     const nodes = readMachines(line, counts, 'node');
     const forMs = line.lasting();

@@ -20,6 +20,9 @@ describe('a stalled disk', () => {
       const cluster = await BootedCluster.of(3, 41);
       const { client } = cluster.client('c1');
       await cluster.run(client.put(KEY, KEY, { level: 'all' }));
+      await cluster.until(
+        () => cluster.at('n2').node.metadata.current()?.metadata.voters.length === 3,
+      );
       cluster.machine('n2').disk.lacks = lacks;
       hang(cluster, 65_000);
       if (!isIdle) await cluster.run(client.put(KEY, KEY));

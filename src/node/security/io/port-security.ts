@@ -98,7 +98,8 @@ export class PortSecurity implements NodeTls {
   start(ports: Ports): void {
     this.#ports = ports;
     this.#timer = this.#env.clock.after(RELOAD_MS, () => {
-      this.closeUntrusted();
+      // Lapsed connections close even while the files cannot be read.
+      this.#owner?.filesRead();
       this.directory.whenReadable(() => this.reload());
       this.start(ports);
     });

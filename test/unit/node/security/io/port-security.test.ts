@@ -1,7 +1,7 @@
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { eachTurn } from '../../../../../src/host/turn.js';
 import { metricsGuard } from '../../../../../src/node/io/http/metrics-access.js';
 import { PortSecurity, type Ports } from '../../../../../src/node/security/io/port-security.js';
@@ -76,11 +76,14 @@ describe("a node's certificate files", async () => {
     const { tls, path, scheduler, log, metrics } = setUp(undefined);
     tls.start(ports());
     chmodSync(join(writeTlsDir(path, n1), 'node.key'), 0o644);
-    await scheduler.advance(25_000);
+    const until = (isDone: () => boolean): Promise<boolean> =>
+      vi.waitUntil(() => scheduler.advance(10_000).then(isDone), 10_000);
+    await until(() => log.lines.length > 0);
+    tls.reload();
     expect(log.lines.map(({ message }) => message)).toEqual([expect.stringContaining('chmod 600')]);
 
     chmodSync(join(path, 'node.key'), 0o600);
-    await scheduler.advance(20_000);
+    await until(() => tls.generation() > 0);
 
     expect([tls.generation(), tls.report().loadError]).toEqual([1, '']);
     expect(metrics.value('kv_tls_expiry_timestamp_seconds', { certificate: 'node' }) * 1000).toBe(
