@@ -73,7 +73,7 @@ export class BoundedOutput {
   #next(): Uint8Array | undefined {
     const length = this.#lines.size;
     if (!this.#joinsLines || length <= 1) return this.#lines.shift();
-    return Buffer.concat(Array.from({ length }, () => this.#lines.shift()!));
+    return Buffer.concat(Array.from({ length }, () => this.#lines.shift() ?? new Uint8Array()));
   }
 
   #reportGap(): void {

@@ -98,9 +98,7 @@ const CLIENT_DRAIN_MS = 10_000;
 export async function startNode(given: NodeConfig, context: StartContext): Promise<RunningNode> {
   const sized = await sizeNode(given);
   const config = { ...given, ...sized.sizes };
-  const metrics = new PrometheusMetrics();
-  collectDefaultMetrics({ register: metrics.registry });
-  reportDroppedLines(metrics);
+  const metrics = processMetrics();
   const { log } = context;
   const facts = new NodeProcessFacts(context.release);
   const fatal = new Deferred<KvError>();
@@ -157,16 +155,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   try {
     logSizes(given, sized, log);
     const finder = new PeerFinder({ env: seedEnv(base, listeners.tls), node, join: config.join });
-    const running = serve({
-      config,
-      log,
-      listeners,
-      node,
-      failed: fatal.promise,
-      finder,
-      ballast,
-      disk,
-    });
+    const running = serve({ config, log, listeners, node, fatal, finder, ballast, disk });
     finder.start();
     return running;
   } catch (error) {
@@ -174,6 +163,13 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
     await closeListeners(listeners);
     throw error;
   }
+}
+
+function processMetrics(): PrometheusMetrics {
+  const metrics = new PrometheusMetrics();
+  collectDefaultMetrics({ register: metrics.registry });
+  reportDroppedLines(metrics);
+  return metrics;
 }
 
 /** Call it once the node runs, because a start that is refused prints only its error. */
@@ -198,12 +194,12 @@ function serve(parts: {
   readonly log: PinoLogger;
   readonly listeners: Listeners;
   readonly node: KvNode;
-  readonly failed: Promise<KvError>;
+  readonly fatal: Deferred<KvError>;
   readonly finder: PeerFinder;
   readonly ballast: Ballast;
   readonly disk: LogDisk;
 }): RunningNode {
-  const { config, log, listeners, node, failed, finder, ballast } = parts;
+  const { config, log, listeners, node, fatal, finder, ballast } = parts;
   const follow = (): void => {
     listeners.client.setServing(node.readiness.refusesClients() === undefined);
     listeners.redis?.review();
@@ -246,7 +242,7 @@ function serve(parts: {
   };
   return {
     facts: ready,
-    failed,
+    failed: fatal.promise,
     reloadTls: () => listeners.tls.reload(),
     reportWaiting: (how) => reportWaiting(node, ready.listen, how),
     drain: async () => {

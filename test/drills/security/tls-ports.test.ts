@@ -223,7 +223,7 @@ describe('a reload', () => {
     await once(held, 'data');
     held.on('error', () => undefined);
 
-    writeTlsDir(tlsDir, await authority.node('n1', { lifetimeMs: 20 * 86_400_000 }));
+    writeTlsDir(tlsDir, await authority.node('n1', { nowMs: Date.now() - 345 * 86_400_000 }));
     node.process.signal('SIGHUP');
     await node.process.line(/loaded the certificates/);
 

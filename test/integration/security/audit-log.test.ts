@@ -1,4 +1,14 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
@@ -8,6 +18,7 @@ import type { AuditQuery, AuditRecord } from '../../../src/core/security/audit-v
 import { Caller } from '../../../src/core/security/caller.js';
 import type { AuditSetting } from '../../../src/core/security/security-state.js';
 import type { Clock } from '../../../src/env/clock.js';
+import { poolThreads } from '../../../src/host/machine-limits.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import type { ObservedCall } from '../../../src/node/io/grpc/call-observer.js';
 import { auditCalls } from '../../../src/node/security/io/audit-calls.js';
@@ -221,4 +232,21 @@ describe('data auditing', () => {
     expect(await records()).toHaveLength(1);
     expect(audit.problem()).toContain('--disk-reserve');
   });
+});
+
+it('an audit file that hangs is reported, and gets its records afterwards', async () => {
+  const path = join(dataDir, 'pipe');
+  execFileSync('mkfifo', [path]);
+  // Each of these holds a thread of the pool until the pipe has a writer.
+  const hung = Array.from({ length: poolThreads() }, () => open(path, 'r'));
+  audit.record({ action: 'backup.create', outcome: 'ok' });
+  await time.advance(11_000);
+  const problem = audit.problem();
+  const writer = openSync(path, 'r+');
+  for (const file of await Promise.all(hung)) await file.close();
+  closeSync(writer);
+
+  expect(problem).toContain('the disk hangs');
+  expect(await records()).toHaveLength(1);
+  expect(audit.problem()).toBeUndefined();
 });

@@ -108,7 +108,8 @@ describe('a rotation', () => {
     expect(authority).not.toBe(old.view.name);
     expect(now().latest(N1)).toMatchObject({ authority, hosts: node.hosts, state: 'valid' });
     expect(now().latest(EDGE)).toMatchObject({ authority, kind: 'router', hosts: EDGE.hosts });
-    expect(now().latest(APP)).toMatchObject({ authority, state: 'expires soon' });
+    expect(now().latest(APP)).toMatchObject({ authority, state: 'valid' });
+    expect(Date.parse(now().latest(APP)?.expires ?? '')).toBeLessThan(Date.now() + 8 * DAY_MS);
 
     await advanceRotation(now());
     expect(readFileSync(node.caFile, 'utf8')).toBe(now().pair.cert);

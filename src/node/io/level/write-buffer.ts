@@ -137,5 +137,8 @@ export class WriteBuffer {
 }
 
 function adderTo(batch: ReturnType<Level['batch']>): Parameters<Memtable['takeChanges']>[0] {
-  return (key, value) => void (value === undefined ? batch.del(key) : batch.put(key, value));
+  return (key, value) => {
+    if (value === undefined) batch.del(key);
+    else batch.put(key, value);
+  };
 }
