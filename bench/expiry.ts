@@ -134,7 +134,7 @@ let ownMs = (): number => 0;
 const sweeper = new Sweeper({
   env,
   store,
-  hlc: { ownMs: () => ownMs() },
+  hlc: { leadMs: () => 0, ownMs: () => ownMs() },
   isCompared: () => true,
   settings: () => DEFAULT_SETTINGS,
 });

@@ -104,6 +104,9 @@ class Replica {
         observe: () => undefined,
         read: () => ({ ms: 0, logical: 0 }),
         ownMs: () => Date.now(),
+        versionMs: () => Date.now(),
+        leadMs: () => 0,
+        follow: () => undefined,
         isCompared: () => true,
         issue: () => {
           throw new Error('a repair must not issue timestamps');

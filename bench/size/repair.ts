@@ -92,6 +92,7 @@ class CountedReplica {
       hlc: {
         ...{ observe: () => undefined, read: unused, issue: unused },
         ...{ ownMs: () => Date.now(), isCompared: () => true },
+        ...{ versionMs: () => Date.now(), leadMs: () => 0, follow: unused },
       },
       metadata: {
         current: () => VIEW,

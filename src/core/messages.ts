@@ -240,6 +240,14 @@ export type ControlRequest =
   /** Asks the receiver to probe a third node. */
   | { readonly kind: 'probe-for'; readonly nodeId: NodeId; readonly timeoutMs: number };
 
+/** The times that a node has reached and that are ahead of its clock; 0 for the others. */
+export interface TimesAhead {
+  readonly versionMs: number;
+  /** The highest expiry watermark that the node knows, and the highest former one. */
+  readonly expiredMs: number;
+  readonly formerExpiredMs: number;
+}
+
 export type ControlReply =
   | {
       readonly kind: 'gossip-deltas';
@@ -247,9 +255,10 @@ export type ControlReply =
       /** The endpoints that the receiver wants deltas for, starting from these versions. */
       readonly wanted: readonly EndpointDigest[];
       readonly wallMs: number;
+      readonly ahead?: TimesAhead | undefined;
     }
   | { readonly kind: 'ok' }
-  | { readonly kind: 'alive'; readonly wallMs: number }
+  | { readonly kind: 'alive'; readonly wallMs: number; readonly ahead?: TimesAhead | undefined }
   | { readonly kind: 'probed'; readonly alive: boolean };
 
 // --- meta: the metadata log, joins and status reports; unary ---

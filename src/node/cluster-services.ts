@@ -54,6 +54,7 @@ export function wireCluster(resources: NodeResources): ClusterServices {
     env,
     self: { nodeId, name, ...boot },
     events,
+    lead: resources.lead,
     intervalMs: resources.gossipIntervalMs,
     addresses: { storage, stored: directory.addresses, onFailed: (error) => failLog(error) },
     onEpochSeen: (epoch, holder) => {

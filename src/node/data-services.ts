@@ -43,7 +43,7 @@ export function wireData(
   budget: ByteBudget,
 ): DataServices {
   const { hlc } = resources;
-  const nowMs = (): number | undefined => (hlc.isCompared() ? hlc.ownMs() : undefined);
+  const nowMs = (): number | undefined => (hlc.isCompared() ? hlc.versionMs() : undefined);
   const isReadElsewhere = (namespace: number, token: number): boolean =>
     parts.recovery().isReadElsewhere(namespace, token);
   const replica = new Replica({

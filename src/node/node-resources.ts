@@ -8,6 +8,7 @@ import type { EventLog } from './admin/event-log.js';
 import type { NodeReadiness } from './admin/node-readiness.js';
 import type { OpenedDirectory } from './open-directory.js';
 import type { HandleAdminCall } from './services.js';
+import type { ClockLead } from './store/clock-lead.js';
 import type { DiskReserve } from './store/disk-reserve.js';
 import type { ExpiryClock } from './store/expiry-clock.js';
 import type { HashTree } from './store/hash-tree/hash-tree.js';
@@ -25,6 +26,7 @@ export interface NodeResources {
   readonly hashTree: HashTree;
   readonly hlc: DurableHlc;
   readonly expiry: ExpiryClock;
+  readonly lead: ClockLead;
   readonly events: EventLog;
   readonly readiness: NodeReadiness;
   /** Returns an empty string until the node has joined its cluster. */

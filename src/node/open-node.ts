@@ -10,6 +10,7 @@ import type { NodeOptions } from './node-options.js';
 import type { NodeResources } from './node-resources.js';
 import type { NodeServices } from './node-services.js';
 import { openDirectory } from './open-directory.js';
+import { ClockLead } from './store/clock-lead.js';
 import { DiskReserve } from './store/disk-reserve.js';
 import { ExpiryClock } from './store/expiry-clock.js';
 import { DurableHlc } from './store/hlc-service.js';
@@ -21,7 +22,7 @@ import { STORE_OPTIONS } from './store/store-options.js';
 /** The directory, store and clock, opened before the node services are created. */
 export interface OpenedNode extends Pick<
   NodeResources,
-  'directory' | 'store' | 'disk' | 'hashTree' | 'hlc' | 'expiry' | 'events' | 'readiness'
+  'directory' | 'store' | 'disk' | 'hashTree' | 'hlc' | 'expiry' | 'lead' | 'events' | 'readiness'
 > {
   /**
    * Closes the store and unlocks the directory. A caller that started the clock must stop it first.
@@ -80,8 +81,9 @@ export async function openNode(
       commonWallMs: () => membership()?.commonWallMs(),
       hasPeers: () => membership()?.hasOthers() ?? true,
     };
-    const hlc = new DurableHlc(clocks);
+    const hlc = new DurableHlc({ onTick: () => lead.tick(), ...clocks });
     const expiry = new ExpiryClock({ hlc, ...clocks });
+    const lead: ClockLead = new ClockLead({ env, events, hlc, expiry, store });
     const close = async (): Promise<void> => {
       stalls.stop();
       disk.stop();
@@ -89,7 +91,7 @@ export async function openNode(
       await store.close();
       await directory.close();
     };
-    return { directory, store, disk, hashTree, hlc, expiry, events, readiness, close };
+    return { directory, store, disk, hashTree, hlc, expiry, lead, events, readiness, close };
   } catch (error) {
     stalls.stop();
     disk.stop();

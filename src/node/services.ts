@@ -135,6 +135,12 @@ export interface HlcService {
    * to peers or merge it.
    */
   ownMs(): number;
+  /** Like `ownMs`, but never goes back once compared. Judge the age of a version by this time. */
+  versionMs(): number;
+  /** How far `versionMs` is ahead of `ownMs` after the clocks went back; 0 if that is negligible. */
+  leadMs(): number;
+  /** Moves `versionMs` forward to a time that the cluster has reached. */
+  follow(versionMs: number): void;
   /**
    * Whether the node has read a peer's clock since startup, or has no peers. Until then, `ownMs`
    * may be arbitrarily wrong.

@@ -1,8 +1,10 @@
 import { LIMITS } from '../core/limits.js';
+import { LEAD_RATE } from '../core/version/version-time.js';
+import { decodeLeadMark, LEAD_MARK_MS, type LeadMark } from '../node/store/lead-mark.js';
 import { frameEntries, type FrameOperation } from '../node/store/log/frame.js';
 import { decodeSegments, SEGMENTS_KEY, WHOLE_KEY } from '../node/store/log/own-keys.js';
 import type { SegmentTable } from '../node/store/log/segment-table.js';
-import { LOSS_KEY } from '../node/store/system-keys.js';
+import { LEAD_KEY, LOSS_KEY } from '../node/store/system-keys.js';
 import { equalBytes } from '../stdx/bytes.js';
 import { framesOf, type BackupLog, type SegmentName } from './backup-log.js';
 import { ceilingOf } from './log-reader.js';
@@ -14,7 +16,7 @@ export interface HistoryWindow {
   readonly segments: readonly SegmentName[];
 }
 
-interface HistoryOptions {
+export interface HistoryOptions {
   /** The node's parts in all backups. */
   readonly parts: readonly BackupLog[];
   readonly skewMs: number;
@@ -33,6 +35,7 @@ interface Break {
 interface SegmentNotes {
   /** Newest first. */
   readonly breaks: readonly Break[];
+  readonly marks: readonly LeadMark[];
   readonly firstCeilingMs: number;
   readonly lastCeilingMs: number;
   /** The older segments that the log still had at the end of this one. */
@@ -54,8 +57,7 @@ export async function windowsOfLog(
   options: HistoryOptions,
 ): Promise<readonly HistoryWindow[]> {
   const { parts, skewMs, sinceMs, onSegment } = options;
-  const known = new Map<string, SegmentName>();
-  for (const part of parts) for (const one of await part.segments()) known.set(idOf(one), one);
+  const known = await segmentsOf(parts);
   const segments = await log.segments();
   let window = await extend(segments, { log, known, ...options });
   const windows = [window];
@@ -73,6 +75,33 @@ export async function windowsOfLog(
     windows.push(window);
   }
   return windows;
+}
+
+/**
+ * Returns the version time at which a node's clock last showed `sinceMs`. The two differ for a while
+ * after the clocks were set back. @throws KvError KV_BACKUP_DAMAGED
+ */
+export async function versionTimeOf(
+  log: BackupLog,
+  { parts, sinceMs, onSegment }: HistoryOptions,
+): Promise<number> {
+  const known = await segmentsOf(parts.slice(0, parts.indexOf(log) + 1));
+  for (const segment of [...known.values()].sort((a, b) => b.number - a.number)) {
+    onSegment();
+    const { marks, firstCeilingMs } = await readNotes(log, segment);
+    const mark = marks.findLast(
+      ({ wallMs }) => wallMs <= sinceMs && sinceMs - wallMs <= 2 * LEAD_MARK_MS,
+    );
+    if (mark !== undefined) return mark.versionMs + Math.floor((sinceMs - mark.wallMs) * LEAD_RATE);
+    if (firstCeilingMs < sinceMs) break;
+  }
+  return sinceMs;
+}
+
+async function segmentsOf(parts: readonly BackupLog[]): Promise<ReadonlyMap<string, SegmentName>> {
+  const known = new Map<string, SegmentName>();
+  for (const part of parts) for (const one of await part.segments()) known.set(idOf(one), one);
+  return known;
 }
 
 interface Search extends HistoryOptions {
@@ -116,6 +145,7 @@ function idOf({ number, seed, bytes }: SegmentName): string {
 
 async function readNotes(log: BackupLog, segment: SegmentName): Promise<SegmentNotes> {
   const breaks: Break[] = [];
+  const marks: LeadMark[] = [];
   let older: SegmentTable | undefined;
   let ceilingMs = 0;
   let firstCeilingMs = Infinity;
@@ -125,14 +155,17 @@ async function readNotes(log: BackupLog, segment: SegmentName): Promise<SegmentN
       if (ceilingMs > 0) firstCeilingMs = Math.min(firstCeilingMs, ceilingMs);
       if (operation.kind === 'put-raw' && equalBytes(operation.key, SEGMENTS_KEY))
         older = decodeSegments(operation.value);
-      else if (operation.kind === 'drop')
+      else if (operation.kind === 'put-raw' && equalBytes(operation.key, LEAD_KEY)) {
+        const mark = decodeLeadMark(operation.value);
+        if (mark !== undefined) marks.push(mark);
+      } else if (operation.kind === 'drop')
         breaks.push({ dropped: older?.get(operation.segment), ceilingMs });
       else if (!frame.isFirst && ceilingMs > 0 && endsGap(operation))
         breaks.push({ dropped: undefined, ceilingMs });
     }
   const gone = new Set(breaks.map(({ dropped }) => dropped?.number));
   const kept = older?.all().filter(({ number }) => number < segment.number && !gone.has(number));
-  return { breaks: breaks.reverse(), firstCeilingMs, lastCeilingMs: ceilingMs, kept };
+  return { breaks: breaks.reverse(), marks, firstCeilingMs, lastCeilingMs: ceilingMs, kept };
 }
 
 /** Whether the log lacked records before this operation. */

@@ -1,7 +1,7 @@
 import type { OnProgress } from '../core/backup/snapshot.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { windowsOfLog, type HistoryWindow } from './backup-history.js';
+import { versionTimeOf, windowsOfLog, type HistoryOptions } from './backup-history.js';
 import type { BackupLogs, SegmentName } from './backup-log.js';
 import type { TaskRunner } from './task-runner.js';
 import { damagedWork } from './work-folder.js';
@@ -22,21 +22,32 @@ type Span = readonly [fromMs: number, toMs: number];
 
 /** How many backups on each side of a refused moment are searched for covered windows. */
 const NEARBY_BACKUPS = 2;
+/** How many logs are searched for the version time of a moment. A node may have been down then. */
+const DATING_LOGS = 3;
 
 /**
- * Returns the logs that hold an earlier moment. Each node's history is one task.
+ * Returns the logs that hold an earlier moment, and its version time. Each node's history is one task.
  * @throws KvError KV_USAGE, naming the covered windows; KV_BACKUP_DAMAGED
  */
-export async function logsAt(options: MomentOptions): Promise<BackupLogs> {
-  const { series, backup, atMs, runner } = options;
+export async function logsAt(
+  options: MomentOptions,
+): Promise<{ readonly backup: BackupLogs; readonly atMs: number }> {
+  const { series, backup, atMs: wallMs, runner } = options;
+  if (wallMs < sameRingSinceMs(series, backup) || wallMs > backup.upToMs)
+    throw await refusal(options);
+  const times = await runner.all({
+    name: 'moment',
+    tasks: Math.min(DATING_LOGS, backup.logs.length),
+    run: (source) => versionTimeOf(backup.logs[source]!, searchOf(options, source, wallMs)),
+  });
+  const atMs = Math.max(wallMs, ...times);
   const run = async (source: number): Promise<{ count: number; bytes: number } | null> => {
-    const windows = await windowsOf(options, source, atMs);
+    const windows = await windowsOfLog(backup.logs[source]!, searchOf(options, source, atMs));
     const segments = windows.find(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs)?.segments;
     if (segments === undefined) return null;
     await runner.store(`segments-${source}`, segments);
     return { count: segments.length, bytes: segments.reduce((sum, one) => sum + one.bytes, 0) };
   };
-  if (atMs < sameRingSinceMs(series, backup) || atMs > backup.upToMs) throw await refusal(options);
   const sizes = await runner.all({ name: 'history', tasks: backup.logs.length, run });
   if (sizes.includes(null)) throw await refusal(options);
   const logs = backup.logs.map((log, source) => ({
@@ -48,23 +59,23 @@ export async function logsAt(options: MomentOptions): Promise<BackupLogs> {
       return segments as readonly SegmentName[];
     },
   }));
-  return { ...backup, logs };
+  return { backup: { ...backup, logs }, atMs };
 }
 
-function windowsOf(
+function searchOf(
   { series, backup, runner, onProgress }: MomentOptions,
   source: number,
   sinceMs: number,
-): Promise<readonly HistoryWindow[]> {
+): HistoryOptions {
   const log = backup.logs[source]!;
   const tasks = runner.ofWorker(backup.logs.length);
-  return windowsOfLog(log, {
+  return {
     parts: series.flatMap(({ logs }) => logs.filter(({ nodeId }) => nodeId === log.nodeId)),
     // Versions come from clients' clocks, and the times in a log from the node's.
     skewMs: backup.metadata.settings.clockSkewMaxMs,
     sinceMs,
     onSegment: () => onProgress('searching', tasks.indexOf(source), tasks.length),
-  });
+  };
 }
 
 /** A plan moves only the newest versions, so history starts at the first backup after it. */
@@ -81,7 +92,7 @@ async function spansOf(options: MomentOptions, sinceMs: number): Promise<readonl
   const { series, backup, runner } = options;
   const { id, upToMs, logs } = backup;
   const run = async (source: number): Promise<readonly Span[]> =>
-    (await windowsOf(options, source, sinceMs))
+    (await windowsOfLog(logs[source]!, searchOf(options, source, sinceMs)))
       .map(({ fromMs, toMs }) => [fromMs, Math.min(toMs, upToMs)] as const)
       .filter(isSpan);
   let shared: readonly Span[] = [[sameRingSinceMs(series, backup), upToMs]];

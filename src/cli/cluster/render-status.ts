@@ -1,6 +1,7 @@
 import { scheduleStateText } from '../../core/backup/backup-views.js';
 import { isLate, oldestRepair } from '../../core/repair/oldest-repair.js';
 import { hasSteps } from '../../core/security/security-summary.js';
+import { leadText } from '../../core/version/version-time.js';
 import { hintsByTarget, unlistedHints, type TargetHints } from '../../core/views/hint-backlog.js';
 import { byHost, hostsOf, sharesHosts } from '../../core/views/locations.js';
 import type { NodeView, OperationView } from '../../core/views/node-views.js';
@@ -114,6 +115,7 @@ function verdictLines(view: StatusView, options: RenderOptions): readonly string
     ...flow(repairTexts(view, paint), width),
     ...securityLines(view, options),
     ...backupLines(view, paint),
+    ...clockLines(view),
     ...planChangeLines(view, options),
   ];
 }
@@ -145,6 +147,11 @@ function pinnedSpaceTexts({ nodes }: StatusView): readonly string[] {
   return pinnedTexts(reported).map((text, at) =>
     cleanText(at === 0 ? `also on disk: ${text}` : text),
   );
+}
+
+function clockLines({ nodes }: StatusView): readonly string[] {
+  const leadMs = Math.max(0, ...nodes.map(({ report }) => report?.versionLeadMs ?? 0));
+  return leadMs === 0 ? [] : [leadText(leadMs)];
 }
 
 function backupLines(

@@ -1,3 +1,4 @@
+import { expiredFormerly } from '../version/expiry.js';
 import { expiryOf } from '../version/time-to-live.js';
 import { compareStamps, compareVersions, type Version } from '../version/version.js';
 
@@ -116,8 +117,10 @@ export function withoutExpired(set: SiblingSet, nowMs: number): SiblingSet {
  * Returns the values that a reader sees, oldest first. A put that was retried on another owner has
  * several dots. It appears once, and not at all when any of its dots was replaced or has expired.
  */
-export function visibleValues(set: SiblingSet, nowMs: number): readonly Sibling[] {
-  const live = withoutExpired(set, nowMs).values;
+export function visibleValues(set: SiblingSet, nowMs: number, formerMs = 0): readonly Sibling[] {
+  const live = set.values.filter(
+    (one) => !isExpired(one, nowMs) && !expiredFormerly(one.dot, one.expiresAtMs, formerMs),
+  );
   return withoutReplacedRetries(live, [...set.receipts, ...set.values]).filter(
     ({ request }, i, all) => all.findIndex((one) => one.request === request) === i,
   );

@@ -1,4 +1,5 @@
 import type { StoredRecord } from './record.js';
+import type { Stamp } from './version.js';
 
 /** Bounds on the current time. They differ while a node's clock disagrees with its peers'. */
 export interface ExpiryTimes {
@@ -21,4 +22,16 @@ export function effectiveView(
 ): EffectiveView {
   if (record.tombstone) return 'tombstone';
   return record.expiresAtMs !== undefined && record.expiresAtMs <= atMs ? 'tombstone' : 'found';
+}
+
+/**
+ * Whether a value expired before the clocks were set back from `formerMs`. A value written since
+ * then has a version above that time, so it never qualifies.
+ */
+export function expiredFormerly(
+  { ms }: Stamp,
+  expiresAtMs: number | undefined,
+  formerMs: number,
+): boolean {
+  return expiresAtMs !== undefined && expiresAtMs <= formerMs && ms <= expiresAtMs;
 }

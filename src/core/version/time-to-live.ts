@@ -1,5 +1,6 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { KvError } from '../errors.js';
+import { DEFAULT_SETTINGS } from '../settings.js';
 import type { ExpiryTimes } from './expiry.js';
 import type { Version } from './version.js';
 
@@ -43,15 +44,20 @@ export function ttlRefusal(ttlMs: number, fromMs: number): KvError | undefined {
 export function expiryOfPut(
   put: Lifetime & { readonly version: Version | undefined },
   defaultTtlMs: number | undefined,
-  times: ExpiryTimes,
+  { expiry, hlc }: { readonly expiry: ExpiryTimes; readonly hlc: { leadMs(): number } },
 ): number | undefined {
   const { expiresAtMs, ttlMs = defaultTtlMs } = put;
   if (expiresAtMs === 'never') return undefined;
   // An expiry far in the past could let the record be purged before the value that it replaces.
-  if (expiresAtMs !== undefined) return Math.max(expiresAtMs, times.earliestMs());
+  if (expiresAtMs !== undefined) {
+    const nowMs = expiry.earliestMs();
+    return expiresAtMs <= nowMs ? nowMs : Math.max(expiresAtMs, expiry.latestMs() + 1);
+  }
   if (ttlMs === undefined) return undefined;
-  // A slow client clock must not shorten the value's life.
-  return expiryOf(ttlMs, Math.max(times.latestMs(), put.version?.ms ?? 0));
+  // A slow client clock must not shorten the value's life, nor the lead of versions extend it.
+  const nowMs = expiry.latestMs();
+  const leads = hlc.leadMs() > DEFAULT_SETTINGS.clockSkewMaxMs;
+  return expiryOf(ttlMs, leads ? nowMs : Math.max(nowMs, put.version?.ms ?? 0));
 }
 
 /** Returns when a value expires, capped at the last time that a record can hold. */

@@ -1,7 +1,11 @@
 import { readU32be } from '../../stdx/bytes.js';
 import { DEFAULT_SETTINGS } from '../settings.js';
 import { Hlc } from './hlc.js';
+import { LEAD_RATE } from './version-time.js';
 import { compareStamps, type Stamp, type Version } from './version.js';
+
+/** Slightly slower than the nodes, so that an issuer that got ahead of them falls back. */
+const FOLLOW_RATE = 0.98 * LEAD_RATE;
 
 /**
  * Issues the versions of a client, a router or a node's Redis listener. Each is unique, and above
@@ -17,6 +21,8 @@ export class VersionIssuer {
   #observed: Stamp = { ms: 0, logical: 0 };
   #hlc = new Hlc(this.#observed);
   #issuedMs = 0;
+  #wallMs = 0;
+  #followedMs = 0;
 
   /** @param writer eight random bytes */
   constructor(writer: Uint8Array) {
@@ -29,7 +35,7 @@ export class VersionIssuer {
       this.#hlc = new Hlc(this.#observed);
       this.#writerLo = (this.#writerLo + 1) >>> 0;
     }
-    const { ms, logical } = this.#hlc.issue(wallMs);
+    const { ms, logical } = this.#hlc.issue(this.#timeMs(wallMs));
     this.#issuedMs = ms;
     return { ms, logical, writerHi: this.#writerHi, writerLo: this.#writerLo };
   }
@@ -39,5 +45,16 @@ export class VersionIssuer {
     if (compareStamps(version, this.#observed) <= 0) return;
     this.#observed = { ms: version.ms, logical: version.logical };
     this.#hlc.observe(version);
+  }
+
+  /** Keeps pace with versions that lead the wall clock, so that writes need no restamp. */
+  #timeMs(wallMs: number): number {
+    const { clockSkewMaxMs } = DEFAULT_SETTINGS;
+    const { ms } = this.#observed;
+    const passedMs = this.#followedMs === 0 ? 0 : Math.max(0, wallMs - this.#wallMs);
+    const pacedMs = Math.min(this.#followedMs + passedMs * FOLLOW_RATE, ms + clockSkewMaxMs / 2);
+    this.#wallMs = wallMs;
+    this.#followedMs = ms - wallMs > clockSkewMaxMs ? Math.max(ms, pacedMs) : 0;
+    return Math.max(wallMs, Math.floor(this.#followedMs));
   }
 }

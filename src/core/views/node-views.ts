@@ -96,6 +96,8 @@ export interface NodeReport extends RepairReport {
   readonly heapBytes: number;
   readonly eventLoopDelayP99Ms: number;
   readonly clockOffsetMs?: number | undefined;
+  /** Present while versions are ahead of the clock, after the clocks were set back. */
+  readonly versionLeadMs?: number | undefined;
   readonly diskFreeBytes?: number | undefined;
   /** Absent from older nodes. */
   readonly diskReserveBytes?: number | undefined;

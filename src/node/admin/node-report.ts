@@ -29,6 +29,7 @@ export interface ReportParts {
     readonly engine: Pick<StoreEngine, 'logFigures'>;
   };
   readonly stats: () => { readonly reads: OperationView; readonly writes: OperationView };
+  readonly hlc: { leadMs(): number };
   readonly queuedBytes: () => number;
   readonly hints: {
     report(): readonly HintReport[];
@@ -92,6 +93,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       heapBytes: facts.heapBytes(),
       eventLoopDelayP99Ms: facts.eventLoopDelayP99Ms(),
       clockOffsetMs: liveness.clockOffsetMs(),
+      versionLeadMs: parts.hlc.leadMs() || undefined,
       diskFreeBytes: parts.disk.freeBytes(),
       diskReserveBytes: parts.disk.reserveBytes,
       pinned: parts.pinned(),

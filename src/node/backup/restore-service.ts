@@ -117,7 +117,9 @@ export class RestoreService implements RestoreCalls {
     if (waiting !== undefined) throw waiting;
     await this.#catchUp(Math.max(change.epoch, ...namespaceIds), remainingMs);
     const decide = (state: ClusterMetadata): MetadataChange | undefined =>
-      decideRestore(state, change, () => this.#checkAge(versionOfRestore(change)));
+      decideRestore(state, change, () =>
+        this.#checkAge(versionOfRestore(change), step === 'check'),
+      );
     let state = this.#metadata();
     if (step === 'check') decide(state);
     await refuseUnreadable(this.#parts, state, 'restoreShares');
@@ -169,15 +171,17 @@ export class RestoreService implements RestoreCalls {
       );
   }
 
-  #checkAge({ ms }: Version): void {
+  /** A trial may carry the wall time in place of a version. */
+  #checkAge({ ms }: Version, isTrial = false): void {
     const { settings } = this.#metadata();
-    const ageMs = this.#parts.hlc.ownMs() - ms;
+    const { hlc } = this.#parts;
+    const ageMs = hlc.versionMs() - ms;
     if (-ageMs > settings.clockSkewMaxMs)
       throw new KvError(
         'KV_CLOCK_SKEW',
         `the restore's version is ${formatDuration(-ageMs)} ahead of this node's clock; check the nodes' clocks`,
       );
-    if (ageMs > AGE_SHARE * forgottenAgeMs(settings))
+    if (ageMs - (isTrial ? hlc.leadMs() : 0) > AGE_SHARE * forgottenAgeMs(settings))
       throw new KvError(
         'KV_RESTORE_REFUSED',
         `the restore began ${formatDuration(ageMs)} ago, so continuing could undo later deletes: restore into an empty namespace instead`,

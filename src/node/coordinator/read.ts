@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply, ReadRequest, RecordDigest } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
-import { effectiveView } from '../../core/version/expiry.js';
+import { effectiveView, expiredFormerly } from '../../core/version/expiry.js';
 import { reconcile } from '../../core/version/reconcile.js';
 import { decodeRecord, digestOf, isSetRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
@@ -319,13 +319,17 @@ export class ReadOperation implements Timed, Waiter {
       return;
     }
     const shownMs = Math.max(nowMs, ownMs);
+    const formerMs = mayExpire ? this.#context.expiry.formerMs() : 0;
     if (route.namespace.mode === 'siblings') {
-      const siblings = siblingViewOf(dataKey, record, shownMs);
+      const siblings = siblingViewOf(dataKey, record, { nowMs: shownMs, formerMs });
       const result = { found: siblings.values.length > 0, siblings, route, ...agreed };
       this.#respondAfter(attempt, result, lastExpiryMs(record, nowMs));
       return;
     }
-    const found = digest !== undefined && effectiveView(digest, shownMs) === 'found';
+    const found =
+      digest !== undefined &&
+      effectiveView(digest, shownMs) === 'found' &&
+      !expiredFormerly(digest.version, digest.expiresAtMs, formerMs);
     const hasExpired = mayExpire && digest.expiresAtMs <= nowMs;
     this.#respondAfter(
       attempt,
@@ -560,7 +564,10 @@ export function noteOfRead(verified: VerifiedReply): string {
 
 /** The time at which a read evaluates expiry. */
 function expiryTimeOf({ expiry }: OperationContext, { replies }: ReadAttempt): number {
-  return Math.max(expiry.earliestMs(), ...replies.map((one) => expiryWatermarkOf(one?.reply)));
+  return Math.max(
+    expiry.earliestMs(),
+    ...replies.map((one) => expiry.observe(expiryWatermarkOf(one?.reply))),
+  );
 }
 
 /** Whether only the local replica replied. */

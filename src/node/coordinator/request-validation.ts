@@ -13,15 +13,25 @@ import type { ClusterSettings } from '../../core/settings.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
 import { snapshotRefusal } from '../../core/snapshot.js';
 import { transactionRefusal } from '../../core/transaction.js';
+import { highestOf } from '../../core/version/hlc.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
 import { notJoined } from '../joined-view.js';
-import type { LivenessService, MetadataService, PeerDirectory, Readiness } from '../services.js';
+import type {
+  HlcService,
+  LivenessService,
+  MetadataService,
+  PeerDirectory,
+  Readiness,
+} from '../services.js';
+import type { ExpiryClock } from '../store/expiry-clock.js';
 
 export interface RequestValidatorParts {
   readonly clock: Clock;
+  readonly hlc: Pick<HlcService, 'leadMs'>;
+  readonly expiry: Pick<ExpiryClock, 'formerMs'>;
   readonly metadata: MetadataService;
   readonly liveness: LivenessService;
   readonly readiness: Readiness;
@@ -66,6 +76,7 @@ export class RequestValidator {
           : keyRefusal(request.key)) ??
       (namespace === undefined ? undefined : modeRefusal(namespace, request)) ??
       this.#writeRefusal(request, settings) ??
+      (namespace?.mode === 'lww' ? this.#laggingRefusal(request, settings) : undefined) ??
       (needsRedisFeature(request) ? this.#redisRefusal() : undefined)
     );
   }
@@ -130,11 +141,34 @@ export class RequestValidator {
     { clockSkewMaxMs }: ClusterSettings,
   ): KvError | undefined {
     if (stampMs === undefined) return undefined;
-    const aheadMs = stampMs - this.#parts.clock.wallMs();
+    const aheadMs = stampMs - this.#parts.clock.wallMs() - this.#parts.hlc.leadMs();
     if (aheadMs <= clockSkewMaxMs) return undefined;
     return new KvError(
       'KV_CLOCK_SKEW',
       `the write's version is ${formatDuration(aheadMs)} ahead of the clock of this node, the limit is ${formatDuration(clockSkewMaxMs)}; correct the client's clock`,
+    );
+  }
+
+  /**
+   * Tells a client that versions lead the clocks. With its own time, a write would lose to older
+   * ones, and the former expiry watermark would hide it.
+   */
+  #laggingRefusal(
+    request: ClientRequest,
+    { clockSkewMaxMs }: ClusterSettings,
+  ): KvError | undefined {
+    if (!isWrite(request) || request.version === undefined) return undefined;
+    const { clock, hlc, expiry } = this.#parts;
+    const { ms } = request.version;
+    const leadMs = hlc.leadMs();
+    const formerMs = expiry.formerMs();
+    if (leadMs === 0 && ms > formerMs) return undefined;
+    const versionMs = clock.wallMs() + leadMs;
+    if (ms > formerMs && ms >= versionMs - clockSkewMaxMs) return undefined;
+    return new KvError(
+      'KV_SUPERSEDED',
+      "the cluster's versions are ahead of this write's, because its clocks were set back; write again with a higher version",
+      { supersededBy: highestOf(Math.max(versionMs, formerMs)) },
     );
   }
 

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import type { RecordHead } from '../../core/version/record.js';
 import type { HlcService } from '../services.js';
 
@@ -18,12 +19,14 @@ export interface FoundRecords {
  * expired value from a wrong clock, and its peers may have just restarted and know no better.
  */
 export function uncomparedExpiryMs(
-  hlc: Pick<HlcService, 'ownMs'>,
+  hlc: Pick<HlcService, 'ownMs' | 'read'>,
   { records, isAlone }: FoundRecords,
 ): number | KvError {
   const ownMs = hlc.ownMs();
   if (isAlone) return ownMs;
-  if (records.every(({ tombstone, expiresAtMs = Infinity }) => tombstone || expiresAtMs > ownMs))
+  // A hybrid clock that is far ahead means a slow wall clock, or clocks that were set back.
+  const latestMs = Math.max(ownMs, hlc.read().ms - LIMITS.hlcReserveMs);
+  if (records.every(({ tombstone, expiresAtMs = Infinity }) => tombstone || expiresAtMs > latestMs))
     return 0;
   return new KvError(
     'KV_NOT_READY',

@@ -142,7 +142,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     this.#version = version;
     const { request, assigned } = this.#task;
     if (request.kind === 'put')
-      this.#expiresAtMs ??= expiryOfPut(request, route.namespace.defaultTtlMs, this.context.expiry);
+      this.#expiresAtMs ??= expiryOfPut(request, route.namespace.defaultTtlMs, this.context);
     const attempt = beginWriteAttempt(route, {
       request,
       assigned,

@@ -45,7 +45,7 @@ export interface HintServiceParts {
    */
   readonly isLeaving?: (() => boolean) | undefined;
   /** Supplies hint timestamps, and reports whether the clock has been compared with a peer's. */
-  readonly hlc: Pick<HlcService, 'ownMs' | 'isCompared'>;
+  readonly hlc: Pick<HlcService, 'versionMs' | 'isCompared'>;
   readonly fanouts: DeliveryParts['fanouts'];
   readonly reportCorrupt: (copy: CorruptTarget) => void;
   readonly isDiskFull?: HintStoreParts['isDiskFull'];
@@ -75,7 +75,7 @@ export class HintService implements HintSink {
 
   constructor(parts: HintServiceParts) {
     const { store, clock, hlc, boot, isDiskFull, events, peers } = parts;
-    const nowMs = (): number => hlc.ownMs();
+    const nowMs = (): number => hlc.versionMs();
     this.#parts = parts;
     this.marks = new DirtySlots({ store, clock, nowMs });
     const bounds = (): ClusterSettings => this.#settings();
@@ -206,7 +206,7 @@ export class HintService implements HintSink {
         target,
         count,
         bytes,
-        oldestAgeMs: Math.max(0, this.#parts.hlc.ownMs() - oldestMs),
+        oldestAgeMs: Math.max(0, this.#parts.hlc.versionMs() - oldestMs),
         windowLeftMs: this.#leftMs(oldestMs),
         bytesPerSecond: replay?.replaying === true ? replay.bytesPerSecond() : 0,
         state: this.#stateOf(target, replay),
@@ -254,7 +254,7 @@ export class HintService implements HintSink {
   #leftMs(storedMs: number): number {
     const { hlc } = this.#parts;
     const { hintWindowMs } = this.#settings();
-    return hlc.isCompared() ? windowLeftMs(storedMs, hlc.ownMs(), hintWindowMs) : hintWindowMs;
+    return hlc.isCompared() ? windowLeftMs(storedMs, hlc.versionMs(), hintWindowMs) : hintWindowMs;
   }
 
   /**
@@ -325,7 +325,7 @@ export class HintService implements HintSink {
   }
 
   #oldestMs(): number {
-    const nowMs = this.#parts.hlc.ownMs();
+    const nowMs = this.#parts.hlc.versionMs();
     const ages = [...this.#hints.tallies.all().values()].map(({ oldestMs }) => nowMs - oldestMs);
     return Math.max(0, ...ages);
   }

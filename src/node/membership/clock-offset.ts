@@ -1,13 +1,17 @@
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import type { TimesAhead } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
 
 /** Age after which a sample can be replaced by one with a much longer round trip. */
 const SAMPLE_KEPT_MS = 30_000;
+/** More than clocks drift apart in that time. */
+const STEP_MS = 500;
 
 /** A reading of a peer's wall clock, taken between two readings of the local monotonic clock. */
 export interface ClockReading {
   readonly peerWallMs: number;
+  readonly ahead?: TimesAhead | undefined;
   readonly sentMonoMs: number;
   readonly receivedMonoMs: number;
 }
@@ -16,6 +20,12 @@ export interface ClockReading {
 export interface OwnClocks {
   readonly wallMs: number;
   readonly monoMs: number;
+}
+
+/** Travels with every reading, so a node that has compared its clock knows these times too. */
+interface SharedLead {
+  ahead(): TimesAhead | undefined;
+  follow(ahead: TimesAhead): void;
 }
 
 interface Sample {
@@ -33,6 +43,7 @@ interface Sample {
  * needs the median, so its cost does not depend on the number of peers.
  */
 export class ClockOffsets {
+  readonly lead: SharedLead | undefined;
   readonly #samples = new Map<NodeId, Sample>();
   /**
    * The differences that count towards the median, oldest first. In a large cluster, the other
@@ -44,15 +55,21 @@ export class ClockOffsets {
   /** The last result of `currentOffset`, and the wall time for which it holds. */
   #recent: { readonly wallMs: number; readonly offsetMs: number | undefined } | undefined;
 
+  constructor(lead?: SharedLead) {
+    this.lead = lead;
+  }
+
   note(nodeId: NodeId, reading: ClockReading): void {
+    if (reading.ahead !== undefined) this.lead?.follow(reading.ahead);
     const roundTripMs = reading.receivedMonoMs - reading.sentMonoMs;
     const old = this.#samples.get(nodeId);
     const oldKept = old !== undefined && reading.receivedMonoMs - old.atMonoMs < SAMPLE_KEPT_MS;
-    // The error is at most half the round trip. Round trips within a factor of two count as equally
-    // good.
-    if (oldKept && roundTripMs > 2 * old.roundTripMs + 1) return;
     // Assume that the peer read its clock halfway through the round trip.
     const differenceMs = reading.peerWallMs - (reading.sentMonoMs + roundTripMs / 2);
+    // The error is at most half the round trip, so a much larger change is a step of the peer's
+    // clock. Round trips within a factor of two count as equally good.
+    const isSteady = oldKept && Math.abs(differenceMs - old.differenceMs) <= roundTripMs + STEP_MS;
+    if (isSteady && roundTripMs > 2 * old.roundTripMs + 1) return;
     this.#samples.set(nodeId, { differenceMs, roundTripMs, atMonoMs: reading.receivedMonoMs });
     this.#latest.delete(nodeId);
     this.#latest.set(nodeId, differenceMs);

@@ -76,10 +76,16 @@ export class Gossiper {
 
   /** Handles the second step of an exchange that `from` started. */
   replyToDigests(received: Digests & { readonly from: NodeId }): ControlReply {
-    const { table, metrics, clock } = this.#options;
+    const { table, metrics, clock, clocks } = this.#options;
     const { deltas, wanted } = replyToDigests(table, received, this.#turn());
     metrics.sentBytes.inc(gossipBytes(wanted, deltas));
-    return { kind: 'gossip-deltas', deltas, wanted, wallMs: clock.wallMs() };
+    return {
+      kind: 'gossip-deltas',
+      deltas,
+      wanted,
+      wallMs: clock.wallMs(),
+      ahead: clocks.lead?.ahead(),
+    };
   }
 
   /** Merges deltas from an exchange or an unsolicited update. */
@@ -157,7 +163,7 @@ export class Gossiper {
     // to `peer`.
     const from = link.remote()?.nodeId ?? peer;
     const receivedMonoMs = clock.monotonicMs();
-    clocks.note(from, { peerWallMs: reply.wallMs, sentMonoMs, receivedMonoMs });
+    clocks.note(from, { peerWallMs: reply.wallMs, ahead: reply.ahead, sentMonoMs, receivedMonoMs });
     this.accept(reply.deltas, from);
     const deltas = deltasFor(table, reply.wanted, this.#turn());
     if (deltas.length === 0) return;

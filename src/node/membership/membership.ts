@@ -47,6 +47,7 @@ export interface MembershipOptions {
   readonly env: Pick<NodeEnv, 'clock' | 'random' | 'transport' | 'log' | 'metrics' | 'buggify'>;
   readonly self: Incarnation & { readonly name: string };
   readonly events: EventSink;
+  readonly lead?: ClockOffsets['lead'];
   readonly intervalMs?: number | undefined;
   readonly addresses?: AddressStore | undefined;
   /**
@@ -69,7 +70,7 @@ export class Membership implements LivenessService, PeerDirectory {
   readonly #links: PeerLinks;
   readonly #addressBook: AddressBook;
   readonly #memberList: MemberList;
-  readonly #clocks = new ClockOffsets();
+  readonly #clocks: ClockOffsets;
   readonly #metrics: MembershipMetrics;
   readonly #prober: Prober;
   readonly #watch: LivenessWatch;
@@ -88,6 +89,7 @@ export class Membership implements LivenessService, PeerDirectory {
     const helpers = (): readonly NodeId[] => this.#inState('up');
     const nameOf = (nodeId: NodeId): string => this.nameOf(nodeId);
     this.#options = options;
+    this.#clocks = new ClockOffsets(options.lead);
     this.#table = new EndpointTable(newEndpoint(self));
     this.#links = new PeerLinks(env.transport);
     this.#addressBook = new AddressBook(options.addresses);
@@ -211,7 +213,11 @@ export class Membership implements LivenessService, PeerDirectory {
         this.#gossiper.accept(request.deltas, from.nodeId);
         return { kind: 'ok' };
       case 'probe':
-        return { kind: 'alive', wallMs: this.#options.env.clock.wallMs() };
+        return {
+          kind: 'alive',
+          wallMs: this.#options.env.clock.wallMs(),
+          ahead: this.#options.lead?.ahead(),
+        };
       case 'probe-for': {
         const timeoutMs = Math.min(request.timeoutMs, remainingMs);
         return { kind: 'probed', alive: await this.#prober.probeFor(request.nodeId, timeoutMs) };

@@ -55,7 +55,12 @@ export class Prober {
     // Another node may have taken over the address.
     if (link.remote()?.nodeId !== nodeId) return false;
     const receivedMonoMs = this.#options.clock.monotonicMs();
-    this.#options.clocks.note(nodeId, { peerWallMs: reply.wallMs, sentMonoMs, receivedMonoMs });
+    this.#options.clocks.note(nodeId, {
+      peerWallMs: reply.wallMs,
+      ahead: reply.ahead,
+      sentMonoMs,
+      receivedMonoMs,
+    });
     return true;
   }
 

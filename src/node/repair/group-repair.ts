@@ -320,7 +320,7 @@ export class GroupRepairs {
     // Subtract the skew limit, so that even an owner with a slow clock has rejected writes this old
     // since the repair started.
     const watermarkMs = Math.min(
-      hlc.ownMs() - forgottenAgeMs(settings) - settings.clockSkewMaxMs,
+      hlc.versionMs() - forgottenAgeMs(settings) - settings.clockSkewMaxMs,
       watermarkLimitMs(namespaces.find(({ id }) => id === namespace)),
     );
     const held = runs.flatMap((run) => watermarks.within(namespace, run));

@@ -304,7 +304,7 @@ export class RepairReplica {
     const { hlc, metadata } = this.#parts;
     const settings = metadata.current()?.metadata.settings;
     if (settings === undefined || !hlc.isCompared()) return 0;
-    return Math.floor(hlc.ownMs() - forgottenAgeMs(settings));
+    return Math.floor(hlc.versionMs() - forgottenAgeMs(settings));
   }
 }
 

@@ -4,7 +4,7 @@ import type { HlcService, LivenessService } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
 import { driverOf, type RepairGroup } from './repair-groups.js';
 import type { RepairProgress } from './repair-progress.js';
-import type { RepairTimes } from './repair-times.js';
+import { isMisdated, type RepairTimes } from './repair-times.js';
 
 export interface RepairSchedulerParts {
   readonly ownId: NodeId;
@@ -79,6 +79,7 @@ export class RepairScheduler {
   #doneMs({ group, doneMs }: RepairProgress): number {
     const { times, hlc, clock } = this.#parts;
     const atMs = times.oldest(group.namespace, group.runs);
+    if (isMisdated(atMs, hlc.ownMs())) return doneMs;
     return Math.max(doneMs, clock.monotonicMs() - Math.max(0, hlc.ownMs() - atMs));
   }
 

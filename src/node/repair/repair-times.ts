@@ -18,6 +18,13 @@ export interface RepairTimesParts {
   readonly log: Logger;
 }
 
+const MISDATED_MS = 60_000;
+
+/** Whether a repair time was noted before the clock was set back, so that its age is unknown. */
+export function isMisdated(atMs: number, nowMs: number): boolean {
+  return atMs > nowMs + MISDATED_MS;
+}
+
 /**
  * Persists when each of this node's slots was last in sync on all owners, so that the repair order
  * survives restarts.
@@ -59,7 +66,9 @@ export class RepairTimes {
   async note(namespace: number, runs: readonly SlotRun[], atMs: number): Promise<void> {
     await this.recover();
     const map = this.#mapOf(namespace);
-    for (const run of runs) map.raise(run, Math.max(0, atMs));
+    const nowMs = this.#parts.clock.wallMs();
+    for (const part of runs.flatMap((run) => map.within(run)))
+      if (part.value < atMs || isMisdated(part.value, nowMs)) map.set(part, Math.max(0, atMs));
     await this.#write(namespace);
   }
 

@@ -47,7 +47,7 @@ export interface ReplicaParts {
   readonly metadata: MetadataService;
   /** Serves the requests of serial namespaces, which have their own fencing. */
   readonly serial?: ((request: SerialRequest, deadlineMs: number, done: Done) => void) | undefined;
-  /** This node's time in milliseconds; undefined until its clock is compared with a peer's. */
+  /** This node's version time; undefined until its clock is compared with a peer's. */
   readonly nowMs?: (() => number | undefined) | undefined;
   /** Whether this node lost data in a key's slot, and has not recovered it. */
   readonly hasLostKey?: ((namespace: number, token: number) => boolean) | undefined;

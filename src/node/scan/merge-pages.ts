@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
 import type { PageReply, ScannedKey } from '../../core/scan/scan-messages.js';
 import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
-import { effectiveView } from '../../core/version/expiry.js';
+import { effectiveView, expiredFormerly } from '../../core/version/expiry.js';
 import { compareHeads } from '../../core/version/reconcile.js';
 import { isSetRecord, valueBytesOf } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
@@ -26,6 +26,7 @@ export interface Page extends Pick<PageReply, 'until' | 'restMs' | 'clockMs'> {
 interface Viewing {
   readonly keysOnly: boolean;
   readonly nowMs: number;
+  readonly formerMs: number;
 }
 
 const NO_VALUE = new Uint8Array(0);
@@ -89,6 +90,7 @@ function isSet(record: Copy['record']): record is StoredRecord {
 export function entryOf({ dataKey, record }: Copy, viewing: Viewing): ScannedKey | undefined {
   if ('encoded' in record && isSetRecord(record)) return entryOfSet(dataKey, record, viewing);
   if (effectiveView(record, viewing.nowMs) !== 'found') return undefined;
+  if (expiredFormerly(record.version, record.expiresAtMs, viewing.formerMs)) return undefined;
   return {
     key: dataKey.subarray(DATA_KEY_HEADER),
     value: 'encoded' in record && !viewing.keysOnly ? record.value : NO_VALUE,
@@ -101,9 +103,9 @@ export function entryOf({ dataKey, record }: Copy, viewing: Viewing): ScannedKey
 function entryOfSet(
   dataKey: Uint8Array,
   record: StoredRecord,
-  { keysOnly, nowMs }: Viewing,
+  { keysOnly, ...times }: Viewing,
 ): ScannedKey | undefined {
-  const { values, context } = siblingViewOf(dataKey, record, nowMs);
+  const { values, context } = siblingViewOf(dataKey, record, times);
   const newest = values.at(-1);
   if (newest === undefined) return undefined;
   const key = dataKey.subarray(DATA_KEY_HEADER);

@@ -1,4 +1,5 @@
 import { asKvError, KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { levelRefusal } from '../../core/mode-rules.js';
 import { RING_SIZE, SLOT_COUNT, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
@@ -131,7 +132,7 @@ export class ScanCoordinator {
     const first = {
       scope: scopeChecksum(clusterId, namespace.id),
       filter: filterChecksum(filter),
-      startedMs: context.hlc.read().ms,
+      startedMs: Math.max(0, context.hlc.read().ms - context.hlc.leadMs()),
       ...START,
       token: fromToken ?? 0,
     };
@@ -167,7 +168,13 @@ export class ScanCoordinator {
         deadlineMs,
       });
       const gathered = await gather.run();
-      const filled = fill(scan, gathered, this.#expiryTimeOf(gathered, gather.isAlone()));
+      const { expiry, hlc } = this.#parts.context;
+      const filled = fill(scan, gathered, {
+        nowMs: this.#expiryTimeOf(gathered, gather.isAlone()),
+        // In serial mode, a reported expiry has a tombstone.
+        formerMs: scan.namespace.mode === 'serial' ? 0 : expiry.formerMs(),
+        leadMs: hlc.leadMs(),
+      });
       if (!scan.isFirst) this.#rest(gathered.restMs);
       return filled;
     } finally {
@@ -182,7 +189,7 @@ export class ScanCoordinator {
       ? 0
       : uncomparedExpiryMs(hlc, { records: copies.map(({ record }) => record), isAlone });
     if (ownMs instanceof KvError) throw ownMs;
-    return Math.max(expiry.earliestMs(), clockMs, ownMs);
+    return Math.max(expiry.earliestMs(), expiry.observe(clockMs), ownMs);
   }
 
   #rest(restMs: number): void {
@@ -240,14 +247,20 @@ function pageBodyOf({
 function fill(
   { namespace, filter, cursor, keysOnly, limit }: Admitted,
   { copies, until }: Page,
-  nowMs: number,
+  { nowMs, formerMs, leadMs }: Readonly<Record<'nowMs' | 'formerMs' | 'leadMs', number>>,
 ): Filled {
   const entries: ScannedKey[] = [];
-  const viewing = { keysOnly, nowMs };
+  const viewing = { keysOnly, nowMs, formerMs };
   let bytes = 0;
   for (const copy of copies) {
     const entry = entryOf(copy, viewing);
-    if (entry === undefined || !matchesAge(filter, cursor.startedMs - entry.version.ms)) continue;
+    if (entry === undefined) continue;
+    const ageMs = cursor.startedMs - entry.version.ms;
+    // Only a version from the future is sure to include the lead. No key may seem older than it is.
+    if (
+      !matchesAge(filter, entry.version.ms > nowMs + LIMITS.hlcReserveMs ? ageMs + leadMs : ageMs)
+    )
+      continue;
     const size =
       entry.key.length + (keysOnly ? (entry.context?.length ?? 0) : copy.record.encodedBytes);
     // A replica's last record may exceed its budget. Allowing for that avoids reading it twice.

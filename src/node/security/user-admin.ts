@@ -82,7 +82,7 @@ export class UserAdmin {
 /** Reports the passwords that were recently reset without a login. */
 export function recoveredUserAlerts({ view, atMs }: ViewContext): readonly AlertView[] {
   return securityOf(view.metadata).users.flatMap(({ name, recovered }): AlertView | [] => {
-    if (recovered === undefined || atMs - recovered.atMs >= RECOVERY_ALERT_MS) return [];
+    if (recovered === undefined || Math.abs(atMs - recovered.atMs) >= RECOVERY_ALERT_MS) return [];
     const ago = formatDuration(Math.max(0, atMs - recovered.atMs));
     return {
       severity: 'warn',

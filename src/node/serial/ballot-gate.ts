@@ -31,7 +31,7 @@ export class BallotGate {
   /** Ballots below this one may conflict with a forgotten promise, or fall below a watermark. */
   lowest(): Version {
     const { hlc, settings } = this.#parts;
-    const purgeableMs = Math.floor(hlc.ownMs() - forgottenAgeMs(settings())) + 1;
+    const purgeableMs = Math.floor(hlc.versionMs() - forgottenAgeMs(settings())) + 1;
     return ballotAt(Math.max(this.#fenceMs, purgeableMs));
   }
 
@@ -41,7 +41,7 @@ export class BallotGate {
     if (ballot.ms >= this.#boundMs())
       throw new KvError(
         'KV_CLOCK_SKEW',
-        `the ballot is ${formatDuration(ballot.ms - hlc.ownMs())} ahead of this node's clock`,
+        `the ballot is ${formatDuration(ballot.ms - hlc.versionMs())} ahead of this node's clock`,
       );
     hlc.observe(ballot);
     if (!hlc.isReserved(ballot))
@@ -72,6 +72,6 @@ export class BallotGate {
         'KV_NOT_READY',
         "this node's clock has not been compared with its peers yet",
       );
-    return Math.ceil(hlc.ownMs() + settings().clockSkewMaxMs + LIMITS.hlcReserveMs);
+    return Math.ceil(hlc.versionMs() + settings().clockSkewMaxMs + LIMITS.hlcReserveMs);
   }
 }

@@ -218,9 +218,8 @@ export class Draft {
 
   /** Expiry is a write, so a proposal in flight or a slower clock cannot see the value again. */
   #noteExpiry(key: Uint8Array, record: StoredRecord): void {
-    const { quorumState } = this.#basis;
     const { expiresAtMs, version } = record;
-    if (expiresAtMs === undefined || expiresAtMs <= quorumState.watermarkMs) return;
+    if (expiresAtMs === undefined || expiresAtMs <= this.#longPastMs()) return;
     if (isDecidedExpiry(record) || effectiveView(record, this.#nowMs()) === 'found') return;
     this.#expired.push({ key, expiresAtMs });
     this.#needsDecision = true;
@@ -239,9 +238,14 @@ export class Draft {
 
   #liveOf(key: Uint8Array): StoredRecord | undefined {
     const record = this.recordOf(key);
-    // Below the purge watermark, every clock has passed the expiry.
-    const { watermarkMs } = this.#basis.quorumState;
-    return record && effectiveView(record, watermarkMs) === 'found' ? record : undefined;
+    const atMs = record?.expiresAtMs === undefined ? 0 : this.#longPastMs();
+    return record && effectiveView(record, atMs) === 'found' ? record : undefined;
+  }
+
+  /** A time that every clock has passed: the purge watermark, less the lead of the hybrid clock. */
+  #longPastMs(): number {
+    const { quorumState, nowMs } = this.#basis;
+    return quorumState.watermarkMs - Math.max(0, nowMs - this.#nowMs());
   }
 
   #nowMs(): number {

@@ -4,6 +4,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import type { KeyValue, RangeRequest, SerialReplyBody } from '../../core/serial/serial-messages.js';
 import { decodeHead, decodeReceipt } from '../../core/serial/state-format.js';
+import { LEAD_RATE } from '../../core/version/version-time.js';
 import type { Version } from '../../core/version/version.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
@@ -89,7 +90,8 @@ export class Handover implements StateHandover {
   async #waitOutLostBallots(lost: readonly NodeId[]): Promise<number> {
     const replies = await Promise.all(lost.map((nodeId) => this.#send(nodeId, PROBE, 'open')));
     const fenceMs = Math.max(...replies.map(({ lostBelowMs }) => lostBelowMs));
-    const waitMs = fenceMs - this.#parts.context.hlc.ownMs();
+    const { hlc } = this.#parts.context;
+    const waitMs = (fenceMs - hlc.versionMs()) / (hlc.leadMs() > 0 ? LEAD_RATE : 1);
     if (waitMs > SERIAL_LIMITS.lostBallotsMs)
       throw new KvError('KV_NOT_READY', 'the ballots that an owner lost are not in the past yet');
     await this.#scope.pause(waitMs);

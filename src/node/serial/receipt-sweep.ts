@@ -58,7 +58,6 @@ export class ReceiptSweep {
     const generated: Uint8Array[] = [];
     const damaged: { address: StateKey; key: Uint8Array }[] = [];
     const byPartition = new Map<string, { address: StateKey; keys: Uint8Array[] }>();
-    const beforeMs = this.#expiredBeforeMs();
     for (const { key, value } of entries) {
       const address = decodeStateKey(key);
       if (address?.kind !== STATE_KIND.receipt) continue;
@@ -66,7 +65,7 @@ export class ReceiptSweep {
       const receipt = decodeReceipt(key, value);
       if (!isOwned(address)) work.push(disown(address, key));
       else if (receipt === undefined) damaged.push({ address, key });
-      else if (receipt.untilMs >= beforeMs) continue;
+      else if (receipt.untilMs >= this.#expiredBeforeMs(address.id)) continue;
       else if (!isUserId(address.id)) generated.push(key);
       else {
         const group = byPartition.get(nameOf(address)) ?? { address, keys: [] };
@@ -87,10 +86,17 @@ export class ReceiptSweep {
     ]);
   }
 
-  /** Replies carry this clock, so a coordinator that misses a receipt also knows that it expired. */
-  #expiredBeforeMs(): number {
-    const { hlc, settings } = this.#parts;
-    return hlc.read().ms - 2 * settings().clockSkewMaxMs;
+  #expiredBeforeMs(id: Uint8Array): number {
+    return this.#timeOf(id) - 2 * this.#parts.settings().clockSkewMaxMs;
+  }
+
+  /**
+   * A user's id expires by the wall clock, and a generated one by the hybrid clock. Replies carry the
+   * latter, so a coordinator that misses a receipt also knows that it expired.
+   */
+  #timeOf(id: Uint8Array): number {
+    const { hlc } = this.#parts;
+    return Math.min(hlc.read().ms, isUserId(id) ? hlc.ownMs() : Infinity);
   }
 
   /** A commit may reuse a user's id, so each is checked again. A page of them shares one turn. */
@@ -99,7 +105,7 @@ export class ReceiptSweep {
     const isExpired = async (key: Uint8Array): Promise<boolean> => {
       const value = await state.get(key);
       const receipt = value instanceof Uint8Array ? decodeReceipt(key, value) : undefined;
-      return receipt !== undefined && receipt.untilMs < this.#expiredBeforeMs();
+      return receipt !== undefined && receipt.untilMs < this.#expiredBeforeMs(address.id);
     };
     while (keys.length > 0) {
       const page = keys.splice(0, SERIAL_LIMITS.pageEntries);
@@ -116,7 +122,7 @@ export class ReceiptSweep {
   }
 
   #markDamaged(address: StateKey, key: Uint8Array): Promise<void> {
-    const untilMs = this.#parts.hlc.read().ms + SERIAL_LIMITS.userIdMs;
+    const untilMs = this.#timeOf(address.id) + SERIAL_LIMITS.userIdMs;
     const value = encodeReceipt(key, damagedReceipt(address.id, untilMs));
     return putReceipt(this.#parts, address, {
       entry: { key, value },

@@ -22,10 +22,13 @@ export function unionOf(
 export function siblingViewOf(
   dataKey: Uint8Array,
   record: StoredRecord | undefined,
-  nowMs: number,
+  { nowMs, formerMs }: { readonly nowMs: number; readonly formerMs: number },
 ): SiblingView {
   const set = setOf(record);
-  return { values: visibleValues(set, nowMs), context: encodeContext(dataKey, set.clock) };
+  return {
+    values: visibleValues(set, nowMs, formerMs),
+    context: encodeContext(dataKey, set.clock),
+  };
 }
 
 /** Returns the latest expiry that has passed. No later read may use an earlier time. */

@@ -152,7 +152,7 @@ export class SiblingWriteOperation implements Timed, Waiter {
     if (context instanceof KvError) return context;
     // Owners refuse a future dot, but only after retries. A real dot is within the skew limit
     // of its owner's clock, and that clock and this one are each within the limit of their peers'.
-    const latestMs = hlc.ownMs() + 3 * planCache.view.metadata.settings.clockSkewMaxMs;
+    const latestMs = hlc.versionMs() + 3 * planCache.view.metadata.settings.clockSkewMaxMs;
     if (context.some(({ ms }) => ms > latestMs))
       return new KvError(
         'KV_CLOCK_SKEW',

@@ -7,6 +7,7 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
 import { makeRecord, valueBytesOf, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
+import type { Stamp } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
@@ -31,7 +32,7 @@ import { Pace, idleRatioWhenLate } from './pace.js';
 export interface SweeperParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
   readonly store: BackgroundStore;
-  readonly hlc: Pick<HlcService, 'ownMs'>;
+  readonly hlc: Pick<HlcService, 'ownMs' | 'leadMs'>;
   /** Whether the local clock has been compared with a peer's, or the node has no peers. */
   readonly isCompared: () => boolean;
   readonly settings: () => Pick<ClusterSettings, 'clockSkewMaxMs'>;
@@ -98,13 +99,17 @@ export class Sweeper extends BackgroundLoop {
     this.#isIndexed = true;
     const { store, env } = this.#parts;
     const signal = this.stopping;
-    const parts = { store, clock: env.clock, metrics: this.#metrics };
-    const dueMs = this.#dueMs();
+    const parts = {
+      store,
+      clock: env.clock,
+      metrics: this.#metrics,
+      isRecent: ({ ms }: Stamp) => this.#parts.hlc.leadMs() === 0 && ms > this.#dueMs(),
+    };
     let entries = entriesWhenBehind(0);
     this.#begin();
-    while (!signal.aborted && dueMs >= 0) {
+    while (!signal.aborted && this.#dueMs() >= 0) {
       const page = await this.#pace.work(signal, () =>
-        sweepPage(parts, { from: this.#cursor, dueMs, entries }),
+        sweepPage(parts, { from: this.#cursor, dueMs: this.#dueMs(), entries }),
       );
       this.#behindMs = page.oldestMs === undefined ? 0 : this.#dueMs() - page.oldestMs;
       this.#metrics.lag.set(this.#behindMs / 1000);
@@ -129,11 +134,12 @@ export class Sweeper extends BackgroundLoop {
    * timestamp never makes a record due.
    */
   #dueMs(): number {
-    const { hlc, isCompared, settings } = this.#parts;
+    const { env, hlc, isCompared, settings } = this.#parts;
     if (!isCompared()) return -1;
     // Avoid `read()`: it would needlessly merge a possibly wrong wall clock into the HLC, and from
     // there into every peer's.
-    const nowMs = hlc.ownMs();
+    // The peers' time is a moment old, so after a correction the local clock may be the right one.
+    const nowMs = Math.min(hlc.ownMs(), env.clock.wallMs());
     return nowMs - settings().clockSkewMaxMs - LIMITS.clientTotalMs;
   }
 }
@@ -185,6 +191,11 @@ interface SweepPageParts {
   readonly store: BackgroundStore;
   readonly clock: Clock;
   readonly metrics: SweepMetrics;
+  /**
+   * Whether a version is too new for its value to be due. Such a value was written after the other
+   * clocks were set back, which this node is about to learn.
+   */
+  readonly isRecent: (version: Stamp) => boolean;
 }
 
 /** Selects the first records at or after `from` that expired at or before `dueMs`. */
@@ -239,6 +250,7 @@ async function sweepEntry(
 ): Promise<SweepEnd> {
   const entry = readExpiryKey(key);
   const swept: RecordHead[] = [];
+  const kept: RecordHead[] = [];
   const outcome = await (entry === undefined
     ? removeKey(parts, key)
     : // The writer reads the record anyway, so checking here would read and verify it twice.
@@ -246,12 +258,13 @@ async function sweepEntry(
         entry: key,
         belongsTo: (held) => valueExpiresAtMs(held) === entry.expiresAtMs,
         replace: (held) => {
-          swept.push(held);
-          return isSetRecord(held) ? 'keep' : tombstoneOf(entry.dataKey, held);
+          const isEarly = !isSetRecord(held) && parts.isRecent(held.version);
+          (isEarly ? kept : swept).push(held);
+          return isEarly || isSetRecord(held) ? 'keep' : tombstoneOf(entry.dataKey, held);
         },
         deadlineMs: backgroundDeadline(parts),
       }));
-  if (needsRetry(outcome)) return 'again';
+  if (needsRetry(outcome) || kept.length > 0) return 'again';
   const { metrics } = parts;
   const [copy] = swept;
   if (entry !== undefined && copy !== undefined && isSetRecord(copy))
@@ -275,7 +288,14 @@ async function sweepSet(
   if (read.kind === 'missing') return dataKey.length;
   if (read.kind !== 'found') return needsRetry(read) ? 'again' : dataKey.length;
   const { record } = read;
-  const by = recordOfSet(dataKey, withoutExpired(setOf(record), dueMs)).encoded;
+  const set = setOf(record);
+  if (
+    set.values.some(
+      ({ dot, expiresAtMs = Infinity }) => expiresAtMs <= dueMs && parts.isRecent(dot),
+    )
+  )
+    return 'again';
+  const by = recordOfSet(dataKey, withoutExpired(set, dueMs)).encoded;
   const outcome = await swapCopy(store, {
     expected: record,
     by,

@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import { Hlc, LOGICAL_MAX } from '../../core/version/hlc.js';
+import { VersionTime } from '../../core/version/version-time.js';
 import type { Stamp, Version } from '../../core/version/version.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
@@ -32,6 +33,8 @@ export interface HlcParts {
   readonly commonWallMs: () => number | undefined;
   /** Whether there are other nodes to compare clocks with. */
   readonly hasPeers: () => boolean;
+  /** Called every `hlcTickMs`, once the clock has been compared. */
+  readonly onTick?: (() => void) | undefined;
 }
 
 /**
@@ -48,11 +51,19 @@ export interface HlcParts {
  * readings and an HLC never goes back. Until the clock is started and compared with a peer's, it
  * advances only by observed timestamps and issues none. While the wall clock is outside the skew
  * bound, it follows the peers' time and issues no timestamps.
+ *
+ * If most clocks are wrong, nothing can tell. After their correction the clock follows `VersionTime`.
  */
 export class DurableHlc implements HlcService {
   readonly #parts: HlcParts;
   readonly #writer: WriterId;
   readonly #hlc: Hlc;
+  /** The ceiling of the previous run. */
+  readonly #startMs: number;
+  readonly #versionTime = new VersionTime();
+  /** The last result of `versionMs`, and the time for which it holds. */
+  #versionMs = 0;
+  #versionAtMs = -1;
   #ceilingMs: number;
   #reserving = false;
   #failed: KvError | undefined;
@@ -66,7 +77,7 @@ export class DurableHlc implements HlcService {
   constructor(parts: HlcParts) {
     this.#parts = parts;
     this.#writer = parts.store.writerId();
-    this.#ceilingMs = parts.store.ceilingMs();
+    this.#ceilingMs = this.#startMs = parts.store.ceilingMs();
     this.#hlc = new Hlc({ ms: this.#ceilingMs, logical: 0 });
   }
 
@@ -77,6 +88,7 @@ export class DurableHlc implements HlcService {
    */
   async start(): Promise<void> {
     this.#follows = true;
+    if (this.leadMs() > 0) this.follow(this.#peekMs());
     const ceilingMs = this.isCompared() ? Math.max(this.#ceilingMs, this.#wantedMs()) : 0;
     if (ceilingMs > this.#ceilingMs) await this.#parts.store.reserveCeiling(ceilingMs);
     if (this.#closed) return;
@@ -97,13 +109,36 @@ export class DurableHlc implements HlcService {
 
   read(): Stamp {
     // A ceiling behind the newly sampled clocks holds time back until it is raised.
-    const timeMs = this.#timeMs();
+    const timeMs = this.isCompared() ? this.versionMs() : 0;
     if (timeMs >= this.#ceilingMs) this.#raise();
     return this.#hlc.read(this.#heldMs(timeMs));
   }
 
   ownMs(): number {
     return this.isCompared() ? this.#timeMs() : this.#parts.clock.wallMs();
+  }
+
+  versionMs(): number {
+    const timeMs = this.ownMs();
+    if (!this.isCompared()) return timeMs;
+    if (timeMs !== this.#versionAtMs) {
+      const monoMs = this.#parts.clock.monotonicMs();
+      this.#versionMs = this.#versionTime.advance(this.#peekMs(timeMs), monoMs);
+      this.#versionAtMs = timeMs;
+    }
+    return this.#versionMs;
+  }
+
+  leadMs(): number {
+    if (!this.isCompared()) return 0;
+    const timeMs = this.#timeMs();
+    const leadMs = (timeMs === this.#versionAtMs ? this.#versionMs : this.#peekMs(timeMs)) - timeMs;
+    return leadMs > this.#parts.settings().clockSkewMaxMs / 2 ? leadMs : 0;
+  }
+
+  follow(versionMs: number): void {
+    this.#versionTime.advance(versionMs, this.#parts.clock.monotonicMs());
+    this.#versionAtMs = -1;
   }
 
   observe(stamp: Stamp): void {
@@ -113,7 +148,7 @@ export class DurableHlc implements HlcService {
 
   issue(): Version {
     this.#refuseSkew();
-    const heldMs = this.#heldMs();
+    const heldMs = this.#heldMs(this.versionMs());
     if (!this.#hlc.issuable(heldMs, this.#ceilingMs)) throw this.#late();
     const { ms, logical } = this.#hlc.issue(heldMs);
     return { ms, logical, writerHi: this.#writer.hi, writerLo: this.#writer.lo };
@@ -167,10 +202,22 @@ export class DurableHlc implements HlcService {
     return commonWallMs() ?? wallMs;
   }
 
+  /** Returns version time without committing to it, so a wrong time that was never used is forgotten. */
+  #peekMs(timeMs = this.#timeMs()): number {
+    const { clock, settings } = this.#parts;
+    const reachedMs = Math.max(timeMs, this.#versionTime.at(clock.monotonicMs()));
+    // What no tolerated skew explains is from before the clocks went back. A timestamp may add up a
+    // client's skew and a node's, whereas a ceiling allows for only one.
+    const { ms } = this.#hlc.read(0);
+    const toleratedMs = (ms === this.#startMs ? 1 : 2) * settings().clockSkewMaxMs;
+    const usedMs = ms - LIMITS.hlcReserveMs;
+    return usedMs - reachedMs > toleratedMs ? usedMs : reachedMs;
+  }
+
   /**
    * The time to follow, capped below the ceiling. Before `start`, this is lower than any reading.
    */
-  #heldMs(timeMs = this.#timeMs()): number {
+  #heldMs(timeMs: number): number {
     return Math.min(timeMs, this.#ceilingMs - 1);
   }
 
@@ -181,13 +228,17 @@ export class DurableHlc implements HlcService {
     const { clockSkewMaxMs } = this.#parts.settings();
     const offsetMs = this.#parts.clockOffsetMs() ?? 0;
     if (Math.abs(offsetMs) > clockSkewMaxMs) throw skewed(offsetMs, clockSkewMaxMs);
-    const aheadMs = this.#hlc.peek(this.#heldMs()).ms - this.#parts.clock.wallMs();
+    const versionMs = this.versionMs();
+    const aheadMs = this.#hlc.peek(this.#heldMs(versionMs)).ms - versionMs;
     if (aheadMs > clockSkewMaxMs) throw boundExceeded(aheadMs, clockSkewMaxMs);
     if (-aheadMs > clockSkewMaxMs) throw this.#late();
   }
 
   #tick(): void {
-    if (this.isCompared()) this.#keepReserve();
+    if (this.isCompared()) {
+      this.#keepReserve();
+      this.#parts.onTick?.();
+    }
     this.#timer = this.#parts.clock.after(LIMITS.hlcTickMs, () => {
       this.#tick();
     });
@@ -207,9 +258,9 @@ export class DurableHlc implements HlcService {
    * is capped at the skew bound.
    */
   #wantedMs(): number {
-    const timeMs = this.#timeMs();
+    const timeMs = this.isCompared() ? this.#peekMs() : 0;
     const aheadMs = Math.min(
-      this.#hlc.peek(this.#heldMs()).ms,
+      this.#hlc.peek(this.#heldMs(timeMs)).ms,
       timeMs + this.#parts.settings().clockSkewMaxMs,
     );
     return Math.max(timeMs, aheadMs) + LIMITS.hlcReserveMs;

@@ -8,6 +8,7 @@ import { damaged, readMarkers, SequenceMarkers, type MarkerWindow } from './sequ
 import {
   CEILING_KEY,
   EXPIRED_KEY,
+  FORMER_EXPIRED_KEY,
   INDEXED_KEY,
   LOSS_KEY,
   seal,
@@ -36,6 +37,7 @@ export interface RecoveredShard {
   readonly ceilingMs: number;
   /** The expiry watermark, unless it is missing or damaged. Only a wrong clock needs it. */
   readonly expiredMs?: number | undefined;
+  readonly formerExpiredMs?: number | undefined;
   /** When an unrepaired data loss was accepted, in Unix ms. Undefined if there is none. */
   readonly lossMs: number | undefined;
   readonly siblings?: StoredSiblingState | undefined;
@@ -52,13 +54,14 @@ export async function recoverShard(
   isExpected = false,
 ): Promise<RecoveredShard> {
   const markers = await readMarkers(storage);
-  const [writer, ceiling, loss, salts, count, expired] = await storage.getMany([
+  const [writer, ceiling, loss, salts, count, expired, former] = await storage.getMany([
     WRITER_KEY,
     CEILING_KEY,
     LOSS_KEY,
     DOT_SALTS_KEY,
     SIBLING_COUNT_KEY,
     EXPIRED_KEY,
+    FORMER_EXPIRED_KEY,
   ]);
   if (markers.last === 0 && writer === undefined) {
     // Batch 1 is durable before a node asks to join.
@@ -78,6 +81,7 @@ export async function recoverShard(
     writerId: { hi: readU32be(body, 0), lo: readU32be(body, 4) },
     ceilingMs,
     expiredMs: expired && unsealU48(EXPIRED_KEY, expired),
+    formerExpiredMs: former && unsealU48(FORMER_EXPIRED_KEY, former),
     lossMs,
     siblings: (salts ?? count) && { salts, count },
   };

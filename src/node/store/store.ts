@@ -400,6 +400,10 @@ export class Store {
     return this.#recovered.expiredMs ?? 0;
   }
 
+  formerExpiredMs(): number {
+    return this.#recovered.formerExpiredMs ?? 0;
+  }
+
   /**
    * When a data loss was accepted, in Unix ms, if it was still unrepaired when the shard was
    * opened.

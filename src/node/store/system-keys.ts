@@ -16,6 +16,10 @@ export const WRITER_KEY = Uint8Array.of(PREFIX, 0x77);
 export const CEILING_KEY = Uint8Array.of(PREFIX, 0x63);
 /** The expiry watermark, in Unix ms. */
 export const EXPIRED_KEY = Uint8Array.of(PREFIX, 0x65);
+/** The expiry watermark from before the clocks were set back. */
+export const FORMER_EXPIRED_KEY = Uint8Array.of(PREFIX, 0x65, 0x66);
+/** A recent wall time and its version time, written while they differ. */
+export const LEAD_KEY = Uint8Array.of(PREFIX, 0x76);
 export const INDEXED_KEY = Uint8Array.of(PREFIX, 0x69);
 export const SCRUB_KEY = Uint8Array.of(PREFIX, 0x73);
 /** The scrub's position in the record log. */

@@ -6,6 +6,8 @@ import { shortened } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { namesText } from '../../stdx/wording.js';
 
+const FUTURE_MS = 60_000;
+
 /** What the user asked to restore. */
 export interface BackupChoice {
   readonly dir: string;
@@ -53,6 +55,11 @@ export function chooseBackup(
   return { chosen, series };
 }
 
+/** Whether a backup was dated by a fast clock. It sorts last, but need not be the newest. */
+export function isFromFuture({ summary }: StoredBackup): boolean {
+  return (summary?.upToMs ?? 0) > Date.now() + FUTURE_MS;
+}
+
 function isReadable(backup: StoredBackup): backup is ReadableBackup {
   return backup.summary !== undefined;
 }
@@ -66,7 +73,7 @@ function defaultOf(
     namespaces.every((name) => summary?.namespaces.includes(name) !== false);
   const found =
     atMs === undefined
-      ? backups.findLast(has)
+      ? (backups.findLast((one) => has(one) && !isFromFuture(one)) ?? backups.findLast(has))
       : backups.find(({ summary }) => (summary?.upToMs ?? 0) >= atMs);
   return found ?? backups.at(-1);
 }

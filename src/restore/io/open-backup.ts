@@ -15,6 +15,7 @@ import { TaskRunner } from '../task-runner.js';
 import {
   chooseBackup,
   chooseNamespaces,
+  isFromFuture,
   type BackupChoice,
   type ReadableBackup,
 } from './choose-backup.js';
@@ -118,13 +119,13 @@ async function openBackup(
     read: async ({ nowMs, onProgress, wait }) => {
       const parts = { runner: new TaskRunner(folder, share, wait), onProgress };
       const hints = [`kv backup list ${shellQuote(dir)}`];
-      const backup =
+      const moment =
         earlierMs === undefined
-          ? chosen
+          ? { backup: chosen }
           : await logsAt({ series, backup: chosen, atMs: earlierMs, hints, timeText, ...parts });
-      const readOptions = { backup, namespaces, atMs: earlierMs, pieces, nowMs, folder, ...parts };
+      const readOptions = { namespaces, pieces, nowMs, folder, ...moment, ...parts };
       const merged = await mergeLogs(readOptions);
-      return { ...merged, namespaces: existing(merged.namespaces, backup, request) };
+      return { ...merged, namespaces: existing(merged.namespaces, chosen, request) };
     },
     complete,
   };
@@ -168,7 +169,12 @@ function choiceWarnings(
   const warnings: string[] = [];
   const newest = all.at(-1) ?? chosen;
   if (newest !== chosen && (request.id ?? request.atMs) === undefined) {
-    const why = newest.state === 'unfinished' ? 'is unfinished' : 'lacks a chosen namespace';
+    const why =
+      newest.state === 'unfinished'
+        ? 'is unfinished'
+        : isFromFuture(newest)
+          ? 'is dated in the future'
+          : 'lacks a chosen namespace';
     warnings.push(`the newest backup, ${newest.id}, ${why}, so ${chosen.id} is used`);
   }
   if (

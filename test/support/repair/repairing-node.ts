@@ -69,6 +69,9 @@ export class RepairingNode {
       observe: () => undefined,
       read: () => ({ ms: nowMs(), logical: 0 }),
       ownMs: nowMs,
+      versionMs: nowMs,
+      leadMs: () => 0,
+      follow: () => undefined,
       isCompared: () => this.isCompared,
       issue: () => ({ ms: nowMs(), logical: 0, writerHi: 0, writerLo: 1 }),
     };

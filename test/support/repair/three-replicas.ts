@@ -249,6 +249,9 @@ export class ThreeReplicas {
         observe: () => undefined,
         read: () => ({ ms: 0, logical: 0 }),
         ownMs: () => this.clocksMs[replica] ?? 2 * NOW_MS,
+        versionMs: () => this.clocksMs[replica] ?? 2 * NOW_MS,
+        leadMs: () => 0,
+        follow: () => undefined,
         isCompared: () => this.clocksMs[replica] !== undefined,
         issue: () => {
           throw new Error('not here');

@@ -61,6 +61,7 @@ const report: NodeReport = {
   heapBytes: 50_000_000,
   eventLoopDelayP99Ms: 1.5,
   clockOffsetMs: 3.5,
+  versionLeadMs: 3_600_000,
   diskFreeBytes: 70_000_000_000,
   clientStreams: 2,
   queuedBytes: 1024,

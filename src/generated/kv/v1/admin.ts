@@ -405,7 +405,11 @@ export interface NodeReport {
   readonly rssBytes: number;
   readonly heapBytes: number;
   readonly eventLoopDelayP99Ms: number;
-  readonly clockOffsetMs?: number | undefined;
+  readonly clockOffsetMs?:
+    | number
+    | undefined;
+  /** Present while versions are ahead of the clock, after the clocks were set back. */
+  readonly versionLeadMs?: number | undefined;
   readonly diskFreeBytes?: number | undefined;
   readonly clientStreams: number;
   readonly queuedBytes: number;
@@ -4497,6 +4501,7 @@ function createBaseNodeReport(): NodeReport {
     heapBytes: 0,
     eventLoopDelayP99Ms: 0,
     clockOffsetMs: undefined,
+    versionLeadMs: undefined,
     diskFreeBytes: undefined,
     clientStreams: 0,
     queuedBytes: 0,
@@ -4590,6 +4595,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.clockOffsetMs !== undefined) {
       writer.uint32(153).double(message.clockOffsetMs);
+    }
+    if (message.versionLeadMs !== undefined) {
+      writer.uint32(729).double(message.versionLeadMs);
     }
     if (message.diskFreeBytes !== undefined) {
       writer.uint32(160).uint64(message.diskFreeBytes);
@@ -4853,6 +4861,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.clockOffsetMs = reader.double();
+            continue;
+          }
+          case 91: {
+            if (tag !== 729) {
+              break;
+            }
+
+            message.versionLeadMs = reader.double();
             continue;
           }
           case 20: {

@@ -159,6 +159,9 @@ export class Scrubber extends BackgroundLoop {
     const nowMs = env.clock.wallMs();
     if (!this.#isDone()) {
       if (this.#aheadMs() <= 0) await this.#read();
+    } else if (endedAtMs > nowMs) {
+      // Do not wait for a clock that was set back to catch up.
+      this.#place = { ...this.#place, beganAtMs: Math.min(beganAtMs, nowMs), endedAtMs: nowMs };
     } else if (nowMs - beganAtMs >= cycleMs) {
       // A pass that fell due while the node was down starts behind its schedule.
       const dueMs = Math.max(beganAtMs + cycleMs, endedAtMs, nowMs - cycleMs);

@@ -259,6 +259,9 @@ function hlcOf(process: SimProcess, writer: number): HlcService & { readonly clo
     clock,
     read: (): Stamp => clock.read(process.wallMs()),
     ownMs: () => process.wallMs(),
+    versionMs: () => process.wallMs(),
+    leadMs: () => 0,
+    follow: () => undefined,
     isCompared: () => true,
     observe: (stamp) => {
       clock.observe(stamp);

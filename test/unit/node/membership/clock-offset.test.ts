@@ -24,6 +24,13 @@ describe('clock offset tracking', () => {
     expect(clocks.offsetOf('b', { wallMs: WALL + 5000, monoMs: 5000 })).toBeUndefined();
   });
 
+  it("detects a step of a peer's clock even in a slow reading", () => {
+    const clocks = new ClockOffsets();
+    clocks.note('a', reading(1000, 3_600_000));
+    clocks.note('a', reading(2000, 0, 80));
+    expect(clocks.offsetOf('a', { wallMs: WALL + 5000, monoMs: 5000 })).toBe(0);
+  });
+
   it('has no local offset until a peer replies', () => {
     expect(new ClockOffsets().ownOffset({ wallMs: WALL, monoMs: 0 })).toBeUndefined();
   });

@@ -34,6 +34,17 @@ describe('an expired value', () => {
     expect(indexEntries(under)).toEqual(wantedEntries(under));
   });
 
+  it.each([
+    ["the peers' clocks", 0],
+    ['the local clock', -3_600_000],
+  ])('is kept for a while if only %s may have been corrected', async (_, offsetMs) => {
+    store.clockOffsetMs = offsetMs;
+    const ms = store.nowMs();
+    await under.apply({ ms, expiresAtMs: ms - offsetMs - 3_000_000 });
+    await store.advance(5_000);
+    expect(store.swept()).toBe(0);
+  });
+
   it('is read only once by the sweep', async () => {
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() });
     under.gate.steps.length = 0;

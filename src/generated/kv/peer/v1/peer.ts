@@ -323,6 +323,14 @@ export interface GossipDeltasReply {
   /** The sender requests updates newer than these versions. */
   readonly wanted: readonly EndpointDigest[];
   readonly wallMs: number;
+  readonly ahead?: TimesAhead | undefined;
+}
+
+/** Sent after clocks were set back. Each time is 0 unless it is ahead of the sender's clock. */
+export interface TimesAhead {
+  readonly versionMs: number;
+  readonly expiredMs: number;
+  readonly formerExpiredMs: number;
 }
 
 export interface Probe {
@@ -339,6 +347,7 @@ export interface Ok {
 
 export interface Alive {
   readonly wallMs: number;
+  readonly ahead?: TimesAhead | undefined;
 }
 
 export interface Probed {
@@ -2538,7 +2547,7 @@ export const GossipDeltas: MessageFns<GossipDeltas> = {
 };
 
 function createBaseGossipDeltasReply(): GossipDeltasReply {
-  return { deltas: [], wanted: [], wallMs: 0 };
+  return { deltas: [], wanted: [], wallMs: 0, ahead: undefined };
 }
 
 export const GossipDeltasReply: MessageFns<GossipDeltasReply> = {
@@ -2551,6 +2560,9 @@ export const GossipDeltasReply: MessageFns<GossipDeltasReply> = {
     }
     if (message.wallMs !== 0) {
       writer.uint32(25).double(message.wallMs);
+    }
+    if (message.ahead !== undefined) {
+      TimesAhead.encode(message.ahead, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -2590,6 +2602,82 @@ export const GossipDeltasReply: MessageFns<GossipDeltasReply> = {
             }
 
             message.wallMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.ahead = TimesAhead.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTimesAhead(): TimesAhead {
+  return { versionMs: 0, expiredMs: 0, formerExpiredMs: 0 };
+}
+
+export const TimesAhead: MessageFns<TimesAhead> = {
+  encode(message: TimesAhead, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.versionMs !== 0) {
+      writer.uint32(9).double(message.versionMs);
+    }
+    if (message.expiredMs !== 0) {
+      writer.uint32(17).double(message.expiredMs);
+    }
+    if (message.formerExpiredMs !== 0) {
+      writer.uint32(25).double(message.formerExpiredMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TimesAhead {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTimesAhead() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.versionMs = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.expiredMs = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.formerExpiredMs = reader.double();
             continue;
           }
         }
@@ -2733,13 +2821,16 @@ export const Ok: MessageFns<Ok> = {
 };
 
 function createBaseAlive(): Alive {
-  return { wallMs: 0 };
+  return { wallMs: 0, ahead: undefined };
 }
 
 export const Alive: MessageFns<Alive> = {
   encode(message: Alive, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.wallMs !== 0) {
       writer.uint32(9).double(message.wallMs);
+    }
+    if (message.ahead !== undefined) {
+      TimesAhead.encode(message.ahead, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -2763,6 +2854,14 @@ export const Alive: MessageFns<Alive> = {
             }
 
             message.wallMs = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.ahead = TimesAhead.decode(reader, reader.uint32());
             continue;
           }
         }
