@@ -60,7 +60,7 @@ export function* earlyExpiries(key: KeyHistory): Generator<Violation> {
     if (result.found || result.version === undefined) continue;
     const put = versions.get(formatVersion(result.version))?.[0]?.operation;
     if (put?.ttlMs === undefined) continue;
-    const earlyMs = put.lowestWallMs + put.ttlMs - end.highestWallMs;
+    const earlyMs = put.lowestWallMs + (put.setBackMs ?? 0) + put.ttlMs - end.highestWallMs;
     if (earlyMs <= 0) continue;
     yield {
       rule: 'expired-early',

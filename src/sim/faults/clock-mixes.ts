@@ -6,6 +6,7 @@ import type { SchedulePlan } from './schedule-plan.js';
  */
 const NODE_STEP_MS = 4_000;
 const HOUR_MS = 3_600_000;
+const YEAR_MS = 365 * 24 * HOUR_MS;
 /** Within the skew bound, and more than most TTLs of the workloads. */
 const CLIENT_STEP_MS = 5_000;
 /** Exceeds the skew bound, so these writes must be rejected. */
@@ -23,6 +24,20 @@ export function nodeClockHourAhead(plan: SchedulePlan, atMs: number): boolean {
   if (!step(plan, { among: plan.nodes, atMs, byMs: HOUR_MS })) return false;
   plan.hold('hour', plan.endMs);
   return true;
+}
+
+/** Sets all or most nodes' clocks an hour or a year wrong, and later right, each within seconds. */
+export function clusterClocksOff(plan: SchedulePlan, atMs: number): void {
+  const byMs = plan.pick([HOUR_MS, YEAR_MS]) * (plan.oneIn(3) ? -1 : 1);
+  const spreadMs = plan.pick([0, 3_000]);
+  const backMs = atMs + plan.span(atMs, [8_000, 40_000]) - spreadMs;
+  if (backMs <= atMs + spreadMs) return;
+  const { nodes, clients } = plan;
+  const most = nodes.slice(0, (nodes.length >> 1) + 1);
+  for (const machine of plan.pick([most, nodes, [...nodes, ...clients]])) {
+    plan.add(atMs + plan.between(0, spreadMs), { kind: 'clock-jump', machine, byMs });
+    plan.add(backMs + plan.between(0, spreadMs), { kind: 'clock-jump', machine, byMs: -byMs });
+  }
 }
 
 /** Skews a client's clock by up to five seconds in either direction. */

@@ -1,4 +1,5 @@
 import type { Random } from '../../env/random.js';
+import { clusterClocksOff } from './clock-mixes.js';
 import { MIXES } from './fault-mixes.js';
 import type { ScheduledFault } from './fault.js';
 import { addForgettingFault } from './forgetting-mixes.js';
@@ -30,6 +31,7 @@ const LONG_RUN_MS = 180_000;
 const SHORT_GRACE_MS = 60_000;
 /** How many mixes to try at one point in time if the first ones drawn are not allowed. */
 const TRIES = 8;
+const WRONG_TIME_RUNS = 6;
 
 /**
  * Generates a fault schedule from the seed alone, within limits that keep every guarantee
@@ -52,6 +54,7 @@ const TRIES = 8;
  * - Node clocks are off by at most 4 s, which stays below the 10 s bound even after a crash. One
  *   node per run may be an hour ahead and must stop coordinating. Client clocks are off by up to 2
  *   s, or by 30 s, in which case their writes are rejected.
+ * - Besides, in one heavy run of six, most or all clocks are an hour or a year wrong for a while.
  * - If the grace period is a minute or less, an outage or a message delay sometimes outlasts it.
  * - At most one partition and one network degradation are active at a time. Each is varied enough,
  *   and ending one would end them all.
@@ -80,6 +83,8 @@ export function randomSchedule(options: RandomScheduleOptions): readonly Schedul
         ? Math.max(atMs + plan.between(8_000, 15_000), plan.quietUntilMs())
         : Math.max(atMs, plan.lastEndMs()) + plan.between(15_000, 45_000);
   }
+  if (intensity === 'heavy' && endMs > FAULT_FREE_START_MS && plan.oneIn(WRONG_TIME_RUNS))
+    clusterClocksOff(plan, plan.between(FAULT_FREE_START_MS, endMs));
   return plan.schedule();
 }
 

@@ -45,6 +45,7 @@ import { RingOperator } from './ring-operator.js';
 import { EndedByGuard, RunGuard } from './run-guard.js';
 import { cacheBytesOf, settingsOf } from './settings-of.js';
 import type { SimHost, SimOptions } from './sim-options.js';
+import { checkStuckClocks } from './stuck-clocks.js';
 import { Supervisor } from './supervisor.js';
 import { Timeline } from './timeline.js';
 import { NO_TOTALS } from './totals.js';
@@ -226,6 +227,7 @@ class Simulation {
     const auditor = this.#addClient('auditor');
     const keys = this.#mode === undefined ? this.#keys.all().map(({ name }) => name) : [];
     await checkConvergence(this.#world, auditor, { keys, findings: this.#findings });
+    await checkStuckClocks(this.#world, this.#findings);
     if (this.#mode !== undefined) await this.#mode.audit(this.#modeClients[this.#options.clients]!);
     if (this.#options.ringChanges === true) await checkLeftovers(this.#world, this.#findings);
     await this.#hints.finalCheck();

@@ -37,6 +37,7 @@ export interface SerialCall extends SerialIntent {
   endMs: number;
   /** The lowest node clock since the start, and the highest until the end. They bound expiry. */
   readonly lowestWallMs?: number;
+  readonly setBackMs?: number;
   highestWallMs?: number;
   outcome: SerialOutcome;
 }
@@ -152,7 +153,7 @@ function possibleSteps({ tests, changes = [], outcome }: SerialCall): readonly S
 
 /** The last virtual time at which no node's clock is known to have reached the end of a TTL. */
 function earliestExpiryMs(history: readonly SerialCall[], put: SerialCall, ttlMs: number): number {
-  const expiresAtMs = (put.lowestWallMs ?? -Infinity) + ttlMs;
+  const expiresAtMs = (put.lowestWallMs ?? -Infinity) + (put.setBackMs ?? 0) + ttlMs;
   const before = history.filter(({ highestWallMs = Infinity }) => highestWallMs < expiresAtMs);
   return Math.max(put.startMs, ...before.map(({ endMs }) => endMs + TICK_MS));
 }

@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Random } from '../../env/random.js';
+import { SERIAL_LIMITS } from '../../node/serial/serial-limits.js';
 import { dcOf } from '../faults/machine-list.js';
 import { awaitRepair } from '../run/convergence.js';
 import type { ModeClient, ModeParts, ModeWorkload } from '../run/mode-workload.js';
@@ -18,6 +19,8 @@ import {
 import { IdCalls } from './id-calls.js';
 import { createNamespace, keyOf, NAMESPACE, type TargetedIntent } from './serial-calls.js';
 
+/** Time for every node to learn of a step of the clocks. */
+const CLOCKS_SETTLE_MS = 20_000;
 /** Partitions that rest long enough to be purged, or moved while nobody uses them. */
 const COLD = 30;
 /** The contended partition changes this often, which keeps each history short enough to check. */
@@ -160,7 +163,10 @@ export class SerialWorkload implements ModeWorkload {
             : `hot-${Math.floor(scheduler.nowMs() / HOT_MS)}`;
         const name = `${client.name}.${++this.#count}`;
         const intent = chooseIntent(name, this.#histories.get(partition) ?? [], random);
-        const id = intent.changes !== undefined && random.nextFloat() < 0.15 ? name : undefined;
+        const id =
+          intent.changes !== undefined && random.nextFloat() < 0.15 && this.#keepsIds()
+            ? name
+            : undefined;
         // `perform` handles KvError. Any other error is a bug and stops the simulation.
         const duplicate =
           id !== undefined && random.nextFloat() < 0.3 ? pick(this.#clients, random) : undefined;
@@ -168,6 +174,18 @@ export class SerialWorkload implements ModeWorkload {
           this.#next(client, random);
         });
       },
+    );
+  }
+
+  /** Whether no clock is still to jump so far that users' ids expire by it. */
+  #keepsIds(): boolean {
+    const { schedule, world } = this.#parts;
+    const sinceMs = world.cluster.scheduler.nowMs() - CLOCKS_SETTLE_MS;
+    return !schedule.some(
+      ({ atMs, fault }) =>
+        fault.kind === 'clock-jump' &&
+        atMs > sinceMs &&
+        Math.abs(fault.byMs) > SERIAL_LIMITS.userIdMs / 2,
     );
   }
 

@@ -27,6 +27,7 @@ export interface SiblingOperation {
   endMs: number;
   /** Bounds on the times that nodes used during the operation. */
   lowestWallMs: number;
+  readonly setBackMs?: number;
   highestWallMs: number;
   outcome: 'ok' | 'not_applied' | 'unknown';
   /** What a read returned, or what an acknowledged put wrote. */
@@ -108,7 +109,7 @@ function checkValue(put: SiblingOperation, key: KeyHistory): Problem[] {
       return [['read-went-back', read, `with ${name}, which has been gone since ${since}`]];
     }
     if (storedMs >= read.startMs && !(read.isFinal && witnesses.length > 0)) continue;
-    const mayHaveExpired = put.lowestWallMs + ttlMs <= read.highestWallMs;
+    const mayHaveExpired = put.lowestWallMs + (put.setBackMs ?? 0) + ttlMs <= read.highestWallMs;
     if (!mayHaveExpired && !replacers.some(({ startMs }) => startMs <= read.endMs))
       return [
         ttlMs === Infinity

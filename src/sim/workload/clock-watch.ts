@@ -1,3 +1,4 @@
+import { VersionTime } from '../../core/version/version-time.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { SimProcess } from '../sim-process.js';
 
@@ -19,8 +20,12 @@ const FOLLOWED_MS = 20_000;
  */
 const ESTIMATE_MS = 2_000;
 
+/** A larger fall of the highest clock is a correction, and no longer excuses an early expiry. */
+const SET_BACK_MS = 9_000;
+
 /** Sources of wall clock readings. */
 export interface WatchedClocks {
+  readonly monotonicMs: () => number;
   /** All node machines, including those that are down. */
   readonly nodes: () => readonly number[];
   /** All machines, including clients. */
@@ -32,18 +37,23 @@ export interface WatchedClocks {
   readonly uncompared: () => readonly number[];
   /** The median time as estimated by each node that finds its own clock ahead of it. */
   readonly medians: () => readonly number[];
+  /** The medians that nodes still hold from before their clocks were set back. */
+  readonly believed: () => readonly number[];
 }
 
 /** A put with a TTL. */
 interface Followed {
   lowestWallMs: number;
+  setBackMs?: number;
 }
 
 /** Tracks the range of clock readings, which bounds when the checkers allow a value to expire. */
 export class ClockWatch {
   readonly #clocks: WatchedClocks;
   readonly #followed: Followed[] = [];
+  readonly #versionTime = new VersionTime();
   #highestMs = 0;
+  #setBackMs = 0;
   #expiryMs = 0;
   #lowestMs = 0;
 
@@ -54,23 +64,33 @@ export class ClockWatch {
   /** Samples all clocks. Call this before and after stepping one. */
   sample(): void {
     const clocks = Float64Array.from(this.#clocks.all()).sort();
-    const middleMs = clocks[clocks.length >> 1] ?? 0;
+    const nodes = Float64Array.from(this.#clocks.nodes()).sort();
+    const monoMs = this.#clocks.monotonicMs();
+    const middleMs = Math.max(clocks[clocks.length >> 1] ?? 0, nodes[nodes.length >> 1] ?? 0);
     const followedMs = clocks.findLast((wallMs) => wallMs - middleMs <= FOLLOWED_MS) ?? 0;
-    this.#highestMs = Math.max(this.#highestMs, followedMs, ...this.#clocks.uncompared());
-    const nodes = this.#clocks.nodes();
+    this.#highestMs = this.#versionTime.advance(
+      Math.max(followedMs, ...this.#clocks.uncompared(), ...this.#clocks.believed()),
+      monoMs,
+    );
     const [lowestMs, highestMs] = [Math.min(...nodes), Math.max(...nodes)];
     const isFarOff = highestMs - lowestMs > FOLLOWED_MS;
-    this.#expiryMs = Math.max(
-      this.#expiryMs,
-      isFarOff ? this.#highestMs + HYBRID_AHEAD_MS : highestMs,
-    );
+    const usedMs = isFarOff ? this.#highestMs + HYBRID_AHEAD_MS : highestMs;
+    if (this.#expiryMs - usedMs > this.#setBackMs + SET_BACK_MS)
+      this.#setBackMs = this.#expiryMs - usedMs + HYBRID_AHEAD_MS;
+    this.#expiryMs = Math.max(this.#expiryMs, usedMs + this.#setBackMs);
     if (lowestMs < this.#lowestMs)
       for (const put of this.#followed) put.lowestWallMs = Math.min(put.lowestWallMs, lowestMs);
     this.#lowestMs = lowestMs;
   }
 
+  wereSetBack(): boolean {
+    return this.#setBackMs > 0;
+  }
+
   /** Lowers a put's `lowestWallMs` whenever a clock goes back, because a late attempt may use it. */
   follow(put: Followed): void {
+    this.sample();
+    put.setBackMs = this.#setBackMs;
     this.#followed.push(put);
   }
 
@@ -84,8 +104,8 @@ export class ClockWatch {
 
   /**
    * Upper bounds on the times that any node has used so far. `expiryMs` covers expiry checks: it is
-   * the highest node clock, unless one is far off. `wallMs` covers local and peer wall clock
-   * readings.
+   * the highest node clock, unless one is far off, plus all corrections so far. A put's `setBackMs`
+   * has those before it. `wallMs` covers version time.
    */
   highest(): { readonly expiryMs: number; readonly wallMs: number } {
     this.sample();
@@ -99,6 +119,8 @@ export function watchClocks(
   clients: ReadonlyMap<string, SimProcess>,
 ): ClockWatch {
   return new ClockWatch({
+    monotonicMs: () => cluster.scheduler.nowMs(),
+    believed: () => cluster.running().map(({ node }) => node.commonWallMs() ?? 0),
     nodes: () => cluster.machines().map(({ clock }) => clock.wallMs()),
     all: () => [...cluster.machines(), ...clients.values()].map(({ clock }) => clock.wallMs()),
     uncompared: () =>

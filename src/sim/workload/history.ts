@@ -32,6 +32,8 @@ export interface HistoryOperation {
    * then, and a put's TTL must not count from an earlier time.
    */
   readonly lowestWallMs: number;
+  /** How far the clocks had been set back before a put with a TTL. */
+  readonly setBackMs?: number;
   /** Undefined while pending, including when the run ends first. */
   readonly end: HistoryEnd | undefined;
 }
@@ -115,6 +117,7 @@ export type RuleName =
   /** A node still holds unowned data long after a ring change. */
   | 'left-over'
   | 'false-death'
+  | 'clock-stuck'
   | 'status-unreadable'
   | 'queue-over-bound'
   | 'waits-for-ever'

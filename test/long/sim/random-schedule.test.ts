@@ -217,23 +217,24 @@ describe('a heavy schedule keeps the guarantees checkable:', () => {
       }
   });
 
-  it('at most one node exceeds the skew limit, and all clocks are restored', () => {
-    for (const faults of heavy()) {
+  it('clocks are seconds or whole hours off, in some runs most of them, and all are restored', () => {
+    const farNodes = heavy().map((faults) => {
       const offMs = new Map<string, number>();
-      const hours = new Set<string>();
+      const far = new Set<string>();
       for (const { fault } of faults) {
         if (fault.kind !== 'clock-jump') continue;
-        const { machine } = fault;
-        offMs.set(machine, (offMs.get(machine) ?? 0) + fault.byMs);
-        const size = Math.abs(offMs.get(machine) ?? 0);
-        if (size === 3_600_000) hours.add(machine);
+        const { machine, byMs } = fault;
+        offMs.set(machine, (offMs.get(machine) ?? 0) + byMs);
+        const size = Math.abs(byMs);
+        if (size % 3_600_000 === 0) far.add(machine);
         else if (machine.startsWith('n')) expect(size).toBeLessThanOrEqual(4_000);
         else if (size !== 30_000) expect(size).toBeLessThanOrEqual(5_000);
       }
-      expect(hours.size).toBeLessThanOrEqual(1);
-      expect([...hours].every((name) => name.startsWith('n'))).toBe(true);
       expect([...offMs.values()].every((ms) => ms === 0)).toBe(true);
-    }
+      return far.size;
+    });
+    expect(farNodes.every((count) => count <= 1 || count > NODES / 2)).toBe(true);
+    expect(Math.max(...farNodes)).toBeGreaterThanOrEqual(NODES);
   });
 
   it('drift is at most 500 ppm and always ends', () => {

@@ -79,6 +79,33 @@ describe('the simulator catches a value that comes back with the clocks when', (
   });
 });
 
+describe('after all clocks were an hour ahead, the simulator catches', () => {
+  const faults = [3_600_000, -3_600_000].flatMap((byMs, i) =>
+    NODES.map((machine): ScheduledFault => ({
+      atMs: 15_000 * (i + 1),
+      fault: { kind: 'clock-jump', machine, byMs },
+    })),
+  );
+  const hunt = { ...HUNT, minutes: 0.8, clients: 12, faults };
+
+  it('an expiry watermark that never falls', async () => {
+    const plant = inMethod(ExpiryClock.prototype, 'observe', () => (ms) => ms);
+    await expectCaught({ ...hunt, plant, rule: 'expired-early' });
+  });
+
+  it('versions that wait for the wrong time', async () => {
+    const plant = inMethod(
+      DurableHlc.prototype,
+      'versionMs',
+      () =>
+        function (this: DurableHlc) {
+          return this.ownMs();
+        },
+    );
+    await expectCaught({ ...hunt, plant, rule: 'clock-stuck' });
+  });
+});
+
 it('the simulator catches a repeat that is not marked', async () => {
   const plant = inMethod(
     Draft.prototype,

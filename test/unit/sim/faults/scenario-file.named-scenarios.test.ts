@@ -19,6 +19,7 @@ function scenarioOf(name: string): Scenario {
 describe('the named scenarios', () => {
   it('all exist', () => {
     expect(FILES.map((file) => file.replace('.txt', ''))).toEqual([
+      'all-clocks-one-year-ahead',
       'all-nodes-lose-power',
       'asymmetric-partition',
       'away-longer-than-grace',
@@ -31,6 +32,7 @@ describe('the named scenarios', () => {
       'isolated-coordinator',
       'long-pause',
       'minority-partition',
+      'most-clocks-one-hour-wrong',
       'node-clock-one-hour-ahead',
       'refused-disk-returns',
       'restored-snapshots',
