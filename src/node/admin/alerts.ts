@@ -136,7 +136,7 @@ function recoveryAlerts(name: string, { recovery }: RepairReport): AlertView[] {
     return [alert('warn', 'KV_RECOVERING', { node: name, message, hints: ['kv node list'] })];
   }
   const forGood = lostForGoodText(recovery);
-  const message = `${recoveryText(recovery)}; until it recovers, other nodes serve its reads and acknowledged writes are one replica short: do not accept data loss on another node${forGood === '' ? '' : `; ${forGood}`}`;
+  const message = `${recoveryText(recovery)}; until it recovers, it counts towards no quorum and acknowledged writes are one replica short: do not accept data loss on another node${forGood === '' ? '' : `; ${forGood}`}`;
   const hints = [`kv repair --node ${name}`, `kv storage show --node ${name}`];
   return [alert('bad', 'KV_RECOVERING', { node: name, message, hints })];
 }

@@ -1,4 +1,5 @@
 import type { Member, NodeAddresses, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { RecoveryReport } from '../../core/repair/repair-views.js';
 import {
   shownStateOf,
   type LivenessState,
@@ -84,7 +85,7 @@ export function shownState(member: Member, liveness: LivenessState): ShownState 
 
 /**
  * Whether a node counts as an available replica: it is not down, this node can dial it, and it has
- * not reported that it is not ready.
+ * not reported that it is not ready or has lost data.
  */
 export function isServing(context: ViewContext, nodeId: NodeId): boolean {
   const { disks } = context;
@@ -94,7 +95,16 @@ export function isServing(context: ViewContext, nodeId: NodeId): boolean {
   // A report shows that a node has just returned, and that its link is about to reconnect.
   const isSilent = report === undefined && disks === undefined;
   if (failure !== undefined && (failure.isLasting || isSilent)) return false;
-  return report?.ready !== false;
+  return report?.ready !== false && !lacksRanges(report?.recovery);
+}
+
+/**
+ * A report does not say which ranges a node has yet to recover, so it counts for none until it has
+ * them all. A dropped frame usually affects too few keys for that.
+ */
+function lacksRanges(recovery: RecoveryReport | undefined): boolean {
+  if (recovery === undefined || recovery.back === recovery.ranges) return false;
+  return recovery.droppedFrame !== true || recovery.back === 0;
 }
 
 /** Whether a node is serving and has not reported a full disk. */

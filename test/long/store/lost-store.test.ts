@@ -94,7 +94,7 @@ describe('a node that accepted data loss', () => {
     cluster.startOptions = { acceptLoss: true };
     await cluster.start('n2');
     expect(await recovering(cluster, 'n2')).toEqual({
-      health: 'DEGRADED',
+      health: 'CRITICAL',
       messages: [
         expect.stringMatching(/^n2 lost part of its store.* and has recovered 0 of \d+ ranges;/),
       ],
@@ -118,7 +118,7 @@ describe('a node that accepted data loss', () => {
     await cluster.start('n5');
     await cluster.until(() => cluster.sees('n1', 'n5') === 'up');
     const all = await cluster.run(cluster.at('n1').node.admin.status());
-    expect(all.ranges.full).toBe(all.ranges.total);
+    expect(all.ranges).toMatchObject({ degraded: ranges, noQuorum: 0 });
     expect(all.alerts.map(({ code }) => code)).toEqual(['KV_RECOVERING']);
     expect(all.health).toBe('DEGRADED');
     await cluster.scheduler.advance(120_000);

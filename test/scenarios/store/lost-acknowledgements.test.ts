@@ -88,6 +88,8 @@ describe('a node that lost its store', () => {
       expect.objectContaining({ node: 'n2', state: 'recovering' }),
     );
     expect(cluster.keysOn('n2')).toContain(key);
+    const { health, ranges } = await cluster.run(cluster.at('n3').node.admin.status());
+    expect([health, ranges.noQuorum]).toEqual(['CRITICAL', ranges.total]);
 
     cluster.network.healAll();
     await recovered(cluster);
@@ -120,6 +122,19 @@ describe('a node that lost its store', () => {
     );
     expect(cluster.sees('n2', 'n3')).toBe('down');
     expect((await cluster.failure(cluster.get('n3', key))).code).toBe('KV_READ_TIMEOUT');
+  });
+
+  it('keeps a write of which one copy survives, if two nodes lose their stores', async () => {
+    const { cluster, key } = await recovering();
+    loseStore(cluster.machine('n3').disk);
+    cluster.acceptingLoss.add('n3');
+    await startAll(cluster, ['n2', 'n3']);
+    await cluster.failure(cluster.get('n3', key));
+    await cluster.failure(cluster.put('n3', 'other', 'unconfirmed'));
+    cluster.network.healAll();
+    await recovered(cluster);
+    await cluster.lose('n1');
+    expect(await cluster.get('n3', key)).toBe(NEW);
   });
 
   it('does not stand in for a down owner when a range moves', async () => {
@@ -207,6 +222,16 @@ describe('a node that drops the last frame of its log', () => {
       while ((await scan.next()).done !== true);
     };
     await cluster.failure(readAll());
+  });
+
+  it('is refused by a peer that counted its vote, if the frame vanished whole', async () => {
+    const cluster = await clusterOf(3);
+    await addNamespace(cluster, 'serial');
+    await writeWithoutN3(cluster, 'key', 'serial');
+    const { disk } = cluster.machine('n2');
+    const { name, position } = lastFrameOf(disk);
+    disk.logFiles(LOG_FOLDER).apply({ kind: 'cut', name, bytes: position }, true);
+    expect((await cluster.startRefused('n2')).code).toBe('KV_ROLLED_BACK');
   });
 
   it('is not taken for an old disk image by a peer that counted its vote', async () => {
