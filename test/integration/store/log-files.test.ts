@@ -11,7 +11,7 @@ import {
 } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { SpaceRelease } from '../../../src/node/io/files/file-log-folder.js';
 import { OpenFiles } from '../../../src/node/io/files/open-files.js';
 import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
@@ -149,4 +149,16 @@ describe('a log folder', () => {
     await rm(join(path, 'log'));
     await (await disk.openLog('log')).close();
   });
+});
+
+it('a log whose file was deleted stops confirming writes', async () => {
+  const files = await new LevelDisk(path).openLog('log');
+  await files.create('a', utf8Encode('a'));
+  await files.write('a', 1, utf8Encode('b'));
+  await rm(join(path, 'log', 'a'));
+  vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 1_000);
+  await expect(files.write('a', 2, utf8Encode('c'))).rejects.toMatchObject({
+    code: 'KV_STORE_FAILED',
+  });
+  await files.close();
 });

@@ -19,6 +19,9 @@ import { beginIo, trackIo } from './pending-io.js';
 /** Longer reads are background work or large values, and always use the thread pool. */
 const INLINE_BYTES = 64 * 1024;
 
+/** How often a write checks that its file still exists. */
+const STAT_MS = 1_000;
+
 const syncData = promisify(fdatasync);
 
 /** A log folder on the file system. */
@@ -35,6 +38,7 @@ export class FileLogFolder implements LogFolder {
   #failed: KvError | undefined;
   #open = true;
   #changing = 0;
+  #nextStatMs = 0;
   #idle: Deferred<void> | undefined;
 
   private constructor(path: string, closed: () => void, readFiles: number) {
@@ -101,6 +105,7 @@ export class FileLogFolder implements LogFolder {
       for (let written = 0; written < content.length;)
         written += await writeSome(descriptor, content.subarray(written), position + written);
       if (!WRITES_ARE_SYNCED) await syncData(descriptor);
+      if (performance.now() >= this.#nextStatMs) await this.#requireFile(name);
     } catch (error) {
       throw this.#fail(`write ${name}`, error);
     } finally {
@@ -108,6 +113,12 @@ export class FileLogFolder implements LogFolder {
       this.#files.release(file, 'write');
       this.#endChange();
     }
+  }
+
+  /** Writes to a deleted file succeed, and are gone when it closes. */
+  async #requireFile(name: string): Promise<void> {
+    this.#nextStatMs = performance.now() + STAT_MS;
+    await stat(join(this.#path, name));
   }
 
   read(name: string, position: number, length: number): Eventually<Uint8Array> {
