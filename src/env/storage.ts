@@ -209,6 +209,8 @@ export interface StorageOptions {
   readonly reserveBytes?: number | undefined;
   /** Treats a missing map as damage instead of creating it. */
   readonly mustExist?: boolean | undefined;
+  /** Fails with `WriteLogDamage` instead of skipping damaged writes. */
+  readonly checksWriteLog?: boolean | undefined;
   /**
    * Whether reads may use a block that has a bad checksum but whose keys are in order. Allow it only
    * while the map holds the only copy of values that have their own checksums.

@@ -9,3 +9,6 @@ export class StoreDamage extends KvError {
     super('KV_STORE_FAILED', message, { cause });
   }
 }
+
+/** A map would open, but without some of its latest synced writes. */
+export class WriteLogDamage extends StoreDamage {}

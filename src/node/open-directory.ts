@@ -4,7 +4,7 @@ import type { VoterState } from '../core/metadata/voter.js';
 import type { ClusterSettings } from '../core/settings.js';
 import type { NodeEnv } from '../env/env.js';
 import type { Disk, Storage, StorageOptions } from '../env/storage.js';
-import { StoreDamage } from '../env/store-damage.js';
+import { StoreDamage, WriteLogDamage } from '../env/store-damage.js';
 import type { PeerAddress } from '../env/transport.js';
 import { unreachable } from '../stdx/unreachable.js';
 import { countBoot, type Boot } from './identity/boot-counter.js';
@@ -96,7 +96,7 @@ export async function openDirectory(
     const isKnown = (await readIdentity(disk)) !== undefined;
     if (isKnown && notice !== undefined)
       env.log.warn(`converting the data directory: ${notice}`, { code: 'KV_NO_WAY_BACK' });
-    meta = await openMeta(env, isKnown);
+    meta = await openMeta(env, { mustExist: isKnown, checksWriteLog: !acceptRollback });
     const stored = await loadMetadata(meta);
     if (isKnown && epochOf(stored.log) === 0 && (await hasServed(disk)))
       throw lostMemory('The metadata log is missing');
@@ -131,14 +131,22 @@ export async function openDirectory(
 
 /**
  * Opens `meta/`. It is created before the identity file, so it must exist if that file does.
- * @throws KvError KV_STORE_FAILED
+ * @throws KvError KV_STORE_FAILED, KV_ROLLED_BACK
  */
-async function openMeta(env: DirectoryEnv, mustExist: boolean): Promise<Storage> {
+async function openMeta(
+  env: DirectoryEnv,
+  checks: Pick<StorageOptions, 'mustExist' | 'checksWriteLog'>,
+): Promise<Storage> {
   try {
     // The database is small enough to check in full on every start.
     await refuseUnreadable({ env, folder: META_FOLDER });
-    return await env.disk.openStorage(META_FOLDER, { ...META_OPTIONS, mustExist });
+    return await env.disk.openStorage(META_FOLDER, { ...META_OPTIONS, ...checks });
   } catch (error) {
+    if (error instanceof WriteLogDamage)
+      throw new KvError(
+        'KV_ROLLED_BACK',
+        `${error.message}, so this node may have lost its latest metadata and votes: check the disk, then start it with --accept-rollback`,
+      );
     throw error instanceof StoreDamage ? lostMemory(error.message, error.cause) : error;
   }
 }

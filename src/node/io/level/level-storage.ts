@@ -24,6 +24,7 @@ import { readLevels } from './level-figures.js';
 import { LevelReader } from './level-reader.js';
 import { Memtable } from './memtable.js';
 import { isShortage, outlastShortage } from './outlast-shortage.js';
+import { refuseDamagedWriteLog } from './tables/check-tables.js';
 import { LiveTables } from './tables/live-tables.js';
 import { TableCache } from './tables/table-cache.js';
 import { WriteBuffer, type Level } from './write-buffer.js';
@@ -113,6 +114,7 @@ export class LevelStorage implements Storage {
   /** @throws KvError KV_STORE_FAILED, KV_DATA_DIR_LOCKED */
   static async open(path: string, options: StorageOptions): Promise<LevelStorage> {
     await refuseNotedDamage(path);
+    if (options.checksWriteLog === true) await refuseDamagedWriteLog(path);
     const level: Level = new ClassicLevel(path, { keyEncoding: 'view', valueEncoding: 'view' });
     try {
       await openLevel(level, options);

@@ -2,11 +2,13 @@ import { open, readdir, rename, type FileHandle } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { KvError } from '../../../../core/errors.js';
 import type { TableCheck } from '../../../../env/storage.js';
+import { WriteLogDamage } from '../../../../env/store-damage.js';
 import { makeDirectory, syncDirectory } from '../../../../host/directories.js';
 import { errorCode, errorMessage } from '../../../../stdx/as-error.js';
 import { crc32c } from '../../../../stdx/crc32c.js';
 import { isHeadless } from '../headless.js';
 import { checkTable, findDamage, type TableBlock } from './check-table.js';
+import { checkWriteLog } from './check-write-log.js';
 import { FileDamage, masked, PART_BYTES, TRAILER_BYTES, type FileCheck } from './file-check.js';
 import { Manifest, tableName } from './manifest.js';
 import { runCheck } from './run-check.js';
@@ -55,6 +57,18 @@ export async function* checkTables(
     const again = await readOn();
     if (again.damage !== undefined) yield again;
     else if (manifest.tables.has(number)) yield missing(name);
+  }
+}
+
+/** @throws WriteLogDamage if opening the LevelDB would drop synced writes; KvError KV_STORE_FAILED */
+export async function refuseDamagedWriteLog(path: string): Promise<void> {
+  const names = await readdir(path).catch((cause: unknown) =>
+    errorCode(cause) === 'ENOENT' ? [] : refuseFile(path, cause),
+  );
+  for (const name of names.filter((one) => /^\d+\.log$/.test(one))) {
+    const found = await checkFile(join(path, name), new Uint8Array(PART_BYTES), checkWriteLog);
+    if (found?.damage !== undefined)
+      throw new WriteLogDamage(`The file ${basename(path)}/${name} ${found.damage}`);
   }
 }
 

@@ -14,8 +14,8 @@ import {
  * A LevelDB log consists of blocks of this size that hold record fragments, each with a header (see
  * its doc/log_format.md).
  */
-const BLOCK_BYTES = 32 * 1024;
-const HEADER_BYTES = 7;
+export const BLOCK_BYTES = 32 * 1024;
+export const HEADER_BYTES = 7;
 /** Bytes to checksum while searching for a record before yielding to the event loop. */
 const SUMMED_AT_ONCE = 512 * 1024;
 const [FULL, FIRST, MIDDLE, LAST] = [1, 2, 3, 4];
@@ -139,7 +139,10 @@ interface RecordPart {
   readonly content: Uint8Array;
 }
 
-function partAt(block: Uint8Array, at: number): RecordPart | 'cut off' | 'empty' | 'damaged' {
+export function partAt(
+  block: Uint8Array,
+  at: number,
+): RecordPart | 'cut off' | 'empty' | 'damaged' {
   const length = block[at + 4]! + block[at + 5]! * 256;
   const type = block[at + 6]!;
   const end = at + HEADER_BYTES + length;
@@ -156,7 +159,7 @@ function partAt(block: Uint8Array, at: number): RecordPart | 'cut off' | 'empty'
  * write from a crash. If another record follows, the length is corrupt instead, and LevelDB would
  * silently continue from an older state.
  */
-function* hasRecordAfter(block: Uint8Array, start: number): FileCheck<boolean> {
+export function* hasRecordAfter(block: Uint8Array, start: number): FileCheck<boolean> {
   let summed = 0;
   for (let at = start + 1; at + HEADER_BYTES <= block.length; at++) {
     const part = partAt(block, at);
