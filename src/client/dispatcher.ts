@@ -19,7 +19,7 @@ import {
   type OperationContext,
   type OperationStats,
 } from './operation.js';
-import { OperationWindow, type SendWindow } from './operation-window.js';
+import { OperationWindow, type SendWindow } from '../env/operation-window.js';
 import type { ClientOptions, ReadOptions } from './options.js';
 import { Persistence } from './persistence.js';
 import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';

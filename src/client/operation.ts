@@ -20,7 +20,7 @@ import { onAbort } from '../stdx/on-abort.js';
 import type { LimitGate, LimitGates } from './limit-gates.js';
 import { mergeErrors } from './merge-errors.js';
 import { clientClosed } from './open-calls.js';
-import { WindowPlace, type Sendable, type SendWindow } from './operation-window.js';
+import { WindowPlace, type Sendable, type SendWindow } from '../env/operation-window.js';
 import type { Persistence } from './persistence.js';
 import { mayHedge } from './policies/hedge-policy.js';
 import { decideRetry, type BackoffPolicy } from './policies/retry-policy.js';

@@ -1,6 +1,6 @@
 import { Dispatcher } from '../client/dispatcher.js';
 import type { NodeRequest } from '../client/node-calls.js';
-import type { SendWindow } from '../client/operation-window.js';
+import type { SendWindow } from '../env/operation-window.js';
 import type { ClientOptions } from '../client/options.js';
 import { requestRefusal } from '../client/requests.js';
 import { fetchPage } from '../client/scan-failover.js';

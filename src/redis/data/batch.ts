@@ -297,7 +297,7 @@ export class Batch {
 /** A read needs no commit if it runs before all writes. It may pass those of other connections. */
 function readsFirst(jobs: readonly Job[]): readonly Job[] {
   if (jobs.length < 2) return jobs;
-  const writers = new Set<number>();
+  const writers = new Set<Job['connection']>();
   const early: Job[] = [];
   const late: Job[] = [];
   for (const job of jobs) {

@@ -1,18 +1,26 @@
+import { OperationWindow } from '../../env/operation-window.js';
 import { DataSession } from './data-session.js';
+import { Lane, type LaneParts } from './lane.js';
 import { PartitionQueues, type DataOptions } from './partition-queues.js';
 import { StepRunner } from './step-runner.js';
 
 /** Runs the commands on keys for all connections of one listener. */
 export class DataCommands {
   readonly #queues: PartitionQueues;
+  readonly #laneParts: LaneParts;
   #sessions = 0;
 
   constructor(options: DataOptions) {
+    const { clock, timeoutMs } = options;
+    // Each connection waits for at most one place, which bounds the window's queue.
+    const window = new OperationWindow(clock, { operations: Infinity, bytes: Infinity });
+    this.#laneParts = { clock, timeoutMs, window };
     this.#queues = new PartitionQueues(options);
   }
 
   /** Returns the state of a new connection. It needs no closing. */
   openSession(): DataSession {
-    return new DataSession(new StepRunner(this.#queues, ++this.#sessions), this.#queues.options);
+    const runner = new StepRunner(this.#queues, ++this.#sessions, new Lane(this.#laneParts));
+    return new DataSession(runner, this.#queues.options);
   }
 }

@@ -14,6 +14,7 @@ import { integerOf, NOT_AN_INTEGER } from './commands/arguments.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
 import { stepOf, type Step, type Target } from './job.js';
+import type { Lane } from './lane.js';
 import type { DataOptions } from './partition-queues.js';
 import { replyBytes, replySizeRefusal } from './run-steps.js';
 import type { StepRunner } from './step-runner.js';
@@ -58,6 +59,10 @@ export class DataSession {
   constructor(runner: StepRunner, options: DataOptions) {
     this.#runner = runner;
     this.#options = options;
+  }
+
+  get lane(): Lane {
+    return this.#runner.lane;
   }
 
   /** The number of commands queued since MULTI, or undefined outside a transaction. */

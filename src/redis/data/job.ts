@@ -7,6 +7,7 @@ import { keysOf, type Args, type CommandSpec } from './command.js';
 import { expiryOf } from './commands/expiry.js';
 import { unconditionalEntryOf } from './commands/strings.js';
 import { DATA_LIMITS } from './data-limits.js';
+import type { Lane } from './lane.js';
 import type { ScriptStep } from './script-step.js';
 
 /** Who runs a command, and in which namespace. */
@@ -50,7 +51,7 @@ export type JobResult = Reply[] | Failure | 'changed';
 /** Steps on one partition that apply together, or not at all. */
 export interface Job extends Target {
   /** The jobs of one connection keep their order. */
-  readonly connection: number;
+  readonly connection: Lane;
   readonly steps: readonly Step[];
   /** The distinct keys of the steps, and the watched ones. A script may add more. */
   keys: readonly Uint8Array[];
@@ -134,6 +135,7 @@ export function writes(steps: readonly Step[]): boolean {
 export function finish(job: Job, result: JobResult): void {
   if (job.state === 'done') return;
   job.state = 'done';
+  if (Array.isArray(result)) job.connection.noteProgress();
   job.done(result);
 }
 

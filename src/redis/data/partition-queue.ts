@@ -1,6 +1,6 @@
 import { asKvError, KvError, type ErrorCode } from '../../core/errors.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
-import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { resultValueBytes, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Counter } from '../../env/metrics.js';
 import type { Random } from '../../env/random.js';
@@ -11,6 +11,7 @@ import { Batch, type BatchEnd } from './batch.js';
 import { stringReply, unconditionalEntryOf } from './commands/strings.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { fail, finish, isOpen, jobOf, tooManyKeys, type Job } from './job.js';
+import type { Claim, Release } from './lane.js';
 import { readRequest, writeRequest, wrongMode } from './requests.js';
 
 /** What the queues of one listener share. */
@@ -68,6 +69,9 @@ export class PartitionQueue {
   #conflicts = 0;
   #commits = 0;
   #isModeStale = false;
+  /** Set while the queue waits for a place. No timer runs then. */
+  #claim: Claim | undefined;
+  #waitingSinceMs: number | undefined;
   #onArrival: (() => void) | undefined;
 
   constructor(first: Job, parts: QueueParts, owner: QueueOwner) {
@@ -77,47 +81,86 @@ export class PartitionQueue {
     this.#owner = owner;
   }
 
-  /** Starts the first job. A GET or unconditional SET needs no batch and no timer. */
   start(): void {
-    const job = this.#jobs[0]!;
-    const request = directRequestOf(job);
-    if (request === undefined) return void this.#drain();
-    if (request.kind === 'put') job.state = 'committing';
-    job.login.execute(request, this.#parts.timeoutMs, (result) => this.#endDirect(job, result));
+    this.#claimPlace(false);
   }
 
   add(job: Job): void {
+    const last = this.#jobs.at(-1);
     this.#jobs.push(job);
-    this.#setTimer(job);
+    if (this.#claim === undefined) this.#setTimer(job);
+    else if (job.connection !== last?.connection) job.connection.add(this.#claim);
     this.#onArrival?.();
   }
 
-  #endDirect(job: Job, result: ClientResult | KvError): void {
+  /** Each attempt needs one place in the listener's window, from the connection of any job. */
+  #claimPlace(isResumed: boolean): void {
+    const jobs = this.#jobs;
+    const claim: Claim = {
+      requestBytes: requestBytesOf(jobs),
+      awaitsValue: jobs[0]!.steps[0]?.access === 'read',
+      isResumed,
+      start: (release) => this.#run(release, isResumed),
+    };
+    this.#claim = claim;
+    for (let at = 0; at < jobs.length && claim.start !== undefined; at++) {
+      const { connection } = jobs[at]!;
+      if (at === 0 || connection !== jobs[at - 1]!.connection) connection.add(claim);
+    }
+    if (claim.start !== undefined) this.#waitingSinceMs = this.#parts.clock.monotonicMs();
+  }
+
+  /** Uses a place. A first GET or unconditional SET needs no batch and no timer. */
+  #run(release: Release, isResumed: boolean): void {
+    const { timeoutMs } = this.#parts;
+    const job = this.#jobs[0]!;
+    const sinceMs = this.#waitingSinceMs;
+    this.#claim = this.#waitingSinceMs = undefined;
+    const leftMs = sinceMs === undefined ? timeoutMs : this.#endWait(sinceMs);
+    const mayGoDirect = !isResumed && this.#jobs.length === 1 && leftMs > START_MARGIN * timeoutMs;
+    const request = mayGoDirect ? directRequestOf(job) : undefined;
+    if (request === undefined) return void this.#runBatch(release);
+    if (request.kind === 'put') job.state = 'committing';
+    job.login.execute(request, leftMs, (result) => this.#endDirect(job, result, release));
+  }
+
+  /**
+   * Gives the jobs back the time that they waited for a place, if their connections made progress
+   * meanwhile; `#extendDeadlines` has the reasons. Returns the time that the first job has left.
+   */
+  #endWait(sinceMs: number): number {
+    const { clock, timeoutMs, isDraining } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const recentMs = Math.max(sinceMs, nowMs - timeoutMs);
+    const isMoving = this.#jobs.some(({ connection }) => connection.progressMs >= recentMs);
+    if (isMoving && isDraining?.() !== true)
+      for (const job of this.#jobs)
+        job.deadlineMs = nowMs + Math.min(job.deadlineMs - sinceMs, timeoutMs);
+    return this.#jobs[0]!.deadlineMs - nowMs;
+  }
+
+  #endDirect(job: Job, result: ClientResult | KvError, release: Release): void {
     if (result instanceof KvError && isDropped(result)) {
       this.#isModeStale = true;
       if (isOpen(job)) job.state = 'waiting';
-      return void this.#drain();
+      return void this.#runBatch(release);
     }
     this.#jobs.shift();
     const isIdle = this.#jobs.length === 0;
     if (isIdle) this.#owner.onIdle();
     if (result instanceof KvError) fail(job, result);
     else finish(job, [result.kind === 'read' ? stringReply(valueIn(result)) : OK]);
-    if (!isIdle) void this.#drain();
+    if (!isIdle) this.#continue();
+    release(result instanceof KvError ? undefined : resultValueBytes(result));
   }
 
-  #hasJobs(): boolean {
+  async #runBatch(release: Release): Promise<void> {
     this.#prune();
-    return this.#jobs.length > 0;
-  }
-
-  async #drain(): Promise<void> {
-    while (this.#hasJobs()) {
-      this.#timer?.cancel();
-      this.#timer = undefined;
-      this.#setTimer(this.#jobs[0]!);
-      // Jobs that arrive from here on wait for the next batch, whose read starts after them.
-      const waiting = this.#jobs.slice(0, this.#batchJobs);
+    // Jobs that arrive from here on wait for the next batch, whose read starts after them.
+    const waiting = this.#jobs.slice(0, this.#batchJobs);
+    if (waiting.length > 0) {
+      this.#clearTimer();
+      this.#setTimer(waiting[0]!);
       try {
         await this.#attempt(waiting);
       } catch (thrown) {
@@ -125,8 +168,20 @@ export class PartitionQueue {
         for (const job of waiting) fail(job, job.state === 'committing' ? uncertain(error) : error);
       }
     }
+    this.#continue();
+    release();
+  }
+
+  #continue(): void {
+    this.#prune();
+    this.#clearTimer();
+    if (this.#jobs.length === 0) this.#owner.onIdle();
+    else this.#claimPlace(true);
+  }
+
+  #clearTimer(): void {
     this.#timer?.cancel();
-    this.#owner.onIdle();
+    this.#timer = undefined;
   }
 
   /** Removes finished jobs, and those that must not start here. */
@@ -282,7 +337,7 @@ export class PartitionQueue {
     const cause =
       this.#conflicts > 0
         ? 'other clients kept changing its keys'
-        : 'the replicas, or earlier commands on its keys, were too slow';
+        : 'the replicas, or earlier commands, were too slow';
     return new KvError('KV_UNAVAILABLE', `the command could not run within ${timeout}: ${cause}`);
   }
 }
@@ -302,6 +357,14 @@ function directRequestOf(job: Job): ClientRequest | undefined {
   return entry === undefined || isErrorReply(entry)
     ? undefined
     : writeRequest(namespace, { key, entry });
+}
+
+/** Estimates what the next batch sends. */
+function requestBytesOf(jobs: readonly Job[]): number {
+  let bytes = 0;
+  for (const { steps } of jobs)
+    for (const { args } of steps) for (const { length } of args) bytes += length;
+  return Math.min(bytes, DATA_LIMITS.transactionBytes);
 }
 
 function valueIn({ found, value }: ClientResult & { kind: 'read' }): Uint8Array | undefined {

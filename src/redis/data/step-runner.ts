@@ -12,6 +12,7 @@ import {
   type Target,
   type WatchedKey,
 } from './job.js';
+import type { Lane } from './lane.js';
 import type { PartitionQueues, Scope } from './partition-queues.js';
 import { groupsOf, isBulk, isSplittable, SplitRun } from './split.js';
 import { atomicRefusal } from './watch.js';
@@ -27,6 +28,7 @@ export interface Work {
 
 /** Turns the commands of one connection into jobs: one if they are atomic, else one for each group. */
 export class StepRunner {
+  readonly lane: Lane;
   readonly #queues: PartitionQueues;
   readonly #id: number;
   /** The jobs in flight, and their keys. */
@@ -35,7 +37,8 @@ export class StepRunner {
   /** The names of the queues, and what they were made from. */
   #scope = { prefix: '', keyless: '', identity: '', namespace: '', isShared: true };
 
-  constructor(queues: PartitionQueues, id: number) {
+  constructor(queues: PartitionQueues, id: number, lane: Lane) {
+    this.lane = lane;
     this.#queues = queues;
     this.#id = id;
   }
@@ -96,7 +99,7 @@ export class StepRunner {
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     this.#queues.submit(
       scope,
-      jobOf(target, this.#counted(content), { connection: this.#id, deadlineMs }),
+      jobOf(target, this.#counted(content), { connection: this.lane, deadlineMs }),
     );
   }
 

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import type { Sendable } from '../../../src/client/operation-window.js';
+import type { Sendable } from '../../../src/env/operation-window.js';
 import { StallDetector, type AttemptOwner } from '../../../src/client/stall-detector.js';
 import type { ClientConnection } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { OperationWindow, WindowPlace } from '../../../src/client/operation-window.js';
+import { OperationWindow, WindowPlace } from '../../../src/env/operation-window.js';
 import { KvError } from '../../../src/core/errors.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { acknowledged, ScriptedNodes } from './scripted-nodes.js';

@@ -1,6 +1,6 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { Clock } from '../env/clock.js';
+import type { Clock } from './clock.js';
 import { formatDuration } from '../stdx/duration.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import { formatSize } from '../stdx/size.js';
