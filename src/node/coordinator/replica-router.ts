@@ -83,7 +83,7 @@ export class ReplicaRouter {
 
   /** Whether each replica is alive, indexed by plan position. The local node always is. */
   aliveOf(plan: ReplicaPlan): readonly boolean[] {
-    return plan.replicas.map(({ nodeId }) => this.#isAlive(nodeId));
+    return plan.replicas.map(({ nodeId }) => this.isAlive(nodeId));
   }
 
   /**
@@ -197,7 +197,7 @@ export class ReplicaRouter {
     }
   }
 
-  #isAlive(nodeId: NodeId): boolean {
+  isAlive(nodeId: NodeId): boolean {
     if (nodeId === this.ownId) return true;
     return this.#parts.liveness.stateOf(nodeId) !== 'down' && this.#isConnectable(nodeId);
   }

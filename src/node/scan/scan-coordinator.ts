@@ -27,6 +27,7 @@ import { anyRead } from '../coordinator/route.js';
 import { uncomparedExpiryMs } from '../coordinator/uncompared-expiry.js';
 import { notJoined } from '../joined-view.js';
 import { dataBound } from '../store/data-range.js';
+import { cutClocks } from './clock-cut.js';
 import { entryOf, type Page } from './merge-pages.js';
 import { PageGather, type PageGatherParts } from './page-gather.js';
 import { SCAN_LIMITS } from './scan-limits.js';
@@ -84,9 +85,14 @@ export class ScanCoordinator {
     const { clock, stopping, context } = this.#parts;
     const startMs = clock.monotonicMs();
     try {
-      const scan = this.#admit(request);
+      let scan = this.#admit(request);
       const limited = context.limiter.admit(scan.namespace, undefined, startMs);
       if (limited !== undefined) throw limited;
+      // At the age 0, the smallest difference between clocks would decide.
+      if (request.olderThanMs === 0 && request.cursor === '') {
+        const startedMs = await cutClocks(context, scan.namespace, remainingMs / 4);
+        scan = { ...scan, cursor: { ...scan.cursor, startedMs } };
+      }
       // A short range of one hash tag is itself live traffic, so first pages are not paced.
       if (!scan.isFirst && this.#restUntilMs > startMs)
         await pause(clock, Math.min(this.#restUntilMs - startMs, remainingMs / 4), stopping);

@@ -1,19 +1,16 @@
-import { expected, KvError } from '../../core/errors.js';
 import { tokenOf } from '../../core/ring/token.js';
-import { SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
-import { failureReply } from '../data/failure-reply.js';
 import { compileGlob } from '../glob.js';
 import { LISTENER_LIMITS } from '../listener-limits.js';
-import { errorReply, isErrorReply, OK, type Reply } from '../reply.js';
+import { errorReply, isErrorReply, type Reply } from '../reply.js';
+import { flush } from './flush-command.js';
 import { KeyPages } from './key-pages.js';
-import type { Call, Database, ListenerCommand } from './listener-command.js';
+import type { Call, ListenerCommand } from './listener-command.js';
 import { scan } from './scan-command.js';
 
 const COUNTED_KEYS = 10_000;
 /** Covers the encoding of a key in a reply, and its array. */
 const KEY_OVERHEAD_BYTES = 48;
 const RANDOM_AMONG = 16;
-const DELETES_AT_ONCE = 64;
 
 const whole = { isBarrier: true, inMulti: 'refused' } as const;
 const reads = { flags: ['readonly', 'noscript'], ...whole } as const;
@@ -70,52 +67,4 @@ async function countKeys(call: Call): Promise<Reply> {
       return last.keys + (progress > 0 ? Math.round((count - last.keys) / progress) : 0);
   }
   return count;
-}
-
-/** Deletes key by key, because dropping the namespace would lose its grants and settings. */
-async function flush(call: Call, which: 'selected' | 'all'): Promise<Reply> {
-  const { args, client, listener } = call;
-  if (args.length > 2 || (args.length === 2 && !['sync', 'async'].includes(wordOf(args[1]!))))
-    return SYNTAX_ERROR;
-  const others = which === 'all' ? listener.namespaces : [];
-  const modes = await Promise.all(
-    others.map((name) => client.login.openNamespace(name, { create: false })),
-  );
-  const existing = others.filter((_, i) => modes[i] !== undefined);
-  const names = new Set([listener.namespaces[client.database]!, ...existing]);
-  // All roles are checked before the first delete.
-  const databases = await Promise.all([...names].map((name) => KeyPages.open(call, 'write', name)));
-  let deleted = 0;
-  try {
-    for (const pages of databases)
-      for await (const { entries } of pages.all())
-        for (let at = 0; at < entries.length; at += DELETES_AT_ONCE) {
-          const keys = entries.slice(at, at + DELETES_AT_ONCE).map(({ key }) => key);
-          const ends = await Promise.all(keys.map((key) => remove(call, pages.database, key)));
-          const errors = ends.filter((end) => end !== undefined);
-          deleted += keys.length - errors.length;
-          const worst = errors.find(({ outcome }) => outcome !== 'not_applied') ?? errors[0];
-          if (worst !== undefined) throw worst;
-        }
-    return OK;
-  } catch (thrown) {
-    const error = expected(thrown);
-    if (deleted === 0) return failureReply(error);
-    return errorReply(
-      `ERR ${error.code} partly applied: deleted ${deleted} keys, then ${error.message}`,
-    );
-  }
-}
-
-function remove(
-  { listener }: Call,
-  { login, namespace }: Database,
-  key: Uint8Array,
-): Promise<KvError | undefined> {
-  const request = { namespace, key, level: '', trace: false, version: undefined };
-  return new Promise((resolve) => {
-    login.execute({ kind: 'delete', ...request }, listener.settings.timeoutMs, (result) => {
-      resolve(result instanceof KvError ? result : undefined);
-    });
-  });
 }

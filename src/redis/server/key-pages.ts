@@ -1,28 +1,30 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { decodeCursor } from '../../core/scan/scan-cursor.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { Call, Database } from './listener-command.js';
 
 const NOTHING = new Uint8Array(0);
-const NO_KEYS: Page = { entries: [], cursor: '', progress: 1 };
+const NO_KEYS: Page = { entries: [], cursor: '', startCursor: '', progress: 1 };
 
-export type Page = Pick<ScanResult, 'entries' | 'cursor' | 'progress'>;
+export type Page = Pick<ScanResult, 'entries' | 'cursor' | 'startCursor' | 'progress'>;
 
 /** Where a scan starts, and what it reads. */
 export type PageOptions = Partial<
-  Pick<ScanRequest, 'prefix' | 'cursor' | 'fromToken' | 'keysOnly' | 'pageSize'>
+  Pick<ScanRequest, 'prefix' | 'cursor' | 'fromToken' | 'keysOnly' | 'pageSize' | 'tag' | 'olderThanMs'>
 >;
 
 /** Reads the keys of one database, a page at a time. Each page has the whole timeout. */
 export class KeyPages {
   readonly database: Database;
+  /** Undefined if the namespace does not exist. */
+  readonly mode: 'serial' | 'lww' | undefined;
   readonly #call: Call;
-  readonly #exists: boolean;
 
-  private constructor(call: Call, database: Database, exists: boolean) {
+  private constructor(call: Call, database: Database, mode: KeyPages['mode']) {
     this.#call = call;
     this.database = database;
-    this.#exists = exists;
+    this.mode = mode;
   }
 
   /** A missing namespace has no keys. @throws KvError without the role, and in siblings mode */
@@ -37,7 +39,7 @@ export class KeyPages {
         'KV_WRONG_MODE',
         `namespace ${name} is in siblings mode, which Redis clients cannot use`,
       );
-    return new KeyPages(call, { login, namespace: name }, mode !== undefined);
+    return new KeyPages(call, { login, namespace: name }, mode);
   }
 
   /** @throws KvError */
@@ -45,10 +47,18 @@ export class KeyPages {
     const { client, listener } = this.#call;
     const { login, namespace } = this.database;
     if (client.isClosing) throw new KvError('KV_NOT_READY', 'the connection is closing');
-    if (!this.#exists || (options.prefix?.length ?? 0) > LIMITS.keyBytes) return NO_KEYS;
+    if (this.mode === undefined || (options.prefix?.length ?? 0) > LIMITS.keyBytes) return NO_KEYS;
     const filter = { prefix: NOTHING, tag: NOTHING, from: NOTHING, to: NOTHING };
     const request = { namespace, level: '', keysOnly: true, pageSize: 0, cursor: '', ...filter };
     return await login.scan({ ...request, ...options }, listener.settings.timeoutMs);
+  }
+
+  /** Returns the millisecond that divides the versions of earlier and later writes. @throws KvError */
+  async cutMs(): Promise<number> {
+    if (this.mode === undefined) return 0;
+    // Any tag keeps the page small.
+    const { startCursor } = await this.read({ olderThanMs: 0, tag: Uint8Array.of(0), pageSize: 1 });
+    return decodeCursor(startCursor).startedMs;
   }
 
   /** Yields the pages up to the end of the ring. @throws KvError */
