@@ -1,7 +1,7 @@
 import { partitionOf } from '../../core/ring/token.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { equalBytes, utf8Encode } from '../../stdx/bytes.js';
-import { errorReply, type Reply } from '../reply.js';
+import { errorReply, type ErrorReply, type Reply } from '../reply.js';
 import { DATA_COMMANDS } from './command-table.js';
 import { hasValidArity, keysOf, type Args } from './command.js';
 import { wordOf } from './commands/arguments.js';
@@ -11,6 +11,12 @@ import { replyBytes, replySizeRefusal } from './run-steps.js';
 import type { MissingKeys } from './script-step.js';
 
 const WRONG_ARITY = errorReply('ERR Wrong number of args calling command from script');
+const KV_LIMIT = /^(?:CROSSSLOT |ERR (?:KV_|Unknown command |the DB option ))/;
+
+/** Whether an error of `callFromScript` comes from a limit that Redis may not have. */
+export function isKvLimit({ text }: ErrorReply): boolean {
+  return KV_LIMIT.test(text);
+}
 
 /**
  * Runs one `redis.call` on a draft, with the checks of name, arity and partition. After

@@ -4,9 +4,9 @@ import type { ReplyValue } from 'lua-redis-wasm';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { Draft } from '../data/draft.js';
-import { callFromScript } from '../data/script-call.js';
+import { callFromScript, isKvLimit } from '../data/script-call.js';
 import type { MissingKeys } from '../data/script-step.js';
-import type { Reply } from '../reply.js';
+import { isErrorReply, type Reply } from '../reply.js';
 import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
 import { encodeScriptError, numberText } from '../scripts/script-reply.js';
 import type { ScriptLog, ScriptOutcome } from '../scripts/script-runner.js';
@@ -14,6 +14,7 @@ import { LuaStop, type LuaHost, type LuaVm } from './lua-vm.js';
 import type { PackedJob } from './packed-job.js';
 
 const NUMBER = 'n'.charCodeAt(0);
+const ERROR = '-'.charCodeAt(0);
 /** Only V8 can interrupt a string pattern or a loop around `pcall`, and only this API asks it to. */
 const TIMED = new Script('run()');
 const context = createContext({ run: undefined });
@@ -57,6 +58,8 @@ class DraftHost implements LuaHost {
   readonly #logs: ScriptLog[] = [];
   #protocol = 2;
   #lastCommand: Uint8Array | undefined;
+  /** The latest error for a limit of kv, and whether the script has called a command since. */
+  #refusal: { readonly text: string; isLast: boolean } | undefined;
 
   constructor(job: PackedJob) {
     this.#job = job;
@@ -74,6 +77,8 @@ class DraftHost implements LuaHost {
     this.#lastCommand = args[0];
     const reply = callFromScript(this.#draft, args, this.#job);
     if (isMissingKeys(reply)) throw new KeysMissing(reply);
+    if (isErrorReply(reply) && isKvLimit(reply)) this.#refusal = { text: reply.text, isLast: true };
+    else if (this.#refusal !== undefined) this.#refusal.isLast = false;
     return this.#toLua(reply);
   }
 
@@ -99,9 +104,17 @@ class DraftHost implements LuaHost {
     return {
       kind: 'ended',
       reply,
-      changes: [...(this.#draft?.changes.values() ?? [])],
+      changes: this.#isRefused(reply) ? [] : [...(this.#draft?.changes.values() ?? [])],
       logs: this.#logs,
     };
+  }
+
+  /** Whether a limit of kv ended the script, which may have caught the error and passed it on. */
+  #isRefused(reply: Uint8Array): boolean {
+    if (reply[0] !== ERROR) return false;
+    const [text, refusal] = [utf8Decode(reply), this.#refusal];
+    if (text.includes("attempt to call field 'acl_check_cmd'")) return true;
+    return refusal !== undefined && (refusal.isLast || text.includes(refusal.text));
   }
 
   #errorOf(described: string): string {

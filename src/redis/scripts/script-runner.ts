@@ -25,7 +25,7 @@ export interface ScriptLog {
 export type StopReason = 'time' | 'memory' | 'stack' | 'reply' | 'busy' | 'crash';
 
 export type ScriptOutcome =
-  /** As in Redis, the changes stand even if the script then raised an error. */
+  /** As in Redis, the changes stand even if the script then raised an error of its own. */
   | {
       readonly kind: 'ended';
       /** See `decodeScriptReply`. One buffer crosses threads much faster than many values. */

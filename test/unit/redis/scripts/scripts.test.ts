@@ -76,8 +76,30 @@ describe('a script', () => {
     expect((await run(source, 3)).reply).toBe('*4 %1 $1 f $1 v #t ,2 ~1 $1 a');
   });
 
-  it('keeps the writes before an error', async () => {
-    expect((await run("redis.call('set', 'k', 1) error('late')")).written).toEqual(['k']);
+  it.each([
+    "error('late')",
+    "redis.call('hget', 'k', 'f')",
+    "redis.pcall('get', 'bob') return 1",
+    "redis.pcall('lpush', 'k', 1) redis.call('get', 'k') error('late')",
+  ])('keeps the writes before %s', async (source) => {
+    expect((await run(`redis.call('set', 'k', 1) ${source}`)).written).toEqual(['k']);
+  });
+
+  it.each([
+    "redis.call('incr', 'bob')",
+    "redis.call('lpush', 'k', 1)",
+    "redis.call('keys', '*')",
+    "redis.call('set', '', 1)",
+    "redis.call('setrange', 'k', 2^23, 'x')",
+    "redis.call('del', 'k') redis.call('hset', 'k', 'f', ('x'):rep(2^20))",
+    "redis.call('copy', 'k', 'k', 'db', 1)",
+    "redis.acl_check_cmd('get', 'k')",
+    "return redis.pcall('incr', 'bob')",
+    "if redis.pcall('incr', 'bob').err then return redis.error_reply('no credit') end",
+    "local _, why = pcall(redis.call, 'incr', 'bob') redis.call('get', 'k') error(why)",
+  ])('writes nothing if a limit of kv ends it: %s', async (source) => {
+    const { reply, written } = await run(`redis.call('set', 'k', 1) ${source}`);
+    expect([reply[0], written]).toEqual(['-', []]);
   });
 
   it.each(['io', 'dofile', 'loadfile', 'require', 'debug', 'os.execute', 'setfenv'])(
