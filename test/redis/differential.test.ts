@@ -5,6 +5,7 @@ import { RealCluster } from '../support/processes/real-cluster.js';
 import { endpointOf } from '../support/processes/real-node.js';
 import { Stage } from '../support/processes/stage.js';
 import { unusedAddress } from '../support/processes/unused-address.js';
+import { numberScripts } from './lua-numbers.js';
 import { RandomCommands, type Command } from './random-commands.js';
 import { RawClient, type RawReply } from './raw-client.js';
 import { tool } from './tools.js';
@@ -88,6 +89,21 @@ describe.each([2, 3])('in RESP%i, random commands', (version) => {
     for (const client of [kv, valkey]) client?.close();
     expect(differences).toEqual([]);
   });
+});
+
+it('gives scripts the numbers of Valkey', async () => {
+  const clients = await Promise.all(ports.map((port) => RawClient.connect(port)));
+  const differences: unknown[] = [];
+  const scripts = [...numberScripts()];
+  while (scripts.length > 0) {
+    const some = scripts.splice(0, 100);
+    const commands = some.map(([, script]) => ['EVAL', script, '1', 'k']);
+    const [got = [], expected = []] = await Promise.all(clients.map((one) => one.pipeline(commands)));
+    for (const [i, [name]] of some.entries())
+      if (!isDeepStrictEqual(got[i], expected[i])) differences.push([name, got[i], expected[i]]);
+  }
+  for (const client of clients) client.close();
+  expect(differences.slice(0, SHOWN)).toEqual([]);
 });
 
 it('generates every command on keys', () => {

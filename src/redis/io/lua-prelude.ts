@@ -1,4 +1,5 @@
 import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
+import { WIDE_INTEGERS } from './lua-integers.js';
 
 /** Replaces the parts of the engine's `redis` table that differ from Valkey's. */
 const REDIS = String.raw`
@@ -89,44 +90,23 @@ getmetatable(_G).__index = function(_, name)
   error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
 end
 
+local function script_line()
+  for level = 3, 20 do
+    local line = select(2, pcall(error, '', level)):match('^user_script:(%d+)')
+    if line then return line end
+  end
+end
+
+-- An error inside the prelude belongs to the script.
+local function located(text, line) return (text:gsub('^kv:%d+:', 'user_script:' .. (line or 1) .. ':')) end
+
 -- As in Redis, pcall gives the text of an error reply, and xpcall the table.
 local function with_text(ok, ...)
+  if not ok and type((...)) == 'string' then return false, located((...), script_line()) end
   if ok or type((...)) ~= 'table' or type(rawget((...), 'err')) ~= 'string' then return ok, ... end
   return false, (...).err
 end
 function _G.pcall(...) return with_text(pcall(...)) end
-`;
-
-/** The engine's C integers have 32 bits, so `%d` would cut a time in milliseconds. */
-const FORMAT = String.raw`
-local function widened(text, ...)
-  local count, args, at = select('#', ...), { ... }, 0
-  text = text:gsub('%%([-+ #0]*)(%d*)%.?%d*(.)', function(flags, width, letter)
-    if letter == '%' then return end
-    at = at + 1
-    local number = tonumber(args[at] or '')
-    if not number or math.abs(number) < 2^31 or not (math.abs(number) < 2^64) then return end
-    number = math.modf(number)
-    if letter == 'd' or letter == 'i' or letter == 'u' then
-      args[at] = number
-      return '%' .. flags:gsub('#', '') .. width .. '.0f'
-    elseif (letter == 'x' or letter == 'X') and number >= 2^32 then
-      local digits = format('%' .. letter .. '%08' .. letter, math.floor(number / 2^32), number % 2^32)
-      local zeros = flags:find('0') and not flags:find('-', 1, true) and (tonumber(width) or 0) - #digits or 0
-      args[at] = ('0'):rep(zeros) .. digits
-      return '%' .. (flags:find('-', 1, true) and '-' or '') .. width .. 's'
-    end
-  end)
-  return format(text, unpack(args, 1, count))
-end
-
-function string.format(text, ...)
-  for i = 1, type(text) == 'string' and select('#', ...) or 0 do
-    local number = tonumber((select(i, ...)) or '')
-    if number and math.abs(number) >= 2^31 then return widened(text, ...) end
-  end
-  return format(text, ...)
-end
 `;
 
 /** Encodes a result for `decodeScriptReply`. The engine's own encoder has no bound on depth. */
@@ -198,12 +178,9 @@ end
 /** The end of ARGV holds the source and the random seed, which is empty if only compiling. */
 const RUN = String.raw`
 local function describe(problem)
-  local line
-  for level = 3, 20 do
-    line = line or select(2, pcall(error, '', level)):match('^user_script:(%d+)')
-  end
+  local line = script_line()
   local text = type(problem) == 'table' and (field(problem, 'err', 'string') or 'ERR unknown error')
-    or 'ERR ' .. tostring(problem):gsub('^kv:%d+:', 'user_script:' .. (line or 1) .. ':')
+    or 'ERR ' .. located(tostring(problem), line)
   return (line or 0) .. ' ' .. text:sub(1, 65536)
 end
 
@@ -221,12 +198,13 @@ end
 `;
 
 /** The tables that the prelude changes. The engine makes them read-only. */
-export const PRELUDE_TABLES = ['_G', 'getmetatable(_G)', 'redis', 'string'];
+export const PRELUDE_TABLES = ['_G', 'getmetatable(_G)', 'redis', 'string', 'table', 'math', 'struct', 'cjson', 'cmsgpack'];
 
 /** Runs once, before the engine's memory is saved. */
 export const PRELUDE = `
-local pcall, pack, concat, format = pcall, struct.pack, table.concat, string.format
-${REDIS}${FORMAT}${ENCODE}${RUN}`;
+local pcall, pack, concat = pcall, struct.pack, table.concat
+local select, tonumber, unpack = select, tonumber, unpack
+${REDIS}${WIDE_INTEGERS}${ENCODE}${RUN}`;
 
 /**
  * Runs a script. The result is `R` and a reply, `E` and the line and text of an error, `I` and a

@@ -23,9 +23,13 @@ export function encodeScriptError(text: string): Uint8Array {
 export function numberText(number: number): string {
   if (Number.isNaN(number)) return 'nan';
   if (!Number.isFinite(number)) return number > 0 ? 'inf' : '-inf';
-  return Number.isInteger(number) && Math.abs(number) < INT64_END
-    ? `${BigInt(number)}`
-    : `${number}`;
+  if (Number.isInteger(number) && Math.abs(number) < INT64_END) return `${BigInt(number)}`;
+  const scientific = number.toExponential();
+  const [mantissa = '', power] = scientific.split('e');
+  const [digits, exponent] = [mantissa.replace(/\D/g, ''), Number(power)];
+  const zeros = exponent + 1 - digits.length;
+  if (zeros >= 0) return zeros < 8 ? mantissa.replace('.', '') + '0'.repeat(zeros) : scientific;
+  return zeros > -7 || Math.abs(exponent) < 4 ? `${number}` : scientific;
 }
 
 function readReply(fields: FieldReader, depth: number): Reply {

@@ -70,6 +70,20 @@ describe('a script', () => {
     expect((await run(source)).reply).toBe(reply);
   });
 
+  it.each([
+    ["tonumber('a1b2c3d4e5f6', 16)", ':177789161760246'],
+    ["struct.unpack('>I8', struct.pack('>I8', 1700000000123))", ':1700000000123'],
+    ["struct.unpack('i6', struct.pack('l', -2^40))", ':-1099511627776'],
+    ["struct.unpack('I4', struct.pack('I4', 2^32 + 5))", ':5'],
+    ["('%x %o'):format(-1, 2^33)", '$29 ffffffffffffffff 100000000000'],
+    ['cmsgpack.unpack(cmsgpack.pack({1e21}))[1] / 1e20', ':10'],
+    ['cjson.encode({[2^31] = 1})', '$16 {"2147483648":1}'],
+    ['math.randomseed(2^32 + 7) or math.random(255)', ':68'],
+    ["redis.call('echo', 1e19)", '$5 1e+19'],
+  ])('gets the number of Valkey for %s', async (expression, reply) => {
+    expect((await run(`return ${expression}`)).reply).toBe(reply);
+  });
+
   it('uses the types of RESP3 after setresp', async () => {
     const source = `redis.setresp(3) redis.call('hset', 'k', 'f', 'v')
       return {redis.call('hgetall', 'k'), redis.call('hget', 'k', 'g') == nil, {double=2}, {set={a=1}}}`;
