@@ -15,6 +15,7 @@ const BUILDERS = [
   'scripts/build-stamp.mjs',
   'scripts/build-tui.mjs',
   'scripts/bundle-commands.mjs',
+  'scripts/bundle-licences.mjs',
   'scripts/write-manifest.mjs',
 ];
 const INPUTS = [

@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { writeLicences } from './bundle-licences.mjs';
 
 /**
  * Bundles the dashboard into main.mjs in the given folder (default: dist/tui/).
@@ -21,7 +22,7 @@ const withoutDevtools = {
   },
 };
 
-await build({
+const { metafile } = await build({
   absWorkingDir: cwd,
   entryPoints: ['src/tui/main.tsx'],
   outfile: `${folder}/main.mjs`,
@@ -41,4 +42,6 @@ await build({
   legalComments: 'none',
   sourcemap: 'linked',
   logLevel: 'warning',
+  metafile: true,
 });
+writeLicences(`${folder}/main.mjs`, metafile);

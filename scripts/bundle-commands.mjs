@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import v8 from 'node:v8';
 import { build } from 'esbuild';
 import { BUNDLE, checksum, CODE_CACHE, compile, KEY_COMMANDS } from '../bin/key-commands.mjs';
+import { writeLicences } from './bundle-licences.mjs';
 
 /**
  * Bundles the commands that scripts call in a loop, together with oclif and gRPC, and compiles the
@@ -40,7 +41,7 @@ const lazyStringWidth = {
   },
 };
 
-await build({
+const { metafile } = await build({
   absWorkingDir: root,
   stdin: { contents: entry, resolveDir: root },
   outfile: file,
@@ -60,7 +61,9 @@ await build({
   plugins: [lazyStringWidth],
   logOverride: { 'empty-import-meta': 'error' },
   logLevel: 'warning',
+  metafile: true,
 });
+writeLicences(file, metafile);
 
 // esbuild escapes strings and names, but not regular expressions and licence comments.
 const escape = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs what `npm run test:redis` needs besides Node.js: Valkey, and Redis clients in three
-# languages. It needs Python 3, and either micromamba or both Valkey 9 and Go on the PATH.
+# Installs what `npm run test:redis` needs besides Node.js: Valkey, yarn, pnpm, and Redis clients in
+# three languages. It needs Python 3, and either micromamba or both Valkey 9 and Go on the PATH.
 # Run it again after changing a program in test/redis/clients.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."

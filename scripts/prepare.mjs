@@ -18,7 +18,7 @@ process.exitCode =
 
 /**
  * Returns 1 if Node.js is too old for kv. npm's `engine-strict` cannot serve, because it also
- * refuses `lua-redis-wasm`, which declares Node.js 22 but runs on 20.
+ * refuses the odd releases that a development tool leaves out.
  */
 function checkNode() {
   const wanted = JSON.parse(readFileSync('package.json', 'utf8')).engines.node.replace('>=', '');

@@ -16,14 +16,6 @@ const INTERNALS = [
       'node/io/grpc/access-gate.ts': '.register',
     },
   },
-  // `lua-vm.ts` also relies on the size of the C stack, and the layout of a Lua table.
-  {
-    name: 'lua-redis-wasm',
-    version: '1.5.0',
-    uses: {
-      'redis/io/lua-vm.ts': '_emscripten_stack_restore',
-    },
-  },
   { name: '@oclif/core', version: '4.14.0', uses: { 'cli/base-command.ts': '_run' } },
   {
     name: 'prom-client',
@@ -64,6 +56,8 @@ describe('the internals of other packages', () => {
 
   it('are used only in the listed files', () => {
     const listed = [...INTERNALS.flatMap(({ uses }) => Object.keys(uses)), ...OF_NODE_JS];
+    // The Lua engine is in vendor/, pinned by its checksum.
+    listed.push('redis/io/lua-vm.ts');
     const using = [...sourcesIn('src/')].filter(([, text]) => PRIVATE_USE.test(text));
     expect(using.map(([path]) => path).filter((path) => !listed.includes(path))).toEqual([]);
   });

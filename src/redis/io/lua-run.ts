@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
 import { createContext, Script } from 'node:vm';
-import type { ReplyValue } from 'lua-redis-wasm';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { Draft } from '../data/draft.js';
@@ -10,6 +9,7 @@ import { isErrorReply, type Reply } from '../reply.js';
 import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
 import { encodeScriptError, numberText } from '../scripts/script-reply.js';
 import type { ScriptLog, ScriptOutcome } from '../scripts/script-runner.js';
+import { encodeReply } from './lua-codec.js';
 import { LuaStop, type LuaHost, type LuaVm } from './lua-vm.js';
 import type { PackedJob } from './packed-job.js';
 
@@ -66,8 +66,8 @@ class DraftHost implements LuaHost {
     this.#draft = job.basis && new Draft(job.basis);
   }
 
-  call(sent: readonly Uint8Array[]): ReplyValue {
-    if (this.#draft === undefined) return null;
+  call(sent: readonly Uint8Array[]): Uint8Array {
+    if (this.#draft === undefined) return encodeReply(null, this.#protocol);
     const kinds = sent[sent.length - 1]!;
     const args = sent
       .slice(0, -1)
@@ -79,7 +79,7 @@ class DraftHost implements LuaHost {
     if (isMissingKeys(reply)) throw new KeysMissing(reply);
     if (isErrorReply(reply) && isKvLimit(reply)) this.#refusal = { text: reply.text, isLast: true };
     else if (this.#refusal !== undefined) this.#refusal.isLast = false;
-    return this.#toLua(reply);
+    return encodeReply(reply, this.#protocol);
   }
 
   log(level: number, text: Uint8Array): void {
@@ -129,23 +129,6 @@ class DraftHost implements LuaHost {
     const isCall = (line: string): boolean => /return (redis|server)\./.test(line);
     const named = lines.findIndex((line) => isCall(line) && line.includes(command));
     return Math.max(0, named < 0 ? lines.findIndex(isCall) : named) + 1;
-  }
-
-  #toLua(reply: Reply): ReplyValue {
-    if (reply === null || typeof reply !== 'object') return reply;
-    if (reply instanceof Uint8Array)
-      return Buffer.from(reply.buffer, reply.byteOffset, reply.length);
-    if (!('kind' in reply)) return reply.map((item) => this.#toLua(item));
-    if (reply.kind === 'error') return { err: Buffer.from(reply.text) };
-    if (reply.kind === 'status') return { ok: Buffer.from(reply.text) };
-    if ('text' in reply) return Buffer.from(reply.text);
-    if (!('items' in reply)) return null;
-    const items = reply.items.map((item) => this.#toLua(item));
-    if (reply.kind !== 'map' || this.#protocol === 2) return items;
-    const length = items.length / 2;
-    return {
-      map: Array.from({ length }, (_, at) => [items[2 * at] ?? null, items[2 * at + 1] ?? null]),
-    };
   }
 }
 

@@ -1,18 +1,13 @@
 import { readFileSync } from 'node:fs';
-import {
-  decodeReplyBuffer,
-  encodeArgs,
-  encodeReply,
-  LuaWasmModule,
-  type ReplyValue,
-} from 'lua-redis-wasm';
 import { assert } from '../../stdx/assert.js';
 import type { StopReason } from '../scripts/script-runner.js';
+import { decodeBulk, encodeArgs } from './lua-codec.js';
 import { PRELUDE, PRELUDE_TABLES, RUN_SCRIPT } from './lua-prelude.js';
 
 /** All that Lua can reach. A method may throw to end the run, and the script cannot catch that. */
 export interface LuaHost {
-  call(args: readonly Uint8Array[]): ReplyValue;
+  /** Returns the result of `encodeReply`. */
+  call(args: readonly Uint8Array[]): Uint8Array;
   log(level: number, text: Uint8Array): void;
   setProtocol(version: number): void;
   sha1(bytes: Uint8Array): string;
@@ -50,6 +45,7 @@ declare const WebAssembly: {
   RuntimeError: new () => Error;
 };
 
+const ENGINE_FILE = new URL('../../../vendor/redis_lua.wasm', import.meta.url);
 /** Emscripten implements a Lua error by throwing through JavaScript. */
 const LONG_JUMP = new Error('a Lua error');
 /** Enables `os.clock` and the alias `server`. */
@@ -68,7 +64,7 @@ const STACK_GUARD = Buffer.alloc(4096);
  * fails. Each run starts from the same saved memory, so it cannot change the next one.
  */
 export class LuaVm {
-  readonly #module = new WebAssembly.Module(readFileSync(new URL(LuaWasmModule.defaultWasmPath())));
+  readonly #module = new WebAssembly.Module(readFileSync(ENGINE_FILE));
   readonly #saved: Uint8Array;
   readonly #stackTop: number;
   #engine = this.#instantiate();
@@ -92,7 +88,7 @@ export class LuaVm {
     );
     for (const at of flags) this.#memory[at] = 0;
     const install = "assert(loadstring(ARGV[1], '=kv'))() ARGV[1] = nil collectgarbage() return ''";
-    this.#eval(install, encodeArgs([PRELUDE]), 0);
+    this.#eval(install, encodeArgs([Buffer.from(PRELUDE)]), 0);
     for (const at of flags) this.#memory[at] = 1;
     // The allocator's last word of bookkeeping ends in zeros.
     const end = this.#memory.subarray(0, STATE_BYTES_MAX).findLastIndex((byte) => byte !== 0) + 64;
@@ -140,9 +136,9 @@ export class LuaVm {
       keyCount,
     );
     const [at, length] = [this.#memory.readUInt32LE(result), this.#memory.readUInt32LE(result + 4)];
-    const reply = decodeReplyBuffer(this.#memory.subarray(at, at + length));
+    const reply = decodeBulk(this.#memory.subarray(at, at + length));
     // The prelude catches every error of a script, unless its memory was overwritten.
-    if (!Buffer.isBuffer(reply)) throw new LuaStop('stack');
+    if (reply === undefined) throw new LuaStop('stack');
     return reply;
   }
 
@@ -189,7 +185,7 @@ export class LuaVm {
         this.#return(result, new Uint8Array(0));
       },
       host_redis_pcall: (result: number, at: number) => {
-        this.#return(result, encodeReply(this.#host?.call(this.#argsAt(at)) ?? null));
+        this.#return(result, this.#host?.call(this.#argsAt(at)) ?? new Uint8Array(0));
       },
       host_sha1hex: (result: number, at: number, length: number) => {
         this.#return(

@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto';
 import type { DraftBasis } from '../data/draft.js';
 import type { ScriptJob } from '../scripts/script-runner.js';
+import { encodeArgs } from './lua-codec.js';
 
 /** A job as it crosses to a thread. */
 export interface PackedJob extends Pick<ScriptJob, 'basis' | 'keyCount' | 'isReadOnly'> {
@@ -13,14 +14,8 @@ export interface PackedJob extends Pick<ScriptJob, 'basis' | 'keyCount' | 'isRea
 /** Puts the arguments into one buffer, which crosses much faster than many. */
 export function packJob({ body, args, keyCount, basis, isReadOnly }: ScriptJob): PackedJob {
   const seed = Buffer.from(basis === undefined ? '' : `${randomInt(2 ** 31)}`);
-  const parts = [...args, body, seed];
-  const packed = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + 4 + length, 4));
-  let at = packed.writeUInt32LE(parts.length);
-  for (const part of parts) {
-    packed.set(part, packed.writeUInt32LE(part.length, at));
-    at += 4 + part.length;
-  }
-  const bodyEnd = at - 4 - seed.length;
+  const packed = encodeArgs([...args, body, seed]);
+  const bodyEnd = packed.length - 4 - seed.length;
   return {
     args: packed,
     body: packed.subarray(bodyEnd - body.length, bodyEnd),

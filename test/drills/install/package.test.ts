@@ -1,5 +1,5 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectWorkingKv, finish, PACKAGE_FILE } from '../../support/processes/installed-kv.js';
 import { Stage } from '../../support/processes/stage.js';
@@ -7,12 +7,21 @@ import { ROOT } from '../../support/processes/staged-process.js';
 
 let stage: Stage;
 let folder: string;
+let target: string;
 
-beforeAll(() => {
+beforeAll(async () => {
   stage = new Stage();
   mkdirSync(join(ROOT, '.cache'), { recursive: true });
   // Inside the project, where the package finds its dependencies without installing them.
   folder = mkdtempSync(join(ROOT, '.cache/package-'));
+  // Skip the lifecycle scripts, which would rebuild. The tests use the existing build.
+  const pack = ['npm', 'pack', '--ignore-scripts', '--json', '--pack-destination', folder];
+  const packed = await finish(stage, pack);
+  expect(packed.code).toBe(0);
+  target = join(folder, 'node_modules/kv');
+  mkdirSync(target, { recursive: true });
+  const unpack = ['tar', 'xzf', join(folder, PACKAGE_FILE), '--strip-components=1', '-C', target];
+  expect((await finish(stage, unpack)).code).toBe(0);
 });
 
 afterAll(async () => {
@@ -20,14 +29,40 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
+const read = (path: string): string => readFileSync(join(target, path), 'utf8');
+
 it('the package of a built clone contains all the code and types it needs', async () => {
-  // Skip the lifecycle scripts, which would rebuild. The tests use the existing build.
-  const pack = ['npm', 'pack', '--ignore-scripts', '--json', '--pack-destination', folder];
-  const packed = await finish(stage, pack);
-  expect(packed.code).toBe(0);
-  const target = join(folder, 'node_modules/kv');
-  mkdirSync(target, { recursive: true });
-  const unpack = ['tar', 'xzf', join(folder, PACKAGE_FILE), '--strip-components=1', '-C', target];
-  expect((await finish(stage, unpack)).code).toBe(0);
   await expectWorkingKv(stage, folder);
+});
+
+it('the package contains every page, and every other file but source code, that its pages link to', () => {
+  const files = readdirSync(target, { recursive: true, encoding: 'utf8' });
+  const linked = files
+    .filter((file) => file.endsWith('.md'))
+    .flatMap((page) =>
+      [...read(page).matchAll(/\]\(([^#:)]+)[#)]/g)].map(([, path]) => join(dirname(page), path!)),
+    );
+  expect(linked).toContain('docs/redis.md');
+  expect(linked.filter((path) => !path.endsWith('.ts') && !existsSync(join(target, path)))).toEqual([]);
+});
+
+it('`npm ci` in a clone has nothing to warn about', async () => {
+  for (const file of ['package.json', 'package-lock.json', '.npmrc'])
+    cpSync(join(ROOT, file), join(stage.dir, 'clone', file));
+  const flags = ['--dry-run', '--offline', '--ignore-scripts', '--prefix', join(stage.dir, 'clone')];
+  expect(await finish(stage, ['npm', 'ci', ...flags])).toMatchObject({ code: 0, stderr: '' });
+});
+
+it.each([
+  ['dist/key-commands.cjs', ['@grpc/grpc-js', '@oclif/core', '@bufbuild/protobuf']],
+  ['dist/tui/main.mjs', ['ink', 'react', 'yoga-layout']],
+])('the package has the licences of what %s bundles', (bundle, some) => {
+  expect(read('THIRD_PARTY_NOTICES.md')).toContain(`${bundle}.LICENSES.txt`);
+  const notices = read(`${bundle}.LICENSES.txt`).split(/^=== /m).slice(1);
+  // The wrapper of a module names its file.
+  const named = [...read(bundle).matchAll(/"[\w@./-]*?node_modules\/((?:@[\w-]+\/)?[\w.-]+)\/(?!node_modules)[\w./-]+"\(/g)];
+  expect(notices.map((notice) => notice.split(' ')[0])).toEqual(
+    expect.arrayContaining([...some, ...named.map(([, name]) => name)]),
+  );
+  for (const notice of notices) expect(notice).toMatch(/copyright/i);
 });

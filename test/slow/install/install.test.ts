@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { expectWorkingKv, finish, PACKAGE_FILE } from '../../support/processes/installed-kv.js';
+import { expectWorkingKv, finish, PACKAGE_FILE, userEnv } from '../../support/processes/installed-kv.js';
 import { Stage, type CommandEnd } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 
@@ -22,12 +22,8 @@ afterEach(async () => {
   await stage.clear();
 });
 
-/** Runs npm with this user's settings and cache, but without the variables that `npm run` adds. */
 async function npm(...args: readonly string[]): Promise<CommandEnd> {
-  const env = Object.entries(process.env).flatMap(([name, value]) =>
-    value === undefined || name.startsWith('npm_') ? [] : [[name, value] as const],
-  );
-  const end = await finish(stage, ['npm', ...args], Object.fromEntries(env));
+  const end = await finish(stage, ['npm', ...args], userEnv());
   expect(end, end.stderr).toMatchObject({ code: 0 });
   return end;
 }

@@ -1,6 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { expect } from 'vitest';
+import { endpointOf } from './real-node.js';
 import type { CommandEnd, Stage } from './stage.js';
 import { ROOT } from './staged-process.js';
 
@@ -27,6 +30,14 @@ console.log(new TextDecoder().decode(bytes), new KvError('KV_USAGE', 'no').code)
 client.close();
 `;
 
+/** This user's variables, for npm's settings and cache, without those that `npm run` adds. */
+export function userEnv(): Record<string, string> {
+  const entries = Object.entries(process.env).flatMap(([name, value]) =>
+    value === undefined || name.startsWith('npm_') ? [] : [[name, value] as const],
+  );
+  return Object.fromEntries(entries);
+}
+
 /** Runs a program until it exits. */
 export async function finish(
   stage: Stage,
@@ -39,20 +50,22 @@ export async function finish(
 }
 
 /**
- * Checks an installed kv as a user would: starts a node, writes, reads, and compiles and runs a
- * TypeScript client.
+ * Checks an installed kv as a user would: starts a node, writes, reads, runs a script, and
+ * compiles and runs a TypeScript client.
  */
 export async function expectWorkingKv(stage: Stage, folder: string): Promise<void> {
   const kv = [process.execPath, join(folder, 'node_modules/kv/bin/run.js')];
   const node = stage.run([
     ...[...kv, 'node', 'start', '--init', '--name', 'n1', '--data-dir', join(folder, 'n1')],
-    ...['--listen', '127.0.0.1:0', '--log-format', 'json'],
+    ...['--listen', '127.0.0.1:0', '--redis-listen', '127.0.0.1:0', '--log-format', 'json'],
   ]);
-  const listen = /"listen":"([^"]+)"/.exec(await node.line(/"listen":/))?.[1] ?? '';
+  const { listen = '', redis = '' } = JSON.parse(await node.line(/"listen":/)) as Record<string, string>;
   const put = await finish(stage, [...kv, 'put', 'hello', 'world', '-e', listen]);
   expect(put).toMatchObject({ code: 0 });
   const get = await finish(stage, [...kv, 'get', 'hello', '-e', listen]);
   expect(get).toMatchObject({ code: 0, stdout: 'world' });
+  const script = `EVAL "return redis.call('incrby', KEYS[1], 6 * 7)" 1 k\r\n`;
+  expect(await text(connect(endpointOf(redis)).end(script))).toBe(':42\r\n');
 
   writeFileSync(join(folder, 'package.json'), '{"type":"module"}');
   writeFileSync(join(folder, 'program.ts'), PROGRAM);

@@ -1,0 +1,23 @@
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+
+const ROOT = new URL('../../', import.meta.url);
+const read = (path: string): Buffer => readFileSync(new URL(path, ROOT));
+
+it('names no registry in the lock file', () => {
+  expect(read('package-lock.json').includes('"resolved"')).toBe(false);
+});
+
+it('pins the packages that write and read the index', () => {
+  const { dependencies } = JSON.parse(String(read('package.json'))) as Record<string, object>;
+  for (const name of ['classic-level', 'snappy'])
+    expect(dependencies).toHaveProperty([name], expect.stringMatching(/^\d+\.\d+\.\d+$/));
+});
+
+it('has a notice with the checksum of each vendored file', () => {
+  for (const name of readdirSync(new URL('vendor', ROOT))) {
+    const checksum = createHash('sha256').update(read(`vendor/${name}`)).digest('hex');
+    expect(String(read('THIRD_PARTY_NOTICES.md'))).toContain(checksum);
+  }
+});
