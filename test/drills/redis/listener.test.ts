@@ -95,6 +95,18 @@ describe.each([
     expect(replies).toEqual(['+OK', '+OK', ['0', ['a']], 2, '+OK', []]);
   });
 
+  it('spares the writes that follow the start of an abandoned flush', async () => {
+    const [client, flusher] = [await open(), await open()];
+    const keys = Array.from({ length: 600 }, (_, i) => `flushed:${i}`);
+    await client.pipeline(keys.map((key) => `SET ${key} old`));
+    const before = await client.call('DBSIZE');
+    flusher.socket.end(encode('FLUSHDB'));
+    while ((await client.call('DBSIZE')) === before);
+    await client.pipeline(keys.slice(0, 50).map((key) => `SET ${key} new`));
+    expect(await flusher.take()).toEqual(['+OK']);
+    expect(await client.call('DBSIZE')).toBe(50);
+  });
+
   it('answers a client that has closed its side, as nc does', async () => {
     const client = await open();
     client.socket.end('set half "a b"\nget half\n');
