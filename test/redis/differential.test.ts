@@ -98,7 +98,9 @@ it('gives scripts the numbers of Valkey', async () => {
   while (scripts.length > 0) {
     const some = scripts.splice(0, 100);
     const commands = some.map(([, script]) => ['EVAL', script, '1', 'k']);
-    const [got = [], expected = []] = await Promise.all(clients.map((one) => one.pipeline(commands)));
+    const [got = [], expected = []] = await Promise.all(
+      clients.map((one) => one.pipeline(commands)),
+    );
     for (const [i, [name]] of some.entries())
       if (!isDeepStrictEqual(got[i], expected[i])) differences.push([name, got[i], expected[i]]);
   }

@@ -103,7 +103,9 @@ return show(pcall(function() return ${expression} end))`;
 /** Scripts whose results could depend on the width of C's integers, by what they try. */
 export function numberScripts(): Map<string, string> {
   const expressions = [
-    ...USES.flatMap((use) => numbersFor(use).map((number) => use.replaceAll(/\bN\b/g, `(${number})`))),
+    ...USES.flatMap((use) =>
+      numbersFor(use).map((number) => use.replaceAll(/\bN\b/g, `(${number})`)),
+    ),
     ...DIGITS.flatMap((text) => [2, 8, 10, 16, 36].map((base) => `tonumber('${text}', ${base})`)),
     ...STRUCTS.map((format) => `struct.size('${format}')`),
     ...STRUCTS.map((format) => `struct.unpack('${format}', ('\\200\\1\\255'):rep(9), 2)`),

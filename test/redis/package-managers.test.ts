@@ -1,7 +1,12 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { expectWorkingKv, finish, PACKAGE_FILE, userEnv } from '../support/processes/installed-kv.js';
+import {
+  expectWorkingKv,
+  finish,
+  PACKAGE_FILE,
+  userEnv,
+} from '../support/processes/installed-kv.js';
 import { Stage } from '../support/processes/stage.js';
 import { tool } from './tools.js';
 
@@ -26,7 +31,14 @@ it.each([
   mkdirSync(app);
   writeFileSync(join(app, 'package.json'), '{"private":true}');
   const args = words.split(' ').map((word) => (word === 'CACHE' ? `${app}-cache` : word));
-  const install = [tool(program), ...args, app, '--registry', registry, join(stage.dir, PACKAGE_FILE)];
+  const install = [
+    tool(program),
+    ...args,
+    app,
+    '--registry',
+    registry,
+    join(stage.dir, PACKAGE_FILE),
+  ];
   const { code, stdout, stderr } = await finish(stage, install, userEnv());
   expect(code, stdout + stderr).toBe(0);
   expect(stdout + stderr).not.toMatch(/EBADENGINE|unsupported engine|unmet peer/i);

@@ -17,7 +17,9 @@ it('pins the packages that write and read the index', () => {
 
 it('has a notice with the checksum of each vendored file', () => {
   for (const name of readdirSync(new URL('vendor', ROOT))) {
-    const checksum = createHash('sha256').update(read(`vendor/${name}`)).digest('hex');
+    const checksum = createHash('sha256')
+      .update(read(`vendor/${name}`))
+      .digest('hex');
     expect(String(read('THIRD_PARTY_NOTICES.md'))).toContain(checksum);
   }
 });

@@ -1,5 +1,6 @@
 import type { Clock } from '../../env/clock.js';
 import { WindowPlace, type OperationWindow, type Sendable } from '../../env/operation-window.js';
+import { assert } from '../../stdx/assert.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 
 /** Gives a place back, with the size of the value that was read in it, if any. */
@@ -89,7 +90,8 @@ export class Lane {
 
   readonly #granted = (): void => {
     const { window } = this.#parts;
-    const place = this.#requested!;
+    const place = this.#requested;
+    assert(place !== undefined, 'the lane has asked for a place');
     this.#requested = undefined;
     this.#startNext((valueBytes) => {
       // Jobs have their own deadlines, so the window must not take a failure for silence.

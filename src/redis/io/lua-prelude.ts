@@ -198,7 +198,17 @@ end
 `;
 
 /** The tables that the prelude changes. The engine makes them read-only. */
-export const PRELUDE_TABLES = ['_G', 'getmetatable(_G)', 'redis', 'string', 'table', 'math', 'struct', 'cjson', 'cmsgpack'];
+export const PRELUDE_TABLES = [
+  '_G',
+  'getmetatable(_G)',
+  'redis',
+  'string',
+  'table',
+  'math',
+  'struct',
+  'cjson',
+  'cmsgpack',
+];
 
 /** Runs once, before the engine's memory is saved. */
 export const PRELUDE = `

@@ -33,7 +33,9 @@ export async function flush(call: Call, which: 'selected' | 'all'): Promise<Repl
       for await (const { entries } of pages.all()) {
         const older = entries.filter(({ version }) => version.ms <= cutMs);
         while (older.length > 0) {
-          const requests = older.splice(0, DELETES_AT_ONCE).map((one) => deleteOf(pages, one, cutMs));
+          const requests = older
+            .splice(0, DELETES_AT_ONCE)
+            .map((one) => deleteOf(pages, one, cutMs));
           await Promise.all(requests.map((request) => remove(call, request, progress)));
           if (progress.error !== undefined) throw progress.error;
         }

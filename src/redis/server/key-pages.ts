@@ -11,7 +11,10 @@ export type Page = Pick<ScanResult, 'entries' | 'cursor' | 'startCursor' | 'prog
 
 /** Where a scan starts, and what it reads. */
 export type PageOptions = Partial<
-  Pick<ScanRequest, 'prefix' | 'cursor' | 'fromToken' | 'keysOnly' | 'pageSize' | 'tag' | 'olderThanMs'>
+  Pick<
+    ScanRequest,
+    'prefix' | 'cursor' | 'fromToken' | 'keysOnly' | 'pageSize' | 'tag' | 'olderThanMs'
+  >
 >;
 
 /** Reads the keys of one database, a page at a time. Each page has the whole timeout. */

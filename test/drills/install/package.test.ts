@@ -1,4 +1,12 @@
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectWorkingKv, finish, PACKAGE_FILE } from '../../support/processes/installed-kv.js';
@@ -40,16 +48,26 @@ it('the package contains every page, and every other file but source code, that 
   const linked = files
     .filter((file) => file.endsWith('.md'))
     .flatMap((page) =>
-      [...read(page).matchAll(/\]\(([^#:)]+)[#)]/g)].map(([, path]) => join(dirname(page), path!)),
+      [...read(page).matchAll(/\]\(([^#:)]+)[#)]/g)].map(([, path = '']) =>
+        join(dirname(page), path),
+      ),
     );
   expect(linked).toContain('docs/redis.md');
-  expect(linked.filter((path) => !path.endsWith('.ts') && !existsSync(join(target, path)))).toEqual([]);
+  expect(linked.filter((path) => !path.endsWith('.ts') && !existsSync(join(target, path)))).toEqual(
+    [],
+  );
 });
 
 it('`npm ci` in a clone has nothing to warn about', async () => {
   for (const file of ['package.json', 'package-lock.json', '.npmrc'])
     cpSync(join(ROOT, file), join(stage.dir, 'clone', file));
-  const flags = ['--dry-run', '--offline', '--ignore-scripts', '--prefix', join(stage.dir, 'clone')];
+  const flags = [
+    '--dry-run',
+    '--offline',
+    '--ignore-scripts',
+    '--prefix',
+    join(stage.dir, 'clone'),
+  ];
   expect(await finish(stage, ['npm', 'ci', ...flags])).toMatchObject({ code: 0, stderr: '' });
 });
 
@@ -60,7 +78,11 @@ it.each([
   expect(read('THIRD_PARTY_NOTICES.md')).toContain(`${bundle}.LICENSES.txt`);
   const notices = read(`${bundle}.LICENSES.txt`).split(/^=== /m).slice(1);
   // The wrapper of a module names its file.
-  const named = [...read(bundle).matchAll(/"[\w@./-]*?node_modules\/((?:@[\w-]+\/)?[\w.-]+)\/(?!node_modules)[\w./-]+"\(/g)];
+  const named = [
+    ...read(bundle).matchAll(
+      /"[\w@./-]*?node_modules\/((?:@[\w-]+\/)?[\w.-]+)\/(?!node_modules)[\w./-]+"\(/g,
+    ),
+  ];
   expect(notices.map((notice) => notice.split(' ')[0])).toEqual(
     expect.arrayContaining([...some, ...named.map(([, name]) => name)]),
   );

@@ -22,7 +22,13 @@ describe.each(['serial', 'lww'] as const)('a flush in %s mode', (mode) => {
       cluster.at('n3').process.jumpClock(aheadMs);
       await on('n3')
         .connect()
-        .pipeline([...sets('a', 'old'), 'SET gone 1', 'SELECT 1', ...sets('a', 'old'), 'SET gone 1']);
+        .pipeline([
+          ...sets('a', 'old'),
+          'SET gone 1',
+          'SELECT 1',
+          ...sets('a', 'old'),
+          'SET gone 1',
+        ]);
       const listener = on('n1');
       const login = listener.openLogin();
       const [deleting, written] = [new Deferred<void>(), new Deferred<void>()];

@@ -1,7 +1,12 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { expectWorkingKv, finish, PACKAGE_FILE, userEnv } from '../../support/processes/installed-kv.js';
+import {
+  expectWorkingKv,
+  finish,
+  PACKAGE_FILE,
+  userEnv,
+} from '../../support/processes/installed-kv.js';
 import { Stage, type CommandEnd } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 

@@ -59,7 +59,10 @@ export async function expectWorkingKv(stage: Stage, folder: string): Promise<voi
     ...[...kv, 'node', 'start', '--init', '--name', 'n1', '--data-dir', join(folder, 'n1')],
     ...['--listen', '127.0.0.1:0', '--redis-listen', '127.0.0.1:0', '--log-format', 'json'],
   ]);
-  const { listen = '', redis = '' } = JSON.parse(await node.line(/"listen":/)) as Record<string, string>;
+  const { listen = '', redis = '' } = JSON.parse(await node.line(/"listen":/)) as Record<
+    string,
+    string
+  >;
   const put = await finish(stage, [...kv, 'put', 'hello', 'world', '-e', listen]);
   expect(put).toMatchObject({ code: 0 });
   const get = await finish(stage, [...kv, 'get', 'hello', '-e', listen]);
