@@ -1525,9 +1525,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"streams","number":8,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanStream","jsonName":"streams"},
             {"name":"slowed_by","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"slowedBy"},
             {"name":"more_streams","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":0,"jsonName":"moreStreams","proto3Optional":true},
+            {"name":"progress","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanProgress","oneofIndex":1,"jsonName":"progress","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_more_streams"},
+            {"name":"_progress"},
           ],
         },
         {
@@ -2399,10 +2401,20 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"stalled_ms","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"stalledMs"},
             {"name":"is_final","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"isFinal","proto3Optional":true},
             {"name":"interrupted","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.InterruptedPlan","oneofIndex":1,"jsonName":"interrupted","proto3Optional":true},
+            {"name":"progress","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanProgress","oneofIndex":2,"jsonName":"progress","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_is_final"},
             {"name":"_interrupted"},
+            {"name":"_progress"},
+          ],
+        },
+        {
+          name: "PlanProgress",
+          field: [
+            {"name":"share","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"share"},
+            {"name":"moved_bytes","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"movedBytes"},
+            {"name":"total_bytes","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"totalBytes"},
           ],
         },
         {

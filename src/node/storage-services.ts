@@ -89,6 +89,7 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
     ...parts,
     node,
     engine: store.engine,
+    counts: store.counts,
     namespaces,
   });
   const clearing = new UnownedRangeCleaner({

@@ -62,14 +62,17 @@ export async function mergeLogs(parts: MergeOptions): Promise<Snapshot> {
   const own = sumOf(results, namespaces);
   const whole = sumOf(await runner.exchange('merge', own), namespaces);
   for (const task of runner.ofJob(pieces)) await folder.remove(eventsFile(task));
+  const before = (index: number, count: 'keys' | 'sizeBytes'): number =>
+    results
+      .slice(0, runner.ofWorker(pieces).indexOf(index))
+      .flat()
+      .reduce((sum, tally) => sum + tally[count], 0);
   const pieceOf = (index: number): Piece => ({
     index,
     fromToken: firstTokenOf(index, pieces),
     toToken: firstTokenOf(index + 1, pieces),
-    keysBefore: results
-      .slice(0, runner.ofWorker(pieces).indexOf(index))
-      .flat()
-      .reduce((sum, { keys }) => sum + keys, 0),
+    keysBefore: before(index, 'keys'),
+    bytesBefore: before(index, 'sizeBytes'),
   });
   const total = (size: 'count' | 'bytes'): number =>
     backup.logs.reduce((sum, log) => sum + log[size], 0);

@@ -74,7 +74,7 @@ function changeSpan({ plan, staged, nodes }: StatusView): Span | undefined {
   }
   if (plan.paused) return span('plan paused', 'warn');
   const { share = 0 } = planProgress(
-    plan.id,
+    plan,
     nodes.map(({ report }) => report?.planReport),
   );
   return span(`plan ${percent(share)}`.padEnd('plan 100%'.length), 'info');

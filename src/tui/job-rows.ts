@@ -18,8 +18,8 @@ export interface JobRow {
     | { readonly kind: 'repair'; readonly job: RepairJobView };
   readonly state: RepairJobView['state'] | 'resumed' | 'paused' | 'staged';
   readonly step: string;
-  readonly ranges: number;
-  readonly rangesDone: number;
+  /** Fraction complete, 0..1. Undefined until the total is known. */
+  readonly share: number | undefined;
   readonly bytes: number;
   /** Undefined if no data is moving or the rate is unknown. */
   readonly rate: number | undefined;
@@ -64,15 +64,14 @@ export function repairJobs({ tick, jobs: { repairs } }: Facts): readonly RepairJ
 
 function planRow(plan: PlanView, { nodes }: StatusView, { tracks }: Facts): JobRow {
   const reports = nodes.map(({ report }) => report?.planReport);
-  const { ranges, rangesDone, movedBytes } = planProgress(plan.id, reports);
+  const { share, movedBytes } = planProgress(plan, reports);
   const id = jobOf(plan);
   return {
     id,
     of: { kind: 'plan', plan },
     state: plan.paused ? 'paused' : 'running',
     step: plan.step,
-    ranges,
-    rangesDone,
+    share,
     bytes: movedBytes,
     rate: plan.paused ? undefined : rateOf(tracks.get(id)),
     node: plan.driver,
@@ -92,8 +91,7 @@ function stagedRow(changes: readonly PlannedChangeView[]): JobRow {
     of: { kind: 'staged', changes },
     state: 'staged',
     step: '',
-    ranges: 0,
-    rangesDone: 0,
+    share: undefined,
     bytes: 0,
     rate: undefined,
     node: '',
@@ -109,8 +107,7 @@ function repairRow(job: RepairJobView, { tracks }: Facts): JobRow {
     of: { kind: 'repair', job },
     state: repairState(job),
     step,
-    ranges,
-    rangesDone: done,
+    share: ranges === 0 ? undefined : done / ranges,
     bytes: sentBytes,
     rate: job.state === 'running' ? rateOf(tracks.get(id)) : undefined,
     node,

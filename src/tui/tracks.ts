@@ -63,7 +63,7 @@ export function trackPlan(tracks: Tracks, { plan, nodes }: StatusView, atMs: num
     }
   }
   const reports = [...next.values()].map(({ lastReport }) => lastReport);
-  const { movedBytes, share = 0 } = planProgress(plan.id, reports);
+  const { movedBytes, share = 0 } = planProgress(plan, reports);
   // Reset the samples when a node first reports, because it may have moved a lot of data already.
   const step = `${plan.step} of ${next.size - repairs.length} nodes`;
   next.set(job, extend(tracks.get(job), { step, atMs, bytes: movedBytes, share }));

@@ -1,6 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KvClient } from '../../client/client.js';
-import type { BackupResult, BackupCall, BackupJobView } from '../../core/backup/backup-views.js';
+import {
+  type BackupResult,
+  type BackupCall,
+  type BackupJobView,
+  furtherPart,
+  type BackupPartView,
+} from '../../core/backup/backup-views.js';
 import { isErrorCode, KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import type { StatusView } from '../../core/views/status-views.js';
@@ -129,9 +135,13 @@ export async function followBackup(
 ): Promise<BackupJobView> {
   let { call: send, job } = started;
   let call: BackupCall = { action, id: job.id };
+  // A new driver does not know how far the old one had come.
+  const shown = new Map<string, BackupPartView>();
   const maxMs = Math.max(POLL_MS.max, job.parts.length * POLL_MS_PER_NODE);
   for (let waitMs = POLL_MS.first; job.state === 'running'; waitMs = Math.min(2 * waitMs, maxMs)) {
-    await seen?.(job);
+    const parts = job.parts.map((part) => furtherPart(shown.get(part.node), part));
+    for (const part of parts) shown.set(part.node, part);
+    await seen?.({ ...job, parts });
     if (call.action === 'status') await sleep(waitMs, undefined, { signal });
     const polled: BackupJobView | undefined = (await send(call).catch(ignoreTransient))?.job;
     call = { action: polled === undefined ? action : 'status', id: job.id };

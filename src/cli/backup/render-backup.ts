@@ -86,9 +86,12 @@ export function progressText({ id, parts, order, tookMs, waitingFor }: BackupJob
   const silent = new Set(waitingFor);
   const leftBytes = sum((part) => (silent.has(part.node) ? 0 : bytesLeft(part, order)));
   if (leftBytes === 0 && waits !== '') return `backup ${id}: ${waits}the others have finished`;
+  if (parts.some(({ node, bytes }) => silent.has(node) && bytes === 0))
+    return `backup ${id}: ${waits}the others have ${formatSize(leftBytes)} left to copy`;
+  const totalBytes = copied + sum((part) => bytesLeft(part, order));
   const left = formatElapsed((leftBytes / copied) * tookMs);
   const rate = formatSize(Math.round((copied / Math.max(1, tookMs)) * 1000));
-  return `backup ${id}: ${waits}copied ${formatSize(copied)} of ${formatSize(copied + leftBytes)}, ${rate}/s, ${left} left`;
+  return `backup ${id}: ${waits}copied ${formatSize(copied)} of ${formatSize(totalBytes)}, ${rate}/s, ${left} left`;
 }
 
 /** Says which writes a backup without some nodes may lack. */

@@ -81,7 +81,7 @@ export function nodeStateText(node: NodeView): string {
   if (node.state === 'up' && node.maintenance) return 'maintenance';
   const moved = node.state === 'joining' ? node.report?.planReport : undefined;
   if (moved !== undefined && moved.ranges > 0)
-    return `${node.state} ${percent(moved.rangesDone / moved.ranges)}`;
+    return `${node.state} ${percent(moved.progress?.share ?? moved.rangesDone / moved.ranges)}`;
   return stateText(node.state, node.forMs);
 }
 

@@ -30,7 +30,7 @@ export function discardedText(changes: readonly PlannedChangeView[], width: numb
   return document([`Discarded: ${changesText(changes)}.`, ...lines.map((line) => `  ${line}`)]);
 }
 
-/** Describes a plan's progress in parts, such as `plan p-12`, `write-both`, `62% of ranges`. */
+/** Describes a plan's progress in parts, such as `plan p-12`, `write-both`, `62% done`. */
 export function planParts(
   plan: PlanView,
   reports: readonly (PlanReport | undefined)[],

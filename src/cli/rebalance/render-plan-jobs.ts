@@ -2,7 +2,7 @@ import { percent } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
-import { UNKNOWN } from '../../stdx/figures.js';
+import { UNKNOWN, formatKnownSize } from '../../stdx/figures.js';
 import { document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
@@ -17,6 +17,10 @@ export interface JobRow {
   readonly kind: 'plan' | 'repair';
   readonly state: 'running' | 'paused' | 'resumed' | 'interrupted';
   readonly step: string;
+  /** 0..1; undefined if unknown. */
+  readonly share?: number | undefined;
+  readonly movedBytes?: number;
+  /** The job's ranges, and that share of them. */
   readonly ranges: number;
   readonly rangesDone: number;
   /** A short description, such as `n4 joins` or `every range`. */
@@ -38,14 +42,17 @@ export function jobRows(
 }
 
 function planRow(plan: PlanView, preview: TopologyView['preview']): JobRow {
-  const { ranges, rangesDone } = progressOf(plan, preview);
+  const { share, movedBytes } = progressOf(plan, preview);
+  const ranges = preview?.movingRanges ?? 0;
   return {
     job: jobOf(plan),
     kind: 'plan',
     state: plan.paused ? 'paused' : 'running',
     step: plan.step,
+    share,
+    movedBytes,
     ranges,
-    rangesDone,
+    rangesDone: Math.floor((share ?? 0) * ranges),
     about: changesText(plan.changes),
     node: plan.driver,
   };
@@ -68,9 +75,29 @@ function interruptedRows({ interrupted }: PlanView): readonly JobRow[] {
   ];
 }
 
-function repairRow({ id, step, ranges, done, scope, node, restarts }: RepairJobView): JobRow {
+function repairRow({
+  id,
+  step,
+  ranges,
+  done,
+  scope,
+  node,
+  restarts,
+  sentBytes,
+}: RepairJobView): JobRow {
   const state = restarts > 0 ? 'resumed' : 'running';
-  return { job: id, kind: 'repair', state, step, ranges, rangesDone: done, about: scope, node };
+  const progress = { share: ranges === 0 ? undefined : done / ranges, movedBytes: sentBytes };
+  return {
+    job: id,
+    kind: 'repair',
+    state,
+    step,
+    ...progress,
+    ranges,
+    rangesDone: done,
+    about: scope,
+    node,
+  };
 }
 
 /** Renders one row per job. If there are none, also names the nodes that did not respond. */
@@ -96,12 +123,12 @@ const COLUMNS: readonly Column<JobRow>[] = [
   {
     title: 'DONE',
     align: 'right',
-    cell: ({ ranges, rangesDone }) => (ranges === 0 ? UNKNOWN : percent(rangesDone / ranges)),
+    cell: ({ share }) => (share === undefined ? UNKNOWN : percent(share)),
   },
   {
-    title: 'RANGES',
+    title: 'MOVED',
     align: 'right',
-    cell: ({ ranges, rangesDone }) => (ranges === 0 ? UNKNOWN : `${rangesDone}/${ranges}`),
+    cell: ({ movedBytes }) => formatKnownSize(movedBytes),
     drop: 1,
   },
   { title: 'ON', cell: ({ node }) => node || UNKNOWN },

@@ -1,8 +1,12 @@
-import { pausedText, percent, planWaits as waitsOf } from '../../core/rebalance/plan-text.js';
+import {
+  pausedText,
+  percent,
+  planWaits as waitsOf,
+  movedText,
+} from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanNodeView, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { clipText } from '../../host/text-width.js';
-import { formatSize } from '../../stdx/size.js';
 import { document } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
@@ -25,8 +29,8 @@ export function planFrame({ plan, preview }: Running, options: RenderOptions): s
       : renderLongTable(
           {
             columns: nodeColumns(plan),
-            rank: ({ report }) => (report?.ranges ?? 0) - (report?.rangesDone ?? 0),
-            first: 'the most ranges left',
+            rank: ({ gainsBytes, report }) => gainsBytes - (report?.movedBytes ?? 0),
+            first: 'the most left to receive',
           },
           nodes,
           options,
@@ -46,12 +50,12 @@ export function planWaits({ plan, preview }: Pick<Running, 'plan' | 'preview'>):
 
 /** Renders a plan's progress as one line, for output that is not a terminal. */
 export function planLine({ plan, preview }: Pick<Running, 'plan' | 'preview'>): string {
-  const { share, ranges, rangesDone, movedBytes } = progressOf(plan, preview);
+  const { share, ...bytes } = progressOf(plan, preview);
   return [
     jobOf(plan),
     plan.step,
-    ...(share === undefined ? [] : [percent(share), `${rangesDone}/${ranges} ranges`]),
-    ...(movedBytes === 0 ? [] : [formatSize(movedBytes)]),
+    ...(share === undefined ? [] : [percent(share)]),
+    ...(bytes.movedBytes === 0 ? [] : [movedText(bytes)]),
     ...(plan.paused ? [cleanText(pausedText(plan))] : [changesText(plan.changes)]),
   ].join('  ');
 }

@@ -1,6 +1,6 @@
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
-import { copiedText, pausedText, percent } from '../../core/rebalance/plan-text.js';
+import { copiedText, pausedText, percent, movedText } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
   PlanCheck,
@@ -100,19 +100,19 @@ function planLines(
   ];
 }
 
-/** Renders a plan's id and progress: `plan  p-12  write-both  62% of ranges  1.2 GiB moved`. */
+/** Renders a plan's id and progress: `plan  p-12  write-both  62% done  1.2 GiB moved`. */
 export function planHead(
   plan: PlanView,
   preview: PlanPreview | undefined,
   { paint, width }: RenderOptions,
 ): readonly string[] {
-  const { share, movedBytes } = progressOf(plan, preview);
+  const { share, ...bytes } = progressOf(plan, preview);
   return flow(
     [
       `${'plan'.padEnd(LABEL)}${paint('bold', jobOf(plan))}`,
       plan.step,
-      share === undefined ? '' : `${percent(share)} of ranges`,
-      movedBytes === 0 ? '' : `${formatSize(movedBytes)} moved`,
+      share === undefined ? '' : `${percent(share)} done`,
+      bytes.movedBytes === 0 ? '' : `${movedText(bytes)} moved`,
       plan.paused ? paint('warn', cleanText(pausedText(plan))) : '',
     ],
     width,
@@ -124,7 +124,7 @@ export function progressOf(
   plan: PlanView,
   preview: PlanPreview | undefined,
 ): ReturnType<typeof planProgress> {
-  return planProgress(plan.id, preview?.nodes.map(({ report }) => report) ?? []);
+  return planProgress(plan, preview?.nodes.map(({ report }) => report) ?? []);
 }
 
 function previewLines(
@@ -175,7 +175,7 @@ export function nodeColumns(plan: PlanView | undefined): readonly Column<PlanNod
     rightColumn('AFTER', ({ holdsAfter }) => formatShare(holdsAfter)),
     rightColumn('GETS', ({ gains }) => (gains === 0 ? UNKNOWN : formatShare(gains))),
     rightColumn('BYTES', ({ gains, gainsBytes }) =>
-      gains === 0 ? UNKNOWN : formatSize(gainsBytes),
+      gains + gainsBytes === 0 ? UNKNOWN : formatSize(gainsBytes),
     ),
     ...(plan === undefined || plan.step === 'prepare' ? [] : progressColumns(plan)),
     { ...rightColumn('DISK FREE', (node) => formatKnownSize(node.diskFreeBytes)), drop: 2 },
@@ -186,19 +186,10 @@ function progressColumns({ id }: PlanView): readonly Column<PlanNodeView>[] {
   const of = (node: PlanNodeView): PlanNodeView['report'] =>
     node.report?.plan === id ? node.report : undefined;
   return [
-    rightColumn('RANGES', (node) => {
-      const report = of(node);
-      return report === undefined || report.ranges === 0
-        ? UNKNOWN
-        : `${report.rangesDone}/${report.ranges}`;
+    rightColumn('MOVED', (node) => {
+      const bytes = of(node)?.movedBytes ?? 0;
+      return bytes === 0 ? UNKNOWN : formatSize(bytes);
     }),
-    {
-      ...rightColumn('MOVED', (node) => {
-        const bytes = of(node)?.movedBytes ?? 0;
-        return bytes === 0 ? UNKNOWN : formatSize(bytes);
-      }),
-      drop: 3,
-    },
     { title: 'WAITS FOR', cell: (node) => of(node)?.waitsFor ?? '', wide: true },
   ];
 }

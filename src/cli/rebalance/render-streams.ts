@@ -85,7 +85,6 @@ const COLUMNS: readonly Column<StreamRow>[] = [
   { title: 'FROM', cell: ({ from }) => from.join(' ') || UNKNOWN },
   { title: 'TO', cell: ({ to }) => to.join(' ') || UNKNOWN },
   { title: 'NAMESPACE', cell: ({ namespace }) => namespace, drop: 2 },
-  { title: 'RANGES', align: 'right', cell: ({ ranges }) => String(ranges), drop: 3 },
   { title: 'MOVED', align: 'right', cell: ({ movedBytes }) => formatSize(movedBytes) },
   {
     title: 'RATE',

@@ -22,6 +22,7 @@ const UPDATE_MS = 100;
 /** Names each step of a restore, and draws its bar on a terminal. */
 export class RestoreProgress {
   readonly #output: ProgressOutput;
+  readonly #reached = new Map<RestoreStep, readonly [done: number, share: number]>();
   #current: { readonly step: RestoreStep; readonly line: ProgressLine } | undefined;
   /** Each piece of a resumed restore begins with a search, so steps can recur. */
   readonly #named = new Set<RestoreStep>();
@@ -46,7 +47,13 @@ export class RestoreProgress {
     } else if (!live.paints || nowMs - this.#updatedMs < UPDATE_MS) return;
     const { line } = this.#current;
     this.#updatedMs = nowMs;
-    this.#draw(() => line.update(Math.floor(done / unit), done / total, nowMs));
+    // A retry repeats a piece, and the sizes of pieces are estimates.
+    const [wasDone = 0, wasShare = 0] = this.#reached.get(step) ?? [];
+    const [count, share] = [Math.max(wasDone, done), Math.max(wasShare, done / total)];
+    this.#reached.set(step, [count, share]);
+    // Resuming alternates with writing, so a bar of its own would jump.
+    const shown = step === 'resuming' ? undefined : share;
+    this.#draw(() => line.update(Math.floor(count / unit), shown, nowMs));
   }
 
   note(text: string): void {

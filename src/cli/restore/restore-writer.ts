@@ -28,7 +28,8 @@ interface WriteTarget extends Omit<LoadBatch, 'records'> {
   readonly keys: AsyncIterable<SnapshotKey>;
   /** The number of leading keys to leave out. */
   readonly skip: number;
-  readonly onKeys: (count: number) => void;
+  /** Receives the keys that were written, and the size of those that were written or left out. */
+  readonly onKeys: (count: number, sizeBytes: number) => void;
 }
 
 /** Sends the keys of a backup to the cluster, in order and with a bounded number in flight. */
@@ -51,15 +52,19 @@ export class RestoreWriter {
 
   /** @throws KvError once no batch is in flight */
   async write({ keys, skip, onKeys, ...header }: WriteTarget): Promise<void> {
-    const inFlight: Promise<number | Error>[] = [];
+    const inFlight: Promise<readonly SnapshotKey[] | Error>[] = [];
     const finishOldest = async (): Promise<void> => {
-      const result = (await inFlight.shift()) ?? 0;
+      const result = (await inFlight.shift()) ?? [];
       if (result instanceof Error) throw result;
-      onKeys(result);
+      onKeys(
+        result.length,
+        result.reduce((sum, key) => sum + key.sizeBytes, 0),
+      );
     };
+    const left = skipping(keys, skip, ({ sizeBytes }) => onKeys(0, sizeBytes));
     try {
-      for await (const batch of this.#batches(skipping(keys, skip), (key) => key.sizeBytes)) {
-        inFlight.push(this.#send(header, batch).then(() => batch.length, asError));
+      for await (const batch of this.#batches(left, (key) => key.sizeBytes)) {
+        inFlight.push(this.#send(header, batch).then(() => batch, asError));
         if (inFlight.length === this.#limits.atOnce) await finishOldest();
       }
       while (inFlight.length > 0) await finishOldest();
@@ -131,7 +136,10 @@ export function callRestore<T>(client: KvClient, call: RestoreCall<T>): Promise<
 async function* skipping<T>(
   items: AsyncIterable<T>,
   count: number,
+  onSkipped: (item: T) => void,
 ): AsyncGenerator<T, void, undefined> {
   let seen = 0;
-  for await (const item of items) if (++seen > count) yield item;
+  for await (const item of items)
+    if (++seen > count) yield item;
+    else onSkipped(item);
 }

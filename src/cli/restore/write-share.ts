@@ -70,11 +70,14 @@ export async function writeShare(
 async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
   const { writer, snapshot, clusterId, targets, version, isResumed, onProgress } = task;
   const found = isResumed ? await comparePiece(task, piece, 'resuming') : [];
-  const total = ownKeys(snapshot);
-  let [done, written] = [piece.keysBefore, 0];
-  const onKeys = (count: number): void => {
+  const totalBytes = snapshot.namespaces.reduce((sum, { own }) => sum + own.sizeBytes, 0);
+  let [done, doneBytes, written] = [piece.keysBefore, piece.bytesBefore, 0];
+  const onKeys = (count: number, sizeBytes: number): void => {
     written += count;
-    onProgress('writing', (done += count), total);
+    done += count;
+    doneBytes += sizeBytes;
+    // Keys differ in size, so the total is projected from their bytes.
+    if (count > 0) onProgress('writing', done, done / Math.min(1, doneBytes / totalBytes));
   };
   for (const [at, { read }] of snapshot.namespaces.entries()) {
     // The last keys of the earlier run may lack replicas or siblings.

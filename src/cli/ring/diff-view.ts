@@ -3,7 +3,7 @@ import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
 import { nodeShares } from '../../core/ring/node-shares.js';
 import { copiesMade, ownerMovements } from '../../core/ring/owner-movements.js';
-import { changesOwners, type OwnerPiece } from '../../core/ring/owner-pieces.js';
+import { changesOwners, type OwnerPiece, rangesIn } from '../../core/ring/owner-pieces.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
 import type { RingSnapshot } from './ring-snapshot.js';
 
@@ -22,7 +22,7 @@ export interface Movement {
 
 /** The data movement between two rings. */
 export interface Moves {
-  /** Number of ranges after splitting at the tokens of both rings. */
+  /** The ranges of the current ring, and those of which any part moves. */
   readonly ranges: number;
   readonly movingRanges: number;
   /** Fraction of all keys that change owners, 0..1. */
@@ -105,8 +105,8 @@ export function movesOf(
   const max = maxGained(pieces);
   const about = (share: number): number | undefined => bytes && Math.round(share * bytes);
   return {
-    ranges: pieces.length,
-    movingRanges: moving.length,
+    ranges: rangesIn(pieces),
+    movingRanges: rangesIn(moving),
     movingShare: moving.reduce((sum, { share }) => sum + share, 0),
     copiedShare: copies === 0 ? 0 : made / copies,
     bytes: about(made),

@@ -5,6 +5,7 @@ import {
   gainersOf,
   losersOf,
   type OwnerPiece,
+  rangesIn,
 } from '../../core/ring/owner-pieces.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
 import type { RingSnapshot } from './ring-snapshot.js';
@@ -76,11 +77,10 @@ export function rangesView(snapshot: RingSnapshot, query: RangesQuery): RangesVi
   return {
     frame,
     node: nodeId === undefined ? undefined : nameOf(nodeId),
-    held: nodeId === undefined ? undefined : heldBy(nodeId, pieces, ({ now }) => now),
-    heldNext:
-      nodeId === undefined || !isPending ? undefined : heldBy(nodeId, pieces, ({ next }) => next),
-    total: pieces.length,
-    moving: pieces.filter(changesOwners).length,
+    held: nodeId === undefined ? undefined : heldBy(nodeId, pieces, 'now'),
+    heldNext: nodeId === undefined || !isPending ? undefined : heldBy(nodeId, pieces, 'next'),
+    total: rangesIn(pieces),
+    moving: rangesIn(pieces.filter(changesOwners)),
     ranges: pieces.filter(isWanted).map((piece): RangeRow => {
       const names = (ids: readonly NodeId[]): readonly string[] => ids.map(nameOf);
       const { start, end, share, now, next } = piece;
@@ -119,19 +119,16 @@ function kindOf(nodeId: NodeId, owners: readonly NodeId[]): RangeKind {
   return owners.includes(nodeId) ? 'replica' : 'none';
 }
 
-function heldBy(
-  nodeId: NodeId,
-  pieces: readonly OwnerPiece[],
-  ownersOf: (piece: OwnerPiece) => readonly NodeId[],
-): HeldRanges {
+function heldBy(nodeId: NodeId, pieces: readonly OwnerPiece[], when: 'now' | 'next'): HeldRanges {
+  const range = when === 'now' ? 'range' : 'nextRange';
   const of = (kind: RangeKind): readonly OwnerPiece[] =>
-    pieces.filter((piece) => kindOf(nodeId, ownersOf(piece)) === kind);
+    pieces.filter((piece) => kindOf(nodeId, piece[when]) === kind);
   const shareOf = (some: readonly OwnerPiece[]): number =>
     some.reduce((sum, { share }) => sum + share, 0);
   const [primary, replica] = [of('primary'), of('replica')];
   return {
-    primary: primary.length,
-    replica: replica.length,
+    primary: rangesIn(primary, range),
+    replica: rangesIn(replica, range),
     primaryShare: shareOf(primary),
     share: shareOf(primary) + shareOf(replica),
   };

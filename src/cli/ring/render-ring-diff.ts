@@ -51,7 +51,7 @@ export function renderDiff(
   ]);
 }
 
-/** Summarises data movement: `384 of 512 ranges change owners: 75.0% of the keys, ...`. */
+/** Summarises data movement: `310 of 384 ranges change owners: 75.0% of the keys, ...`. */
 export function movesLines(moves: Moves, { width }: RenderOptions): readonly string[] {
   const { ranges, movingRanges, movingShare, copiedShare, bytes, ms, bytesPerSecond } = moves;
   if (movingRanges === 0) return [`all ${countOf(ranges, 'range')} keep their owners`];

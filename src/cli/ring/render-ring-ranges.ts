@@ -41,14 +41,12 @@ function summaryLines(view: RangesView, options: RenderOptions): readonly string
   return lines;
 }
 
-function movingLines(
-  { frame, total, moving }: RangesView,
-  { width }: RenderOptions,
-): readonly string[] {
+function movingLines({ total, moving }: RangesView, { width }: RenderOptions): readonly string[] {
   const change = moving === 1 ? 'changes' : 'change';
-  // New tokens split existing ranges, so the count is of the resulting pieces.
-  const cut = total > frame.vnodes ? ', split at the tokens of both rings' : '';
-  return flow([`${moving} of ${countOf(total, 'range')} ${change} owners${cut}`], width);
+  return flow(
+    [`${moving} of ${countOf(total, 'range')} ${change} owners, wholly or in part`],
+    width,
+  );
 }
 
 function heldParts(

@@ -71,3 +71,9 @@ export function scheduleStateText(view: ScheduleView, nowMs: number): string {
       : `running on ${runningOn}`;
   return `${overdue ? 'overdue, ' : ''}${past}, ${next}`;
 }
+
+/** Returns the newer figures of a part, unless it is counting its files again after a restart. */
+export function furtherPart<P extends PartProgress>(before: P | undefined, now: P): P {
+  const doneOf = (part: P): number => part.linkedBytes + part.copiedBytes + part.reusedBytes;
+  return before !== undefined && doneOf(before) > doneOf(now) ? before : now;
+}

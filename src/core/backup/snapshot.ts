@@ -32,8 +32,9 @@ export interface Piece {
   readonly fromToken: number;
   /** Exclusive. */
   readonly toToken: number;
-  /** The keys in this worker's earlier pieces. */
+  /** The keys in this worker's earlier pieces, and their size. */
   readonly keysBefore: number;
+  readonly bytesBefore: number;
 }
 
 export interface KeyCounts {
@@ -75,7 +76,7 @@ export interface Snapshot {
 
 /**
  * The steps of a restore, in order. Searching counts nodes, reading bytes, merging copies, and the
- * others keys.
+ * others keys. While writing, `done / total` is the share of the bytes.
  */
 export type RestoreStep =
   'searching' | 'reading' | 'merging' | 'resuming' | 'writing' | 'verifying';

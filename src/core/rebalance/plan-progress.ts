@@ -1,26 +1,21 @@
-import type { PlanReport } from './plan-views.js';
+import type { PlanProgress, PlanReport } from './plan-views.js';
+import type { PlanView } from './topology-views.js';
 
-/** Cluster-wide progress in a plan's current step. */
-export interface PlanProgress {
-  readonly ranges: number;
-  readonly rangesDone: number;
-  readonly movedBytes: number;
-  /** Fraction of ranges done, 0..1. Undefined until a node reports a range count. */
-  readonly share: number | undefined;
-}
-
-/** Sums the nodes' plan reports, ignoring those from an earlier step. */
+/** Returns a plan's progress. An older node gives none, so its reports are added up instead. */
 export function planProgress(
-  plan: number,
+  { id, progress }: Pick<PlanView, 'id' | 'progress'>,
   reports: readonly (PlanReport | undefined)[],
-): PlanProgress {
-  const ofPlan = reports.flatMap((report) => (report?.plan === plan ? [report] : []));
+): Omit<PlanProgress, 'share'> & { readonly share: number | undefined } {
+  if (progress !== undefined) return progress;
+  const ofPlan = reports.flatMap((report) => (report?.plan === id ? [report] : []));
   const stepEpoch = Math.max(...ofPlan.map((report) => report.stepEpoch));
   const ofStep = ofPlan.filter((report) => report.stepEpoch === stepEpoch);
   const sum = (of: (report: PlanReport) => number): number =>
     ofStep.reduce((total, report) => total + of(report), 0);
   const ranges = sum((report) => report.ranges);
-  const rangesDone = sum((report) => report.rangesDone);
-  const movedBytes = sum((report) => report.movedBytes);
-  return { ranges, rangesDone, movedBytes, share: ranges === 0 ? undefined : rangesDone / ranges };
+  return {
+    share: ranges === 0 ? undefined : sum((report) => report.rangesDone) / ranges,
+    movedBytes: sum((report) => report.movedBytes),
+    totalBytes: 0,
+  };
 }

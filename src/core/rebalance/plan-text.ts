@@ -4,7 +4,7 @@ import { namesText } from '../../stdx/wording.js';
 import { summaryOf } from './describe-plan.js';
 import { blockersOf } from './plan-blockers.js';
 import { planProgress } from './plan-progress.js';
-import type { PlanReport } from './plan-views.js';
+import type { PlanReport, PlanProgress } from './plan-views.js';
 import { jobOf } from './topology-plan.js';
 import type {
   PlanCheck,
@@ -63,18 +63,18 @@ function copiesText(replication: Readonly<Record<string, number>>): string {
 }
 
 /**
- * Returns the parts of a plan's status line: `plan p-12`, `write-both`, `62% of ranges`, `waiting
+ * Returns the parts of a plan's status line: `plan p-12`, `write-both`, `62% done`, `waiting
  * for n4`.
  */
 export function planParts(
   plan: PlanView,
   reports: readonly (PlanReport | undefined)[],
 ): readonly string[] {
-  const { share } = planProgress(plan.id, reports);
+  const { share } = planProgress(plan, reports);
   return [
     `plan ${jobOf(plan)}`,
     plan.step,
-    ...(share === undefined ? [] : [`${percent(share)} of ranges`]),
+    ...(share === undefined ? [] : [`${percent(share)} done`]),
     ...(plan.paused ? [pausedText(plan)] : waitsParts(plan)),
     ...(plan.interrupted === undefined ? [] : [`${jobOf(plan.interrupted)} is interrupted`]),
   ];
@@ -88,6 +88,11 @@ export function pausedText({ pausedFor }: PlanView): string {
 /** Formats progress, rounding down so that 100% means finished. */
 export function percent(share: number): string {
   return `${Math.floor(100 * share)}%`;
+}
+
+/** `5.3 MiB of 8.7 MiB` */
+export function movedText({ movedBytes, totalBytes }: Omit<PlanProgress, 'share'>): string {
+  return `${formatSize(movedBytes)}${totalBytes === 0 ? '' : ` of ${formatSize(totalBytes)}`}`;
 }
 
 function waitsParts({ waitsFor }: PlanView): readonly string[] {
@@ -152,7 +157,7 @@ export function planWaits(plan: PlanView, nodes: readonly NodePlanReport[]): rea
   );
 }
 
-/** Describes how much a plan copies. Sizes are known only for the first namespace. */
+/** Describes how much a plan copies. */
 export function copiedText({
   copiedRanges,
   movedBytes,

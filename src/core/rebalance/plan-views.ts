@@ -1,3 +1,11 @@
+/** The progress of a whole plan. Only the estimate of the total can fall. */
+export interface PlanProgress {
+  /** 0..1 */
+  readonly share: number;
+  readonly movedBytes: number;
+  readonly totalBytes: number;
+}
+
 /** One node's progress in a plan. */
 export interface PlanReport {
   /** The plan id, and the epoch that started the reported step. */
@@ -5,11 +13,13 @@ export interface PlanReport {
   readonly stepEpoch: number;
   /** This node has finished its work for the step. */
   readonly isDone: boolean;
-  /** Ranges assigned to this node in this step, and how many are done. */
+  /** Parts of ranges that this node has in this step, once per namespace, and how many are done. */
   readonly ranges: number;
   readonly rangesDone: number;
-  /** Record bytes moved for the plan since this process started. */
+  /** Bytes of keys and records that this node has moved for the plan. */
   readonly movedBytes: number;
+  /** The furthest progress that this node knows of. Older nodes omit it. */
+  readonly progress?: PlanProgress | undefined;
   /** What blocks progress, or empty. */
   readonly waitsFor: string;
   /** The oldest active streams, and the number of others if there are any. */

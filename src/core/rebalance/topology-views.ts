@@ -1,6 +1,6 @@
 import type { EndedPlan, MembershipState } from '../metadata/cluster-metadata.js';
 import type { LivenessState } from '../views/node-views.js';
-import type { PlanReport } from './plan-views.js';
+import type { PlanReport, PlanProgress } from './plan-views.js';
 import type { PlanStep } from './topology-plan.js';
 
 /** One change that is staged or part of a plan. */
@@ -75,7 +75,7 @@ export interface PlanCheck {
 
 /** The data movement of a staged or running plan. */
 export interface PlanPreview {
-  /** Total and moving ring pieces, across all namespaces. */
+  /** The ranges of the current ring, and those of which any part moves in any namespace. */
   readonly ranges: number;
   readonly movingRanges: number;
   /**
@@ -109,6 +109,8 @@ export interface PlanView {
   readonly driver: string;
   /** Time since the last progress according to the driver; 0 while paused. */
   readonly stalledMs: number;
+  /** Older nodes omit it. */
+  readonly progress?: PlanProgress | undefined;
   /** Present if the plan has forgotten nodes, and therefore cannot be cancelled. */
   readonly isFinal?: boolean | undefined;
   /** The plan that this one interrupted, and that resumes when this one ends. */

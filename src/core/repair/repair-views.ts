@@ -84,8 +84,9 @@ export interface RepairJobView {
   /** How many times the job resumed after a restart, and when it last did, if ever. */
   readonly restarts: number;
   readonly resumedAtMs?: number | undefined;
+  /** Each range counts once, in however many namespaces it is repaired. */
   readonly ranges: number;
-  /** Ranges processed, successfully or not. */
+  /** The share of the bytes that is processed, successfully or not, as a number of ranges. */
   readonly done: number;
   /** Processed ranges that differed, that lacked an owner, and that failed. */
   readonly repaired: number;

@@ -1,3 +1,6 @@
+import { DATA_KEY_HEADER } from '../version/data-key.js';
+import { RECORD_OVERHEAD } from '../version/record-codec.js';
+
 /** A node's reported data size. */
 export interface HeldBytes {
   /** Share of the keys that the node replicates, 0..1. */
@@ -19,4 +22,9 @@ export function bytesOfRing(nodes: Iterable<HeldBytes>): number | undefined {
     copies += holds;
   }
   return copies === 0 ? undefined : bytes / copies;
+}
+
+/** Adds the headers to the bytes of keys and values, which gives the unit of a node's load. */
+export function storedBytes(live: { readonly keys: number; readonly bytes: number }): number {
+  return live.bytes + live.keys * (DATA_KEY_HEADER + RECORD_OVERHEAD.plain);
 }

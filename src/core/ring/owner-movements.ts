@@ -15,13 +15,16 @@ export interface OwnerMovement {
 /** Groups ownership changes by losing and gaining nodes, largest share first. */
 export function ownerMovements(pieces: readonly OwnerPiece[]): readonly OwnerMovement[] {
   const groups = new Map<string, OwnerMovement>();
+  const counted = new Set<string>();
   for (const piece of pieces) {
     if (!changesOwners(piece)) continue;
     const from = losersOf(piece).toSorted();
     const to = gainersOf(piece).toSorted();
     const key = `${from.join()} ${to.join()}`;
     const { ranges, share } = groups.get(key) ?? { ranges: 0, share: 0 };
-    groups.set(key, { from, to, ranges: ranges + 1, share: share + piece.share });
+    const isNew = !counted.has(`${key} ${piece.range}`);
+    counted.add(`${key} ${piece.range}`);
+    groups.set(key, { from, to, ranges: ranges + Number(isNew), share: share + piece.share });
   }
   return [...groups.values()].sort((a, b) => b.share - a.share);
 }

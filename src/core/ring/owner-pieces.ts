@@ -5,6 +5,9 @@ import { distanceBetween, RING_SIZE, type Token } from './token.js';
 
 /** A token range with uniform owners on both the current and the next ring. It may wrap. */
 export interface OwnerPiece {
+  /** The index of its range in the current ring, and in the next. */
+  readonly range: number;
+  readonly nextRange: number;
   readonly start: Token;
   /** Exclusive. Equal to `start` for the whole ring. */
   readonly end: Token;
@@ -23,6 +26,8 @@ export function ownerPieces(now: PlacedRing, next?: PlacedRing): readonly OwnerP
   return cutsOf({ ring: now.ring, planned: next }).map(([start, end]) => {
     const owners = now.placement.replicaSetOf(start);
     return {
+      range: now.ring.rangeIndexOf(start),
+      nextRange: (next ?? now).ring.rangeIndexOf(start),
       start,
       end,
       share: distanceBetween(start, end) / RING_SIZE,
@@ -45,4 +50,12 @@ export function losersOf({ now, next }: Pick<OwnerPiece, 'now' | 'next'>): reado
 /** Whether the set of owners changes, ignoring order. */
 export function changesOwners(piece: Pick<OwnerPiece, 'now' | 'next'>): boolean {
   return gainersOf(piece).length > 0 || losersOf(piece).length > 0;
+}
+
+/** Counts the ranges that the pieces belong to. */
+export function rangesIn(
+  pieces: readonly OwnerPiece[],
+  of: 'range' | 'nextRange' = 'range',
+): number {
+  return new Set(pieces.map((piece) => piece[of])).size;
 }

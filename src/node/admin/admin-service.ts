@@ -30,12 +30,13 @@ import type { Inspection } from '../coordinator/inspect.js';
 import type { HotKeys } from '../hot/hot-keys.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
 import { joinedView } from '../joined-view.js';
+import { withProgress } from '../rebalance/planned-views.js';
 import type { TopologyAdmin } from '../rebalance/topology-admin.js';
 import type { RepairJobs } from '../repair/repair-jobs.js';
 import { UserAdmin } from '../security/user-admin.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { DATA_FORMAT_NUMBER } from '../store/format.js';
-import { ClusterReports, isLargeCluster, type ReportsQuery } from './cluster-reports.js';
+import { ClusterReports, isLargeCluster, type ReportsQuery, reportsIn } from './cluster-reports.js';
 import { nameOf, presentMembers, viewContext, type ViewContext } from './context.js';
 import type { EventLog } from './event-log.js';
 import { gossipView } from './gossip-view.js';
@@ -284,10 +285,12 @@ export class AdminService {
 
   async #status(context: ViewContext): Promise<StatusView> {
     const { clock } = this.#parts;
+    const progress =
+      context.view.metadata.plan && this.topology.progress(reportsIn(context.results));
     const ranges = rangesView(context);
     await prepareShares(context.view, clock);
     await ranges.prepare(clock);
-    return await inBatches(clock, statusView(context, ranges.get()));
+    return withProgress(await inBatches(clock, statusView(context, ranges.get())), progress);
   }
 
   /** Whether complete reports are wanted, and fit a message. */

@@ -58,18 +58,20 @@ function* countRanges(view: ClusterView, lacking: UnservedBy): Steps<RangesView>
   const counts = { full: 0, degraded: 0, noQuorum: 0 };
   let [total, readOnly, work] = [0, 0, 0];
   const without = new Set<readonly Namespace[]>();
-  for (const start of rangeStarts(view)) {
+  for (const starts of pieceStarts(view)) {
     if (work >= VIEW_LIMITS.rangesAtOnce) {
       work = 0;
       yield;
     }
     // A range that only needs counting is far cheaper than one whose owners are examined.
-    work += alike.length + 1 / 32;
-    const states = alike.map(({ namespaces, stateAt }) => {
-      const state = stateAt(start);
-      if (state.copies === 'noQuorum') without.add(namespaces);
-      return state;
-    });
+    work += starts.length * (alike.length + 1 / 32);
+    const states: RangeState[] = [];
+    for (const { namespaces, stateAt } of alike)
+      for (const start of starts) {
+        const state = stateAt(start);
+        if (state.copies === 'noQuorum') without.add(namespaces);
+        states.push(state);
+      }
     const worst = COPIES.find((copies) => states.some((state) => state.copies === copies));
     total += 1;
     counts[worst ?? 'full'] += 1;
@@ -79,6 +81,21 @@ function* countRanges(view: ClusterView, lacking: UnservedBy): Steps<RangesView>
   const names = view.metadata.namespaces.filter((one) => affected.has(one)).map(({ name }) => name);
   const isAll = names.length === view.metadata.namespaces.length;
   return { total, ...counts, readOnly, noQuorumIn: isAll ? [] : names };
+}
+
+/** Yields, for each range of the current ring, the starts of the pieces that a plan cuts it into. */
+function* pieceStarts(view: ClusterView): Generator<readonly Token[], void, void> {
+  const { ring } = view;
+  const wrapped: Token[] = [];
+  let [starts, next] = [wrapped, 0];
+  for (const start of rangeStarts(view)) {
+    if (next < ring.size && start === ring.tokenAt(next)) {
+      if (next++ > 0) yield starts;
+      starts = [];
+    }
+    starts.push(start);
+  }
+  yield [...starts, ...wrapped];
 }
 
 /** Yields the tokens of the current and the planned ring, in order and each once. */

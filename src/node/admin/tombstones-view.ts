@@ -106,7 +106,7 @@ function heldRange(parts: TombstonesViewParts, group: RepairGroup): HeldRange {
   return {
     start: (first?.from ?? 0) * SLOT_SIZE,
     end: ((last?.to ?? 0) * SLOT_SIZE) % 2 ** 32,
-    ranges: runs.length,
+    ranges: group.ranges,
     owners: owners.map(nameOf).sort(),
     floorMs: watermarkMs,
     heldBy: away.length > 0 ? 'owner-away' : watermarkMs === 0 ? 'not-repaired' : 'grace',

@@ -130,8 +130,8 @@ export class BackupJob {
       driver: this.#env.name,
       order: this.#job.spec,
       upToMs: this.#upToMs,
-      parts: all.map(({ node, reply }) => {
-        const { segments, bytes, linkedBytes, copiedBytes, reusedBytes } = reply;
+      parts: all.map(({ node, shown }) => {
+        const { segments, bytes, linkedBytes, copiedBytes, reusedBytes } = shown;
         return { node: node.name, segments, bytes, linkedBytes, copiedBytes, reusedBytes };
       }),
       absent: this.#absent.map(({ name, reason }) => ({ node: name, reason })),

@@ -1,3 +1,4 @@
+import { furtherPart } from '../../core/backup/backup-views.js';
 import type { AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { Clock } from '../../env/clock.js';
@@ -14,6 +15,7 @@ type ParticipantEnv = StandingEnv & { readonly clock: Clock };
 export class Participant {
   readonly node: NamedNode;
   reply: PartReply = NOTHING_YET;
+  #furthest: PartReply | undefined;
   /** When the node first failed to reply; undefined while it replies. */
   silentSinceMs: number | undefined;
   /** The steps that the node has confirmed. Release 0.2.0 does not report its stage. */
@@ -25,6 +27,11 @@ export class Participant {
     this.node = { nodeId, name };
     this.#env = env;
     this.#advancedMs = env.clock.monotonicMs();
+  }
+
+  /** The reply that has come furthest. */
+  get shown(): PartReply {
+    return this.reply.isStored ? this.reply : furtherPart(this.#furthest, this.reply);
   }
 
   get isDown(): boolean {
@@ -65,6 +72,7 @@ export class Participant {
     if (this.silentSinceMs !== undefined || progressOf(reply) !== progressOf(before))
       this.#advancedMs = nowMs;
     this.silentSinceMs = undefined;
+    this.#furthest = this.shown;
     this.reply = reply;
     this.#confirmed.add(request.step);
     if (reply.isStored && reply.state?.isWorking !== true) this.#advancedMs = nowMs;

@@ -13,7 +13,7 @@ import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';
 import {
-  countPieces,
+  countRanges,
   gainedShares,
   movesOf,
   type Move,
@@ -186,7 +186,7 @@ function quorumCheck(
     does: (nodeId: NodeId): boolean => up.has(nodeId),
   };
   const lacking = (given: typeof facts): number =>
-    countPieces(moves, ({ old, next }) => !isCovered({ old, next, write: old, read: old }, given));
+    countRanges(moves, ({ old, next }) => !isCovered({ old, next, write: old, read: old }, given));
   const short = lacking(facts);
   if (short > 0) {
     const dead = view.metadata.members.filter(
@@ -199,14 +199,14 @@ function quorumCheck(
       first === undefined
         ? ''
         : `: start ${names}, or remove them with --forget --stage if permanently lost`;
-    const message = `${short} of ${countPieces(moves)} moving ranges have too few live owners${remedy}`;
+    const message = `${short} of ${countRanges(moves)} moving ranges have too few live owners${remedy}`;
     return { name: 'quorum', passed: false, message };
   }
   const given = forgotten.size === 0 ? 0 : lacking({ ...facts, isForgotten: () => false });
   const message =
     given === 0
       ? `every moving range has enough live owners`
-      : `${given} of ${countPieces(moves)} moving ranges have too few owners left: data held only by forgotten nodes is lost`;
+      : `${given} of ${countRanges(moves)} moving ranges have too few owners left: data held only by forgotten nodes is lost`;
   return { name: 'quorum', passed: true, message };
 }
 
@@ -348,7 +348,7 @@ function hostChecks(
   const crowded = moves.filter(({ pieces }) => pieces.some(isCrowded));
   if (crowded.length === 0) return [];
   const names = crowded.flatMap(({ namespaces }) => namespaces.map(({ name }) => name)).join(' ');
-  const message = `${countPieces(crowded, isCrowded)} ranges of ${names} will have several replicas on one host: add a host, or its failure takes them all`;
+  const message = `${countRanges(crowded, isCrowded)} ranges of ${names} will have several replicas on one host: add a host, or its failure takes them all`;
   return [{ name: 'nodes', passed: false, message }];
 }
 

@@ -23,6 +23,7 @@ import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns } from './gained-runs.js';
 import { revisedRuns } from './plan-revision.js';
 import { PlanState } from './plan-state.js';
+import type { PlanTracker } from './plan-tracker.js';
 
 export interface PlanFollowerParts {
   readonly ownId: NodeId;
@@ -38,6 +39,7 @@ export interface PlanFollowerParts {
   };
   /** Durably deletes this node's stale data in the given slots. */
   readonly clear: (slots: GainedSlots, signal: AbortSignal) => Promise<unknown>;
+  readonly tracker: Pick<PlanTracker, 'add' | 'report'>;
   readonly stopping: AbortSignal;
 }
 
@@ -82,7 +84,13 @@ export class PlanFollower {
   report(): PlanReport | undefined {
     const plan = this.#parts.metadata.current()?.metadata.plan;
     const nowMs = this.#parts.clock.monotonicMs();
-    return this.#state?.plan === plan?.id ? this.#state?.report(nowMs, this.#slowest()) : undefined;
+    if (plan === undefined) return undefined;
+    // A node that has not begun, as after a restart during a pause, reports on no step.
+    const state =
+      this.#state?.plan === plan.id
+        ? this.#state
+        : new PlanState({ ...plan, stepEpoch: 0 }, undefined);
+    return { ...state.report(nowMs, this.#slowest()), ...this.#parts.tracker.report(plan.id) };
   }
 
   /** Whether this node has finished the driver's share of the current step, and that of `absent`. */
@@ -300,7 +308,7 @@ export class PlanFollower {
           if (step === 'hash') state.waitsFor = '';
         },
         onDone: ({ sentBytes }) => {
-          state.movedBytes += sentBytes - counted;
+          this.#parts.tracker.add(state.plan, sentBytes - counted);
           counted = sentBytes;
           state.stream(key, { ...stream, movedBytes: sentBytes });
         },

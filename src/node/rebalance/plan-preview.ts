@@ -1,18 +1,21 @@
 import type { Namespace, NodeId, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import type { PlanNodeView, PlanPreview } from '../../core/rebalance/topology-views.js';
-import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
+import { storedBytes } from '../../core/ring/bytes-of-ring.js';
 import type { Placement } from '../../core/ring/placement.js';
-import { changedPieces, RingPieces } from '../../core/ring/ring-pieces.js';
+import { changedPieces } from '../../core/ring/ring-pieces.js';
 import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
 import type { LivenessState, NodeReport } from '../../core/views/node-views.js';
 import { perPair } from '../../stdx/per-pair.js';
 import { safeSum } from '../../stdx/size.js';
+import { clusterUsage } from '../admin/usage-view.js';
 import type { ClusterView } from '../services.js';
 import { streamRateOf } from './planned-views.js';
 
-/** A range of the ring, with its owners before and after the plan. */
+/** A part of a range, with its owners before and after the plan. */
 export interface MovedPiece {
+  /** The index of its range in the current ring. */
+  readonly range: number;
   /** Share of the ring, 0..1. */
   readonly share: number;
   readonly old: readonly NodeId[];
@@ -27,6 +30,7 @@ export interface Move {
 
 const piecesBetween = perPair((now: Placement, next: Placement): readonly MovedPiece[] =>
   changedPieces(now, next).map(({ start, end }) => ({
+    range: now.ring.rangeIndexOf(start),
     share: distanceBetween(start, end) / RING_SIZE,
     old: now.replicaSetOf(start),
     next: next.replicaSetOf(start),
@@ -48,15 +52,13 @@ export function movesOf(view: ClusterView): readonly Move[] {
   return [...moves].map(([pieces, namespaces]) => ({ pieces, namespaces }));
 }
 
-/** Counts the matching ranges of all namespaces. */
-export function countPieces(
+/** Counts the ranges that have a matching piece in any namespace. */
+export function countRanges(
   moves: readonly Move[],
   matches: (piece: MovedPiece) => boolean = () => true,
 ): number {
-  return moves.reduce(
-    (sum, one) => sum + one.namespaces.length * one.pieces.filter(matches).length,
-    0,
-  );
+  return new Set(moves.flatMap(({ pieces }) => pieces.filter(matches).map(({ range }) => range)))
+    .size;
 }
 
 /** Whether a range gains an owner, so that its data must be copied. */
@@ -86,13 +88,8 @@ export function previewOf(
   const gained = gainedShares(
     moves.find((one) => one.namespaces.includes(defaultNamespace))?.pieces ?? [],
   );
-  const kept = [...reports].map(([nodeId, { loadBytes }]) => ({
-    holds: holds.get(nodeId) ?? 0,
-    loadBytes,
-  }));
-  // An unopened cluster has no data to move, only store overhead.
   const hasData = view.metadata.opened;
-  const density = hasData ? (bytesOfRing(kept) ?? 0) : 0;
+  const bytes = gainedBytes(view, reports);
   const nodes = view.metadata.members
     .filter(({ state }) => state !== 'removed')
     .map(({ nodeId, name, state }): PlanNodeView => {
@@ -105,18 +102,18 @@ export function previewOf(
         holds: holds.get(nodeId) ?? 0,
         holdsAfter: after.holds.get(nodeId) ?? 0,
         gains,
-        gainsBytes: Math.round(gains * density),
+        gainsBytes: bytes.get(nodeId) ?? 0,
         loadBytes: report?.loadBytes,
         diskFreeBytes: report?.diskFreeBytes,
         report: report?.planReport,
       };
     });
   const movedBytes = nodes.reduce((sum, { gainsBytes }) => safeSum(sum, gainsBytes), 0);
-  const max = nodes.reduce((bytes, { gainsBytes }) => Math.max(bytes, gainsBytes), 0);
+  const max = nodes.reduce((top, { gainsBytes }) => Math.max(top, gainsBytes), 0);
   return {
-    ranges: RingPieces.of(view.ring, view.planned?.ring).size * namespaces.length,
-    movingRanges: countPieces(moves),
-    copiedRanges: hasData ? countPieces(moves, isCopied) : 0,
+    ranges: view.ring.size,
+    movingRanges: countRanges(moves),
+    copiedRanges: hasData ? countRanges(moves, isCopied) : 0,
     movedBytes,
     // Nodes receive their ranges in parallel.
     movedMs: (max * 1000) / streamRateOf(view.metadata),
@@ -124,9 +121,50 @@ export function previewOf(
   };
 }
 
+/**
+ * Estimates the bytes that each node gains. The loads give the amount, and the key counts divide it
+ * among the namespaces. Without counts, all data is taken to be in `default`.
+ */
+export function gainedBytes(
+  view: ClusterView,
+  reports: PlanInputs['reports'],
+): ReadonlyMap<NodeId, number> {
+  const owners = [...reports].filter(([nodeId]) => view.ring.indexOf(nodeId) >= 0);
+  const usage =
+    clusterUsage(
+      view,
+      owners.map(([, report]) => report),
+    )?.namespaces ?? [];
+  const sizes = new Map(usage.map((one) => [one.name, storedBytes(one)]));
+  if (usage.every(({ keys }) => keys === 0)) sizes.set(DEFAULT_NAMESPACE.name, 1);
+  const gains = new Map<NodeId, number>();
+  let held = 0;
+  for (const { namespaces, pieces } of movesOf(view))
+    for (const namespace of namespaces) {
+      const size = sizes.get(namespace.name) ?? 0;
+      if (size === 0) continue;
+      const { holds } = view.placementOf(namespace).shares();
+      for (const [nodeId] of owners) held += size * (holds.get(nodeId) ?? 0);
+      for (const [nodeId, share] of gainedShares(pieces))
+        gains.set(nodeId, (gains.get(nodeId) ?? 0) + size * share);
+    }
+  // The loads grow by what the owners gain. An unopened cluster has only store overhead.
+  const load = owners.reduce(
+    (sum, [, { loadBytes, planReport }]) => sum + loadBytes - (planReport?.movedBytes ?? 0),
+    0,
+  );
+  const scale = view.metadata.opened && held > 0 ? Math.max(0, load) / held : 0;
+  return new Map([...gains].map(([nodeId, size]) => [nodeId, Math.round(size * scale)]));
+}
+
+const knownGains = new WeakMap<readonly MovedPiece[], ReadonlyMap<NodeId, number>>();
+
 /** Returns the share of the ring that each node gains through these ranges of one namespace. */
 export function gainedShares(pieces: readonly MovedPiece[]): ReadonlyMap<NodeId, number> {
+  const known = knownGains.get(pieces);
+  if (known !== undefined) return known;
   const gains = new Map<NodeId, number>();
+  knownGains.set(pieces, gains);
   for (const { share, old, next } of pieces)
     for (const nodeId of next)
       if (!old.includes(nodeId)) gains.set(nodeId, (gains.get(nodeId) ?? 0) + share);

@@ -19,7 +19,6 @@ export class PlanState {
   standsInFor: ReadonlySet<NodeId> = new Set();
   ranges: number;
   rangesDone: number;
-  movedBytes: number;
   waitsFor = '';
   /** Active streams, with their monotonic start times. */
   readonly #streams = new Map<string, Omit<PlanStream, 'forMs'> & { readonly sinceMs: number }>();
@@ -33,7 +32,6 @@ export class PlanState {
     this.stepEpoch = stepEpoch;
     const known = before?.plan === id && before.stepEpoch === stepEpoch ? before : undefined;
     this.#done = new Set(known === undefined ? [] : known.#done);
-    this.movedBytes = known?.movedBytes ?? 0;
     this.ranges = known?.ranges ?? 0;
     this.rangesDone = known?.rangesDone ?? 0;
   }
@@ -69,8 +67,8 @@ export class PlanState {
   }
 
   /** @param slowest the node that limits the transfer rate, and why */
-  report(nowMs: number, slowest: string): PlanReport {
-    const { plan, stepEpoch, isDone, ranges, rangesDone, movedBytes, waitsFor } = this;
+  report(nowMs: number, slowest: string): Omit<PlanReport, 'movedBytes'> {
+    const { plan, stepEpoch, isDone, ranges, rangesDone, waitsFor } = this;
     const listed = [...this.#streams.values()].slice(0, LIMITS.planStreamsListed);
     const moreStreams = this.#streams.size - listed.length;
     const streams = listed.map(({ sinceMs, ...stream }): PlanStream => ({
@@ -84,7 +82,6 @@ export class PlanState {
       isDone,
       ranges,
       rangesDone,
-      movedBytes,
       waitsFor,
       streams,
       slowedBy,

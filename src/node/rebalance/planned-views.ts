@@ -1,9 +1,11 @@
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { describePlanned } from '../../core/rebalance/describe-plan.js';
+import type { PlanProgress } from '../../core/rebalance/plan-views.js';
 import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import { assert } from '../../stdx/assert.js';
 import type { LivenessService } from '../services.js';
 import { driverOf } from './driver-choice.js';
@@ -11,6 +13,7 @@ import { driverOf } from './driver-choice.js';
 /** The liveness and node reports needed to display a plan. */
 export interface PlanWitness extends Pick<LivenessService, 'stateOf'> {
   readonly reportOf: (nodeId: NodeId) => NodeReport | undefined;
+  readonly progress?: PlanProgress | undefined;
 }
 
 /** Returns the staged changes and the running plan in human-readable form. */
@@ -41,6 +44,7 @@ export function plannedViews(
       waitsFor: driverReport?.planWaitsFor ?? '',
       driver: nameOf(driver),
       stalledMs: driverReport?.planStalledMs ?? 0,
+      progress: witness.progress,
       isFinal: plan.isFinal,
       interrupted: plan.interrupted && {
         id: plan.interrupted.id,
@@ -82,4 +86,16 @@ function changeView(state: ClusterMetadata, change: PlannedChange): PlannedChang
     return { ...nothing, kind: change.isDead ? 'remove' : 'leave', node, text };
   const replaces = change.replaces === undefined ? '' : nameOf(change.replaces);
   return { ...nothing, kind: replaces === '' ? 'join' : 'replace', node, replaces, text };
+}
+
+/** Gives the plan and each node's report on it the same progress. */
+export function withProgress(status: StatusView, progress: PlanProgress | undefined): StatusView {
+  const { plan } = status;
+  if (plan === undefined || progress === undefined) return status;
+  const nodes = status.nodes.map((node) => {
+    const { report } = node;
+    if (report?.planReport === undefined) return node;
+    return { ...node, report: { ...report, planReport: { ...report.planReport, progress } } };
+  });
+  return { ...status, nodes, plan: { ...plan, progress } };
 }

@@ -47,7 +47,7 @@ export function refuseOutage(
   const short = metadata.namespaces.flatMap((namespace) => {
     const ranges = [...out].flatMap((nodeId) => rangesOfOwner(view, namespace, nodeId));
     const lost = ranges.filter(({ owners }) => quorumsOf(namespace, owners).some(isShort));
-    const count = new Set(lost.map(({ start }) => start)).size;
+    const count = new Set(lost.map(({ start }) => view.ring.rangeIndexOf(start))).size;
     return count === 0 ? [] : [`${count} ranges of ${namespace.name}`];
   });
   if (short.length === 0) return;

@@ -13,6 +13,7 @@ import { forgottenIn } from '../../core/rebalance/forgotten.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
 import { blockersOf, unasked } from '../../core/rebalance/plan-blockers.js';
 import { beginPlan } from '../../core/rebalance/plan-entries.js';
+import type { PlanProgress } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type {
   DcChange,
@@ -58,6 +59,7 @@ import {
 } from './namespace-effects.js';
 import { checksOf, nodesThatSee } from './plan-checks.js';
 import { previewOf, type PlanInputs } from './plan-preview.js';
+import type { PlanTracker } from './plan-tracker.js';
 import { plannedViews } from './planned-views.js';
 import { entriesOf, namesIn, startEntryOf, type LoggedChange } from './request-entries.js';
 import {
@@ -77,6 +79,7 @@ export interface TopologyAdminParts {
   readonly peers: PeerDirectory;
   /** Collects the reports of all members that respond. */
   readonly fetch: () => Promise<ReadonlyMap<NodeId, NodeReport>>;
+  readonly tracker?: Pick<PlanTracker, 'observe'>;
   /** Replaces the voters. The whole electorate must agree. */
   readonly recover: (request: RecoveryRequest, remainingMs: number) => Promise<unknown>;
   /** The name of this node. */
@@ -123,7 +126,13 @@ export class TopologyAdmin {
 
   /** @throws KvError KV_NOT_READY if the node has not joined a cluster */
   async view(): Promise<TopologyView> {
-    return this.#viewOf(this.#current().metadata, await this.#inputs());
+    const inputs = await this.#inputs();
+    return this.#viewOf(this.#current().metadata, inputs);
+  }
+
+  /** Returns the progress of the running plan, given the reports of all members. */
+  progress(reports: PlanInputs['reports']): PlanProgress | undefined {
+    return this.#parts.tracker?.observe(reports);
   }
 
   /**
@@ -289,11 +298,13 @@ export class TopologyAdmin {
 
   #viewOf(state: ClusterMetadata, inputs: CheckInputs): TopologyView {
     const { reports, stateOf } = inputs;
+    const isRunning = state.plan?.id === this.#current().metadata.plan?.id;
+    const progress = isRunning ? this.progress(reports) : undefined;
     return {
       viewedFrom: this.#parts.name(),
       cluster: state.clusterName,
       epoch: state.epoch,
-      ...plannedViews(state, { stateOf, reportOf: (nodeId) => reports.get(nodeId) }),
+      ...plannedViews(state, { stateOf, progress, reportOf: (nodeId) => reports.get(nodeId) }),
       preview: this.#previewOf(state, inputs),
       ended: state.ended ?? [],
     };

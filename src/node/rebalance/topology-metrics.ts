@@ -40,17 +40,22 @@ export function topologyMetrics(metrics: Metrics, { plan, report, stalledMs }: P
   );
   gauge(
     'kv_plan_ranges',
-    'Ranges assigned to this node in the current plan step.',
+    'Parts of ranges assigned to this node in the current plan step, once for each namespace.',
     () => report()?.ranges ?? 0,
   );
   gauge(
     'kv_plan_ranges_done',
-    'Ranges that this node has completed in the current plan step.',
+    'Those of kv_plan_ranges that this node has completed.',
     () => report()?.rangesDone ?? 0,
   );
   gauge(
+    'kv_plan_progress_ratio',
+    'Progress of the running plan as far as this node knows, 0 to 1; take the maximum over nodes.',
+    () => report()?.progress?.share ?? 0,
+  );
+  gauge(
     'kv_plan_moved_bytes',
-    'Bytes of records moved by this node in the current plan step.',
+    'Bytes of keys and records that this node has moved for the running plan.',
     () => report()?.movedBytes ?? 0,
   );
 }

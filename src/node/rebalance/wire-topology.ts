@@ -8,6 +8,7 @@ import type { LivenessService, MetadataService, PeerDirectory } from '../service
 import { clearOnce, type ClearedSlotsParts } from './cleared-slots.js';
 import { PlanDriver, type PlanDriverParts } from './plan-driver.js';
 import { PlanFollower } from './plan-follower.js';
+import { PlanTracker } from './plan-tracker.js';
 import { TopologyAdmin, type TopologyAdminParts } from './topology-admin.js';
 import { topologyMetrics } from './topology-metrics.js';
 
@@ -60,7 +61,10 @@ export function wireTopology(resources: TopologyResources): TopologyServices {
   };
   const fetch: PlanDriverParts['fetch'] = async (nodeIds) =>
     reportsIn(await reports.fetch(nodeIds));
+  const tracker = new PlanTracker({ ...resources, clock, log, fetch: fetchAll });
+  let tracking: Promise<void> | undefined;
   const follower = new PlanFollower({
+    tracker,
     ...resources,
     clock,
     log,
@@ -73,6 +77,7 @@ export function wireTopology(resources: TopologyResources): TopologyServices {
     ...resources,
     clock,
     fetch: fetchAll,
+    tracker,
     name: () => report().name,
   });
   topologyMetrics(env.metrics, {
@@ -90,10 +95,12 @@ export function wireTopology(resources: TopologyResources): TopologyServices {
     start: () => {
       follower.start();
       driver.start();
+      tracking = tracker.run();
     },
     idle: async () => {
       await follower.idle();
       await driver.idle();
+      await tracking;
     },
   };
 }

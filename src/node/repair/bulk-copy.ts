@@ -6,6 +6,7 @@ import type { Random } from '../../env/random.js';
 import { forwardCopies } from './forward-copies.js';
 import type { RangeRepairResult } from './range-result.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
+import { sentBytes } from './repair-size.js';
 import type { SourcePace } from './stream-pace.js';
 
 interface Page extends Pick<
@@ -174,7 +175,6 @@ export class BulkCopy {
   async #write({ copies }: Page, at: readonly number[]): Promise<void> {
     if (copies.length === 0) return;
     const { partners, add } = this.#parts;
-    const sentBytes = bytesOf({ copies });
     const slots = new Set(copies.map(({ dataKey }) => slotOf(tokenOfData(dataKey))));
     const forwarded = forwardCopies(
       partners,
@@ -183,7 +183,7 @@ export class BulkCopy {
     const write = async (place: number): Promise<void> => {
       if (!forwarded.has(place) || (await forwarded.get(place)) !== true)
         await callPartner(partners[place]!, { kind: 'apply', copies, drops: [] }, 'applied');
-      add({ sent: copies.length, sentBytes });
+      add({ sent: copies.length, sentBytes: sentBytes(copies) });
     };
     await Promise.all(at.map(write));
     add({ differing: slots.size });

@@ -4,8 +4,9 @@ import type { Clock } from '../../env/clock.js';
 import type { GroupRepairEnd } from './group-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { cursorAfter } from './repair-cursor.js';
-import type { RepairGroup } from './repair-groups.js';
+import { type RepairGroup, RangeCount } from './repair-groups.js';
 import type { RepairJobRecord } from './repair-job-record.js';
+import type { GroupWeight } from './repair-weights.js';
 import { plannedRepair } from './resume-repair.js';
 
 /**
@@ -23,6 +24,14 @@ export class JobProgress {
   #record: RepairJobRecord;
   /** Totals of the current attempt. */
   #moving = NOTHING_DONE;
+  /** The estimated bytes of all groups, of the finished ones, and of the current one. */
+  #bytes = { total: 1, done: 0, group: 0 };
+  #weightOf: GroupWeight = () => 1;
+  readonly #ranges = {
+    repaired: new RangeCount(),
+    partial: new RangeCount(),
+    failed: new RangeCount(),
+  };
   #step = '';
   #at = '';
   /** The error from the last range that failed. */
@@ -66,7 +75,7 @@ export class JobProgress {
       restarts,
       resumedAtMs,
       ranges,
-      ...counts,
+      ...withinDone(counts),
       ...sumOf(this.#record.moves, this.#moving),
       step: this.#step,
       at: this.#at,
@@ -81,8 +90,17 @@ export class JobProgress {
     this.#record = plannedRepair(this.#record, groups);
   }
 
+  /** Weighs the groups, of which those at `left` are still to do. */
+  weigh(groups: readonly RepairGroup[], left: readonly number[], weightOf: GroupWeight): void {
+    const total = groups.reduce((sum, group) => sum + weightOf(group), 0);
+    const done = left.reduce((rest, index) => rest - weightOf(groups[index]!), total);
+    this.#weightOf = weightOf;
+    this.#bytes = { total, done, group: 0 };
+  }
+
   /** Sets the ranges currently being repaired. */
-  goTo(at: string): void {
+  goTo(at: string, group: RepairGroup): void {
+    this.#bytes.group = this.#weightOf(group);
     this.#at = at;
   }
 
@@ -101,6 +119,7 @@ export class JobProgress {
   /** Updates the totals of the current attempt. */
   moving(soFar: RangeRepairResult): void {
     this.#moving = soFar;
+    this.#reach(this.#bytes.done + Math.min(soFar.sentBytes, this.#bytes.group));
     this.#recordProgress();
   }
 
@@ -121,21 +140,23 @@ export class JobProgress {
   }
 
   /** Records the outcome of the group at `index` in the plan. */
-  recordGroup({ ranges }: RepairGroup, index: number, outcome: GroupOutcome): void {
+  recordGroup(group: RepairGroup, index: number, outcome: GroupOutcome): void {
     const { counts, cursor, problem } = this.#record;
     const isFailed = outcome === 'failed';
     const isCompared = typeof outcome === 'object';
+    const { repaired, partial, failed } = this.#ranges;
     if (isFailed) this.#failure = problem;
     this.#set({
       counts: {
-        done: counts.done + ranges,
-        repaired: counts.repaired + (isCompared && outcome.differing > 0 ? ranges : 0),
-        partial: counts.partial + (isCompared && !outcome.isWhole ? ranges : 0),
-        failed: counts.failed + (isFailed ? ranges : 0),
+        done: counts.done,
+        repaired: counts.repaired + (isCompared && outcome.differing > 0 ? repaired.add(group) : 0),
+        partial: counts.partial + (isCompared && !outcome.isWhole ? partial.add(group) : 0),
+        failed: counts.failed + (isFailed ? failed.add(group) : 0),
       },
       cursor: cursorAfter(cursor, index, isCompared || outcome === 'alone'),
       problem: isCompared ? this.#failure : problem,
     });
+    this.#reach((this.#bytes.done += this.#bytes.group));
     this.#recordProgress();
   }
 
@@ -147,7 +168,9 @@ export class JobProgress {
 
   end(state: Exclude<RepairJobState, 'running'>): void {
     this.#endedMs = this.#clock.monotonicMs();
-    this.#set({ state });
+    const { counts, ranges } = this.#record;
+    const isThrough = state === 'done' || state === 'failed';
+    this.#set({ state, counts: isThrough ? { ...counts, done: ranges } : counts });
     this.rest();
   }
 
@@ -155,6 +178,13 @@ export class JobProgress {
   rest(): void {
     this.#step = '';
     this.#at = '';
+  }
+
+  /** Raises `done` to the same share of the ranges. Only the end of the job completes them. */
+  #reach(doneBytes: number): void {
+    const { counts, ranges } = this.#record;
+    const done = Math.min(ranges - 1, Math.round((ranges * doneBytes) / this.#bytes.total));
+    if (done > counts.done) this.#set({ counts: { ...counts, done } });
   }
 
   #recordProgress(): void {
@@ -170,4 +200,11 @@ export class JobProgress {
   #set(change: Partial<RepairJobRecord>): void {
     this.#record = { ...this.#record, ...change };
   }
+}
+
+/** A range that failed in one namespace does not count as repaired in another. */
+function withinDone({ done, ...counts }: RepairJobRecord['counts']): RepairJobRecord['counts'] {
+  const failed = Math.min(counts.failed, done);
+  const repaired = Math.min(counts.repaired, done - failed);
+  return { done, repaired, partial: Math.min(counts.partial, done), failed };
 }

@@ -1,9 +1,13 @@
 import { KvError } from '../../core/errors.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
+import { pause } from '../../env/pause.js';
 import type { RepairJobRecord } from './repair-job-record.js';
 import type { RepairJobStore } from './repair-job-store.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
+
+/** A slow disk must not hide a job. */
+const FLUSH_MS = 500;
 
 export interface JobSaverParts {
   readonly clock: Clock;
@@ -12,8 +16,7 @@ export interface JobSaverParts {
 }
 
 /**
- * Persists the progress of a repair job within a few seconds of a change, and no more often than
- * that.
+ * Persists the progress of a repair job within a few seconds of a change, or when it is shown.
  */
 export class JobSaver {
   readonly #parts: JobSaverParts;
@@ -68,6 +71,16 @@ export class JobSaver {
       const fields = { repair: this.#record().id, error };
       this.#parts.log.warn('could not persist the progress of a repair job', fields);
     }
+  }
+
+  /** Brings a scheduled write forward, and waits for it briefly. */
+  async flush(): Promise<void> {
+    if (this.#timer !== undefined) this.#writing = this.#writing.then(() => this.tryNow());
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    const written = new AbortController();
+    void this.#writing.then(() => written.abort());
+    await pause(this.#parts.clock, FLUSH_MS, written.signal);
   }
 
   /** Tries to persist the job's final state. */

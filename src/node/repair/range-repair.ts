@@ -26,6 +26,7 @@ import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { RecordFetch } from './record-fetch.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
+import { sentBytes } from './repair-size.js';
 import { SlotComparison, type SlotDifference } from './slot-comparison.js';
 import type { StateHandover } from './state-handover.js';
 import type { SourcePace } from './stream-pace.js';
@@ -398,8 +399,7 @@ export class RangeRepair {
         this.#full.set(replica, error);
         return;
       }
-      const sentBytes = copies.reduce((sum, { record }) => sum + record.length, 0);
-      this.#add({ sent: copies.length, sentBytes });
+      this.#add({ sent: copies.length, sentBytes: sentBytes(copies) });
     });
     return records.length;
   }

@@ -7,7 +7,7 @@ import type { Clock } from '../../env/clock.js';
 import type { EventSink, LivenessService, MetadataService } from '../services.js';
 import { writeWithRetry } from '../store/background-store.js';
 import { LOSS_KEY } from '../store/system-keys.js';
-import type { RepairGroup } from './repair-groups.js';
+import { type RepairGroup, rangesOf } from './repair-groups.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
 
@@ -31,6 +31,8 @@ export interface RecoveryParts {
 export class Recovery {
   readonly #parts: RecoveryParts;
   #lossMs: number | undefined;
+  /** The ranges that are restored in every namespace. */
+  #back = 0;
 
   constructor(parts: RecoveryParts) {
     this.#parts = parts;
@@ -80,10 +82,14 @@ export class Recovery {
     const sinceMs = this.#sinceMs();
     if (sinceMs === undefined) return undefined;
     const shared = groups.filter(isShared);
+    const left = rangesOf(shared.filter((group) => !this.#isBack(group)));
+    const ranges = rangesOf(shared);
+    // A new namespace has no repair times yet, but it has lost nothing.
+    this.#back = Math.min(ranges, Math.max(this.#back, ranges - left));
     return {
       forMs: Math.max(0, this.#parts.clock.wallMs() - sinceMs),
-      ranges: rangesOf(shared),
-      back: rangesOf(shared.filter((group) => this.#isBack(group))),
+      ranges,
+      back: this.#back,
       ...this.#alone(groups),
       ...(this.#lossMs === undefined && { droppedFrame: true, alone: 0, aloneIn: [] }),
     };
@@ -137,8 +143,4 @@ export class Recovery {
 /** Only a range with another owner can be restored. */
 function isShared({ owners }: RepairGroup): boolean {
   return owners.length > 1;
-}
-
-function rangesOf(groups: readonly RepairGroup[]): number {
-  return groups.reduce((sum, { ranges }) => sum + ranges, 0);
 }

@@ -238,11 +238,12 @@ export class RepairCycle {
     });
   }
 
+  /** In ring order, so that a recovery restores whole ranges instead of one namespace after another. */
   #groupsOf(view: ClusterView): readonly RepairGroup[] {
     const { ownId } = this.#parts;
-    return view.metadata.namespaces.flatMap((namespace) =>
-      repairGroups(view, namespace, { owner: ownId }),
-    );
+    return view.metadata.namespaces
+      .flatMap((namespace) => repairGroups(view, namespace, { owner: ownId }))
+      .sort((a, b) => (a.indexes?.[0] ?? 0) - (b.indexes?.[0] ?? 0));
   }
 
   async #recover(): Promise<void> {

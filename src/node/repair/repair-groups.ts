@@ -17,6 +17,8 @@ export interface RepairGroup {
   readonly runs: readonly LeafRun[];
   /** Number of ring ranges in the group. */
   readonly ranges: number;
+  /** Their indexes in the ring, which groups of other namespaces share. */
+  readonly indexes?: readonly number[] | undefined;
   /**
    * Set while a rebalance moves the slots. No tombstones may be purged then, because some owners
    * have only part of the data.
@@ -41,6 +43,7 @@ export interface GroupScope {
 
 interface OpenGroup extends Omit<RepairGroup, 'namespace'> {
   readonly runs: LeafRun[];
+  readonly indexes: number[];
   ranges: number;
 }
 
@@ -88,14 +91,37 @@ function* groupsOf(map: OwnerMap, { owner, within }: GroupScope): Steps<readonly
     const key = `${owners.join()} ${isMoving}`;
     let group = open.get(key);
     if (group === undefined || group.runs.length >= MAX_RUNS) {
-      group = { owners, runs: [], ranges: 0, ...(isMoving ? { isMoving } : {}) };
+      group = { owners, runs: [], indexes: [], ranges: 0, ...(isMoving ? { isMoving } : {}) };
       open.set(key, group);
       groups.push(group);
     }
     group.runs.push(...runs);
+    group.indexes.push(map.now.ring.rangeIndexOf(start));
     group.ranges += 1;
   }
   return groups;
+}
+
+/** Counts ranges, each once however many namespaces it is added for. */
+export class RangeCount {
+  readonly #seen = new Set<number>();
+  size = 0;
+
+  /** Returns how many of the group's ranges are new. */
+  add({ indexes, ranges }: RepairGroup): number {
+    const before = this.#seen.size;
+    for (const index of indexes ?? []) this.#seen.add(index);
+    const added = indexes === undefined ? ranges : this.#seen.size - before;
+    this.size += added;
+    return added;
+  }
+}
+
+/** Counts the ranges of the ring that the groups touch. */
+export function rangesOf(groups: readonly RepairGroup[]): number {
+  const count = new RangeCount();
+  for (const group of groups) count.add(group);
+  return count.size;
 }
 
 /**

@@ -5,6 +5,7 @@ import { SLOT_SIZE } from '../../core/ring/token.js';
 import { nextTurn } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import { hex32 } from '../../stdx/bytes.js';
+import { joinedView } from '../joined-view.js';
 import type { EventSink, MetadataService, PeerDirectory } from '../services.js';
 import {
   bothOf,
@@ -20,11 +21,14 @@ import type { KeptRepairJob } from './repair-job-store.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairMetrics } from './repair-metrics.js';
 import { slownessOf } from './repair-pace.js';
+import type { RepairStore } from './repair-store.js';
+import { groupWeights } from './repair-weights.js';
 
 export interface RepairJobParts extends JobSaverParts {
   readonly ownId: string;
   readonly metadata: MetadataService;
   readonly peers: Pick<PeerDirectory, 'nameOf'>;
+  readonly store: Pick<RepairStore, 'counts'>;
   readonly events: EventSink;
   readonly repairs: GroupRepairs;
   readonly metrics: RepairMetrics;
@@ -119,6 +123,13 @@ export class RepairJob {
     await this.#running;
   }
 
+  /** Stores the progress that it returns, so that a restart does not take it back. */
+  async savedView(): Promise<RepairJobView> {
+    const view = this.view();
+    if (this.isRunning) await this.#saver.flush();
+    return view;
+  }
+
   view(): RepairJobView {
     const { peers, ownId, repairs } = this.#parts;
     const slowest = this.isRunning ? repairs.pace.slowest(this.#owners) : undefined;
@@ -186,14 +197,21 @@ export class RepairJob {
   }
 
   async #goOver(): Promise<void> {
-    for (const index of groupsLeft(this.#progress.record().cursor, this.#groups)) {
+    const { metadata, ownId, store } = this.#parts;
+    const left = groupsLeft(this.#progress.record().cursor, this.#groups);
+    this.#progress.weigh(
+      this.#groups,
+      left,
+      groupWeights(joinedView(metadata), ownId, store.counts),
+    );
+    for (const index of left) {
       // Groups without live owners fail without any I/O.
       if ((index + 1) % GROUPS_PER_TURN === 0) await nextTurn(this.#parts.clock);
       if (this.#isStopped()) return;
       const group = this.#groups[index]!;
       const names = group.owners.map((nodeId) => this.#parts.peers.nameOf(nodeId)).join(' ');
       const at = `0x${hex32((group.runs[0]?.from ?? 0) * SLOT_SIZE)} ${names}`;
-      this.#progress.goTo(at);
+      this.#progress.goTo(at, group);
       const outcome = this.#isGone(group) ? 'alone' : await this.#repair(group, at);
       if (outcome === undefined) return;
       this.#progress.recordGroup(group, index, outcome);
@@ -297,7 +315,7 @@ export class RepairJob {
     else this.#progress.end(counts.failed > 0 ? 'failed' : 'done');
     await this.#saver.end();
     const { state, scope } = this.#progress;
-    const done = `${counts.done} ranges, ${counts.partial} partial, ${counts.failed} failed`;
+    const done = `${this.#progress.record().counts.done} ranges, ${counts.partial} partial, ${counts.failed} failed`;
     if (state === 'interrupted')
       this.#emitEvent('warn', `repair ${this.id} of ${scope} was interrupted: ${blocker ?? ''}`);
     else if (state !== 'running')

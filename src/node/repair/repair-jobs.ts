@@ -5,13 +5,13 @@ import type { Random } from '../../env/random.js';
 import { joinedView } from '../joined-view.js';
 import { NOTHING_DONE } from './range-result.js';
 import { cursorAt } from './repair-cursor.js';
-import type { RepairGroup } from './repair-groups.js';
+import { type RepairGroup, rangesOf } from './repair-groups.js';
 import { RepairJob, type RepairJobParts } from './repair-job.js';
 import type { RepairJobRecord } from './repair-job-record.js';
 import type { KeptRepairJob } from './repair-job-store.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { groupsInScope, planOf } from './repair-scope.js';
-import { rangesOf, resumedRepair } from './resume-repair.js';
+import { resumedRepair } from './resume-repair.js';
 
 export interface RepairJobsParts extends RepairJobParts {
   readonly random: Random;
@@ -81,7 +81,8 @@ export class RepairJobs {
   async list(id: string | undefined): Promise<readonly RepairJobView[]> {
     await this.#ready();
     const jobs = [...this.#jobs.values()];
-    return jobs.filter((job) => id === undefined || job.id === id).map((job) => job.view());
+    const listed = jobs.filter((job) => id === undefined || job.id === id);
+    return await Promise.all(listed.map((job) => job.savedView()));
   }
 
   /**

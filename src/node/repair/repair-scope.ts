@@ -6,7 +6,7 @@ import type { RepairPlanView, RepairScope } from '../../core/repair/repair-views
 import { RING_SIZE, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
 import type { Steps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
-import { GROUPS_AT_ONCE, groupingSteps, type RepairGroup } from './repair-groups.js';
+import { GROUPS_AT_ONCE, groupingSteps, type RepairGroup, RangeCount } from './repair-groups.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 
 /**
@@ -40,30 +40,37 @@ export function* planOf(
   isAlive: (nodeId: NodeId) => boolean,
   nameOf: (nodeId: NodeId) => string,
 ): Steps<RepairPlanView> {
-  const totals = { ranges: 0, slots: 0, partial: 0, blocked: 0 };
-  const byOwner = new Map<NodeId, { node: string; ranges: number; alive: boolean }>();
-  for (const [at, { owners, runs, ranges }] of groups.entries()) {
+  const [all, partial, blocked] = [new RangeCount(), new RangeCount(), new RangeCount()];
+  let slots = 0;
+  const byOwner = new Map<NodeId, { node: string; ranges: RangeCount; alive: boolean }>();
+  for (const [at, group] of groups.entries()) {
+    const { owners, runs } = group;
     if ((at + 1) % GROUPS_AT_ONCE === 0) yield;
     let alive = 0;
     for (const nodeId of owners) {
       const owner = byOwner.get(nodeId) ?? {
         node: nameOf(nodeId),
-        ranges: 0,
+        ranges: new RangeCount(),
         alive: isAlive(nodeId),
       };
       byOwner.set(nodeId, owner);
-      owner.ranges += ranges;
+      owner.ranges.add(group);
       if (owner.alive) alive += 1;
     }
-    totals.ranges += ranges;
-    totals.slots += leavesIn(runs);
-    if (alive < owners.length) totals.partial += ranges;
+    all.add(group);
+    slots += leavesIn(runs);
+    if (alive < owners.length) partial.add(group);
     // A live sole owner is trivially in sync. Any other range needs two live owners.
-    if (alive < Math.min(2, owners.length)) totals.blocked += ranges;
+    if (alive < Math.min(2, owners.length)) blocked.add(group);
   }
   return {
-    ...totals,
-    owners: [...byOwner.values()].sort((a, b) => (a.node < b.node ? -1 : 1)),
+    ranges: all.size,
+    slots,
+    partial: partial.size,
+    blocked: blocked.size,
+    owners: [...byOwner.values()]
+      .map((one) => ({ ...one, ranges: one.ranges.size }))
+      .sort((a, b) => (a.node < b.node ? -1 : 1)),
     bytesPerSecond: REPAIR_LIMITS.bytesPerSecond,
   };
 }

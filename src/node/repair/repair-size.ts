@@ -64,7 +64,8 @@ export function repairReplyBytes(reply: RepairReply): number {
   }
 }
 
-function sentBytes(copies: readonly SentCopy[]): number {
+/** Returns the bytes of the keys and records. */
+export function sentBytes(copies: readonly SentCopy[]): number {
   return sum(copies, ({ dataKey, record }) => dataKey.length + record.length);
 }
 

@@ -1,8 +1,8 @@
 import { cursorFor, groupsLeft } from './repair-cursor.js';
-import type { RepairGroup } from './repair-groups.js';
+import { type RepairGroup, rangesOf } from './repair-groups.js';
 import type { RepairJobRecord } from './repair-job-record.js';
 
-const NOTHING = { done: 0, repaired: 0, partial: 0, failed: 0 } as const;
+const NOTHING = { repaired: 0, partial: 0, failed: 0 } as const;
 
 /** Updates a job's record for resuming after a restart. */
 export function resumedRepair(record: RepairJobRecord, atMs: number): RepairJobRecord {
@@ -16,7 +16,8 @@ export function resumedRepair(record: RepairJobRecord, atMs: number): RepairJobR
 
 /**
  * Applies a new plan to a resumed job. The job keeps its progress if the ranges and owners are
- * unchanged, and otherwise starts over. Failed groups are retried.
+ * unchanged, and otherwise starts over. Failed groups are retried. `done` stays until the job has
+ * caught up with it.
  */
 export function plannedRepair(
   record: RepairJobRecord,
@@ -25,11 +26,8 @@ export function plannedRepair(
   const cursor = cursorFor(groups, record.cursor);
   const ranges = rangesOf(groups);
   const left = rangesOf(groupsLeft(cursor, groups).map((index) => groups[index]!));
-  const counts = { ...record.counts, done: ranges - left, failed: 0 };
-  return { ...record, ranges, cursor, counts: cursor.next === 0 ? NOTHING : counts };
-}
-
-/** Counts the ring ranges in the groups. */
-export function rangesOf(groups: readonly RepairGroup[]): number {
-  return groups.reduce((sum, { ranges }) => sum + ranges, 0);
+  const reached = Math.ceil((record.counts.done * ranges) / Math.max(1, record.ranges));
+  const done = Math.max(ranges - left, reached);
+  const counts = { ...(cursor.next === 0 ? NOTHING : record.counts), done, failed: 0 };
+  return { ...record, ranges, cursor, counts };
 }

@@ -97,6 +97,9 @@ export function repairTimesKey(namespace: number): Uint8Array {
   return keyOfNumber(REPAIR_TIMES.gte, namespace);
 }
 
+/** The progress of the running plan, and of the one that it interrupted. */
+export const PLAN_PROGRESS_KEY = Uint8Array.of(PREFIX, 0x70);
+
 /** The key of the slots that were cleared for a plan: `m | p | namespace u32be`. */
 export function clearedSlotsKey(namespace: number): Uint8Array {
   return keyOfNumber(Uint8Array.of(PREFIX, 0x70), namespace);

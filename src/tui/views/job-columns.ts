@@ -1,6 +1,6 @@
 import { percent } from '../../core/rebalance/plan-text.js';
 import { padText } from '../../host/text-width.js';
-import { formatCount, UNKNOWN } from '../../stdx/figures.js';
+import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import type { JobRow } from '../job-rows.js';
 import { MIN_WIDE_COLUMNS } from '../layout.js';
@@ -91,23 +91,14 @@ function progressColumns({ width, glyphs }: JobColumnContext): readonly Column<J
       max: isWide ? 24 : 4,
       drop: 0,
       cell: (row, cells): Line => {
-        const share = shareOf(row);
+        const { share } = row;
         if (share === undefined) return [span(padText(UNKNOWN, isWide ? 4 : 1, 'right'), 'dim')];
         const done = span(padText(percent(share), 4, 'right'));
         if (!isWide || glyphs === undefined) return [done];
         const { role = 'info' } = jobStateSpan(row);
         return [done, span(' '), ...bar({ value: share, max: 1, role }, cells - 5, glyphs)];
       },
-      sort: shareOf,
-    },
-    {
-      ...figure('ranges', 'RANGES', ({ ranges, rangesDone }) =>
-        ranges === 0 ? undefined : `${formatCount(rangesDone)}/${formatCount(ranges)}`,
-      ),
-      min: 11,
-      max: 11,
-      drop: 6,
-      sort: ({ ranges }) => ranges,
+      sort: ({ share }) => share,
     },
     {
       ...figure('moved', 'MOVED', ({ bytes, of }) =>
@@ -139,11 +130,6 @@ function endColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] {
     { ...text('on', 'ON', ({ node }) => node || UNKNOWN), min: names, max: names, drop: 5 },
     { ...text('what', 'WHAT', ({ about }) => about), min: 12, max: 60, drop: 0 },
   ];
-}
-
-/** Fraction complete, 0..1. Undefined until the total is known. */
-function shareOf({ ranges, rangesDone }: JobRow): number | undefined {
-  return ranges === 0 ? undefined : rangesDone / ranges;
 }
 
 type Shown = Pick<Column<JobRow>, 'id' | 'title' | 'align' | 'cell' | 'sort'>;

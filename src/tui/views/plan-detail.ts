@@ -1,6 +1,6 @@
 import { describeStep } from '../../core/rebalance/describe-plan.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
-import { copiedText, percent, planWaits } from '../../core/rebalance/plan-text.js';
+import { copiedText, percent, planWaits, movedText } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanPreview, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -23,7 +23,7 @@ export function planDetail(state: State, plan: PlanView, room: DetailRoom): Deta
   return {
     facts: [
       stepLine(plan, room.area.width),
-      progressLine(state, plan, topology),
+      progressLine(state, plan),
       waitsLine(planWaits(plan, reports)),
     ],
     table: (rows) => nodeTable(state, { rows, room, topology }),
@@ -81,18 +81,16 @@ function waitsLine(waits: readonly string[]): Line {
   return text.includes(': ') ? [span(' ! '), span(text, 'warn')] : [span(` ${text}`, 'dim')];
 }
 
-function progressLine(state: State, plan: PlanView, topology: TopologyView | undefined): Line {
+function progressLine(state: State, plan: PlanView): Line {
   const facts = shownFacts(state);
   const reports = (facts.tick?.status.nodes ?? []).map(({ report }) => report?.planReport);
-  const { ranges, rangesDone, movedBytes, share } = planProgress(plan.id, reports);
+  const { share, ...bytes } = planProgress(plan, reports);
   if (share === undefined) return [span(' nothing moved yet', 'dim')];
   const track = facts.tracks.get(jobOf(plan));
   const [rate, leftMs] = plan.paused ? [] : [rateOf(track), leftMsOf(track)];
-  const whole = topology?.preview?.movedBytes ?? 0;
-  const of = whole >= movedBytes ? ` of ${formatSize(whole)}` : '';
   return [
     span(` ${percent(share)}`, 'bold'),
-    span(` ${rangesDone} of ${ranges} ranges   ${formatSize(movedBytes)}${of} moved`),
+    span(`   ${movedText(bytes)} moved`),
     span(rate === undefined ? '' : `   ${formatSize(rate)}/s`, 'info'),
     span(leftMs === undefined ? '' : `   about ${formatDuration(leftMs)} left`),
   ];

@@ -17,7 +17,7 @@ export function planLine(
   const [head = '', step = '', ...rest] = planParts(plan, reports).map(clean);
   // The wait reason may be long, so it comes last and is truncated. Other parts are dropped if they
   // do not fit.
-  const share = rest[0]?.endsWith('of ranges') === true ? rest[0] : '';
+  const share = rest[0]?.endsWith('% done') === true ? rest[0] : '';
   const why = rest.slice(share === '' ? 0 : 1).join(', ');
   const parts: readonly Line[] = [
     [span(head, 'bold'), span(`: ${clean(changesText(plan.changes))}`)],

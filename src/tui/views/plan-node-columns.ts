@@ -3,7 +3,7 @@ import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanNodeView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { ShownState } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { formatCount, formatShare, UNKNOWN } from '../../stdx/figures.js';
+import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { clean, span, type Line } from '../line.js';
 import { plannedNodes, type Planned } from '../planned.js';
@@ -91,7 +91,9 @@ export function planNodeColumns(
     ),
     {
       ...figure('BYTES', 8, ({ moves }) =>
-        moves === undefined || moves.gains === 0 ? '' : formatSize(moves.gainsBytes),
+        moves === undefined || moves.gains + moves.gainsBytes === 0
+          ? ''
+          : formatSize(moves.gainsBytes),
       ),
       drop: 3,
     },
@@ -109,11 +111,6 @@ export function afterSpan(moves: PlanNodeView | undefined): Line[number] {
 
 function progressColumns(): readonly Column<PlanNodeRow>[] {
   return [
-    figure('RANGES', 11, ({ report }) =>
-      report === undefined || report.ranges === 0
-        ? ''
-        : `${formatCount(report.rangesDone)}/${formatCount(report.ranges)}`,
-    ),
     {
       ...figure('MOVED', 8, ({ report }) =>
         report === undefined || report.movedBytes === 0 ? '' : formatSize(report.movedBytes),

@@ -89,7 +89,7 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
         kv('node', 'decommission', 'n2', '--dry-run'),
         kv('status'),
       ]);
-      expect(plan.stdout).toMatch(/^staged {3}n4 joins\nmoves {4}\d+ of 512 ranges, about /);
+      expect(plan.stdout).toMatch(/^staged {3}n4 joins\nmoves {4}\d+ of 384 ranges, about /);
       expect(plan.stdout).toMatch(/\n\+ n4 {4}joining .* 0\.0% .*\n/);
       expect(plan.stdout).toContain('\ntry: kv cluster commit\n');
       expect(result.code).toBe(7);

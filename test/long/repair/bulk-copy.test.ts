@@ -37,7 +37,8 @@ describe('a replica that gains a range', () => {
     const done = await replicas.repair(MOVE);
     expectEqual();
     expect(done).toMatchObject({ sent: 200, dropped: 0 });
-    expect(replicas.paced).toBe(done.sentBytes);
+    // The pace counts the records, and the totals their keys too.
+    expect([replicas.paced, done.sentBytes]).toEqual([5_000, 7_490]);
     expect([countOf('list'), countOf('sums'), countOf('fetch')]).toEqual([0, 0, 0]);
     expect(countOf('scan')).toBeLessThanOrEqual(3);
   });

@@ -96,7 +96,7 @@ describe('a repair whose driver crashes', () => {
     for (const name of ['n2', 'n3']) await held.cluster.start(name);
     await held.killed();
     await held.cluster.until(() => held.waiting.length > 0);
-    expect(await held.only()).toMatchObject({ failed: 0, partial, done: done - failed });
+    expect(await held.only()).toMatchObject({ failed: 0, partial, done });
     const end = await held.toItsEnd();
     expect(end).toMatchObject({ state: 'done', failed: 0, partial, done: end.ranges });
   });
@@ -209,7 +209,7 @@ describe('a repair that resumes after a restart', () => {
       'cannot resume after a restart: namespace orders does not exist: the cluster has default';
     expect(first).toMatchObject({ id: of.id, state: 'interrupted', problem });
     expect(second).toMatchObject({ id: all.id, state: 'done', ranges: 64, done: 64, failed: 0 });
-    expect(all.ranges).toBe(128);
+    expect(all.ranges).toBe(64);
   });
 
   it('is interrupted after too many restarts without progress', async () => {

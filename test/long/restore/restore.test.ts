@@ -238,3 +238,16 @@ it('a node refuses a malformed or misdirected batch', async () => {
     });
   expect(cluster.keysOn('n1')).toEqual([]);
 });
+
+it('measures the writing of a restore in bytes', async () => {
+  const { origin, client, backups } = await backedUp();
+  await origin.run(client.put('large', 'x'.repeat(50_000)));
+  backups.take();
+  const shares = [0];
+  const onProgress: RestoreRequest['onProgress'] = (step, done, total) => {
+    if (step === 'writing') shares.push(done / total);
+  };
+  await restore(await loggedCluster(1, { seed: 2 }), { source: await backups.open(), onProgress });
+  expect(shares.filter((share) => share > 0.2 && share < 0.8)).toEqual([]);
+  expect(shares.at(-1)).toBe(1);
+});

@@ -147,9 +147,9 @@ describe('a node that accepted data loss', () => {
     lose(cluster, 'n2');
     cluster.startOptions = { acceptLoss: true };
     await cluster.start('n2');
-    // One range for each of its 16 tokens in five namespaces.
+    // One range for each of its 16 tokens, the same in all five namespaces.
     const forGood =
-      '; 80 ranges have no other owner (namespaces a, b, c and 2 more): data lost there cannot be recovered';
+      '; 16 ranges have no other owner (namespaces a, b, c and 2 more): data lost there cannot be recovered';
     const { alerts } = await cluster.run(cluster.at('n2').node.admin.status());
     const reported = alerts.find(({ code }) => code === 'KV_RECOVERING');
     expect(reported?.message.endsWith(`do not accept data loss on another node${forGood}`)).toBe(

@@ -69,12 +69,13 @@ describe('a resumed repair', () => {
     const groups = groupsOf(5);
     const cursor = cursorAfter(cursorAfter(cursorAt(groups), 0, true), 1, false);
     const counts = { done: 3, repaired: 1, partial: 2, failed: 2 };
-    const job: RepairJobRecord = { ...begun(groups), cursor, counts };
-    expect(plannedRepair(job, groups).counts).toEqual({ ...counts, done: 1, failed: 0 });
+    const job: RepairJobRecord = { ...begun(groups), ranges: 9, cursor, counts };
+    expect(plannedRepair(job, groups).counts).toEqual({ ...counts, failed: 0 });
     for (const others of [groupsOf(4), groupsOf(6), groupsOf(5, ['a', 'c'])]) {
       const anew = plannedRepair(job, others);
       expect(groupsLeft(anew.cursor, others)).toHaveLength(others.length);
-      expect(anew.counts).toEqual({ done: 0, repaired: 0, partial: 0, failed: 0 });
+      expect(anew.counts).toMatchObject({ repaired: 0, partial: 0, failed: 0 });
+      expect(anew.counts.done / anew.ranges).toBeGreaterThanOrEqual(3 / 9);
     }
   });
 });

@@ -22,6 +22,7 @@ class Removal {
     const idle = new PlanState(PLAN, undefined).report(0, '');
     const reportOf = (nodeId: string): PlanReport => ({
       ...idle,
+      movedBytes: 0,
       isDone: !this.working.has(nodeId),
     });
     const reports = await this.#poll.reports(PLAN, this.nodeIds, async (some) => {

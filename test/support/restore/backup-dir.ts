@@ -48,7 +48,7 @@ import type { BootedCluster } from '../cluster/booted-cluster.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';
 
 const ALONE: Share = { worker: 1, workers: 1, job: 0, jobs: 1 };
-const RING: Piece = { index: 0, fromToken: 0, toToken: RING_SIZE, keysBefore: 0 };
+const RING: Piece = { index: 0, fromToken: 0, toToken: RING_SIZE, keysBefore: 0, bytesBefore: 0 };
 export const READ: SnapshotReadOptions = {
   nowMs: 0,
   onProgress: () => undefined,

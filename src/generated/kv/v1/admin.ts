@@ -614,7 +614,11 @@ export interface PlanReport {
   /** The node that is throttling the transfer and why, or empty. */
   readonly slowedBy: string;
   /** Active streams that are not listed. */
-  readonly moreStreams?: number | undefined;
+  readonly moreStreams?:
+    | number
+    | undefined;
+  /** The furthest progress that the node knows of. */
+  readonly progress?: PlanProgress | undefined;
 }
 
 /** The new nodes that wait to replace the members of their names. */
@@ -1472,6 +1476,15 @@ export interface TopologyPlan {
     | undefined;
   /** The plan that this one interrupted, and that resumes when this one ends. */
   readonly interrupted?: InterruptedPlan | undefined;
+  readonly progress?: PlanProgress | undefined;
+}
+
+/** The progress of a whole plan. Only the estimate of the total can fall. */
+export interface PlanProgress {
+  /** From 0 to 1. */
+  readonly share: number;
+  readonly movedBytes: number;
+  readonly totalBytes: number;
 }
 
 export interface InterruptedPlan {
@@ -5807,6 +5820,7 @@ function createBasePlanReport(): PlanReport {
     streams: [],
     slowedBy: "",
     moreStreams: undefined,
+    progress: undefined,
   };
 }
 
@@ -5841,6 +5855,9 @@ export const PlanReport: MessageFns<PlanReport> = {
     }
     if (message.moreStreams !== undefined) {
       writer.uint32(80).uint32(message.moreStreams);
+    }
+    if (message.progress !== undefined) {
+      PlanProgress.encode(message.progress, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -5936,6 +5953,14 @@ export const PlanReport: MessageFns<PlanReport> = {
             }
 
             message.moreStreams = reader.uint32();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.progress = PlanProgress.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -12951,6 +12976,7 @@ function createBaseTopologyPlan(): TopologyPlan {
     stalledMs: 0,
     isFinal: undefined,
     interrupted: undefined,
+    progress: undefined,
   };
 }
 
@@ -12985,6 +13011,9 @@ export const TopologyPlan: MessageFns<TopologyPlan> = {
     }
     if (message.interrupted !== undefined) {
       InterruptedPlan.encode(message.interrupted, writer.uint32(82).fork()).join();
+    }
+    if (message.progress !== undefined) {
+      PlanProgress.encode(message.progress, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -13080,6 +13109,82 @@ export const TopologyPlan: MessageFns<TopologyPlan> = {
             }
 
             message.interrupted = InterruptedPlan.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.progress = PlanProgress.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePlanProgress(): PlanProgress {
+  return { share: 0, movedBytes: 0, totalBytes: 0 };
+}
+
+export const PlanProgress: MessageFns<PlanProgress> = {
+  encode(message: PlanProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.share !== 0) {
+      writer.uint32(9).double(message.share);
+    }
+    if (message.movedBytes !== 0) {
+      writer.uint32(16).uint64(message.movedBytes);
+    }
+    if (message.totalBytes !== 0) {
+      writer.uint32(24).uint64(message.totalBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlanProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlanProgress() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.movedBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.totalBytes = longToNumber(reader.uint64());
             continue;
           }
         }

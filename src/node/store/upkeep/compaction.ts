@@ -1,5 +1,6 @@
 import { RING_SIZE } from '../../../core/ring/token.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
+import type { LogFigures } from '../../../core/views/log-views.js';
 import type { TokenSpan } from '../../../core/views/storage-views.js';
 import type { Clock } from '../../../env/clock.js';
 import { pause } from '../../../env/pause.js';
@@ -29,13 +30,14 @@ export async function compact(
   // Flush first, or data still in memory would count as growth.
   await engine.flush();
   const parts = await planCompaction(engine, scope);
+  // Segments mix all tokens, so a compaction of one range leaves the log alone.
+  const log = scope.range === undefined ? engine.logFigures() : undefined;
   job.plan(
     parts.length,
-    parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+    parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, garbageOf(log)),
   );
   job.note({ beforeBytes: await storeBytes(engine) });
-  // Segments mix all tokens, so a compaction of one range leaves the log alone.
-  if (scope.range === undefined) await engine.logUpkeep()?.reclaim(job.signal);
+  if (log !== undefined) await reclaim({ engine, clock }, log, job);
   for (const part of parts) {
     if (job.signal.aborted) break;
     const startMs = clock.monotonicMs();
@@ -45,6 +47,38 @@ export async function compact(
     if (part !== parts.at(-1)) await pause(clock, restMs, job.signal);
   }
   job.note({ afterBytes: await storeBytes(engine) });
+}
+
+const RECLAIM_POLL_MS = 200;
+
+/** Garbage-collects the log, and reports the bytes that it frees. */
+async function reclaim(
+  { engine, clock }: CompactionParts,
+  before: LogFigures,
+  job: JobProgress,
+): Promise<void> {
+  let doneBytes = 0;
+  const reach = (bytes: number): void => {
+    const more = Math.max(0, Math.min(bytes, garbageOf(before)) - doneBytes);
+    doneBytes += more;
+    job.advance(more);
+  };
+  const poll = (): void => {
+    const { freedBytes, movedBytes } = engine.logFigures() ?? before;
+    reach(freedBytes - before.freedBytes - (movedBytes - before.movedBytes));
+    timer = clock.after(RECLAIM_POLL_MS, poll);
+  };
+  let timer = clock.after(RECLAIM_POLL_MS, poll);
+  try {
+    await engine.logUpkeep()?.reclaim(job.signal);
+  } finally {
+    timer.cancel();
+  }
+  if (!job.signal.aborted) reach(Infinity);
+}
+
+function garbageOf(log: LogFigures | undefined): number {
+  return log === undefined ? 0 : Math.max(0, log.bytes - log.neededBytes);
 }
 
 /** Writes data that is only in memory and in the log to tables. @throws KvError KV_STORE_FAILED */

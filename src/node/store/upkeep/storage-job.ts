@@ -12,6 +12,8 @@ export interface JobProgress {
   plan(parts: number, totalBytes: number): void;
   /** Reports a completed part. */
   step(sizeBytes: number): void;
+  /** Reports bytes that belong to no part. */
+  advance(sizeBytes: number): void;
   /** Records results other than progress. */
   note(facts: Partial<Pick<StorageJobView, 'beforeBytes' | 'afterBytes' | 'verdict'>>): void;
 }
@@ -61,6 +63,10 @@ export class StorageJob implements JobProgress {
 
   step(sizeBytes: number): void {
     this.#state.doneParts += 1;
+    this.advance(sizeBytes);
+  }
+
+  advance(sizeBytes: number): void {
     this.#state.doneBytes += sizeBytes;
   }
 

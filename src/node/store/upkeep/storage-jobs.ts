@@ -10,6 +10,7 @@ import type { Counter } from '../../../env/metrics.js';
 import { hex32 } from '../../../stdx/bytes.js';
 import { countOf } from '../../../stdx/wording.js';
 import type { EventSink } from '../../services.js';
+import type { KeyCounts } from '../key-counts.js';
 import type { StoreEngine } from '../store.js';
 import { compact, flush } from './compaction.js';
 import { NO_JOB, StorageJob, type JobProgress } from './storage-job.js';
@@ -19,6 +20,7 @@ export interface StorageJobsParts {
   readonly env: Pick<NodeEnv, 'clock' | 'metrics'>;
   readonly node: string;
   readonly engine: StoreEngine;
+  readonly counts?: Pick<KeyCounts, 'of'>;
   readonly hashTree: VerifiedTree;
   readonly events: EventSink;
   /** Returns the ids of the current namespaces. */
@@ -98,7 +100,7 @@ export class StorageJobs {
     { kind, range }: Pick<StorageJobRequest, 'kind' | 'range'>,
     progress: JobProgress,
   ): Promise<void> {
-    const { engine, env, hashTree } = this.#parts;
+    const { engine, counts, env, hashTree } = this.#parts;
     const { clock } = env;
     const scope = { namespaces: this.#parts.namespaces(), range };
     if (kind === 'flush') await flush(engine, progress);
@@ -108,7 +110,7 @@ export class StorageJobs {
         if (clock.monotonicMs() - this.#polledMs < STORE_LIMITS.verifyLeaseMs) return;
         throw new KvError('KV_NOT_READY', 'no client is waiting for the result');
       };
-      await verify({ engine, hashTree, checkpoint }, scope, progress);
+      await verify({ engine, counts, hashTree, checkpoint }, scope, progress);
     }
   }
 

@@ -1,8 +1,10 @@
-import { splitRuns, type LeafRun } from '../../../core/hash-tree/leaf-runs.js';
+import { splitRuns, type LeafRun, leavesIn } from '../../../core/hash-tree/leaf-runs.js';
+import { storedBytes } from '../../../core/ring/bytes-of-ring.js';
 import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../../core/ring/token.js';
 import type { TokenSpan, VerdictView } from '../../../core/views/storage-views.js';
 import { dataOfSlots } from '../data-range.js';
 import type { HashTree } from '../hash-tree/hash-tree.js';
+import type { KeyCounts } from '../key-counts.js';
 import type { StoreEngine } from '../store.js';
 import type { CompactionScope } from './compaction.js';
 import type { JobProgress } from './storage-job.js';
@@ -12,6 +14,7 @@ export type VerifiedTree = Pick<HashTree, 'verify' | 'recompute'>;
 
 export interface VerificationParts {
   readonly engine: Pick<StoreEngine, 'approximateSize' | 'logUpkeep'>;
+  readonly counts?: Pick<KeyCounts, 'of'> | undefined;
   readonly hashTree: VerifiedTree;
   /** Throws if the verification must stop. */
   readonly checkpoint: () => void;
@@ -19,6 +22,8 @@ export interface VerificationParts {
 
 /** The range is verified in this many parts, and the job reports its progress after each. */
 const PARTS = 128;
+/** With fewer keys, a part is smaller than a block of the index. */
+const INDEXED_KEYS = 100 * PARTS;
 /** Maximum mismatched slots listed in the result. */
 const NAMED = 20;
 
@@ -29,7 +34,7 @@ const NAMED = 20;
  * @throws KvError
  */
 export async function verify(
-  { engine, hashTree, checkpoint }: VerificationParts,
+  { engine, counts, hashTree, checkpoint }: VerificationParts,
   { namespaces, range }: CompactionScope,
   job: JobProgress,
 ): Promise<void> {
@@ -38,7 +43,7 @@ export async function verify(
       splitRuns(runsOf(range), PARTS).map(async (runs) => ({
         namespace,
         runs,
-        sizeBytes: await sizeOf(engine, namespace, runs),
+        sizeBytes: await weightOf({ engine, counts }, namespace, runs),
       })),
     ),
   );
@@ -81,6 +86,21 @@ function runsOf(range: TokenSpan | undefined): readonly LeafRun[] {
   if (from < to) return [{ from, to }];
   const head = { from, to: SLOT_COUNT };
   return to === 0 ? [head] : [{ from: 0, to }, head];
+}
+
+/** The index knows neither the sizes of values nor the newest keys, so it only divides the counts. */
+async function weightOf(
+  { engine, counts }: Pick<VerificationParts, 'engine' | 'counts'>,
+  namespace: number,
+  runs: readonly LeafRun[],
+): Promise<number> {
+  const sizeBytes = await sizeOf(engine, namespace, runs);
+  const tally = counts?.of(namespace);
+  if (tally === undefined || tally.keys === 0) return sizeBytes;
+  const wholeBytes =
+    tally.keys < INDEXED_KEYS ? 0 : await sizeOf(engine, namespace, runsOf(undefined));
+  const share = wholeBytes === 0 ? leavesIn(runs) / SLOT_COUNT : sizeBytes / wholeBytes;
+  return Math.round(share * storedBytes(tally));
 }
 
 async function sizeOf(

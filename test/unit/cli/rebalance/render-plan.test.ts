@@ -114,9 +114,7 @@ describe('plan output', () => {
   });
 
   it('is one line without a terminal', () => {
-    expect(planLine(running)).toBe(
-      'p-43  write-both  62%  402/640 ranges  161 GiB  n6 joins, n5 leaves',
-    );
+    expect(planLine(running)).toBe('p-43  write-both  62%  161 GiB  n6 joins, n5 leaves');
     expect(planLine(runningPlan({ step: 'prepare' }, { ranges: 0, movedBytes: 0 }))).toBe(
       'p-43  prepare  n6 joins, n5 leaves',
     );
@@ -129,7 +127,7 @@ describe('plan output', () => {
       node.node === 'n1' ? { ...node, report: lagging } : node,
     );
     const line = planLine({ plan, preview: { ...preview, nodes } });
-    expect(line).toContain('402/640 ranges');
+    expect(line).toContain('62%  161 GiB');
   });
 
   it('describes each kind of staged change', () => {
@@ -164,7 +162,7 @@ describe('the status while the ring changes', () => {
   it('shows staged changes, plan progress and follow-up commands', () => {
     expect(planChangeLines(status, PLAIN_OPTIONS)).toEqual([
       'n6 is staged to join, n5 is staged to leave',
-      'plan p-43: write-both, 62% of ranges, waiting for n6',
+      'plan p-43: write-both, 62% done, waiting for n6',
     ]);
     expect(planChangeCommands(status)).toEqual(['kv cluster plan', 'kv job watch p-43']);
     expect(planChangeLines(exampleStatus, PLAIN_OPTIONS)).toEqual([]);

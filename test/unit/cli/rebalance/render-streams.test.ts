@@ -34,9 +34,9 @@ function moving(
 describe('the stream list', () => {
   it('has one row per group of ranges, with its rate', () => {
     expect(renderStreams(moving(), PLAIN_OPTIONS)).toMatchInlineSnapshot(`
-      "ON  FROM      TO  NAMESPACE  RANGES    MOVED       RATE    AGE
-      n6  n1 n2 n3  n6  default        37  120 MiB  8.0 MiB/s    15s
-      n6  n1 n2 n3  -   sessions        1      0 B          -  200ms
+      "ON  FROM      TO  NAMESPACE    MOVED       RATE    AGE
+      n6  n1 n2 n3  n6  default    120 MiB  8.0 MiB/s    15s
+      n6  n1 n2 n3  -   sessions       0 B          -  200ms
       at most 64 MiB/s per receiving node
       "
     `);

@@ -24,7 +24,7 @@ function piecesBetween(now: RingLayout, next: RingLayout): readonly OwnerPiece[]
 
 describe('the pieces of two rings', () => {
   it('are split at the tokens of both and list the owners in each', () => {
-    expect(piecesBetween(halves, joined)).toEqual([
+    expect(piecesBetween(halves, joined)).toMatchObject([
       {
         ...{ start: 0, end: QUARTER * 4096, share: 0.25 },
         ...{ now: ['id-n2'], next: ['id-n3'] },

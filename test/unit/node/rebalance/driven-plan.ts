@@ -62,6 +62,7 @@ export class DrivenPlan {
       epochOf: () => this.views.now.metadata.epoch,
     };
     this.#follower = new PlanFollower({
+      tracker: { add: () => undefined, report: () => ({ movedBytes: 0 }) },
       ...common,
       repairs: {
         pace: { slowestOfAll: () => undefined },

@@ -14,7 +14,6 @@ function halfDone(): PlanState {
   const state = new PlanState(PLAN, undefined);
   state.ranges = 10;
   state.rangesDone = 4;
-  state.movedBytes = 1_000;
   state.finish('group');
   state.end();
   return state;
@@ -25,7 +24,7 @@ describe("a node's progress in a step", () => {
     const state = new PlanState(PLAN, halfDone());
     expect(state.signal.aborted).toBe(false);
     expect(state.has('group')).toBe(true);
-    expect(state.report(0, '')).toMatchObject({ ranges: 10, rangesDone: 4, movedBytes: 1_000 });
+    expect(state.report(0, '')).toMatchObject({ ranges: 10, rangesDone: 4 });
   });
 
   it.each([
@@ -34,6 +33,6 @@ describe("a node's progress in a step", () => {
   ])('does not carry over to %s', (_, plan) => {
     const state = new PlanState(plan, halfDone());
     expect(state.has('group')).toBe(false);
-    expect(state.report(0, '')).toMatchObject({ ranges: 0, rangesDone: 0, movedBytes: 0 });
+    expect(state.report(0, '')).toMatchObject({ ranges: 0, rangesDone: 0 });
   });
 });

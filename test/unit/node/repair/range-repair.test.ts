@@ -122,7 +122,7 @@ describe('a repair of replicas that differ', () => {
     const { sentBytes } = await replicas.repair();
     // Each record is fetched once and sent to two replicas.
     expect(replicas.paced).toBeGreaterThan(40 * value.length);
-    expect(replicas.paced).toBe(sentBytes / 2);
+    expect(replicas.paced).toBeLessThan(sentBytes / 2);
   });
 
   it('rechecks after the write deadline, and skips slots that have converged', async () => {

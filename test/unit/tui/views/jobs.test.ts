@@ -38,10 +38,10 @@ describe('the jobs view', () => {
   it("shows a plan's state, step, progress, bytes, rate, driver and changes", () => {
     const bench = atJobs([120, 24]);
     expect(lineOf(bench, /p-12 /)).toMatch(
-      /^> {2}p-12 +running write-both +64% #+\.+ +410\/640 +161 GiB +1\d MiB\/s n1 +n6 joins$/,
+      /^> {2}p-12 +running write-both +64% #+\.+ +161 GiB +1\d MiB\/s n1 +n6 joins$/,
     );
-    expect(lineOf(bench, /of 640 ranges/)).toMatch(
-      /^ 64% 410 of 640 ranges {3}161 GiB of 259 GiB moved {3}1\d MiB\/s {3}about 5\ds left$/,
+    expect(lineOf(bench, /GiB moved/)).toMatch(
+      /^ 64% {3}161 GiB moved {3}1\d MiB\/s {3}about 5\ds left$/,
     );
     expect(lineOf(bench, /driven by/)).toBe(
       ' writes go to old and new owners, reads to the old owners   driven by n1',
@@ -110,7 +110,7 @@ describe('the jobs view', () => {
   it("shows each affected node's current share, planned share and progress", () => {
     const bench = atJobs([80, 24]);
     expect(lineOf(bench, /^ \+ n6 /)).toMatch(
-      /joining +0\.0% +49\.8% +49\.8% +259 GiB +410\/640 +161 GiB +1\d MiB\/s$/,
+      /joining +0\.0% +49\.8% +49\.8% +259 GiB +161 GiB +1\d MiB\/s$/,
     );
     expect(lineOf(bench, /^ {3}n3 +up +99/)).toMatch(/99\.8% +50\.0% +- +-/);
     expect(lineOf(bench, /^ {3}n1 +up /)).toBe('');
@@ -268,7 +268,7 @@ describe('a ring change', () => {
     expect(lines(bench)[0]).toMatch(
       /^ orders-prod @n1 {2}DEGRADED {2}plan 64% +r 13\.0k {2}w 4\.5k /,
     );
-    const line = ' plan p-12: n6 joins   write-both   64% of ranges';
+    const line = ' plan p-12: n6 joins   write-both   64% done';
     expect(lines(bench)).toContain(line);
     bench.press('2');
     expect(lines(bench)).toContain(line);

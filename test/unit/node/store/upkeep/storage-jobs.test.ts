@@ -1,9 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
+import type { LogFigures } from '../../../../../src/core/views/log-views.js';
 import type { StorageJobKind, TokenSpan } from '../../../../../src/core/views/storage-views.js';
-import type { KeyRange } from '../../../../../src/env/storage.js';
-import { planCompaction } from '../../../../../src/node/store/upkeep/compaction.js';
+import { pause } from '../../../../../src/env/pause.js';
+import type { KeyRange, LogUpkeep } from '../../../../../src/env/storage.js';
+import { planCompaction, compact } from '../../../../../src/node/store/upkeep/compaction.js';
+import { StorageJob } from '../../../../../src/node/store/upkeep/storage-job.js';
 import { StorageJobs } from '../../../../../src/node/store/upkeep/storage-jobs.js';
+import { verify } from '../../../../../src/node/store/upkeep/verification.js';
 import { compareBytes } from '../../../../../src/stdx/bytes.js';
 import { coordinates, dataKeyOf } from '../../../../support/store/store-harness.js';
 import { TreeUnderTest } from '../../../../support/store/tree-harness.js';
@@ -232,5 +236,43 @@ describe('a verification', () => {
     await under.scheduler.advance(60_000);
     expect(status('verify')).toMatchObject({ state: 'failed' });
     expect(status('verify').reason).toContain('no client is waiting');
+  });
+});
+
+describe('the progress of a job', () => {
+  const jobOf = (work: ConstructorParameters<typeof StorageJob>[2]): StorageJob =>
+    new StorageJob({ node: 'n1', kind: 'compact', range: undefined }, under.clock, work);
+  const scope = { namespaces: [1, 2], range: undefined };
+
+  it('follows the garbage that a compaction frees in the log', async () => {
+    const log = { bytes: 100, neededBytes: 20, freedBytes: 0, movedBytes: 0 };
+    const reclaim = async (): Promise<void> => {
+      Object.assign(log, { freedBytes: 50, movedBytes: 10 });
+      await pause(under.clock, 2_000, job.signal);
+    };
+    const engine = {
+      ...{ flush: async () => undefined, compact: async () => undefined },
+      approximateSize: async () => 0,
+      figures: async () => ({ levels: [], memoryBytes: 0 }),
+      logFigures: () => ({ ...log }) as LogFigures,
+      logUpkeep: () => ({ reclaim }) as unknown as LogUpkeep,
+    };
+    const job = jobOf((progress) => compact({ engine, clock: under.clock }, scope, progress));
+    await under.scheduler.advance(1_000);
+    expect(job.view()).toMatchObject({ doneBytes: 40, totalBytes: 80 });
+  });
+
+  it('weighs the namespaces of a verification by their values', async () => {
+    const parts = {
+      engine: { approximateSize: async () => 0, logUpkeep: () => undefined },
+      counts: { of: (id: number) => ({ keys: 1, bytes: id === 1 ? 99 * MIB : MIB }) },
+      hashTree: under.hashTree,
+      checkpoint: () => {
+        if (job.view().doneParts === job.view().parts / 2) job.stop();
+      },
+    };
+    const job: StorageJob = jobOf((progress) => verify(parts, scope, progress));
+    await under.scheduler.settle(job.ended, 600_000);
+    expect(job.view().doneBytes / job.view().totalBytes).toBeCloseTo(0.99);
   });
 });

@@ -1,0 +1,181 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { ringMembers } from '../../core/metadata/replication.js';
+import { planProgress } from '../../core/rebalance/plan-progress.js';
+import type { PlanProgress, PlanReport } from '../../core/rebalance/plan-views.js';
+import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
+import type { Clock } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
+import { pause } from '../../env/pause.js';
+import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { safeSum } from '../../stdx/size.js';
+import type { LivenessService, MetadataService } from '../services.js';
+import { takeEntries, writeWithRetry, type BackgroundStore } from '../store/background-store.js';
+import { PLAN_PROGRESS_KEY as KEY, seal, unseal } from '../store/system-keys.js';
+import { gainedBytes, type PlanInputs } from './plan-preview.js';
+
+export interface PlanTrackerParts {
+  readonly ownId: NodeId;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly metadata: Pick<MetadataService, 'current'>;
+  readonly liveness: Pick<LivenessService, 'stateOf'>;
+  readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;
+  /** Collects the reports of all members that respond. */
+  readonly fetch: () => Promise<PlanInputs['reports']>;
+  readonly stopping: AbortSignal;
+}
+
+/** What a node knows of one plan. */
+interface Tally {
+  /** The bytes that this node has moved, and those that it has stored and therefore reports. */
+  ownBytes: number;
+  savedBytes: number;
+  /** The same in the last turns, oldest first. */
+  recentBytes: readonly number[];
+  progress: PlanProgress;
+  readonly byNode: Map<NodeId, number>;
+}
+
+type Saved = readonly (readonly [plan: number, ownBytes: number, progress: PlanProgress])[];
+
+/** The nodes that follow a plan while nobody watches it. */
+const WITNESSES = 2;
+/** The total is an estimate, so only the next step shows that all data has moved. */
+const MAX_SHARE = 0.99;
+
+/**
+ * Measures plans in bytes. Each node stores the furthest progress that it has seen and reports it,
+ * so that the figure falls neither with a restart nor when another node is asked.
+ */
+export class PlanTracker {
+  readonly #parts: PlanTrackerParts;
+  /** The running plan and the interrupted one. */
+  readonly #tallies = new Map<number, Tally>();
+  #saved: string | undefined;
+
+  constructor(parts: PlanTrackerParts) {
+    this.#parts = parts;
+  }
+
+  /** Counts bytes that this node has moved. */
+  add(plan: number, bytes: number): void {
+    this.#tallyOf(plan).ownBytes += bytes;
+  }
+
+  report(plan: number): Pick<PlanReport, 'movedBytes' | 'progress'> {
+    const { savedBytes, progress } = this.#tallyOf(plan);
+    return { movedBytes: savedBytes, progress };
+  }
+
+  /** Learns from the reports of all members, and returns the progress of the running plan. */
+  observe(reports: PlanInputs['reports']): PlanProgress | undefined {
+    const view = this.#parts.metadata.current();
+    const plan = view?.metadata.plan;
+    if (view === undefined || plan === undefined) return undefined;
+    const tally = this.#tallyOf(plan.id);
+    for (const [nodeId, { planReport }] of reports) {
+      if (planReport?.plan !== plan.id) continue;
+      tally.byNode.set(nodeId, Math.max(tally.byNode.get(nodeId) ?? 0, planReport.movedBytes));
+      tally.progress = furthest(tally.progress, planReport.progress);
+    }
+    // This node's last bytes count once a witness can know of them, in case it dies first.
+    tally.byNode.set(this.#parts.ownId, tally.recentBytes[0] ?? 0);
+    const movedBytes = sumOf(tally.byNode);
+    const totalBytes = plan.step === 'read-new' ? 0 : sumOf(gainedBytes(view, reports));
+    const moved = totalBytes > 0 ? movedBytes / totalBytes : comparedShare(plan, reports);
+    const share = plan.step === 'read-new' ? 1 : Math.min(MAX_SHARE, moved);
+    tally.progress = furthest({ share, movedBytes, totalBytes }, tally.progress);
+    return tally.progress;
+  }
+
+  /** Runs until the node stops. */
+  async run(): Promise<void> {
+    const { clock, log, stopping } = this.#parts;
+    for (let turn = 0; !stopping.aborted; turn++) {
+      try {
+        await this.#turn(turn);
+      } catch (error) {
+        if (!(error instanceof KvError)) throw error;
+        log.debug('could not store the progress of the plan', { error });
+      }
+      await pause(clock, LIMITS.planPollMs, stopping);
+    }
+  }
+
+  async #turn(turn: number): Promise<void> {
+    const { metadata, liveness, ownId, fetch } = this.#parts;
+    const state = metadata.current()?.metadata;
+    const ids = [state?.plan?.id, state?.plan?.interrupted?.id];
+    for (const id of this.#tallies.keys()) if (!ids.includes(id)) this.#tallies.delete(id);
+    if (state?.plan === undefined) return;
+    this.#saved ??= await this.#load();
+    const live = ringMembers(state).filter(({ nodeId }) => liveness.stateOf(nodeId) === 'up');
+    const isWitness = live.slice(0, WITNESSES).some(({ nodeId }) => nodeId === ownId);
+    if (isWitness && turn % Math.ceil(live.length / LIMITS.planReportsAtOnce) === 0)
+      this.observe(await fetch());
+    await this.#save();
+  }
+
+  async #load(): Promise<string> {
+    const range = { gte: KEY, lt: Uint8Array.of(...KEY, 0), limit: 1 };
+    const [entry] = await takeEntries(this.#parts.store, range);
+    const body = entry && unseal(KEY, entry.value);
+    const text = body === undefined ? '[]' : utf8Decode(body);
+    for (const [plan, ownBytes, progress] of JSON.parse(text) as Saved) {
+      const tally = this.#tallyOf(plan);
+      tally.ownBytes += ownBytes;
+      tally.savedBytes = ownBytes;
+      tally.recentBytes = [ownBytes];
+      tally.progress = furthest(progress, tally.progress);
+    }
+    return text;
+  }
+
+  async #save(): Promise<void> {
+    const { store, clock } = this.#parts;
+    const saved: Saved = [...this.#tallies].map(([id, one]) => [id, one.ownBytes, one.progress]);
+    const text = JSON.stringify(saved);
+    const put = { type: 'put', key: KEY, value: seal(KEY, utf8Encode(text)) } as const;
+    if (text !== this.#saved) await writeWithRetry(store, () => [put], clock);
+    this.#saved = text;
+    for (const [plan, ownBytes] of saved) {
+      const tally = this.#tallyOf(plan);
+      tally.savedBytes = ownBytes;
+      tally.recentBytes = [...tally.recentBytes.slice(-2), ownBytes];
+    }
+  }
+
+  #tallyOf(plan: number): Tally {
+    const tally = this.#tallies.get(plan) ?? {
+      ownBytes: 0,
+      savedBytes: 0,
+      recentBytes: [0],
+      progress: { share: 0, movedBytes: 0, totalBytes: 0 },
+      byNode: new Map<NodeId, number>(),
+    };
+    this.#tallies.set(plan, tally);
+    return tally;
+  }
+}
+
+/** Takes the estimate of the total from the first. */
+function furthest(one: PlanProgress, other = one): PlanProgress {
+  const movedBytes = Math.max(one.movedBytes, other.movedBytes);
+  const totalBytes = Math.max(one.totalBytes, movedBytes);
+  return { share: Math.max(one.share, other.share), movedBytes, totalBytes };
+}
+
+/** Measures a plan that copies nothing by what it has compared, once all nodes know their part. */
+function comparedShare({ id, stepEpoch }: TopologyPlan, reports: PlanInputs['reports']): number {
+  const all = [...reports.values()].map(({ planReport }) => planReport);
+  const areKnown = all.every(
+    (one) => one?.stepEpoch === stepEpoch && (one.isDone || one.ranges > 0),
+  );
+  return areKnown ? (planProgress({ id }, all).share ?? 0) : 0;
+}
+
+function sumOf(bytes: ReadonlyMap<NodeId, number>): number {
+  return [...bytes.values()].reduce((sum, one) => safeSum(sum, one), 0);
+}
