@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { NodeId, Member } from '../../core/metadata/cluster-metadata.js';
 import { ringMembers } from '../../core/metadata/replication.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
 import type { PlanProgress, PlanReport } from '../../core/rebalance/plan-views.js';
@@ -22,8 +22,8 @@ export interface PlanTrackerParts {
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;
-  /** Collects the reports of all members that respond. */
-  readonly fetch: () => Promise<PlanInputs['reports']>;
+  /** Collects the reports of those of the nodes that respond. */
+  readonly fetch: (nodeIds: readonly NodeId[]) => Promise<PlanInputs['reports']>;
   readonly stopping: AbortSignal;
 }
 
@@ -36,6 +36,8 @@ interface Tally {
   recentBytes: readonly number[];
   progress: PlanProgress;
   readonly byNode: Map<NodeId, number>;
+  /** What each node gains, by the last estimate. */
+  gains?: ReadonlyMap<NodeId, number>;
 }
 
 type Saved = readonly (readonly [plan: number, ownBytes: number, progress: PlanProgress])[];
@@ -74,6 +76,12 @@ export class PlanTracker {
     const view = this.#parts.metadata.current();
     const plan = view?.metadata.plan;
     if (view === undefined || plan === undefined) return undefined;
+    this.#tallyOf(plan.id).gains = gainedBytes(view, reports);
+    return this.#learn(plan, reports, comparedShare(plan, reports));
+  }
+
+  /** @param compared the share to use if the plan copies nothing */
+  #learn(plan: TopologyPlan, reports: PlanInputs['reports'], compared = 0): PlanProgress {
     const tally = this.#tallyOf(plan.id);
     for (const [nodeId, { planReport }] of reports) {
       if (planReport?.plan !== plan.id) continue;
@@ -82,9 +90,9 @@ export class PlanTracker {
     }
     // This node's last bytes count once a witness can know of them, in case it dies first.
     tally.byNode.set(this.#parts.ownId, tally.recentBytes[0] ?? 0);
-    const movedBytes = sumOf(tally.byNode);
-    const totalBytes = plan.step === 'read-new' ? 0 : sumOf(gainedBytes(view, reports));
-    const moved = totalBytes > 0 ? movedBytes / totalBytes : comparedShare(plan, reports);
+    const movedBytes = Math.max(sumOf(tally.byNode), tally.progress.movedBytes);
+    const totalBytes = plan.step === 'read-new' ? 0 : sumOf(tally.gains);
+    const moved = totalBytes > 0 ? movedBytes / totalBytes : compared;
     const share = plan.step === 'read-new' ? 1 : Math.min(MAX_SHARE, moved);
     tally.progress = furthest({ share, movedBytes, totalBytes }, tally.progress);
     return tally.progress;
@@ -105,7 +113,7 @@ export class PlanTracker {
   }
 
   async #turn(turn: number): Promise<void> {
-    const { metadata, liveness, ownId, fetch } = this.#parts;
+    const { metadata, liveness, ownId } = this.#parts;
     const state = metadata.current()?.metadata;
     const ids = [state?.plan?.id, state?.plan?.interrupted?.id];
     for (const id of this.#tallies.keys()) if (!ids.includes(id)) this.#tallies.delete(id);
@@ -114,8 +122,16 @@ export class PlanTracker {
     const live = ringMembers(state).filter(({ nodeId }) => liveness.stateOf(nodeId) === 'up');
     const isWitness = live.slice(0, WITNESSES).some(({ nodeId }) => nodeId === ownId);
     if (isWitness && turn % Math.ceil(live.length / LIMITS.planReportsAtOnce) === 0)
-      this.observe(await fetch());
+      await this.#witness(state.plan, live);
     await this.#save();
+  }
+
+  /** Asks all owners once, for the estimate, and then only the nodes that gain data. */
+  async #witness(plan: TopologyPlan, owners: readonly Member[]): Promise<void> {
+    const { fetch } = this.#parts;
+    const { gains } = this.#tallyOf(plan.id);
+    if (gains === undefined) this.observe(await fetch(owners.map(({ nodeId }) => nodeId)));
+    else this.#learn(plan, await fetch([...gains.keys()]));
   }
 
   async #load(): Promise<string> {
@@ -176,6 +192,6 @@ function comparedShare({ id, stepEpoch }: TopologyPlan, reports: PlanInputs['rep
   return areKnown ? (planProgress({ id }, all).share ?? 0) : 0;
 }
 
-function sumOf(bytes: ReadonlyMap<NodeId, number>): number {
+function sumOf(bytes: ReadonlyMap<NodeId, number> = new Map()): number {
   return [...bytes.values()].reduce((sum, one) => safeSum(sum, one), 0);
 }

@@ -8,7 +8,7 @@ import type { LivenessService, MetadataService, PeerDirectory } from '../service
 import { clearOnce, type ClearedSlotsParts } from './cleared-slots.js';
 import { PlanDriver, type PlanDriverParts } from './plan-driver.js';
 import { PlanFollower } from './plan-follower.js';
-import { PlanTracker } from './plan-tracker.js';
+import { PlanTracker, type PlanTrackerParts } from './plan-tracker.js';
 import { TopologyAdmin, type TopologyAdminParts } from './topology-admin.js';
 import { topologyMetrics } from './topology-metrics.js';
 
@@ -59,9 +59,9 @@ export function wireTopology(resources: TopologyResources): TopologyServices {
     const there = members.filter(({ state }) => state !== 'removed');
     return reportsIn(await reports.fetch(there.map(({ nodeId }) => nodeId)));
   };
-  const fetch: PlanDriverParts['fetch'] = async (nodeIds) =>
+  const fetch: PlanTrackerParts['fetch'] = async (nodeIds) =>
     reportsIn(await reports.fetch(nodeIds));
-  const tracker = new PlanTracker({ ...resources, clock, log, fetch: fetchAll });
+  const tracker = new PlanTracker({ ...resources, clock, log, fetch });
   let tracking: Promise<void> | undefined;
   const follower = new PlanFollower({
     tracker,
