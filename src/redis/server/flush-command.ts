@@ -1,11 +1,13 @@
 import { expected, KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import type { ClientRequest } from '../../core/operations.js';
 import type { ScannedKey } from '../../core/scan/scan-messages.js';
 import { highestOf } from '../../core/version/hlc.js';
+import { compareVersions } from '../../core/version/version.js';
 import { SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
 import { failureReply } from '../data/failure-reply.js';
 import type { Release } from '../data/lane.js';
-import { execute, transactRequest } from '../data/requests.js';
+import { execute, readRequest, transactRequest } from '../data/requests.js';
 import { errorReply, OK, type Reply } from '../reply.js';
 import { KeyPages } from './key-pages.js';
 import type { Call } from './listener-command.js';
@@ -67,19 +69,45 @@ function deleteOf(pages: KeyPages, { key, version }: ScannedKey, cutMs: number):
   });
 }
 
-async function remove(
-  { client, listener }: Call,
-  request: ClientRequest,
-  progress: Progress,
-): Promise<void> {
+async function remove(call: Call, request: ClientRequest, progress: Progress): Promise<void> {
   const release = await new Promise<Release>((start) => {
-    client.parts.session.lane.add({ requestBytes: 0, awaitsValue: false, isResumed: false, start });
+    call.client.parts.session.lane.add({
+      requestBytes: 0,
+      awaitsValue: false,
+      isResumed: false,
+      start,
+    });
   });
-  const result =
-    progress.error ?? (await execute(client.login, request, listener.settings.timeoutMs));
+  const result = progress.error ?? (await deleteOld(call, request));
   release();
-  if (!(result instanceof KvError)) progress.deleted += 1;
-  else if (result.code === 'KV_CONDITION_FAILED' || result.code === 'KV_SUPERSEDED') return;
+  if (!(result instanceof KvError)) progress.deleted += Number(result);
   else if (progress.error === undefined || result.outcome !== 'not_applied')
     progress.error = result;
+}
+
+/**
+ * Returns false if the key has changed since the flush began. In a long flush, the nodes can refuse
+ * the delete's version as too old. It then gets the lowest that they accept, once a read has shown
+ * that the key is still old.
+ */
+async function deleteOld(
+  { client, listener }: Call,
+  first: ClientRequest,
+): Promise<boolean | KvError> {
+  const send = (request: ClientRequest) =>
+    execute(client.login, request, listener.settings.timeoutMs);
+  for (let restamps = 0, request = first; ; restamps++) {
+    const result = await send(request);
+    if (!(result instanceof KvError)) return true;
+    if (result.code === 'KV_CONDITION_FAILED') return false;
+    const floor = result.supersededBy;
+    if (floor === undefined || first.kind !== 'delete' || restamps === LIMITS.restamps)
+      return result;
+    // Any other version is that of a later write.
+    if (compareVersions(floor, highestOf(floor.ms)) !== 0) return false;
+    const read = await send(readRequest('exists', first.namespace, first.key));
+    if (read instanceof KvError) return read;
+    if (read.version === undefined || read.version.ms > (first.version?.ms ?? 0)) return false;
+    request = { ...first, version: highestOf(floor.ms + 1) };
+  }
 }

@@ -59,3 +59,28 @@ describe.each(['serial', 'lww'] as const)('a flush in %s mode', (mode) => {
     expect(await on('n1').connect().pipeline(steps)).toEqual(['+OK', null, '+OK', 'w']);
   });
 });
+
+it('a flush in lww mode goes on after the nodes refuse versions as old as its start', async () => {
+  const cluster = await BootedCluster.of(1);
+  await addNamespace(cluster, { name: 'redis', mode: 'lww' });
+  const listener = new MemoryListener(cluster, 'n1');
+  const writer = listener.connect();
+  for (const byMs of [3_600_000, -3_600_000]) {
+    cluster.stepClock('n1', byMs);
+    await cluster.scheduler.advance(3_000);
+    await writer.pipeline(sets('a', 'old'));
+  }
+  const login = listener.openLogin();
+  const written = new Deferred<void>();
+  const execute: Login['execute'] = (...call) =>
+    void written.promise.then(() => login.execute(...call));
+  const flusher = listener.connect(() => overriding(login, { execute }));
+  flusher.send(['FLUSHDB']);
+  await cluster.scheduler.advance(30_000);
+  await writer.call('SET a0 new');
+  await cluster.scheduler.advance(1_000);
+  written.resolve();
+  flusher.connection.endInput();
+  expect(await flusher.rest()).toEqual(['+OK']);
+  expect(await writer.pipeline(['DBSIZE', 'GET a0'])).toEqual([1, 'new']);
+});
