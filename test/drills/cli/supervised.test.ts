@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RouterFacts } from '../../../src/router/io/run-router.js';
 import {
@@ -14,10 +16,10 @@ const stage = new Stage();
 afterAll(() => stage.clear());
 
 /** Runs `kv` as a cluster worker. SIGTERM is passed on, and SIGINT disconnects the worker. */
-function supervised(args: readonly string[]): StagedProcess {
+function supervised(args: readonly string[], exec = 'bin/run.js'): StagedProcess {
   const supervisor = `
     const cluster = require('node:cluster');
-    cluster.setupPrimary({ exec: 'bin/run.js', execArgv: [], args: ${JSON.stringify(args)} });
+    cluster.setupPrimary({ exec: ${JSON.stringify(exec)}, execArgv: [], args: ${JSON.stringify(args)} });
     const worker = cluster.fork().on('exit', (code) => process.exit(code ?? 1));
     process.on('SIGTERM', () => worker.process.kill()).on('SIGINT', () => worker.disconnect());`;
   return stage.run([process.execPath, '-e', supervisor]);
@@ -47,6 +49,20 @@ describe('under a supervisor that uses node:cluster', () => {
     router.signal(signal);
     expect(await router.ended).toMatchObject({ code: 0 });
     expect(router.stdout).toContain('drained and stopped');
+  });
+
+  it('a router logs to a supervisor that replaces `write`, as pm2 does', async () => {
+    const container = join(stage.dir, 'container.cjs');
+    writeFileSync(
+      container,
+      `process.stdout.write = (text) => require('node:fs').writeSync(1, 'collected ' + text);
+      require(require('node:path').resolve('bin/run.js'));`,
+    );
+    const args = ['router', '--join', node.ready.listen, '--listen', '127.0.0.1:0'];
+    const router = supervised([...args, '--workers', '1'], container);
+    await router.line(/"level"/);
+    await router.kill();
+    expect(router.stdout).toMatch(/^collected \{/);
   });
 
   it.each(['router', 'node start', 'dev'])('kv %s exits if it cannot start', async (command) => {

@@ -2,6 +2,7 @@ import type { DestinationStream } from 'pino';
 import { prettyFactory } from 'pino-pretty';
 import type { Metrics } from '../../../env/metrics.js';
 import { boundOutputs, droppedLines } from '../../../host/bounded-output.js';
+import { isOutputCaptured } from '../../../host/supervised.js';
 import { inertLine } from '../../../stdx/inert-text.js';
 import { countOf } from '../../../stdx/wording.js';
 import type { LogLevel } from '../config/setting-values.js';
@@ -14,11 +15,14 @@ interface LogSettings {
 
 /** Returns a log on standard output. From then on, no output can stop the process. */
 export function processLog({ logFormat, logLevel }: LogSettings, name: string): PinoLogger {
-  const lines = boundOutputs();
+  // Ask first, because `boundOutputs` replaces `write` too.
+  const isCaptured = isOutputCaptured();
+  const output = boundOutputs();
+  const lines = isCaptured ? process.stdout : output;
   const { isTTY } = process.stdout;
   const usePretty = logFormat === 'pretty' || (logFormat === 'auto' && isTTY);
   const log = PinoLogger.create(usePretty ? pretty(lines, isTTY) : lines, logLevel, name);
-  lines.onGap = (dropped) =>
+  output.onGap = (dropped) =>
     log.error(`dropped ${countOf(dropped, 'log line')}: the output was blocked, full or closed`, {
       dropped,
     });
