@@ -15,7 +15,7 @@ export interface RecoveryParts {
   readonly ownId: NodeId;
   readonly store: Pick<RepairStore, 'writeSystem' | 'lossMs' | 'droppedFrames'>;
   readonly clock: Clock;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
+  readonly liveness: Pick<LivenessService, 'stateOf' | 'abstains'>;
   /** Supplies namespace names and ownership. */
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly times: Pick<RepairTimes, 'oldest'>;
@@ -100,9 +100,13 @@ export class Recovery {
    * @throws KvError KV_STORE_FAILED, KV_NOT_READY, KV_OVERLOADED
    */
   async settle(groups: readonly RepairGroup[]): Promise<void> {
-    const { store, clock, events } = this.#parts;
+    const { ownId, store, clock, liveness, events } = this.#parts;
+    // Until it votes again, a node that was rolled back may not know all the ranges that it owns.
+    if (this.isOver() || liveness.abstains?.(ownId) === true) return;
+    for (const { namespace, runs } of groups.filter((group) => !isShared(group)))
+      store.droppedFrames.markCompared(namespace, runs);
     const shared = groups.filter(isShared);
-    if (this.isOver() || !shared.every((group) => this.#isBack(group))) return;
+    if (!shared.every((group) => this.#isBack(group))) return;
     await store.droppedFrames.forget();
     if (this.#lossMs === undefined) {
       const message = 'the ranges of the dropped frame are in sync on all owners';

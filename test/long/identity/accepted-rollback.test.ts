@@ -191,6 +191,29 @@ describe('an accepted rollback', () => {
     expect((await cluster.startRefused('n3')).code).toBe('KV_ROLLED_BACK');
   });
 
+  it('recovers the ranges that the node gained after its image, if it starts cut off', async () => {
+    await boot();
+    await cluster.join('n4');
+    snapshot('n4');
+    await cluster.change('n1', { action: 'commit' }, { commit: true });
+    await cluster.planEnds();
+    const key = cluster.keyWhere('n1', (owners) => !owners.includes('n3'));
+    await cluster.lose('n2');
+    await cluster.put('n1', key, 'acknowledged');
+    cluster.kill('n1');
+    await cluster.start('n2');
+    restore();
+    cluster.isolate('n4');
+    await accept('n4');
+    await cluster.scheduler.advance(5_000);
+    cluster.network.healAll();
+    await cluster.scheduler.advance(15_000);
+    await expect(cluster.get('n2', key)).rejects.toMatchObject({ code: 'KV_READ_TIMEOUT' });
+    await cluster.start('n1');
+    await recovered('n4');
+    expect(cluster.keysOn('n4')).toContain(key);
+  });
+
   it('of the only node needs no peer', async () => {
     await boot(1);
     snapshot('n1');

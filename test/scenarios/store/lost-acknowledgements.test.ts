@@ -224,6 +224,18 @@ describe('a node that drops the last frame of its log', () => {
     await cluster.failure(readAll());
   });
 
+  it('serves the keys that have no other owner while a peer stays down', async () => {
+    const cluster = await clusterOf(3);
+    await createNamespace(cluster, { name: 'single', replication: { dc1: 1 } });
+    await cluster.scheduler.advance(1_000);
+    const key = cluster.keyWhere('n1', ([first]) => first === 'n2');
+    await cluster.execute('n1', { kind: 'put', key, value: 'v', namespace: 'single', level: '' });
+    await writeWithoutN3(cluster);
+    zeroed(cluster.machine('n2').disk);
+    await startAll(cluster, ['n2']);
+    expect(await read(cluster, key, 'single')).toBe('v');
+  });
+
   it('is refused by a peer that counted its vote, if the frame vanished whole', async () => {
     const cluster = await clusterOf(3);
     await addNamespace(cluster, 'serial');
