@@ -145,7 +145,7 @@ async function openMeta(
     if (error instanceof WriteLogDamage)
       throw new KvError(
         'KV_ROLLED_BACK',
-        `${error.message}, so this node may have lost its latest metadata and votes: check the disk, then start it with --accept-rollback`,
+        `${error.message}, so this node may have lost its latest metadata and votes: check the disk, then start it with --accept-rollback --confirm NAME`,
       );
     throw error instanceof StoreDamage ? lostMemory(error.message, error.cause) : error;
   }

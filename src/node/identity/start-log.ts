@@ -127,7 +127,7 @@ export class StartLog {
 }
 
 function unknownAge(why: string): NonNullable<Stored['refusal']> {
-  const message = `${why}, so this data directory may be an old disk image: start it with --accept-rollback`;
+  const message = `${why}, so this data directory may be an old disk image: start it with --accept-rollback --confirm NAME`;
   return { code: 'KV_ROLLED_BACK', message };
 }
 

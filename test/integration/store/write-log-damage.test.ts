@@ -12,6 +12,7 @@ import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 
+const RECORD_BYTES = 925;
 let path: string;
 
 function open(acceptRollback = false): ReturnType<typeof openDirectory> {
@@ -51,6 +52,7 @@ it.each([
   ['its first record', 100],
   ['the length of a record', 5],
   ['its last record', 2_500],
+  ['the length of its last record', 2 * RECORD_BYTES + 5],
 ])('a node refuses the write-ahead log of its metadata with damage in %s', async (_, at) => {
   await changeLog((log) => log.fill(log[at]! ^ 0x40, at, at + 1));
   await expect(open()).rejects.toMatchObject({ code: 'KV_ROLLED_BACK' });

@@ -1,4 +1,5 @@
-import { FileDamage, type FileCheck } from './file-check.js';
+import { crc32c } from '../../../../stdx/crc32c.js';
+import { FileDamage, unmasked, type FileCheck } from './file-check.js';
 import { BLOCK_BYTES, hasRecordAfter, HEADER_BYTES, partAt } from './manifest.js';
 
 /** The smallest unit that a disk writes atomically. */
@@ -19,11 +20,16 @@ export function* checkWriteLog(bytes: number): FileCheck<void> {
         continue;
       }
       if (hasEmptySector(block, at)) return;
-      const isShort = part === 'cut off' && block.length < BLOCK_BYTES;
+      const isShort = part === 'cut off' && block.length < BLOCK_BYTES && !isWhole(block, at);
       if (isShort && !(yield* hasRecordAfter(block, at))) return;
       throw new FileDamage(`has a damaged record at byte ${offset + at}`);
     }
   }
+}
+
+/** Whether the record's checksum fits the rest of the block, so that only its length is wrong. */
+function isWhole(block: Uint8Array, at: number): boolean {
+  return crc32c(block.subarray(at + HEADER_BYTES - 1)) === unmasked(block, at);
 }
 
 function hasEmptySector(block: Uint8Array, from: number): boolean {
