@@ -36,7 +36,8 @@ export abstract class ClientCommand extends BaseCommand {
   /** The flags on the command line that choose the cluster and the login. */
   protected connectionFlags: GivenFlags = {};
   #endpointsNamed = true;
-  #hasNoticed = false;
+  /** When the wait after the first notice ends. */
+  #noticeEndMs: number | undefined;
   #destination: Destination = { endpoint: undefined, login: {} };
   #security: Promise<SecurityOptions> | undefined;
 
@@ -74,6 +75,10 @@ export abstract class ClientCommand extends BaseCommand {
     try {
       const run = this.follows ? whileRead : untilInterrupted;
       return await run((signal) => use(client, signal));
+    } catch (error) {
+      const isHeldBack =
+        error instanceof Interrupted && performance.now() < (this.#noticeEndMs ?? 0);
+      throw isHeldBack ? new Interrupted('that change was not made') : error;
     } finally {
       client.close();
     }
@@ -112,8 +117,12 @@ export abstract class ClientCommand extends BaseCommand {
       // A prompt would stop a script that runs on a terminal, so a person gets a moment instead.
       onNotice: ({ code, message }, isMutation) => {
         const waits =
-          isMutation && !this.#hasNoticed && process.stderr.isTTY && !this.wantsJson && !this.quiet;
-        this.#hasNoticed = true;
+          isMutation &&
+          this.#noticeEndMs === undefined &&
+          process.stderr.isTTY &&
+          !this.wantsJson &&
+          !this.quiet;
+        this.#noticeEndMs ??= performance.now() + (waits ? NOTICE_MS : 0);
         this.warnOnce({
           code,
           message: waits

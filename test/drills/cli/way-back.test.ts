@@ -2,6 +2,7 @@ import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../src/cli/connect.js';
 import { startNode } from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
+import { TerminalSession } from '../../support/processes/terminal-session.js';
 
 const stage = new Stage();
 afterAll(() => stage.clear());
@@ -44,6 +45,13 @@ it('a command says that it ends the way back before it does, and only then', asy
     ).rejects.toThrow();
     expect(notices).toEqual([expect.stringContaining('0.2.0')]);
   }
+  const terminal = new TerminalSession(
+    `node bin/run.js namespace alter default --limit 9/s -e ${n1.ready.listen}`,
+  );
+  onTestFinished(() => terminal.end());
+  await terminal.see('Ctrl-C');
+  terminal.type('\x03');
+  await terminal.see('that change was not made');
   expect((await kv('cluster upgrade')).document.result).toMatchObject(downgrade('0.2.0', 'yes'));
 
   expect(await kv('namespace alter default --limit 9/s')).toMatchObject({
