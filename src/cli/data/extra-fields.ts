@@ -11,7 +11,10 @@ const CACHED_NAMES_MAX = 1024;
 const SYNONYMS = [
   [/^keyenc/, 'encoding'],
   [/^val(?:ue)?enc/, 'valueEncoding'],
-  [/^expir/, 'expiresAt'],
+  [
+    /^expir(?:e[sd]?|y|ation)(?:at|on|in|after|date|time(?:stamp)?|ts)?(?:ms|s|secs?|seconds|utc)?$/,
+    'expiresAt',
+  ],
   [/^ttl|^timetolive/, 'ttl'],
 ] as const;
 /** Common names that resemble one of ours only by chance. */

@@ -20,6 +20,8 @@ import { SAMPLE_CHARACTERS, SAMPLE_ROWS } from './table.js';
 /** The start of a kv command's JSON output. */
 const ENVELOPE = /^\s*\{\s*"schemaVersion":\s*\d+,\s*"command":/;
 const ENVELOPE_PATH = ['result', 'items'];
+/** etcd leaves out the array of keys if it is empty. */
+const EMPTY_ETCD = /^\s*\{\s*"header":\s*\{\s*"cluster_id"[^{}]*\}\s*\}\s*$/;
 /** The start of a file of rejected rows. */
 const REJECTED = /^# line \d+: /;
 /** How far, and among how many arrays and elements, the rows of a wrapper are looked for. */
@@ -109,6 +111,8 @@ async function detectPath(input: Input, search: RowSearch): Promise<Path | undef
     return keys.every((key) => findPath(key, { columns, sample }) !== undefined);
   };
   const first = await firstObjects(input, format, 1);
+  if (!isBatch && EMPTY_ETCD.test(first.text) && keys?.includes('key') !== false)
+    throw invalidInput(`${input.name} is an export of etcd without keys: check its --prefix`);
   const { names, arrays } = explore(first.text);
   // A record that is broken, or whose key is misspelt, must not pass for a wrapper.
   const roots = keys?.flatMap((key) => [key, ...parsePath(key).slice(0, 1)]);

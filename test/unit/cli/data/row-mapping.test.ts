@@ -7,18 +7,24 @@ const RECORDS = { key: undefined };
 const COLUMNS = { key: 'key', value: 'value' };
 
 describe('an extra field of a record', () => {
-  it.each(['source', 'title', 'tel', 'keys', 'values', 'contentEncoding', 'expired'])(
-    '%s is ignored with one warning',
-    async (name) => {
-      const json = `{"key":"a","value":"b","${name}":1}\n`.repeat(2);
-      for (const content of [json, `key,value,${name}\na,b,1\na,b,1`])
-        expect(await readAndWarn(content, RECORDS)).toEqual([
-          'a b',
-          'a b',
-          has(`"${name}" is ignored`),
-        ]);
-    },
-  );
+  it.each([
+    'source',
+    'title',
+    'tel',
+    'keys',
+    'values',
+    'contentEncoding',
+    'expired',
+    'expiry_reason',
+  ])('%s is ignored with one warning', async (name) => {
+    const json = `{"key":"a","value":"b","${name}":1}\n`.repeat(2);
+    for (const content of [json, `key,value,${name}\na,b,1\na,b,1`])
+      expect(await readAndWarn(content, RECORDS)).toEqual([
+        'a b',
+        'a b',
+        has(`"${name}" is ignored`),
+      ]);
+  });
 
   it.each([
     ['TTL', 'ttl'],
@@ -61,6 +67,11 @@ describe('encoded columns', () => {
     expect(await readAndWarn(content, { ...RECORDS, ...flags })).toEqual(['a  x', 'b ']);
     expect(await readAndWarn(content, COLUMNS)).toContainEqual(has('--value-encoding base64'));
     await expect(read(content, RECORDS)).rejects.toThrow('--value-encoding base64');
+  });
+
+  it('says that an export of etcd has no keys', async () => {
+    const empty = '{"header":{"cluster_id":1,"member_id":2,"revision":3,"raft_term":2}}\n';
+    await expect(read(empty, { ...COLUMNS, ...BOTH })).rejects.toThrow('etcd without keys');
   });
 
   it('decodes only the columns of a template', async () => {
