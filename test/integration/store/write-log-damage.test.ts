@@ -11,6 +11,7 @@ import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { defined } from '../../support/defined.js';
 
 const RECORD_BYTES = 925;
 let path: string;
@@ -41,10 +42,7 @@ afterEach(async () => {
 
 async function changeLog(change: (log: Buffer) => Buffer): Promise<void> {
   const folder = join(path, META_FOLDER);
-  const file = join(
-    folder,
-    (await readdir(folder)).find((name) => name.endsWith('.log'))!,
-  );
+  const file = join(folder, defined((await readdir(folder)).find((name) => name.endsWith('.log'))));
   await writeFile(file, change(await readFile(file)));
 }
 
