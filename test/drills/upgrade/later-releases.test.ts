@@ -3,23 +3,16 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Stage } from '../../support/processes/stage.js';
 import { formats, RollingUpgrade } from './rolling-upgrade.js';
 
-/** Release 0.2.0: metadata format 6 and data format 2. */
-const SECOND = '8dc7338f538c596759b0b1816022283d04cb76da';
+/** Each release's commit, and its metadata and data formats. */
+const RELEASES = [
+  ['0.2.0', '8dc7338f538c596759b0b1816022283d04cb76da', '6/2'],
+  ['0.3.0', 'c6a111203e128a8a1be44b9d7087fd65a954e588', '7/2'],
+] as const;
 
-const stage = new Stage();
-const backups = join(stage.dir, 'backups');
+let stage: Stage;
+let backups: string;
 let upgrade: RollingUpgrade;
-let additions = 0;
-
-beforeAll(async () => {
-  upgrade = await RollingUpgrade.from(SECOND, stage);
-  await old('namespace create locks --mode serial', 'n1');
-  await old('namespace create carts --mode siblings', 'n1');
-  await kv('put cart milk -n carts', 'n1');
-  return () => upgrade.client.close();
-});
-
-afterAll(() => stage.clear());
+let additions: number;
 
 async function old(line: string, through: string): Promise<string> {
   const end = await upgrade.oldCommand([...line.split(' '), '-e', upgrade.at(through)]);
@@ -41,11 +34,24 @@ async function restart(name: string, commit?: string): Promise<void> {
   await upgrade.start(name, commit);
 }
 
-describe('a rolling upgrade from release 0.2.0 under load', () => {
+describe.each(RELEASES)('a rolling upgrade from release %s under load', (_, commit, format) => {
+  beforeAll(async () => {
+    stage = new Stage();
+    backups = join(stage.dir, 'backups');
+    additions = 0;
+    upgrade = await RollingUpgrade.from(commit, stage);
+    await old('namespace create locks --mode serial', 'n1');
+    await old('namespace create carts --mode siblings', 'n1');
+    await kv('put cart milk -n carts', 'n1');
+    return () => upgrade.client.close();
+  });
+
+  afterAll(() => stage.clear());
+
   it('shows the same progress through a new and an old node', async () => {
     await restart('n1');
     for (const view of await Promise.all([upgrade.progress('n1'), upgrade.progress('n2')])) {
-      expect(formats(view)).toEqual(['7/2', '6/2', '6/2']);
+      expect(formats(view)).toEqual(['8/2', format, format]);
       expect(view.code).toBe(5);
     }
     expect(await old('status', 'n1')).toContain('3 up');
@@ -56,9 +62,9 @@ describe('a rolling upgrade from release 0.2.0 under load', () => {
     expect(await kv(`backup create ${backups}`, driver)).toContain('every write acknowledged');
   });
 
-  it('lets a node go back to 0.2.0 with what the new release stored', async () => {
-    await restart('n1', SECOND);
-    expect(formats(await upgrade.progress('n1'))).toEqual(['6/2', '6/2', '6/2']);
+  it('lets a node go back with what the new release stored', async () => {
+    await restart('n1', commit);
+    expect(formats(await upgrade.progress('n1'))).toEqual([format, format, format]);
     await old('storage verify --node n1', 'n1');
   });
 
