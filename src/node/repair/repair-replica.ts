@@ -140,13 +140,13 @@ export class RepairReplica {
 
   #begin(namespace: number, runs: readonly SlotRun[]): RepairReply {
     const { boot, store, hasLost, hasHints } = this.#parts;
-    const isLost = hasLost(namespace, runs);
     return {
       kind: 'begun',
       boot,
       watermarks: runs.flatMap((run) => store.watermarks.within(namespace, run)),
-      hasLost: isLost,
-      droppedFrame: (isLost && store.lossMs() === undefined) || undefined,
+      hasLost: hasLost(namespace, runs),
+      droppedFrame:
+        (store.lossMs() === undefined && store.droppedFrames.touches(namespace, runs)) || undefined,
       hasSpans: true,
       hasHints: hasHints(namespace, runs),
     };
