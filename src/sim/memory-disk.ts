@@ -52,7 +52,7 @@ export interface MemoryDiskOptions {
  */
 export class MemoryDisk implements Disk {
   /** What the disk reports as having run out. */
-  lacks: Shortage | undefined;
+  #shortage: Shortage | undefined;
   readonly #hold: DiskHold;
   readonly #files = new Map<string, Uint8Array>();
   readonly #folders = new Map<string, Folder>();
@@ -160,7 +160,7 @@ export class MemoryDisk implements Disk {
   }
 
   shortage(): Shortage | undefined {
-    return this.lacks;
+    return this.#shortage;
   }
 
   // --- fault injection and inspection ---
@@ -292,6 +292,10 @@ export class MemoryDisk implements Disk {
   /** Sets whether `replaceFile` fails. */
   failFiles(fail: boolean): void {
     this.#filesFail = fail;
+  }
+
+  setShortage(shortage: Shortage | undefined): void {
+    this.#shortage = shortage;
   }
 
   setFreeBytes(freeBytes: number | undefined): void {

@@ -23,7 +23,7 @@ describe('a stalled disk', () => {
       await cluster.until(
         () => cluster.at('n2').node.metadata.current()?.metadata.voters.length === 3,
       );
-      cluster.machine('n2').disk.lacks = lacks;
+      cluster.machine('n2').disk.setShortage(lacks);
       hang(cluster, 65_000);
       if (!isIdle) await cluster.run(client.put(KEY, KEY));
       await cluster.scheduler.advance(18_000);
@@ -54,12 +54,12 @@ describe('a stalled disk', () => {
 it('a node without inodes says so, serves reads, and accepts writes once it has some', async () => {
   const cluster = await BootedCluster.of(1, 43);
   const { client } = cluster.client('c1');
-  cluster.machine('n1').disk.lacks = 'inodes';
+  cluster.machine('n1').disk.setShortage('inodes');
   await cluster.scheduler.advance(15_000);
   expect((await cluster.failure(client.put(KEY, KEY))).code).toBe('KV_DISK_FULL');
   expect((await cluster.run(client.status())).alerts[0]?.message).toContain('inodes');
   await cluster.run(client.get(KEY));
-  cluster.machine('n1').disk.lacks = undefined;
+  cluster.machine('n1').disk.setShortage(undefined);
   await cluster.scheduler.advance(3_000);
   await cluster.run(client.put(KEY, KEY));
 });

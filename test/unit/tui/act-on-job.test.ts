@@ -19,7 +19,7 @@ describe('job polling', () => {
     expect(source.jobRequests).toEqual([]);
     tty.type('6');
     await see('r-7c1e');
-    await see('+ n6   joining');
+    await see('+ n6    joining');
     expect([...source.jobRequests].sort()).toEqual([
       'n1 repairs',
       'n1 topology',
@@ -91,7 +91,7 @@ describe('job polling', () => {
 describe('a plan action', () => {
   it('goes to the viewed node after confirmation, then refreshes the plan', async () => {
     const { tty, source, see, confirm } = open({ initialView: 'jobs' }, [80, 24], changing());
-    await see('+ n6   joining');
+    await see('+ n6    joining');
     tty.type('z');
     await see('kv job pause p-12  y confirm');
     await see('no data moves until you resume');
@@ -110,7 +110,7 @@ describe('a plan action', () => {
 
   it('cannot be confirmed by pasted text', async () => {
     const { tty, source, see, confirm } = open({ initialView: 'jobs' }, [80, 24], changing());
-    await see('+ n6   joining');
+    await see('+ n6    joining');
     // A paste can arrive in one chunk or several.
     tty.type('Copy');
     tty.type('y');
@@ -124,7 +124,7 @@ describe('a plan action', () => {
   it('shows why it was refused', async () => {
     const source = changing();
     const { tty, see, confirm } = open({ initialView: 'jobs' }, [80, 24], source);
-    await see('+ n6   joining');
+    await see('+ n6    joining');
     source.topologyResponse = () => Promise.reject(new Error('KV_PLAN_REFUSED: it has ended'));
     tty.type('z');
     confirm('y');
