@@ -113,6 +113,7 @@ export class KvNode {
       env: options.env,
       store: opened.store,
       hlc: opened.hlc,
+      expiry: opened.expiry,
       isCompared: () => opened.hlc.isCompared(),
       settings: () => this.#services.metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS,
     });

@@ -23,6 +23,7 @@ import {
   writeSystemKeys,
   type BackgroundStore,
 } from './background-store.js';
+import type { ExpiryClock } from './expiry-clock.js';
 import { buildIndexes } from './indexes/index-builder.js';
 import { expiryBound, readExpiryKey } from './indexes/index-keys.js';
 import { valueExpiresAtMs } from './indexes/record-indexes.js';
@@ -35,6 +36,8 @@ export interface SweeperParts {
   readonly hlc: Pick<HlcService, 'ownMs' | 'leadMs'>;
   /** Whether the local clock has been compared with a peer's, or the node has no peers. */
   readonly isCompared: () => boolean;
+  /** Learns what has expired, so that it stays expired on every replica if the clocks go back. */
+  readonly expiry?: Pick<ExpiryClock, 'observe'> | undefined;
   readonly settings: () => Pick<ClusterSettings, 'clockSkewMaxMs'>;
 }
 
@@ -112,6 +115,7 @@ export class Sweeper extends BackgroundLoop {
         sweepPage(parts, { from: this.#cursor, dueMs: this.#dueMs(), entries }),
       );
       this.#behindMs = page.oldestMs === undefined ? 0 : this.#dueMs() - page.oldestMs;
+      if (page.sizeBytes > 0) this.#parts.expiry?.observe(page.newestMs ?? 0);
       this.#metrics.lag.set(this.#behindMs / 1000);
       entries = entriesWhenBehind(this.#behindMs);
       if (page.next === undefined) return;
@@ -213,8 +217,9 @@ interface SweptPage {
   readonly next: Uint8Array | undefined;
   /** A change was rejected for overload or timed out, so the sweeper must back off. */
   readonly isHeldUp: boolean;
-  /** The earliest expiry in the page, or undefined if it was empty. */
+  /** The earliest and latest expiry in the page, or undefined if it was empty. */
   readonly oldestMs: number | undefined;
+  readonly newestMs: number | undefined;
 }
 
 /**
@@ -237,6 +242,7 @@ async function sweepPage(
     next: undone >= 0 ? keys[undone] : last && keyAfter(last),
     isHeldUp: undone >= 0,
     oldestMs: first === undefined ? undefined : readExpiryKey(first)?.expiresAtMs,
+    newestMs: last === undefined ? undefined : readExpiryKey(last)?.expiresAtMs,
   };
 }
 
