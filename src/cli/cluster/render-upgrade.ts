@@ -45,6 +45,13 @@ export function renderUpgrade(
     wrapText(cleanText(text), tableWidth(options) - LABEL - 2).map(
       (part, i) => `  ${(i === 0 ? label : '').padEnd(LABEL)}${part}`,
     );
+  // Name the silent nodes once, if every feature waits for the same ones.
+  const [first] = features;
+  const isAlike = new Set(features.map(featureText)).size === 1;
+  const listed =
+    isAlike && first !== undefined && first.unconfirmed.length > 0
+      ? [{ ...first, title: 'all' }]
+      : features;
   return document([
     ...wrapped(
       `${status.cluster}: ${done} of ${countOf(nodes.length, 'node')} upgraded to metadata format ${targetFormat}, view of ${status.viewedFrom}`,
@@ -67,7 +74,7 @@ export function renderUpgrade(
     ),
     '',
     options.paint('bold', 'Features'),
-    ...features.flatMap((feature) => line(feature.title, featureText(feature))),
+    ...listed.flatMap((feature) => line(feature.title, featureText(feature))),
     ...(downgrades.length === 0 ? [] : ['', options.paint('bold', 'Going back to a version with')]),
     ...downgrades.flatMap(({ release, metadataFormat, dataFormat, possible, reason }) =>
       line(

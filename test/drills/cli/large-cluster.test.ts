@@ -88,7 +88,7 @@ describe('with 1,200 members on 300 hosts, and a dead rack', () => {
     expect(code, stderr).toBe(wanted.code);
     expect(stdout).toMatch(wanted.expected);
     const lines = `${stdout}${stderr}`.split('\n');
-    expect(lines.length).toBeLessThan(50);
+    expect(lines.length, stdout).toBeLessThan(50);
     expect(lines.filter(({ length }) => length > 300)).toEqual([]);
   }
 
