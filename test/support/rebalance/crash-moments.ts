@@ -43,7 +43,8 @@ export async function momentsOf(plan: CrashedPlan, victim: string): Promise<read
     const event = run.events();
     if (cluster.find(victim) !== undefined) {
       if (sent) moments.push({ event, left: 'lost' });
-      const isInFlight = acts.syncedAtMs > cluster.scheduler.nowMs();
+      // Other events of the same instant can come before the sync.
+      const isInFlight = acts.syncedAtMs >= cluster.scheduler.nowMs();
       if (isInFlight && (sent || acts.wrote)) moments.push({ event, left: 'kept' });
     }
     acts.sent = false;
