@@ -204,7 +204,7 @@ export const ALERTS = {
   },
   KV_ONE_DATA_CENTRE: {
     means: 'After a plan, a namespace has replicas in only one of several data centres.',
-    next: 'To copy it, name it in `kv dc add` with --copy or --copy-local.',
+    next: 'To copy it, name it with --copy or --copy-local when you add the data centre.',
   },
   KV_NEEDS_LINK: {
     means: "A namespace's default level counts replicas in several data centres.",

@@ -156,7 +156,7 @@ export const ERRORS = {
   KV_NO_WAY_BACK: row(
     [7, 'FAILED_PRECONDITION', false],
     'The change needs a format that an earlier release cannot read. Commands warn of that, and then go on.',
-    'Make the change only if you will not go back. `kv cluster upgrade` shows which releases you can return to.',
+    'Make the change only if you will not go back.',
   ),
   KV_INPUT_INVALID: row(
     [65, 'INVALID_ARGUMENT', false],

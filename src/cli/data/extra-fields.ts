@@ -68,7 +68,7 @@ export class ExtraFields {
   }
 
   #adviceOn(name: string, names: readonly string[]): string | undefined {
-    if (CONDITIONS.includes(name)) return 'only kv put --batch checks conditions';
+    if (CONDITIONS.includes(name)) return 'only put --batch checks conditions';
     const field = this.likelyField(name, names);
     if (field !== undefined) return `did you mean ${quoted(field)}?`;
     const isCondition = /^if/i.test(name) && !UNRELATED.test(name.toLowerCase());

@@ -20,6 +20,8 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_PLAN_STALLED: ['kv job list', 'kv help job'],
   KV_RING_DISAGREES: ['kv ring show'],
   KV_MIXED_RELEASES: ['kv cluster upgrade'],
+  KV_NO_WAY_BACK: ['kv cluster upgrade'],
+  KV_ONE_DATA_CENTRE: ['kv help dc add'],
   KV_AWAITING_NODES: ['kv status --until healthy', 'kv help node start'],
   KV_FEWER_COPIES: ['kv help node start'],
   KV_RECOVERING: ['kv status --until healthy'],

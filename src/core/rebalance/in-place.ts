@@ -40,16 +40,18 @@ export function restoreNames(state: ClusterMetadata): ClusterMetadata {
   return { ...state, members };
 }
 
-/** Returns the next command for a member that has lost its data, and whose name a new node wants. */
-export function inPlaceCommand({ plan, staged }: ClusterMetadata, member: Member): string {
+/** Returns the next step for a member that has lost its data, and whose name a new node wants. */
+export function inPlaceStep({ plan, staged }: ClusterMetadata, member: Member): string {
   const { name, nodeId, state } = member;
   if (staged?.some((one) => one.kind === 'join' && one.nodeId === nodeId) === true)
-    return `kv cluster discard --node ${name}`;
+    return `discard the staged join of ${name}`;
   const own = [plan, plan?.interrupted].find((one) =>
     one?.changes.some((change) => change.kind === 'join' && change.nodeId === nodeId),
   );
-  if (state !== 'joining' || own === undefined) return `kv node replace ${name} --with ${name}`;
-  return plan?.isFinal === true ? `kv node remove ${name} --forget` : `kv job cancel ${jobOf(own)}`;
+  const preview = `kv node replace ${name} --with ${name} --dry-run`;
+  if (state !== 'joining' || own === undefined)
+    return `replace it in place; \`${preview}\` shows the plan`;
+  return plan?.isFinal === true ? `remove ${name} with --forget` : `cancel job ${jobOf(own)}`;
 }
 
 /** Whether a request replaces a member with a new node of the same name. */

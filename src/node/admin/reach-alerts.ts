@@ -5,7 +5,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { majority } from '../../core/metadata/voters.js';
-import { inPlaceCommand } from '../../core/rebalance/in-place.js';
+import { inPlaceStep } from '../../core/rebalance/in-place.js';
 import { levelsText, type LevelsView } from '../../core/views/level-views.js';
 import {
   brokenLinksText,
@@ -289,7 +289,7 @@ function inPlaceAlert(
     );
   if (member === undefined || !claimants.some((one) => one.name === name)) return undefined;
   return down(
-    `it was started without its data, and waits; mount its volume, or if the data is lost, run \`${inPlaceCommand(metadata, member)}\``,
+    `it was started without its data, and waits; mount its volume, or if the data is lost, ${inPlaceStep(metadata, member)}`,
     `kv node replace ${name} --with ${name} --dry-run`,
   );
 }

@@ -6,7 +6,7 @@ import type {
   NodeDescriptor,
 } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { inPlaceCommand } from '../../core/rebalance/in-place.js';
+import { inPlaceStep } from '../../core/rebalance/in-place.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { PeerDirectory } from '../services.js';
@@ -45,7 +45,7 @@ export class NameClaims {
     this.#claims.set(node.name, { node, untilMs: this.#clock.monotonicMs() + CLAIM_MS });
     return new KvError(
       'KV_PLAN_REFUSED',
-      `${node.name} is already a member, but this directory does not have its data: mount its volume and restart, or if the data is lost, run \`${inPlaceCommand(state, holder)}\` on another node`,
+      `${node.name} is already a member, but this directory does not have its data: mount its volume and restart, or if the data is lost, use another node to ${inPlaceStep(state, holder)}`,
     );
   }
 

@@ -181,7 +181,7 @@ export function oneDcChecks(
     dcsIn(after.copies).length === 1 ? dcsIn(after.copies)[0] : undefined;
   return grouped(effects, onlyDc).map(([dc, names]) => ({
     ...warning(
-      `${names} will stay only in ${dc}, and would be lost with it: \`kv dc add\` copies a namespace that you name with --copy or --copy-local`,
+      `${names} will stay only in ${dc}, and would be lost with it: to copy a namespace, name it with --copy or --copy-local when you add a data centre`,
     ),
     code: 'KV_ONE_DATA_CENTRE',
   }));

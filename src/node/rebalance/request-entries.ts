@@ -10,7 +10,7 @@ import { descriptorOf } from '../../core/metadata/member-of.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { followsCluster, sameCopies, wantedReplication } from '../../core/metadata/replication.js';
-import { aliasFor, holderOf, inPlaceCommand, isInPlace } from '../../core/rebalance/in-place.js';
+import { aliasFor, holderOf, inPlaceStep, isInPlace } from '../../core/rebalance/in-place.js';
 import { duringPlanOf, departingIn } from '../../core/rebalance/plan-entries.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { DcChange, HostChange, TopologyChange } from '../../core/rebalance/topology-views.js';
@@ -204,7 +204,7 @@ function inPlaceEntries(
     throw refused(`two new nodes are named ${name}: stop one, and try again`, 'kv status');
   if (holder.state === 'joining')
     throw refused(
-      `the previous ${name} had not finished joining: run \`${inPlaceCommand(state, holder)}\` first`,
+      `the previous ${name} had not finished joining: first ${inPlaceStep(state, holder)}`,
       'kv cluster plan',
     );
   const { nodeId } = holder;

@@ -85,9 +85,9 @@ describe('three nodes that are started with the same --init --join', () => {
     await lost.line(/waiting for /);
     const back = await Promise.all([2, 3].map((i) => startNode(stage, `n${i}`, commandOf(i))));
     expect(back.map(({ ready }) => ready.clusterId)).toEqual([clusterId, clusterId]);
-    expect(await lost.ended).toMatchObject({ code: 6 });
-    expect(lost.stderr).toMatch(/KV_JOIN_REFUSED/);
-    expect(lost.stderr).toContain('remove n1 first');
+    await lost.line(/kv node replace n1 --with n1/);
+    expect(lost.stdout + lost.stderr).toContain('n1 is already a member');
+    await lost.kill();
   });
 
   it('can be stopped while they wait, even in a container', async () => {

@@ -88,7 +88,7 @@ describe('a node that lost its volume and keeps its name', () => {
     const { plan } = await cluster.change('n3', inPlace('n2'), { commit: true });
     await cluster.stepped('n3', 'write-both');
     await wipe(cluster, 'n2');
-    expect(await nextSteps(cluster)).toContain(`kv job cancel p-${plan?.id ?? 0}`);
+    expect(await nextSteps(cluster)).toContain(`cancel job p-${plan?.id ?? 0}`);
     await cluster.change('n3', { action: 'cancel', plan: plan?.id ?? 0 });
     await replace(cluster, 'n2');
     expect(cluster.keysOn('n2')).toEqual(KEYS.toSorted());
