@@ -21,6 +21,8 @@ const SECTIONS_NOT_RUN: Readonly<Record<string, string>> = {
   'docs/protocol.md#quick-start': 'test/deploy runs it',
   'docs/deployment.md#several-nodes-on-one-machine': 'needs other machines',
   'docs/incidents.md#a-node-is-permanently-lost': 'needs dead nodes',
+  'docs/incidents.md#a-node-has-lost-its-volume': 'in-place.test.ts runs it',
+  'docs/deployment.md#a-pod-has-lost-its-volume': 'needs Kubernetes',
   'docs/incidents.md#most-voters-are-lost': 'needs dead nodes',
   'docs/incidents.md#most-owners-of-a-range-are-lost': 'needs dead nodes',
   'docs/operations.md#removing-nodes': 'needs five nodes',
