@@ -157,12 +157,12 @@ export class RangeRepair {
     };
     const places = [...partners.keys()];
     if (isWhole && this.#unreadable.count() > 0) {
-      // A partner that lost data has no watermarks and serves no reads until it receives
-      // `complete`. Healing may need those reads, and the partner now has every readable record, so
-      // notify it early.
-      const lacksWatermark = (i: number): boolean =>
-        begun[i]!.watermarks.some(({ value }) => value === 0);
-      const early = places.filter((i) => lacksWatermark(i) && this.#unreadable.hasNoneAt(i));
+      // A partner that lost data serves no reads until it receives `complete`. Healing may need
+      // those reads, and the partner now has every readable record, so notify it early. An older
+      // release shows its loss only by having no watermarks.
+      const isWaiting = (i: number): boolean =>
+        lost.includes(i) || begun[i]!.watermarks.some(({ value }) => value === 0);
+      const early = places.filter((i) => isWaiting(i) && this.#unreadable.hasNoneAt(i));
       await complete(early, 0);
     }
     await this.#awaitHealing();

@@ -1,11 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
+import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js';
 import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { damageLastFrame, lastFrameOf, loseStore } from '../../../src/sim/faults/data-loss.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { createNamespace } from '../../../src/sim/serial/serial-calls.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
+import { utf8Decode } from '../../../src/stdx/bytes.js';
+import { defined } from '../../support/defined.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
@@ -244,6 +247,24 @@ describe('a node that drops the last frame of its log', () => {
     const { name, position } = lastFrameOf(disk);
     disk.logFiles(LOG_FOLDER).apply({ kind: 'cut', name, bytes: position }, true);
     expect((await cluster.startRefused('n2')).code).toBe('KV_ROLLED_BACK');
+  });
+
+  it('recovers although another owner needs it to heal a corrupt record', async () => {
+    const cluster = await clusterOf(3);
+    await cluster.scheduler.advance(120_000);
+    await writeWithoutN3(cluster, 'k1');
+    zeroed(cluster.machine('n2').disk);
+    const { disk } = cluster.machine('n1');
+    const key = disk
+      .keys(SHARD_FOLDER, DATA_KEYS)
+      .find((one) => utf8Decode(decodeDataKey(one).key) === 'k2');
+    disk.damage(SHARD_FOLDER, defined(key), (value) => value.fill(0, -4));
+    await cluster.start('n2');
+    await cluster.scheduler.advance(3_000);
+    await cluster.failure(cluster.put('n2', 'k2', 'unconfirmed'));
+    await cluster.start('n3');
+    await cluster.scheduler.advance(120_000);
+    expect(await cluster.get('n1', 'k1', 'all')).toBe(NEW);
   });
 
   it('is not taken for an old disk image by a peer that counted its vote', async () => {
