@@ -7,7 +7,7 @@ const KEPT_BYTES = 1024 * 1024;
 const RETRY_MS = 10;
 /** How long the last lines may delay the exit. A file's thread may still have to start. */
 const EXIT_MS = { stream: 500, file: 5_000 };
-/** Nobody will read these lines: the pipe is closed, or the terminal has hung up. */
+/** These lines have no reader: the pipe is closed, or the terminal has hung up. */
 const GONE: readonly unknown[] = ['EPIPE', 'ECONNRESET', 'EIO'];
 
 /**

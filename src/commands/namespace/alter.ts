@@ -195,7 +195,7 @@ If the default level would begin to need the link between data centres, add --lo
   }
 }
 
-/** Objects to a single count that would send stored data to a data centre that nobody has named. */
+/** Objects to a single count that would send stored data to an unnamed data centre. */
 function unnamedDc(
   { name, copies }: NamespaceView,
   count: number,
