@@ -101,6 +101,15 @@ export class Connections {
     return false;
   }
 
+  /** Whether the node has replied lately. If not, a probe finds out for the next call. */
+  isReplying(connection: ClientConnection): boolean {
+    const health = this.healthOf(connection);
+    const silentMs = this.#clock.monotonicMs() - health.lastReplyMs;
+    if (!health.isStalled && silentMs <= LIMITS.silentNodeProbeMs) return this.works(connection);
+    this.#probe(connection, health);
+    return false;
+  }
+
   /** Closes the connections to all endpoints not in `wanted`. */
   retain(wanted: readonly Endpoint[]): void {
     const keep = new Set(wanted.map(formatAddress));
@@ -131,8 +140,12 @@ export class Connections {
    * Probes a node during a long stall, so that detecting its recovery puts no operation at risk.
    */
   #probeIfDue(connection: ClientConnection, health: NodeHealth): void {
+    if (this.#clock.monotonicMs() - health.stalledSinceMs > LIMITS.stallFailoverMs)
+      this.#probe(connection, health);
+  }
+
+  #probe(connection: ClientConnection, health: NodeHealth): void {
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - health.stalledSinceMs <= LIMITS.stallFailoverMs) return;
     const probedMs = this.#probedMs.get(connection) ?? Number.NEGATIVE_INFINITY;
     if (nowMs - probedMs < LIMITS.silentNodeProbeMs) return;
     this.#probedMs.set(connection, nowMs);

@@ -1,7 +1,8 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { errorForCaller, type ClientRequest, type ClientResult } from '../core/operations.js';
-import { RetryBudget } from '../core/retry-budget.js';
+import { RetryBudget } from '../core/retry/retry-budget.js';
+import type { Patience } from '../core/retry/retry-schedule.js';
 import type { Version } from '../core/version/version.js';
 import { VersionIssuer } from '../core/version/version-issuer.js';
 import { formatAddress } from '../stdx/address.js';
@@ -93,9 +94,7 @@ export class Dispatcher {
     this.ring = this.#ringCopy(persistence);
     this.cache = new ReadCache({
       clock: options.clock,
-      send: (call, done) => {
-        this.#sendUncached(call, done);
-      },
+      send: (call, done) => this.#sendUncached(call, done),
     });
     this.#versions = new VersionIssuer(options.random.bytes(8));
     this.context = {
@@ -106,16 +105,16 @@ export class Dispatcher {
       stalls: new StallDetector(options.clock, this.#connections),
       stats: { hedges: 0, hedgesWon: 0, rateLimited: 0 },
       window: routerWindow ?? new OperationWindow(options.clock),
-      relays: routerWindow !== undefined,
+      patience: routerWindow ? 'relay' : patienceOf(options),
+      modeOf: (namespace) => this.ring.map?.modeOf(namespace),
+      waiting: { bytes: 0 },
       gates: routerWindow === undefined ? new LimitGates(options.clock) : undefined,
       persistence,
       sources: this.#sources(),
       refresh: () => {
         if (options.routing !== 'any') this.ring.renew();
       },
-      observe: (version) => {
-        this.#versions.observe(version);
-      },
+      observe: (version) => this.#versions.observe(version),
       issue: () => this.#versions.issue(options.clock.wallMs()),
       isClosed: () => this.calls.isClosed,
     };
@@ -236,6 +235,10 @@ export class Dispatcher {
       isNear: (connection) => ring.isNear(connection),
     };
   }
+}
+
+function patienceOf({ failFast }: ClientOptions): Patience {
+  return failFast === true ? 'quick' : 'patient';
 }
 
 function highestVersionIn(result: ClientResult): Version | undefined {

@@ -179,8 +179,8 @@ export class HotReads {
 
   /** Gives each reader its own bytes, because callers may change them. The last gets the original. */
   #deliver(readers: readonly Reader[], result: End): void {
-    const { clock, relays } = this.#context;
-    if (result instanceof KvError || relays) {
+    const { clock, patience } = this.#context;
+    if (result instanceof KvError || patience === 'relay') {
       for (const reader of readers) reader.end(result);
       return;
     }

@@ -7,10 +7,10 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
-import { isStoredRefusal, stamped } from '../core/retried-write.js';
-import type { RetryBudget } from '../core/retry-budget.js';
+import type { RetryBudget } from '../core/retry/retry-budget.js';
+import { RetryState, type RestampRules } from '../core/retry/retry-state.js';
 import { HandshakeError } from '../core/security/handshake-error.js';
-import { formatVersion, type Version } from '../core/version/version.js';
+import { formatVersion, type Stamp, type Version } from '../core/version/version.js';
 import type { TraceStep } from '../core/views/trace-views.js';
 import type { Clock, Timer } from '../env/clock.js';
 import type { Random } from '../env/random.js';
@@ -23,12 +23,12 @@ import { clientClosed } from './open-calls.js';
 import { WindowPlace, type Sendable, type SendWindow } from '../env/operation-window.js';
 import type { Persistence } from './persistence.js';
 import { mayHedge } from './policies/hedge-policy.js';
-import { decideRetry, type BackoffPolicy } from './policies/retry-policy.js';
 import {
   allRoutes,
   firstRoute,
   hedgeRoute,
   isLocal,
+  retryRoute,
   type RouteSources,
 } from './policies/route-policy.js';
 import type { Attempt, AttemptOwner, StallDetector } from './stall-detector.js';
@@ -45,17 +45,16 @@ export interface OperationStats {
 }
 
 /** State shared by all operations of a client. */
-export interface OperationContext {
+export interface OperationContext extends RestampRules {
   readonly clock: Clock;
   readonly random: Random;
-  readonly budget: RetryBudget;
   /** Undefined if hedging is off. */
   readonly hedgeBudget: RetryBudget | undefined;
   readonly stalls: StallDetector;
   readonly stats: OperationStats;
   readonly window: SendWindow;
-  /** True in a router, whose callers retry too: it returns overload, and repeats work only once. */
-  readonly relays: boolean;
+  /** The cost of the operations that wait for replicas, outside the window. */
+  readonly waiting: { bytes: number };
   /** Undefined if a rate limit's refusal goes back to the caller at once. */
   readonly gates: LimitGates | undefined;
   readonly persistence: Persistence;
@@ -63,7 +62,7 @@ export interface OperationContext {
   /** Called after a failure that refreshing the ring might avoid. */
   readonly refresh: () => void;
   /** Ensures that versions issued later are higher than this one. */
-  readonly observe: (version: Version) => void;
+  readonly observe: (version: Stamp) => void;
   /** Returns a version higher than any this client has issued or observed. */
   readonly issue: () => Version;
   /** Once true, no new attempt starts. */
@@ -82,13 +81,10 @@ export interface OperationCall {
   readonly route?: (() => ClientConnection | undefined) | undefined;
 }
 
-const DELAY_MS = 25;
-/** Backoff while waiting for the retry budget. */
-const UNTIL_ALLOWED: BackoffPolicy = { atOnce: 0, maxMs: 400 };
-/** Maximum attempts per operation that may have cost a node work, regardless of the time left. */
-const ATTEMPTS_MAX = 16;
-/** The same in a router, including a hedge. */
-const RELAYED_ATTEMPTS_MAX = 2;
+/** What a waiting operation costs beside its payload. */
+const WAITING_BYTES = 16 * 1024;
+/** The rate at which waiting operations are sent again: about 2,000 small ones a second. */
+const WAITING_BYTES_PER_MS = 24 * 1024;
 /** An operation stops waiting for a rate limit at most this long before its deadline. */
 const LAST_ATTEMPT_MS = 500;
 
@@ -99,19 +95,7 @@ const LAST_ATTEMPT_MS = 500;
  * Attempts are sequential, except for one hedge: if a node stalls, its request also goes to another
  * node. Either success ends the operation. A failure waits for the other attempt, which may still
  * apply. If both fail, the operation continues as if the hedge had been a retry of the first.
- *
- * Only the client restamps a superseded write, because only the client knows whether the operation
- * is still active. A paused node may start an attempt long after the operation has finished. If it
- * assigned a new version then, the old value would overwrite writes acknowledged in the meantime. A
- * late attempt with its original version is harmless: it loses to the write that superseded it.
- *
- * The client restamps only if every earlier attempt got a reply. A superseded reply guarantees that
- * its node has abandoned the old version and will not acknowledge it. An unanswered attempt may
- * have been acknowledged, then read and deliberately overwritten, and a newer version would undo
- * that overwrite. So once any outcome is unknown, the write keeps its version.
- *
- * A request that already has a version comes from a router's client, and is never restamped here.
- * That client gets KV_SUPERSEDED under the same rule: only if every attempt got a reply.
+ * `RetryState` has the rules for retrying and restamping.
  */
 export function runOperation(
   context: OperationContext,
@@ -126,26 +110,13 @@ class Operation implements Sendable, AttemptOwner {
   readonly #call: OperationCall;
   readonly #done: (result: ClientResult | KvError) => void;
   readonly #place: WindowPlace;
-  #deadlineMs = 0;
-  #tried: ClientConnection[] = [];
-  /** The request for the next attempt. Restamping replaces it. */
-  #request: ClientRequest;
-  /**
-   * Attempts across all versions, excluding resends after a restamp and attempts that no node
-   * accepted.
-   */
-  #attempts = 0;
-  /** Failed attempts that may have cost a node work. */
-  #costly = 0;
-  /** Number of backoffs so far. */
-  #waits = 0;
-  #restamps = 0;
+  readonly #state: RetryState;
+  readonly #tried: ClientConnection[] = [];
   /** The client's own steps of a traced operation. */
   #steps: TraceStep[] | undefined;
-  /** An attempt with an unknown outcome: it may still be running, or may have been acknowledged. */
-  #unknown: KvError | undefined;
-  /** A superseded attempt that some replica has stored or may still store. */
-  #leftBehind: KvError | undefined;
+  /** Counts restamps. The reply to an earlier version no longer matters. */
+  #round = 0;
+  #waitingBytes = 0;
   /** The latest error for each unreachable node. Created on first use. */
   #unreached: Map<ClientConnection, KvError> | undefined;
   /** Attempts that await a reply: two while a hedge runs. */
@@ -166,7 +137,7 @@ class Operation implements Sendable, AttemptOwner {
   ) {
     this.#context = context;
     this.#call = call;
-    this.#request = call.request;
+    this.#state = new RetryState(context, call.request, call.timeoutMs);
     this.#done = done;
     this.#place = new WindowPlace(this, {
       requestBytes: payloadBytes(call.request),
@@ -190,12 +161,11 @@ class Operation implements Sendable, AttemptOwner {
 
   begin(): void {
     const { clock, issue } = this.#context;
-    this.#deadlineMs = clock.monotonicMs() + this.#call.timeoutMs;
+    this.#state.deadlineMs = clock.monotonicMs() + this.#call.timeoutMs;
     this.#call.onBegin?.();
     // Assign the version now. An earlier one would lose to writes made while this operation was
     // queued.
-    if (isWrite(this.#request) && this.#request.version === undefined)
-      this.#request = stamped(this.#request, issue());
+    if (this.#state.ownsVersion) this.#state.stamp(issue());
     try {
       this.#attempt();
     } catch (cause) {
@@ -213,15 +183,15 @@ class Operation implements Sendable, AttemptOwner {
     const { clock, hedgeBudget, isClosed, sources, stats } = this.#context;
     const nowMs = clock.monotonicMs();
     if (this.#isOver || this.#hedge !== undefined || hedgeBudget === undefined) return false;
-    if (isClosed() || nowMs >= this.#deadlineMs || !this.#mayRelay(2)) return false;
-    if (!mayHedge(this.#request, sources.map)) return false;
-    const other = hedgeRoute(this.#request, sources, this.#call.start);
+    if (isClosed() || nowMs >= this.#state.deadlineMs || !this.#state.hasRoomForHedge) return false;
+    if (!mayHedge(this.#state.request, sources.map)) return false;
+    const other = hedgeRoute(this.#state.request, sources, this.#call.start);
     if (other === undefined || !hedgeBudget.take(nowMs)) return true;
     stats.hedges += 1;
     const silence = formatDuration(nowMs - health.stalledSinceMs);
     const [from, to] = [formatAddress(connection.endpoint), formatAddress(other.endpoint)];
     this.#trace('hedge', `to ${to}, because ${from} was silent for ${silence}`);
-    this.#markAsRetry();
+    this.#state.markAsRetry();
     this.#tried.push(other);
     this.#hedge = this.#watch(other);
     this.#send(this.#hedge);
@@ -230,13 +200,10 @@ class Operation implements Sendable, AttemptOwner {
 
   /** Reports `not_applied` only when that is certain. */
   #cancel(signal: AbortSignal): void {
-    const isInFlight = this.#inFlight > 0 && isWrite(this.#request);
+    const isInFlight = this.#inFlight > 0 && isWrite(this.#state.request);
     const error = new KvError('KV_CANCELLED', 'the operation was cancelled', {
       cause: signal.reason,
-      outcome:
-        isInFlight || this.#unknown !== undefined || this.#leftBehind !== undefined
-          ? 'unknown'
-          : 'not_applied',
+      outcome: isInFlight || this.#state.mayHaveApplied ? 'unknown' : 'not_applied',
     });
     this.#end(error);
   }
@@ -247,6 +214,7 @@ class Operation implements Sendable, AttemptOwner {
     this.#timer?.cancel();
     this.#withdraw?.();
     this.#stopListening?.();
+    this.#context.waiting.bytes -= this.#waitingBytes;
     this.#done(result);
     this.#context.window.leave(this.#place);
   }
@@ -261,9 +229,8 @@ class Operation implements Sendable, AttemptOwner {
       this.#end(this.#verdict(new KvError('KV_UNREACHABLE', 'no known endpoints')));
       return;
     }
-    this.#attempts += 1;
     this.#tried.push(connection);
-    const gate = this.#context.gates?.find(connection, this.#request);
+    const gate = this.#context.gates?.find(connection, this.#state.request);
     if (gate === undefined || !this.#hold(gate, connection, false))
       this.#send(this.#watch(connection));
   }
@@ -271,9 +238,9 @@ class Operation implements Sendable, AttemptOwner {
   /** Waits at the gate, outside the window. Returns false if that would take too long. */
   #hold(gate: LimitGate, connection: ClientConnection, wasRefused: boolean): boolean {
     this.#withdraw = gate.hold({
-      request: this.#request,
+      request: this.#state.request,
       // An attempt without time would turn a certain refusal into an unknown outcome.
-      untilMs: this.#deadlineMs - Math.min(this.#call.timeoutMs / 4, LAST_ATTEMPT_MS),
+      untilMs: this.#state.deadlineMs - Math.min(this.#call.timeoutMs / 4, LAST_ATTEMPT_MS),
       wasRefused,
       onEnd: (end) => {
         this.#withdraw = undefined;
@@ -282,8 +249,8 @@ class Operation implements Sendable, AttemptOwner {
           return;
         }
         // As in `begin`: the old version would lose to the writes made meanwhile.
-        if (isWrite(this.#request) && this.#unknown === undefined)
-          this.#request = stamped(this.#request, this.#context.issue());
+        if (this.#state.ownsVersion && this.#state.isAnswered)
+          this.#state.stamp(this.#context.issue());
         if (end === 'passed') this.#send(this.#watch(connection), gate);
         else this.#attempt();
       },
@@ -293,15 +260,16 @@ class Operation implements Sendable, AttemptOwner {
   }
 
   #watch(connection: ClientConnection): Attempt {
-    return this.#context.stalls.watch(connection, this.#request, this);
+    return this.#context.stalls.watch(connection, this.#state.request, this);
   }
 
   #send(attempt: Attempt, gate?: LimitGate): void {
     const { connection, health, request, sentMs } = attempt;
     const { clock, stalls, window } = this.#context;
-    const leftMs = this.#deadlineMs - sentMs;
+    const leftMs = this.#state.deadlineMs - sentMs;
     // Do not let one unresponsive node use the whole timeout when another could still reply.
     const maxMs = connection.endsSilence === true ? leftMs : Math.min(leftMs, LIMITS.requestMs);
+    const round = this.#round;
     this.#inFlight += 1;
     connection.operate(request, Math.max(1, maxMs), (result) => {
       const nowMs = clock.monotonicMs();
@@ -312,7 +280,7 @@ class Operation implements Sendable, AttemptOwner {
       } else {
         health.stalled(sentMs);
       }
-      if (!this.#isOver) {
+      if (!this.#isOver && round === this.#round) {
         this.#inFlight -= 1;
         if (result instanceof KvError) this.#onError(attempt, result);
         else this.#onSuccess(attempt, result, nowMs);
@@ -327,14 +295,20 @@ class Operation implements Sendable, AttemptOwner {
     hedgeBudget?.refill();
     attempt.replyTime.add(nowMs - attempt.sentMs);
     if (attempt === this.#hedge) stats.hedgesWon += 1;
-    const isOwnId = !hasVersion(this.#call.request) || this.#tried.length > 1;
+    const isOwnId = this.#state.ownsVersion || this.#tried.length > 1;
     this.#end(withSteps(isOwnId ? withoutOwnRepeat(result) : result, this.#steps));
   }
 
   #onError(attempt: Attempt, error: KvError): void {
     this.#record(attempt, error);
-    if (isStoredRefusal(attempt.request, error) && this.#leftBehind === undefined) {
+    if (this.#state.isFinal(attempt.request, error)) {
       this.#end(error);
+      return;
+    }
+    if (this.#state.restampsFreely(error)) {
+      if (this.#inFlight > 0) this.#state.record(unanswered());
+      this.#hedgeError = undefined;
+      this.#continueAfter(attempt, error);
       return;
     }
     const hedge = this.#hedge;
@@ -350,16 +324,9 @@ class Operation implements Sendable, AttemptOwner {
   /** Records what an error says about the node, and about the outcome of the operation. */
   #record({ connection, health }: Attempt, error: KvError): void {
     const { clock, observe, refresh, window } = this.#context;
-    const { code, outcome } = error;
-    const newer = this.#newerVersionIn(error);
-    if (newer === undefined && decideRetry(error, 0).kind !== 'wait') this.#costly += 1;
-    if (newer !== undefined) {
-      observe(newer);
-      if (outcome !== 'not_applied') this.#leftBehind = error;
-    } else if (outcome === 'unknown') {
-      this.#unknown = error;
-      this.#markAsRetry();
-    }
+    const { code, supersededBy } = error;
+    this.#state.record(error);
+    if (supersededBy !== undefined) observe(supersededBy);
     // A failed store rejects everything until a restart, so trying it first would drain the retry
     // budget.
     if (code === 'KV_NOT_READY' || code === 'KV_STORE_FAILED') health.declined(clock.monotonicMs());
@@ -369,121 +336,75 @@ class Operation implements Sendable, AttemptOwner {
     if (code === 'KV_OVERLOADED') window.overloaded(this.#place);
   }
 
-  /** Returns the version that superseded a write, if the error is such a reply. */
-  #newerVersionIn({ code, supersededBy }: KvError): Version | undefined {
-    return code === 'KV_SUPERSEDED' && isWrite(this.#request) ? supersededBy : undefined;
-  }
-
-  /** Makes nodes store even a refusal, so that no other attempt can apply after it. */
-  #markAsRetry(): void {
-    if (this.#request.kind === 'transact') this.#request = { ...this.#request, isRetry: true };
-  }
-
   #trace(what: string, note: string): void {
-    if (this.#request.trace)
+    if (this.#state.request.trace)
       (this.#steps ??= []).push({ node: 'client', what, startMs: 0, tookMs: undefined, note });
   }
 
-  /**
-   * Restamps a superseded write above the newer version and resends it to the same node, or fails
-   * with the reason it cannot. Holds back an operation that a rate limit refused. Leaves other errors
-   * to the retry policy.
-   */
-  #continueAfter({ connection, request }: Attempt, error: KvError): void {
-    const { gates, isClosed } = this.#context;
-    if (error.code === 'KV_RATE_LIMITED' && gates !== undefined && !isClosed()) {
+  /** Holds back an operation that a rate limit refused, and otherwise follows the retry rules. */
+  #continueAfter(attempt: Attempt, error: KvError): void {
+    const { clock, gates, isClosed, waiting } = this.#context;
+    const { connection, request, sentMs } = attempt;
+    if (isClosed() || this.#isForCaller(error)) {
+      this.#giveUp(error);
+      return;
+    }
+    if (error.code === 'KV_RATE_LIMITED' && gates !== undefined) {
       if (!this.#hold(gates.pause(connection, request, error), connection, true))
         this.#giveUp(error);
       return;
     }
-    const newer = this.#newerVersionIn(error);
-    if (newer === undefined || !isWrite(request)) {
-      this.#failed(error);
-      return;
-    }
-    if (hasVersion(this.#call.request) && this.#unknown === undefined) {
-      this.#end(this.#leftBehind ?? error);
-      return;
-    }
-    const why = this.#whyNotAgain();
-    if (why !== undefined) {
-      this.#end(this.#giveIn(error, why));
-      return;
-    }
-    this.#restamps += 1;
+    const nowMs = clock.monotonicMs();
+    const step = this.#state.next(error, {
+      nowMs,
+      wallMs: clock.wallMs(),
+      tookMs: nowMs - sentMs,
+      spacingMs: waiting.bytes / WAITING_BYTES_PER_MS,
+    });
+    if (step.kind === 'give-up') this.#giveUp(step.error);
+    else if (step.kind === 'restamp') this.#restamp(connection, error, step.above);
+    else if (step.kind === 'retry') this.#retryAfter(step.delayMs);
+    else this.#timer = clock.after(step.delayMs, () => this.#continueAfter(attempt, error));
+  }
+
+  /** Abandons any attempt in flight: its success would acknowledge less than the highest version. */
+  #restamp(connection: ClientConnection, { supersededBy }: KvError, above: Stamp): void {
     // The bound is a version of the key, or a time if the timestamp was too old.
-    this.#trace('restamp', `above ${formatVersion(newer)}`);
-    this.#request = stamped(request, this.#context.issue());
+    if (supersededBy !== undefined) this.#trace('restamp', `above ${formatVersion(supersededBy)}`);
+    this.#round += 1;
+    this.#inFlight = 0;
+    this.#context.observe(above);
+    this.#state.stamp(this.#context.issue());
     this.#send(this.#watch(connection));
   }
 
-  #whyNotAgain(): string | undefined {
-    if (this.#unknown !== undefined) return 'an earlier attempt may have been acknowledged';
-    if (this.#restamps === LIMITS.restamps)
-      return `the limit of ${LIMITS.restamps} restamps was reached`;
-    const timeLeft = this.#context.clock.monotonicMs() < this.#deadlineMs;
-    return timeLeft ? undefined : 'the operation timed out';
+  #retryAfter(delayMs: number): void {
+    const { clock, waiting, window } = this.#context;
+    if (delayMs === 0) {
+      this.#attempt();
+      return;
+    }
+    this.#timer = clock.after(delayMs, () => this.#attempt());
+    if (!this.#state.lacksReplicas || this.#waitingBytes > 0) return;
+    // Keys that have their replicas need the window.
+    this.#waitingBytes = WAITING_BYTES + this.#place.requestBytes;
+    waiting.bytes += this.#waitingBytes;
+    window.leave(this.#place);
   }
 
   #pick(): ClientConnection | undefined {
-    const place = this.#call.request;
-    const sources = this.#context.sources;
-    if (this.#tried.length === 0)
-      return this.#call.route?.() ?? firstRoute(place, sources, this.#call.start);
-    const routes = allRoutes(place, sources);
-    return (
-      routes.find((connection) => !this.#tried.includes(connection)) ??
-      routes[this.#tried.length % Math.max(1, routes.length)]
-    );
-  }
-
-  #failed(error: KvError): void {
-    const decision = decideRetry(error, this.#attempts);
-    if (decision.kind === 'give-up' || this.#context.isClosed() || this.#isForCaller(error)) {
-      this.#giveUp(error);
-    } else if (decision.kind === 'wait') {
-      this.#attempts -= 1;
-      this.#after(decision.backoff, error, () => {
-        this.#attempt();
-      });
-    } else {
-      this.#tryElsewhere(error);
-    }
+    const { request, route, start } = this.#call;
+    const { sources } = this.#context;
+    const tried = this.#tried;
+    if (tried.length === 0) return route?.() ?? firstRoute(request, sources, start);
+    return retryRoute(request, sources, { tried, isWaiting: this.#waitingBytes > 0 });
   }
 
   /** Whether an error that another attempt might cure goes to the caller instead. */
   #isForCaller(error: KvError): boolean {
-    if (!this.#context.relays) return this.#isNoNodeRunning(error);
+    if (this.#context.patience !== 'relay') return this.#isNoNodeRunning(error);
     // A router's queue to a node is shared, so it may be full of other callers' requests.
-    return (error.code === 'KV_OVERLOADED' && !(error instanceof QueueFull)) || !this.#mayRelay(1);
-  }
-
-  /** Whether a router's limit leaves room for this many attempts besides those that have failed. */
-  #mayRelay(attempts: number): boolean {
-    return !this.#context.relays || this.#costly + attempts <= RELAYED_ATTEMPTS_MAX;
-  }
-
-  /** Retries an attempt that may have cost nodes work. Waits if the retry budget is empty. */
-  #tryElsewhere(error: KvError): void {
-    const { budget, clock } = this.#context;
-    const nowMs = clock.monotonicMs();
-    if (this.#attempts >= ATTEMPTS_MAX || nowMs >= this.#deadlineMs) this.#giveUp(error);
-    else if (budget.take(nowMs)) this.#attempt();
-    else
-      this.#after(UNTIL_ALLOWED, error, () => {
-        this.#tryElsewhere(error);
-      });
-  }
-
-  /** Continues after a backoff, or gives up immediately if the backoff would pass the deadline. */
-  #after({ atOnce, maxMs }: BackoffPolicy, error: KvError, goOn: () => void): void {
-    const { clock, random } = this.#context;
-    this.#waits += 1;
-    const boundMs = Math.min(maxMs, DELAY_MS * 2 ** Math.min(this.#waits, 6));
-    const delayMs = this.#waits > atOnce ? boundMs / 2 + (boundMs / 2) * random.nextFloat() : 0;
-    if (clock.monotonicMs() + delayMs >= this.#deadlineMs) this.#giveUp(error);
-    else if (delayMs === 0) goOn();
-    else this.#timer = clock.after(delayMs, goOn);
+    return error.code === 'KV_OVERLOADED' && !(error instanceof QueueFull);
   }
 
   #giveUp(error: KvError): void {
@@ -497,7 +418,7 @@ class Operation implements Sendable, AttemptOwner {
    * some twice.
    */
   #isNoNodeRunning(error: KvError): boolean {
-    if (error.code !== 'KV_UNREACHABLE' || this.#unknown !== undefined) return false;
+    if (error.code !== 'KV_UNREACHABLE' || !this.#state.isAnswered) return false;
     const { window, persistence } = this.#context;
     if (window.hasReply) return false;
     const routes = allRoutes(this.#call.request, this.#context.sources);
@@ -507,36 +428,8 @@ class Operation implements Sendable, AttemptOwner {
     return ![...(this.#unreached?.values() ?? [])].some((one) => persistence.mayPass(one));
   }
 
-  #giveIn(response: KvError, why: string): KvError {
-    const { message, replicas, hints, supersededBy } = response;
-    const unknown = this.#unknown !== undefined || this.#leftBehind !== undefined;
-    return new KvError(
-      unknown ? 'KV_WRITE_TIMEOUT' : 'KV_SUPERSEDED',
-      `${message}; not retried with a newer version: ${why}`,
-      {
-        outcome: unknown ? 'unknown' : 'not_applied',
-        replicas,
-        hints,
-        supersededBy,
-        cause: response,
-      },
-    );
-  }
-
-  /**
-   * Keeps the outcome `unknown` if any attempt may have been applied, whatever its version and the
-   * last error.
-   */
   #verdict(error: KvError): KvError {
-    const last = this.#explained(error);
-    const earlier = this.#unknown ?? this.#leftBehind;
-    if (earlier === undefined || last.outcome === 'unknown') return last;
-    return new KvError('KV_WRITE_TIMEOUT', `${earlier.message}; then ${last.message}`, {
-      outcome: 'unknown',
-      replicas: earlier.replicas,
-      hints: earlier.hints,
-      cause: last,
-    });
+    return this.#state.verdict(this.#explained(error));
   }
 
   /**
@@ -551,8 +444,8 @@ class Operation implements Sendable, AttemptOwner {
   }
 }
 
-function hasVersion(request: ClientRequest): boolean {
-  return isWrite(request) && request.version !== undefined;
+function unanswered(): KvError {
+  return new KvError('KV_WRITE_TIMEOUT', 'a stalled node did not respond', { outcome: 'unknown' });
 }
 
 /**

@@ -55,8 +55,8 @@ export interface ClientOptions {
    */
   readonly onWarning?: ((warning: KvError) => void) | undefined;
   /**
-   * Give up before the timeout if nothing listens at any node's address, or no node is ready. This
-   * suits a command line.
+   * Give up before the timeout if nothing listens at any node's address, no node is ready, or too
+   * few replicas are alive. This suits a command line.
    */
   readonly failFast?: boolean | undefined;
   /**

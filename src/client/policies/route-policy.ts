@@ -83,6 +83,38 @@ export function hedgeRoute(
   return connections.works(route) ? route : undefined;
 }
 
+/**
+ * Picks the connection for a retry: the best that the operation has not tried, or else the one that
+ * it tried longest ago.
+ *
+ * An operation that waits for replicas keeps to nodes that are known to reply. A frozen one would use
+ * up its time and leave its outcome unknown. They include replicas that the ring shows as down,
+ * because the ring may have come from a node that is cut off.
+ */
+export function retryRoute(
+  place: RoutedKey,
+  sources: RouteSources,
+  {
+    tried,
+    isWaiting,
+  }: { readonly tried: readonly ClientConnection[]; readonly isWaiting: boolean },
+): ClientConnection | undefined {
+  const { map, routers, connections, isNear } = sources;
+  let routes: readonly ClientConnection[] = [];
+  if (isWaiting) {
+    const replicas =
+      routers === undefined ? map?.replicasOf(place.key, place.namespace) : undefined;
+    const near = replicas?.map(({ endpoint }) => connections.to(endpoint)).filter(isNear);
+    const others = near ?? allRoutes(place, sources).slice(0, LIMITS.clientDials);
+    routes = [...new Set([...others, ...tried])].filter((one) => connections.isReplying(one));
+  }
+  if (routes.length === 0) routes = allRoutes(place, sources);
+  let best = routes[0];
+  for (const route of routes)
+    if (best === undefined || tried.lastIndexOf(route) < tried.lastIndexOf(best)) best = route;
+  return best;
+}
+
 /** Picks a node for a hot key: the same for one `turn`, while it responds. A router picks its own. */
 export function steadyRoute(
   nodes: readonly RoutedNode[],

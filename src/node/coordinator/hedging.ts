@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import { RetryBudget } from '../../core/retry-budget.js';
+import { RetryBudget } from '../../core/retry/retry-budget.js';
 import type { Clock } from '../../env/clock.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { formatDuration } from '../../stdx/duration.js';

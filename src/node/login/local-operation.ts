@@ -1,132 +1,96 @@
-import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
-import { isStoredRefusal, stamped } from '../../core/retried-write.js';
-import type { RetryBudget } from '../../core/retry-budget.js';
-import type { Version } from '../../core/version/version.js';
+import { expected, KvError } from '../../core/errors.js';
+import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { RetrySchedule } from '../../core/retry/retry-schedule.js';
+import { RetryState, type RestampRules } from '../../core/retry/retry-state.js';
+import type { Stamp, Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
-import type { Random } from '../../env/random.js';
-import type { Readiness } from '../services.js';
-import { loginBackoffMs, type RetryProgress } from './login-backoff.js';
 
 type Done = (result: ClientResult | KvError) => void;
 
-/** What the operations of a node's own clients share. */
-export interface LocalContext {
+/** What the operations of a node's or router's own clients share. */
+export interface LocalContext extends RestampRules {
   readonly clock: Clock;
-  readonly random: Random;
-  readonly budget: RetryBudget;
-  readonly node: {
-    execute(request: ClientRequest, remainingMs: number, done: Done): void;
-    readonly readiness: Pick<Readiness, 'refusesClients'>;
-  };
+  /** Makes one attempt. */
+  readonly execute: (request: ClientRequest, remainingMs: number, done: Done) => void;
+  /** True while this process refuses clients, which should then go elsewhere at once. */
+  readonly isClosed: () => boolean;
   /** Returns a version above all that were issued or observed. */
   readonly issue: () => Version;
-  readonly observe: (version: Version) => void;
+  readonly observe: (version: Stamp) => void;
 }
 
-/** Returns the pause before another attempt, or undefined if none should follow. */
-export function retryDelayMs(
-  context: LocalContext,
-  error: KvError,
-  progress: RetryProgress,
-): number | undefined {
-  const { clock, budget, node } = context;
-  const { code, row } = error;
-  if (!row.retryable || code === 'KV_DISK_FULL') return undefined;
-  if (node.readiness.refusesClients() !== undefined) return undefined;
-  const delayMs = loginBackoffMs(context, error, progress);
-  if (delayMs === undefined) return undefined;
-  const costsReplicas = code === 'KV_READ_TIMEOUT' || code === 'KV_WRITE_TIMEOUT';
-  return costsReplicas && !budget.take(clock.monotonicMs()) ? undefined : delayMs;
-}
-
-/**
- * Runs an operation on this node for a client that has no versions of its own. It follows the rules
- * of the client library, which `src/client/operation.ts` explains: a retry keeps its version, a
- * write is restamped only if every earlier attempt got a reply, and an unknown outcome stays unknown.
- */
+/** Runs an operation in this process for a client that neither retries nor has versions. */
 export class LocalOperation {
   readonly #context: LocalContext;
-  readonly #done: Done;
-  /** A version that the caller chose is never replaced. */
-  readonly #ownsVersion: boolean;
-  #request: ClientRequest;
-  #deadlineMs = 0;
-  #retries = 0;
-  #restamps = 0;
-  /** An attempt that may still be running, or may have been acknowledged. */
-  #unknown: KvError | undefined;
-  /** A superseded attempt that some replica has stored or may still store. */
-  #leftBehind: KvError | undefined;
+  readonly #state: RetryState;
 
-  constructor(context: LocalContext, request: ClientRequest, done: Done) {
-    const needsVersion = isWrite(request) && request.version === undefined;
+  constructor(context: LocalContext, request: ClientRequest, timeoutMs: number) {
     this.#context = context;
-    this.#done = done;
-    this.#ownsVersion = needsVersion;
-    this.#request = needsVersion ? stamped(request, context.issue()) : request;
+    this.#state = new RetryState(context, request, timeoutMs);
   }
 
   /** Calls `done` exactly once, possibly before it returns. */
-  start(remainingMs: number): void {
-    this.#deadlineMs = this.#context.clock.monotonicMs() + remainingMs;
-    this.#attempt(remainingMs);
+  start(done: Done): void {
+    const state = this.#state;
+    const nowMs = this.#context.clock.monotonicMs();
+    state.deadlineMs = nowMs + state.timeoutMs;
+    if (state.ownsVersion) state.stamp(this.#context.issue());
+    this.#attempt(done, nowMs);
   }
 
-  #attempt(leftMs = this.#deadlineMs - this.#context.clock.monotonicMs()): void {
-    this.#context.node.execute(this.#request, Math.min(leftMs, LIMITS.requestMs), (result) => {
+  #attempt(done: Done, sentMs = this.#context.clock.monotonicMs()): void {
+    const { execute, budget, observe } = this.#context;
+    const { request, deadlineMs } = this.#state;
+    execute(request, deadlineMs - sentMs, (result) => {
       if (result instanceof KvError) {
-        this.#failed(result);
+        this.#state.record(result);
+        if (this.#state.isFinal(request, result)) done(result);
+        else this.#continueAfter(result, sentMs, done);
         return;
       }
-      this.#context.budget.refill();
-      if (result.version !== undefined) this.#context.observe(result.version);
-      this.#done(result);
+      budget.refill();
+      if (result.version !== undefined) observe(result.version);
+      done(result);
     });
   }
 
-  #failed(error: KvError): void {
-    const request = this.#request;
-    if (isStoredRefusal(request, error) && this.#leftBehind === undefined) {
-      this.#done(error);
-      return;
-    }
-    if (error.code === 'KV_SUPERSEDED' && error.supersededBy !== undefined && isWrite(request)) {
-      this.#context.observe(error.supersededBy);
-      if (error.outcome !== 'not_applied') this.#leftBehind = error;
-      if (!this.#mayRestamp()) {
-        this.#giveUp(error);
-        return;
+  #continueAfter(error: KvError, sentMs: number, done: Done): void {
+    const { clock, isClosed, issue, observe } = this.#context;
+    const state = this.#state;
+    const nowMs = clock.monotonicMs();
+    const step = state.next(error, { nowMs, wallMs: clock.wallMs(), tookMs: nowMs - sentMs });
+    if (step.kind === 'give-up') done(state.verdict(step.error));
+    else if (step.kind === 'restamp') {
+      observe(step.above);
+      state.stamp(issue());
+      this.#attempt(done);
+    } else if (isClosed()) done(state.verdict(error));
+    else if (step.kind === 'retry') clock.after(step.delayMs, () => this.#attempt(done));
+    else clock.after(step.delayMs, () => this.#continueAfter(error, sentMs, done));
+  }
+}
+
+/** Repeats a call that changes nothing, on the same schedule. @throws KvError */
+export async function retryRead<T>(
+  context: LocalContext,
+  timeoutMs: number,
+  read: (remainingMs: number) => Promise<T>,
+): Promise<T> {
+  const { clock, isClosed } = context;
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  const schedule = new RetrySchedule(context, { timeoutMs, deadlineMs });
+  for (;;) {
+    try {
+      return await read(deadlineMs - clock.monotonicMs());
+    } catch (thrown) {
+      const error = expected(thrown);
+      schedule.record(error);
+      for (let mayRetry = false; !mayRetry;) {
+        const delay = isClosed() ? undefined : schedule.after(error, clock.monotonicMs());
+        if (delay === undefined) throw error;
+        await new Promise<void>((resolve) => clock.after(delay.delayMs, resolve));
+        mayRetry = delay.kind === 'retry';
       }
-      this.#restamps += 1;
-      this.#request = stamped(request, this.#context.issue());
-      this.#attempt();
-      return;
     }
-    if (error.outcome === 'unknown') {
-      this.#unknown = error;
-      // Nodes then store even a refusal, so that the earlier attempt cannot apply after it.
-      if (request.kind === 'transact') this.#request = { ...request, isRetry: true };
-    }
-    const progress = { retries: this.#retries++, deadlineMs: this.#deadlineMs };
-    const delayMs = retryDelayMs(this.#context, error, progress);
-    if (delayMs === undefined) this.#giveUp(error);
-    else this.#context.clock.after(delayMs, () => this.#attempt());
-  }
-
-  #mayRestamp(): boolean {
-    if (!this.#ownsVersion || this.#unknown !== undefined) return false;
-    return this.#restamps < LIMITS.restamps && this.#context.clock.monotonicMs() < this.#deadlineMs;
-  }
-
-  #giveUp(last: KvError): void {
-    const earlier = this.#unknown ?? this.#leftBehind;
-    if (earlier === undefined || last.outcome === 'unknown') {
-      this.#done(last);
-      return;
-    }
-    const message = `${earlier.message}; then ${last.message}`;
-    this.#done(new KvError('KV_WRITE_TIMEOUT', message, { outcome: 'unknown', cause: last }));
   }
 }

@@ -1,7 +1,8 @@
-import { asKvError, expected, KvError } from '../../core/errors.js';
+import { asKvError, KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
 import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
-import { RetryBudget } from '../../core/retry-budget.js';
+import { RetryBudget } from '../../core/retry/retry-budget.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import { authorize, authorizeNeed, type Need } from '../../core/security/authorize.js';
 import type { Caller } from '../../core/security/caller.js';
@@ -9,8 +10,9 @@ import { admittedCaller } from '../../core/security/requester.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
 import type { Login } from '../../env/login.js';
 import type { Random } from '../../env/random.js';
+import type { Readiness } from '../services.js';
 import { FirstNamespaces, type FirstNamespacesParts } from './first-namespaces.js';
-import { LocalOperation, retryDelayMs, type LocalContext } from './local-operation.js';
+import { LocalOperation, retryRead, type LocalContext } from './local-operation.js';
 
 /** Receives what the audit log and the metrics of the client port record. */
 export interface LoginObserver {
@@ -30,7 +32,7 @@ export interface NodeLoginsParts extends FirstNamespacesParts {
   readonly random: Random;
   /** A `KvNode` fits. */
   readonly node: FirstNamespacesParts['node'] &
-    LocalContext['node'] & { scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> };
+    Pick<Login, 'execute' | 'scan'> & { readonly readiness: Pick<Readiness, 'refusesClients'> };
   readonly observer?: LoginObserver | undefined;
 }
 
@@ -49,16 +51,20 @@ export class NodeLogins {
   constructor(parts: NodeLoginsParts) {
     const { clock, random, node } = parts;
     const versions = new VersionIssuer(random.bytes(8));
+    const namespaces = new FirstNamespaces(parts);
     const context: LocalContext = {
       clock,
       random,
-      node,
+      patience: 'patient',
+      modeOf: (name) => namespaces.modeOf(name),
+      execute: (request, ms, done) => node.execute(request, Math.min(ms, LIMITS.requestMs), done),
+      isClosed: () => node.readiness.refusesClients() !== undefined,
       budget: new RetryBudget(),
       issue: () => versions.issue(clock.wallMs()),
       observe: (version) => versions.observe(version),
     };
     const open = new Set<NodeLogin>();
-    this.#shared = { context, open, namespaces: new FirstNamespaces(parts), ...parts };
+    this.#shared = { context, open, namespaces, ...parts };
     node.metadata.subscribe(() => {
       for (const login of open) login.review();
     });
@@ -116,24 +122,15 @@ class NodeLogin implements Login {
             done(result);
           }
         : done;
-    new LocalOperation(context, request, observed).start(remainingMs);
+    new LocalOperation(context, request, remainingMs).start(observed);
   }
 
   async scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
-    const { clock, context, node, observer } = this.#shared;
+    const { context, node, observer } = this.#shared;
     const refusal = this.#refusalOf('Scan', 'read', request.namespace);
     if (refusal !== undefined) throw refusal;
     if (request.cursor === '') observer?.scanned(this.#caller, request.namespace);
-    const deadlineMs = clock.monotonicMs() + remainingMs;
-    for (let retries = 0; ; retries++) {
-      try {
-        return await node.scan(request, deadlineMs - clock.monotonicMs());
-      } catch (error) {
-        const delayMs = retryDelayMs(context, expected(error), { retries, deadlineMs });
-        if (delayMs === undefined) throw error;
-        await new Promise<void>((resolve) => clock.after(delayMs, resolve));
-      }
-    }
+    return await retryRead(context, remainingMs, (leftMs) => node.scan(request, leftMs));
   }
 
   refusal(action: 'read' | 'write', namespace: string): KvError | undefined {

@@ -1,8 +1,7 @@
-import { asKvError, expected, KvError } from '../../core/errors.js';
+import { asKvError, KvError } from '../../core/errors.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
-import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { LogIn, Login } from '../../env/login.js';
-import { loginBackoffMs, type RetryProgress } from '../../node/login/login-backoff.js';
+import { LocalOperation, retryRead, type LocalContext } from '../../node/login/local-operation.js';
 import type { Inbound } from '../../node/security/io/tls-inbound.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import type { Router } from '../router.js';
@@ -21,6 +20,7 @@ export function routerLogIn(security: RouterSecurity, router: Router, connection
 
 function loginOf(security: RouterSecurity, router: Router, caller: RouterCaller): Login {
   const ending = new AbortController();
+  const context = retryContext(router, caller);
   const byRights = caller.routed?.key ?? '';
   const byAddress = `${byRights} ${caller.address}`;
   return {
@@ -30,26 +30,12 @@ function loginOf(security: RouterSecurity, router: Router, caller: RouterCaller)
       return security.auditsData ? byAddress : byRights;
     },
     ended: ending.signal,
-    execute: (request, remainingMs, done) => {
-      const { clock } = router.dispatcher.context;
-      const deadlineMs = clock.monotonicMs() + remainingMs;
-      const attempt = (retries: number, leftMs: number): void => {
-        const ended: typeof done = (result) => {
-          const delayMs =
-            result instanceof KvError
-              ? retryDelayMs(router, result, { retries, deadlineMs })
-              : undefined;
-          if (delayMs === undefined) done(result);
-          else clock.after(delayMs, () => attempt(retries + 1, deadlineMs - clock.monotonicMs()));
-        };
-        const { refusal } = caller.rights();
-        if (refusal === undefined) router.execute(routedRequest(caller, request), leftMs, ended);
-        else done(refusal);
-      };
-      attempt(0, remainingMs);
-    },
+    execute: (request, remainingMs, done) =>
+      new LocalOperation(context, request, remainingMs).start(done),
     scan: (request, remainingMs) =>
-      scan(router, { ...request, caller: caller.routed }, remainingMs),
+      retryRead(context, remainingMs, (ms) =>
+        router.scan({ ...request, caller: caller.routed }, ms),
+      ),
     refusal: (action, namespace) => caller.refusalOf(action, namespace),
     modeOf: (namespace) => router.modeOf(namespace),
     openNamespace: (name, { create }) => openNamespace(router, name, create),
@@ -59,33 +45,18 @@ function loginOf(security: RouterSecurity, router: Router, caller: RouterCaller)
   };
 }
 
-async function scan(
-  router: Router,
-  request: ScanRequest,
-  remainingMs: number,
-): Promise<ScanResult> {
-  const { clock } = router.dispatcher.context;
-  const deadlineMs = clock.monotonicMs() + remainingMs;
-  for (let retries = 0; ; retries++) {
-    try {
-      return await router.scan(request, deadlineMs - clock.monotonicMs());
-    } catch (error) {
-      const delayMs = retryDelayMs(router, expected(error), { retries, deadlineMs });
-      if (delayMs === undefined) throw error;
-      await new Promise<void>((resolve) => clock.after(delayMs, resolve));
-    }
-  }
-}
-
-/**
- * Returns the pause before a retry of the errors that a router leaves to its caller, because a Redis
- * client does not retry them. The next attempt gets a new version, so nothing may have been applied.
- */
-function retryDelayMs(router: Router, error: KvError, progress: RetryProgress): number | undefined {
-  const { code, outcome } = error;
-  if (code !== 'KV_OVERLOADED' && code !== 'KV_RATE_LIMITED') return undefined;
-  if (outcome !== 'not_applied' || router.leaveRefusal() !== undefined) return undefined;
-  return loginBackoffMs(router.dispatcher.context, error, progress);
+/** A Redis client does not retry, so its login does what the library would do in front of a router. */
+function retryContext(router: Router, caller: RouterCaller): LocalContext {
+  return {
+    ...router.dispatcher.context,
+    patience: 'patient',
+    isClosed: () => (router.refusal() ?? router.leaveRefusal()) !== undefined,
+    execute: (request, remainingMs, done) => {
+      const { refusal } = caller.rights();
+      if (refusal === undefined) router.execute(routedRequest(caller, request), remainingMs, done);
+      else done(refusal);
+    },
+  };
 }
 
 async function openNamespace(

@@ -42,7 +42,7 @@ function failed(result: WriteResult | KvError): KvError {
   throw new Error('expected the write to fail');
 }
 
-describe('a superseded write', () => {
+describe('a superseded write, in a namespace of unknown mode,', () => {
   it('is restamped above the newer version and resent to the same node immediately', async () => {
     const { nodes, result } = await put((request, number) =>
       number === 0 ? supersededBy(ahead(request), 'unknown') : acknowledged(request),
@@ -183,7 +183,7 @@ function scripted(steps: readonly Step[]): Script {
   };
 }
 
-describe('for any sequence of responses, a write', () => {
+describe('for any sequence of responses, a write of unknown mode', () => {
   it('is restamped only when superseded, to a higher version, and never after an unknown outcome', async () => {
     let restamps = 0;
     let kept = 0;

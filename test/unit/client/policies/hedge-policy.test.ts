@@ -34,6 +34,7 @@ const PROMPT: Reply = { afterMs: 1 };
 
 type Call = (client: KvClient) => Promise<unknown>;
 const put: Call = (client) => client.put('k', 'v');
+const serialPut: Call = (client) => client.put('k', 'v', SERIAL);
 const putIfAbsent: Call = (client) => client.put('k', 'v', { ifAbsent: true, ...SERIAL });
 
 /** A client whose nodes succeed after 1 ms, unless `reply` says otherwise. */
@@ -200,7 +201,6 @@ describe('a hedged write', () => {
   it.each([
     ['hedge', [{ afterMs: 300 }, { afterMs: 1, result: FORBIDDEN }]],
     ['first attempt', [{ afterMs: 20, result: FORBIDDEN }, { afterMs: 300 }]],
-    ['superseded hedge', [{ afterMs: 300 }, { afterMs: 1, result: supersededBy(NEWER) }]],
   ])('waits for the other attempt after a failed %s, and succeeds with it', async (_, replies) => {
     const stage = await new HedgingClient().warm(put);
     const { result, asked } = await stage.run(put, ...replies);
@@ -215,17 +215,32 @@ describe('a hedged write', () => {
     expect((await stage.run(put, NEVER, refused)).result).toMatchObject({ outcome: 'unknown' });
   });
 
-  it('is restamped once both attempts are superseded', async () => {
+  it('in lww is restamped at once, and ignores a success of its old version', async () => {
     const stage = await new HedgingClient().warm(put);
+    const superseded = { afterMs: 1, result: supersededBy(NEWER) };
+    const { result, asked } = await stage.run(put, { afterMs: 20 }, superseded, { afterMs: 50 });
+    expect(asked).toHaveLength(3);
+    expect(result).toMatchObject({ version: { ms: NEWER.ms } });
+  });
+
+  it('has an unknown outcome if its restamp is refused beside a stalled attempt', async () => {
+    const stage = await new HedgingClient().warm(put);
+    const superseded = { afterMs: 1, result: supersededBy(NEWER) };
+    const { result } = await stage.run(put, NEVER, superseded, { afterMs: 1, result: FORBIDDEN });
+    expect(result).toMatchObject({ outcome: 'unknown' });
+  });
+
+  it('in serial mode is restamped once both attempts are superseded', async () => {
+    const stage = await new HedgingClient().warm(serialPut);
     const result = supersededBy(NEWER);
-    const ended = await stage.run(put, { afterMs: 300, result }, { afterMs: 1, result });
+    const ended = await stage.run(serialPut, { afterMs: 300, result }, { afterMs: 1, result });
     expect(ended.tookMs).toBe(301);
     expect(ended.result).toMatchObject({ version: { ms: NEWER.ms } });
   });
 
-  it('keeps its version if one attempt never replies', async () => {
-    const stage = await new HedgingClient().warm(put);
-    const { result, asked } = await stage.run(put, NEVER, {
+  it('in serial mode keeps its version if one attempt never replies', async () => {
+    const stage = await new HedgingClient().warm(serialPut);
+    const { result, asked } = await stage.run(serialPut, NEVER, {
       afterMs: 1,
       result: supersededBy(NEWER),
     });

@@ -1,4 +1,4 @@
-import { LIMITS } from './limits.js';
+import { LIMITS } from '../limits.js';
 
 const TOKENS_PER_SUCCESS = 0.1;
 

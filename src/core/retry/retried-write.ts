@@ -1,6 +1,6 @@
-import type { KvError } from './errors.js';
-import type { ClientRequest, WriteRequest } from './operations.js';
-import type { Version } from './version/version.js';
+import type { KvError } from '../errors.js';
+import type { ClientRequest, WriteRequest } from '../operations.js';
+import type { Version } from '../version/version.js';
 
 /** Refusals that a retry stores under its id, which rules out all earlier attempts. */
 const FINAL: ReadonlySet<string> = new Set([

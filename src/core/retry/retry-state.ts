@@ -1,0 +1,184 @@
+import { KvError } from '../errors.js';
+import { LIMITS } from '../limits.js';
+import { isWrite, type ClientRequest } from '../operations.js';
+import type { Stamp, Version } from '../version/version.js';
+import { isStoredRefusal, stamped } from './retried-write.js';
+import { RetrySchedule, type RetryDelay, type RetryRules } from './retry-schedule.js';
+
+export interface RestampRules extends RetryRules {
+  /** Returns undefined if the namespace's mode is not known. */
+  readonly modeOf: (namespace: string) => string | undefined;
+}
+
+/** The times at which a decision is made. */
+export interface RetryMoment {
+  /** Monotonic. */
+  readonly nowMs: number;
+  readonly wallMs: number;
+  /** How long the failed attempt took. */
+  readonly tookMs: number;
+  /** See `RetrySchedule.after`. */
+  readonly spacingMs?: number;
+}
+
+/** What follows a failed attempt. `restamp` asks for a version above `above`, sent at once. */
+export type RetryStep =
+  | RetryDelay
+  | { readonly kind: 'restamp'; readonly above: Stamp }
+  | { readonly kind: 'give-up'; readonly error: KvError };
+
+/** After so many restamps, a write is taken to be slower than a rival that keeps writing. */
+const PLAIN_RESTAMPS = 2;
+/** A head start never takes a version further ahead of the wall clock. */
+const HEAD_START_MAX_MS = 1_000;
+
+/**
+ * The rules for retrying and restamping one operation, for the library, routers and Redis listeners.
+ * It has no clock and sends nothing.
+ *
+ * - A retry keeps its version, so a late attempt loses to every later write.
+ * - Only the issuer of a version restamps it, because only the issuer knows that the call is open.
+ * - In `lww`, it does so even after an attempt without a reply. That attempt has a lower version
+ *   than the one that is acknowledged. In the other modes the version identifies the request, so a
+ *   new one could apply it twice.
+ * - An outcome is `not_applied` only if every attempt said so.
+ */
+export class RetryState {
+  readonly timeoutMs: number;
+  /** Monotonic. Set when the first attempt is about to be sent. */
+  deadlineMs = 0;
+  /** True for a write that came without a version. */
+  readonly ownsVersion: boolean;
+  readonly #rules: RestampRules;
+  #request: ClientRequest;
+  /** Created at the first failure. */
+  #schedule: RetrySchedule | undefined;
+  #restamps = 0;
+  /** An attempt that may still be running, or may have been acknowledged. */
+  #unknown: KvError | undefined;
+  /** A superseded attempt that some replica has stored or may still store. */
+  #leftBehind: KvError | undefined;
+  #unavailable: KvError | undefined;
+
+  constructor(rules: RestampRules, request: ClientRequest, timeoutMs: number) {
+    this.#rules = rules;
+    this.#request = request;
+    this.timeoutMs = timeoutMs;
+    this.ownsVersion = isWrite(request) && request.version === undefined;
+  }
+
+  /** The request for the next attempt. */
+  get request(): ClientRequest {
+    return this.#request;
+  }
+
+  /** Whether every failed attempt got a reply that gave up its version. */
+  get isAnswered(): boolean {
+    return this.#unknown === undefined;
+  }
+
+  /** Whether a failed attempt may have applied, or may still apply. */
+  get mayHaveApplied(): boolean {
+    return this.#unknown !== undefined || this.#leftBehind !== undefined;
+  }
+
+  /** Whether a coordinator has lacked replicas. */
+  get lacksReplicas(): boolean {
+    return this.#unavailable !== undefined;
+  }
+
+  get hasRoomForHedge(): boolean {
+    return this.#schedule?.hasRoomFor(2) ?? true;
+  }
+
+  stamp(version: Version): void {
+    if (isWrite(this.#request)) this.#request = stamped(this.#request, version);
+  }
+
+  /** Makes nodes store even a refusal, so that no other attempt can apply after it. */
+  markAsRetry(): void {
+    if (this.#request.kind === 'transact') this.#request = { ...this.#request, isRetry: true };
+  }
+
+  /** Records a failed attempt. */
+  record(error: KvError): void {
+    if (error.code === 'KV_SUPERSEDED' && error.supersededBy !== undefined) {
+      if (error.outcome !== 'not_applied') this.#leftBehind = error;
+      return;
+    }
+    (this.#schedule ??= new RetrySchedule(this.#rules, this)).record(error);
+    if (error.code === 'KV_UNAVAILABLE') this.#unavailable = error;
+    if (error.outcome !== 'unknown') return;
+    this.#unknown = error;
+    this.markAsRetry();
+  }
+
+  /** Whether the reply to `sent` rules out every attempt, even one that is still running. */
+  isFinal(sent: ClientRequest, error: KvError): boolean {
+    return isStoredRefusal(sent, error) && this.#leftBehind === undefined;
+  }
+
+  /** Whether the error calls for a restamp that need not know how the other attempts ended. */
+  restampsFreely({ supersededBy, replicas }: KvError): boolean {
+    if (supersededBy === undefined || !this.ownsVersion) return false;
+    if (this.#request.kind === 'transact') return false;
+    // Only in `lww` does a coordinator name both a newer version and the replicas that hold it.
+    if (replicas.some(({ state }) => state === 'superseded')) return true;
+    return this.#rules.modeOf(this.#request.namespace) === 'lww';
+  }
+
+  /** Decides what follows a recorded error. Pass the error of `give-up` through `verdict`. */
+  next(error: KvError, moment: RetryMoment): RetryStep {
+    // A router names the newer version in a timeout, if one of its own attempts got no reply.
+    const newer = isWrite(this.#request) ? error.supersededBy : undefined;
+    if (newer === undefined) {
+      const delay = this.#schedule?.after(error, moment.nowMs, moment.spacingMs);
+      return delay ?? { kind: 'give-up', error };
+    }
+    if (!this.ownsVersion && this.isAnswered)
+      return { kind: 'give-up', error: this.#leftBehind ?? error };
+    const why = this.#whyNoRestamp(error, moment.nowMs);
+    if (why !== undefined) return { kind: 'give-up', error: this.#superseded(error, why) };
+    const isSlow = this.#restamps++ >= PLAIN_RESTAMPS && this.restampsFreely(error);
+    return { kind: 'restamp', above: isSlow ? withHeadStart(newer, moment) : newer };
+  }
+
+  /** Returns the error for the caller. Its outcome is `unknown` if any attempt may have applied. */
+  verdict(error: KvError): KvError {
+    // The missing replicas say more than a last attempt at one of them.
+    const isAbsent = error.code === 'KV_UNREACHABLE' || error.code === 'KV_NOT_READY';
+    const last = (isAbsent ? this.#unavailable : undefined) ?? error;
+    const earlier = this.#unknown ?? this.#leftBehind;
+    if (earlier === undefined || last.outcome === 'unknown') return last;
+    return new KvError('KV_WRITE_TIMEOUT', `${earlier.message}; then ${last.message}`, {
+      outcome: 'unknown',
+      replicas: earlier.replicas,
+      hints: earlier.hints,
+      cause: last,
+    });
+  }
+
+  #whyNoRestamp(error: KvError, nowMs: number): string | undefined {
+    if (!this.isAnswered && !this.restampsFreely(error))
+      return 'an earlier attempt may have been acknowledged';
+    if (this.#restamps === LIMITS.restamps)
+      return `the limit of ${LIMITS.restamps} restamps was reached`;
+    return nowMs < this.deadlineMs ? undefined : 'the operation timed out';
+  }
+
+  #superseded(cause: KvError, why: string): KvError {
+    const { message, replicas, hints, supersededBy } = cause;
+    const outcome = this.mayHaveApplied ? 'unknown' : 'not_applied';
+    return new KvError(
+      this.mayHaveApplied ? 'KV_WRITE_TIMEOUT' : 'KV_SUPERSEDED',
+      `${message}; not retried with a newer version: ${why}`,
+      { outcome, replicas, hints, supersededBy, cause },
+    );
+  }
+}
+
+/** Allows for the versions that a rival will issue before the next attempt reaches the replicas. */
+function withHeadStart(newer: Stamp, { wallMs, tookMs }: RetryMoment): Stamp {
+  const ms = Math.ceil(Math.min(newer.ms + 2 * tookMs, wallMs + HEAD_START_MAX_MS));
+  return ms > newer.ms ? { ms, logical: 0 } : newer;
+}

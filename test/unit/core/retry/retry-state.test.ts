@@ -1,0 +1,91 @@
+import { describe, expect, it } from 'vitest';
+import { KvError } from '../../../../src/core/errors.js';
+import { RetryBudget } from '../../../../src/core/retry/retry-budget.js';
+import { RetryState, type RestampRules } from '../../../../src/core/retry/retry-state.js';
+import { SeededRandom } from '../../../../src/sim/seeded-random.js';
+
+const NEWER = { ms: 1_000, logical: 0, writerHi: 1, writerLo: 1 };
+const SILENCE = new KvError('KV_WRITE_TIMEOUT', 'no reply', { outcome: 'unknown' });
+const SUPERSEDED = new KvError('KV_SUPERSEDED', 'superseded', { supersededBy: NEWER });
+const BYTES = Uint8Array.of(1);
+const PUT = {
+  kind: 'put',
+  namespace: '',
+  key: BYTES,
+  value: BYTES,
+  level: '',
+  trace: false,
+} as const;
+
+/** Returns a function that fails an attempt, and lets the delay of the next one pass. */
+function failing(rules: Partial<RestampRules> = {}, timeoutMs = 5_000) {
+  const state = new RetryState(
+    {
+      patience: 'patient',
+      budget: new RetryBudget(),
+      random: new SeededRandom(1),
+      modeOf: () => 'lww',
+      ...rules,
+    },
+    { ttlMs: undefined, version: undefined, ...PUT },
+    timeoutMs,
+  );
+  state.deadlineMs = timeoutMs;
+  let nowMs = 0;
+  return (error: KvError, tookMs = 0) => {
+    state.record(error);
+    const step = state.next(error, { nowMs, wallMs: NEWER.ms, tookMs });
+    if ('delayMs' in step) nowMs += step.delayMs;
+    return { nowMs, ...step };
+  };
+}
+
+describe('after an attempt without a reply', () => {
+  it.each([
+    ['lww', 'restamp'],
+    ['serial', 'give-up'],
+    ['siblings', 'give-up'],
+    [undefined, 'give-up'],
+  ])('a superseded write in mode %s leads to %s', (mode, kind) => {
+    const fail = failing({ modeOf: () => mode });
+    fail(SILENCE);
+    expect(fail(SUPERSEDED).kind).toBe(kind);
+  });
+
+  it('a client without a ring learns the mode from the replicas', () => {
+    const fail = failing({ modeOf: () => undefined });
+    const replicas = [{ node: 'n1', state: 'superseded' }];
+    fail(SILENCE);
+    expect(fail(new KvError('KV_SUPERSEDED', '', { supersededBy: NEWER, replicas })).kind).toBe(
+      'restamp',
+    );
+  });
+});
+
+it('the third restamp gets a head start, of at most a second', () => {
+  const fail = failing();
+  const steps = [10, 10, 10, 4_000].map((tookMs) => fail(SUPERSEDED, tookMs));
+  expect(steps).toMatchObject([1_000, 1_000, 1_020, 2_000].map((ms) => ({ above: { ms } })));
+});
+
+it.each(['KV_UNAVAILABLE', 'KV_READ_TIMEOUT', 'KV_NOT_READY'] as const)(
+  'prompt replies of %s do not use up the attempts before the time',
+  (code) => {
+    const fail = failing();
+    const steps = Array.from({ length: 30 }, () => fail(new KvError(code, '')));
+    expect(steps.find(({ kind }) => kind === 'give-up')?.nowMs).toBeGreaterThan(3_900);
+  },
+);
+
+it('a lost connection does not use up the second opinion of a quick call', () => {
+  const fail = failing({ patience: 'quick' });
+  const unavailable = new KvError('KV_UNAVAILABLE', '');
+  const kinds = [SILENCE, unavailable, unavailable].map((error) => fail(error).kind);
+  expect(kinds).toEqual(['retry', 'retry', 'give-up']);
+});
+
+it('a rate limit is tested again long before the named time', () => {
+  const step = failing({}, 60_000)(new KvError('KV_RATE_LIMITED', '', { retryAfterMs: 30_000 }));
+  expect(step.kind).toBe('retry');
+  expect(step.nowMs).toBeLessThan(1_500);
+});
