@@ -118,8 +118,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # With ?data, a pod that is getting its data back holds up evictions and rollouts.
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: '/readyz?data', port: http }
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 2

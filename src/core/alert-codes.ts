@@ -17,7 +17,7 @@ export const ALERTS = {
     next: 'Check the nodes and the network to them, and restart what has stopped; they catch up automatically.',
   },
   KV_NODE_SUSPECT: {
-    means: 'A node has been silent for longer than usual.',
+    means: 'A node has been silent for longer than usual, or a peer still counts it as down.',
     next: 'Wait a moment; if the alert persists, check the node and its network.',
   },
   KV_LINK_BROKEN: {

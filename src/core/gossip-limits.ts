@@ -45,6 +45,8 @@ export const GOSSIP_LIMITS = {
   /** Concurrent probe rounds, and concurrent indirect probes on behalf of peers. */
   probeRounds: 64,
   probesForOthers: 64,
+  /** How long a starting node keeps asking its peers to use it. */
+  announceStartMs: 3_000,
   /** Peers that a stopping node notifies directly. The rest find out through gossip. */
   stoppingFanout: 64,
   /**

@@ -35,7 +35,6 @@ export interface TlsOwner {
 
 /** A link that can be prepared before it takes over, and drained afterwards. */
 export interface ReplaceableLink extends PeerLink {
-  /** Dials without waiting for a request. */
   connect(): void;
   /** Whether any request awaits its reply. */
   isBusy(): boolean;

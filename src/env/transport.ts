@@ -57,6 +57,8 @@ export interface LinkFailure {
  */
 export interface PeerLink {
   readonly address: PeerAddress;
+  /** Dials without waiting for a request. */
+  connect?(): void;
   /** State of the data connection. */
   state(): LinkState;
   /** Undefined unless requests over the link fail. It sends nothing to find out. */

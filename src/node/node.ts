@@ -7,8 +7,10 @@ import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
 import type { Timer } from '../env/clock.js';
 import { within } from '../env/within.js';
+import { namesText } from '../stdx/wording.js';
 import type { AdminForwarder } from './admin/admin-forwarder.js';
 import type { AdminService } from './admin/admin-service.js';
+import { awaitedData } from './admin/awaited-data.js';
 import type { EventLog } from './admin/event-log.js';
 import type { NodeReadiness } from './admin/node-readiness.js';
 import type { BackupService } from './backup/backup-service.js';
@@ -120,7 +122,7 @@ export class KvNode {
   }
 
   /**
-   * Opens the data directory and enters the cluster. Resolves when the node is serving.
+   * Opens the data directory and enters the cluster. Resolves when its peers use the node.
    * @throws KvError if opening the directory, opening the store or joining fails
    */
   static async start(options: NodeOptions): Promise<KvNode> {
@@ -132,6 +134,7 @@ export class KvNode {
       node = new KvNode(options, opened);
       await node.#introduce();
       await node.#enter();
+      await node.#announce();
       return node;
     } catch (error) {
       if (node === undefined) await opened.close();
@@ -189,6 +192,14 @@ export class KvNode {
   /** Returns this node's progress on the running plan. */
   plan(): ReturnType<NodeServices['topology']['report']> {
     return this.#services.topology.report();
+  }
+
+  /** Says why the node cannot yet stand in for another replica, if it cannot. */
+  awaitedData(): string | undefined {
+    const { metadata, membership, repair } = this.#services;
+    const view = metadata.current();
+    const { recovery } = repair.cycle.report();
+    return view && awaitedData(view.metadata, { name: this.name, recovery }, membership);
   }
 
   /** Reads and changes the cluster metadata. */
@@ -332,6 +343,19 @@ export class KvNode {
     metadata.resume();
     if (directory.starts.abstains())
       this.#abstaining = this.#regainVote().catch((error: unknown) => this.#end(asKvError(error)));
+  }
+
+  /** The operator may stop the next node as soon as this one is ready. */
+  async #announce(): Promise<void> {
+    this.readiness.setAnnouncing(true);
+    const failed = await this.#services.membership.announceStart(this.#stopping.signal);
+    this.readiness.setAnnouncing(false);
+    const failure = this.readiness.failure();
+    if (this.#ended && failure !== undefined) throw failure;
+    if (failed.length > 0)
+      this.#options.env.log.warn(
+        `serving without a working link to and from ${namesText(failed)}: check the status before you stop another node`,
+      );
   }
 
   async #regainVote(): Promise<void> {

@@ -45,6 +45,8 @@ export function connectionError(
     return new KvError('KV_UNREACHABLE', `${address}: ${reasonIn(details)}`);
   if (code === codes.DEADLINE_EXCEEDED || code === codes.CANCELLED)
     return new KvError('KV_UNREACHABLE', `${address}: no response`);
+  if (code === codes.OK)
+    return new KvError('KV_UNREACHABLE', `${address}: the server closed the stream`);
   return new KvError('KV_UNREACHABLE', `${address}: ${codes[code]}: ${details}`);
 }
 

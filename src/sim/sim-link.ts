@@ -86,6 +86,10 @@ export class SimLink implements PeerLink, Connection {
     });
   }
 
+  connect(): void {
+    if (this.#state === 'idle') this.#dial();
+  }
+
   state(): LinkState {
     return this.#state;
   }
@@ -272,7 +276,7 @@ export class SimLink implements PeerLink, Connection {
       return;
     }
     this.#exchanges.begin(this.#server, { remainingMs, settle, send });
-    if (this.#state === 'idle') this.#dial();
+    this.connect();
   }
 
   #dial(): void {

@@ -85,7 +85,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   readonly #env: SystemEnv;
   readonly #connection: ClientChannel;
   #session: SessionStream;
-  /** Sessions that a router has asked to leave, and that may still await replies. */
+  /** Sessions that the server has asked to leave, and that may still await replies. */
   #leaving: readonly SessionStream[] = [];
   readonly #tokens: KnownTokens;
 

@@ -143,7 +143,7 @@ export class SessionStream {
   readonly #onLeave: (() => void) | undefined;
   #chunks = new ChunkAssembly();
   #routerDc: string | undefined;
-  /** Set once a router has sent `leave`. The session closes after its last reply. */
+  /** Set once the server has sent `leave`. The session closes after its last reply. */
   #isLeaving = false;
 
   constructor(
@@ -156,7 +156,7 @@ export class SessionStream {
     }: {
       readonly admits?: AdmitsCluster | undefined;
       readonly group?: SessionGroup | undefined;
-      /** Called when a router sends `leave`. Further operations must use another session. */
+      /** Called when the server sends `leave`. Further operations must use another session. */
       readonly onLeave?: (() => void) | undefined;
     } = {},
   ) {

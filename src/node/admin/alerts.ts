@@ -21,6 +21,7 @@ import type { PeerAddress } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { Steps } from '../../stdx/steps.js';
+import { namesText } from '../../stdx/wording.js';
 import { backupAlerts } from '../backup/schedule-status.js';
 import { hotKeyAlerts } from '../hot/hot-key-alerts.js';
 import type { OtherNode } from '../identity/other-clusters.js';
@@ -43,12 +44,14 @@ export function* alertsOf(
     ...maintenanceAlerts(node),
     ...reportAlerts(context, node),
   ]);
-  const first = [...unreached, ...ofNodes.flat(), ...hintAlerts(reportsOf(context), nodes)];
+  const reports = reportsOf(context);
+  const disputed = unreached.length > 0 ? [] : disputedAlerts(reports, nodes);
+  const first = [...unreached, ...disputed, ...ofNodes.flat(), ...hintAlerts(reports, nodes)];
   if (nodes.length > VIEW_LIMITS.rowsAtOnce) yield;
   const alerts = [
     ...first,
     ...clusterAlerts(context, nodes),
-    ...hotKeyAlerts(reportsOf(context)),
+    ...hotKeyAlerts(reports),
     ...backupAlerts(context.view.metadata, context.atMs),
     ...restoreAlerts(context.view.metadata),
     ...recoveredUserAlerts(context),
@@ -59,6 +62,20 @@ export function* alertsOf(
     ...alerts.filter((one) => one.severity === 'bad'),
     ...alerts.filter((one) => one.severity === 'warn'),
   ];
+}
+
+/** The cluster is not healthy while a peer still avoids a node that is up in this node's view. */
+function disputedAlerts(reports: readonly NodeReport[], nodes: readonly NodeView[]): AlertView[] {
+  const owners = nodes.filter(({ state }) => state === 'up');
+  const names = new Map(owners.map(({ nodeId, name }) => [nodeId, name]));
+  for (const { name, notUp, sightings } of reports) {
+    const seen = notUp ?? sightings.map(({ nodeId, liveness }) => [nodeId, liveness] as const);
+    const down = [...seen].flatMap(([id, state]) => (state === 'down' && names.get(id)) || []);
+    if (down.length === 0) continue;
+    const message = `${name} still counts ${namesText(down)} as down`;
+    return [alert('warn', 'KV_NODE_SUSPECT', { node: down[0], message, hints: ['kv gossip'] })];
+  }
+  return [];
 }
 
 /** Alerts on what a node reports, or on its failure to report. */

@@ -17,6 +17,7 @@ export class NodeReadiness implements Readiness {
   readonly #events: EventSink;
   readonly #listeners = new Set<() => void>();
   #state: State = { kind: 'starting', waitsFor: undefined };
+  #isAnnouncing = false;
   #drained = false;
   #maintained = false;
   #stall: string | undefined;
@@ -53,6 +54,17 @@ export class NodeReadiness implements Readiness {
       return new KvError('KV_NOT_READY', startingMessage(state.waitsFor));
     if (state.kind !== 'failed' || state.hasVote) return undefined;
     return new KvError('KV_NOT_READY', state.error.message, { cause: state.error });
+  }
+
+  /** Like `notReady`, and also while the node serves its peers and waits for them to use it. */
+  notInUse(): KvError | undefined {
+    const notReady = this.notReady();
+    if (notReady !== undefined || !this.#isAnnouncing) return notReady;
+    return new KvError('KV_NOT_READY', startingMessage('its peers to use it'));
+  }
+
+  setAnnouncing(isAnnouncing: boolean): void {
+    this.#isAnnouncing = isAnnouncing;
   }
 
   refusesClients(): KvError | undefined {

@@ -21,7 +21,7 @@ export interface ReportParts {
   readonly facts: ProcessFacts;
   readonly metadata: MetadataService & { readonly claims: NameClaims };
   readonly liveness: LivenessService;
-  readonly readiness: Pick<NodeReadiness, 'notReady' | 'isDrained' | 'isStalled'>;
+  readonly readiness: Pick<NodeReadiness, 'notInUse' | 'isDrained' | 'isStalled'>;
   readonly store: Pick<
     Store,
     'recordBytes' | 'diskBytes' | 'sequence' | 'keysWithSiblings' | 'counts'
@@ -66,7 +66,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
   const { clock, facts, metadata, liveness, readiness, store } = parts;
   return (listed) => {
     const view = metadata.current();
-    const notReady = readiness.notReady();
+    const notReady = readiness.notInUse();
     const hasSiblings = view?.metadata.namespaces.some(({ mode }) => mode === 'siblings') === true;
     const plan = parts.plan();
     return {

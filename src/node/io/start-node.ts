@@ -41,6 +41,7 @@ import { metricsGuard } from './http/metrics-access.js';
 import { LevelDisk } from './level/level-disk.js';
 import { PrometheusMetrics } from './metrics/prometheus-metrics.js';
 import { PeerFinder } from './peer-finder.js';
+import { notifySystemd } from './process/notify-systemd.js';
 import type { PinoLogger } from './process/pino-logger.js';
 import { NodeProcessFacts } from './process/process-facts.js';
 import { reportDroppedLines } from './process/process-log.js';
@@ -221,6 +222,7 @@ function serve(parts: {
   });
   if (ready.redis !== undefined) log.info(`serving Redis clients on ${ready.redis}`);
   if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
+  whenReplica(node, () => notifySystemd(log));
   const draining = new AbortController();
   keepMetadataPrivate(node.metadata, config.dataDir, log);
   serveRecoveries({ dataDir: config.dataDir, users: node.admin.users, log }, draining.signal);
@@ -257,6 +259,17 @@ function serve(parts: {
       log.info('drained and stopped');
     },
   };
+}
+
+/** Calls `then` once, when the node serves its peers. A node in maintenance does. */
+function whenReplica({ readiness }: KvNode, then: () => void): void {
+  const check = (): void => {
+    if (readiness.notReady() !== undefined) return;
+    unsubscribe();
+    then();
+  };
+  const unsubscribe = readiness.subscribe(check);
+  check();
 }
 
 /** Waits for `work`, however long a working disk needs. If the disk stalls, returns why. */
@@ -388,6 +401,7 @@ function httpFacade(
       return { contentType: metrics.registry.contentType, body: await metrics.registry.metrics() };
     },
     refuseMetrics: metricsGuard(metricsAccess, tls, () => node()?.metadata.current()?.metadata),
+    awaitedData: () => node()?.awaitedData(),
     notReady: () => {
       const running = node();
       return running === undefined

@@ -145,6 +145,14 @@ export class FailureDetector {
     return replied ?? this.#applyEvidence(nodeId, { kind: 'heartbeat' }, nowMs);
   }
 
+  /** Marks a node up without waiting for heartbeats. */
+  started(nodeId: NodeId, nowMs: number): Transition | undefined {
+    const watched = this.#watched.get(nodeId);
+    if (watched === undefined) return undefined;
+    watched.lastHeardMs = nowMs;
+    return this.#applyEvidence(nodeId, { kind: 'started' }, nowMs);
+  }
+
   /** Records a successful probe. */
   probeSucceeded(nodeId: NodeId, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(nodeId);

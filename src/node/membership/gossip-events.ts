@@ -33,6 +33,7 @@ export interface GossipEventsOptions {
   readonly watch: LivenessWatch;
   readonly onEpochSeen: (epoch: number, nodeId: NodeId) => void;
   readonly onPeerSeen: (seen: PeerSeen) => void;
+  readonly onRestart: (nodeId: NodeId) => void;
 }
 
 /** Translates gossip changes into liveness, address, epoch and identity updates. */
@@ -84,6 +85,7 @@ export class GossipEvents {
       watch.left(nodeId, 'stops');
       return;
     }
+    if (before !== undefined && after.boot > before.boot) this.#options.onRestart(nodeId);
     // The first relayed heartbeat may be the last one that the node ever sent, so it only sets a
     // baseline.
     const direct = from === nodeId;

@@ -60,10 +60,10 @@ export class Gossiper {
 
   /** Advances the local heartbeat and starts an exchange with each peer selected for this round. */
   runRound(): void {
-    const { table, metrics, candidates, draw, buggify } = this.#options;
+    const { metrics, candidates, draw, buggify } = this.#options;
     this.#round += 1;
     metrics.rounds.inc();
-    table.setSelf(beat(table.self()), this.#round);
+    this.beat();
     if (buggify('gossip.skipped-round')) return;
     const { live, down, seeds } = candidates();
     const free = (id: NodeId): boolean => !this.#exchangingWith.has(id);
@@ -101,20 +101,31 @@ export class Gossiper {
    * gossip.
    */
   async sendOwnState(peers: readonly NodeId[], remainingMs: number): Promise<void> {
-    const { table, metrics, linkTo, log, draw } = this.#options;
+    const chosen = sample(peers, GOSSIP_LIMITS.stoppingFanout, this.#options.draw);
+    await Promise.all(chosen.map((peer) => this.sendOwnStateTo(peer, remainingMs)));
+  }
+
+  /** Returns whether the peer replied. */
+  async sendOwnStateTo(peer: NodeId, remainingMs: number): Promise<boolean> {
+    const { table, metrics, linkTo, log } = this.#options;
     const deltas = [table.self()];
-    const sendTo = async (peer: NodeId): Promise<void> => {
-      const link = linkTo(peer);
-      if (link === undefined) return;
-      metrics.sentBytes.inc(gossipBytes([], deltas));
-      try {
-        await link.control({ kind: 'gossip-deltas', deltas }, remainingMs);
-      } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        log.debug('could not push the local state to a peer', { peer, code: error.code });
-      }
-    };
-    await Promise.all(sample(peers, GOSSIP_LIMITS.stoppingFanout, draw).map(sendTo));
+    const link = linkTo(peer);
+    if (link === undefined) return false;
+    metrics.sentBytes.inc(gossipBytes([], deltas));
+    try {
+      await link.control({ kind: 'gossip-deltas', deltas }, remainingMs);
+      return true;
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      log.debug('could not push the local state to a peer', { peer, code: error.code });
+      return false;
+    }
+  }
+
+  /** Advances the local heartbeat. */
+  beat(): void {
+    const { table } = this.#options;
+    table.setSelf(beat(table.self()), this.#round);
   }
 
   /** Ignores all later replies. */

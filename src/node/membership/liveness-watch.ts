@@ -82,6 +82,11 @@ export class LivenessWatch {
     this.#publish(this.#detector.heartbeat(nodeId, direct, this.#observedNow()));
   }
 
+  /** Marks a node up without waiting for heartbeats. */
+  started(nodeId: NodeId): void {
+    this.#publish(this.#detector.started(nodeId, this.#observedNow()));
+  }
+
   /** Records that the node announced its shutdown or was removed. */
   left(nodeId: NodeId, how: Leaving): void {
     this.#publish(this.#detector.left(nodeId, how, this.#observedNow()));

@@ -35,6 +35,7 @@ import { PeerLinks } from './peer-links.js';
 import { PeerSearch } from './peer-search.js';
 import type { Candidates, Draw } from './peer-selection.js';
 import { Prober } from './prober.js';
+import { announceStart } from './start-announcement.js';
 
 /** Rounds between checks for expired tombstones. */
 const TOMBSTONE_ROUNDS = 60;
@@ -123,7 +124,8 @@ export class Membership implements LivenessService, PeerDirectory {
       identityRefusalOf: options.identityRefusalOf,
     });
     const shared = { self, memberList: this.#memberList, watch: this.#watch };
-    this.#gossipEvents = new GossipEvents({ ...shared, onEpochSeen, onPeerSeen });
+    const onRestart = (nodeId: NodeId): void => this.#useAtOnce(nodeId);
+    this.#gossipEvents = new GossipEvents({ ...shared, onEpochSeen, onPeerSeen, onRestart });
     this.#gossiper = new Gossiper({
       clock,
       buggify,
@@ -178,6 +180,15 @@ export class Membership implements LivenessService, PeerDirectory {
     this.#table.setSelf(stateFact(this.#table.self(), name, value), this.#gossiper.round());
   }
 
+  /** Waits a bounded time until the live peers use this node. Returns the names of those that do not. */
+  async announceStart(signal: AbortSignal): Promise<readonly string[]> {
+    const { env, self } = this.#options;
+    const onReply = (peer: NodeId): void => this.#useAtOnce(peer);
+    const own = { ownId: self.nodeId, peers: this, gossiper: this.#gossiper, prober: this.#prober };
+    const parts = { clock: env.clock, signal, onReply, ...own };
+    return (await announceStart(parts, this.#memberList.others())).map((id) => this.nameOf(id));
+  }
+
   /** Announces shutdown directly to live peers, so they mark this node down immediately. */
   async announceStopping(remainingMs: number): Promise<void> {
     this.setFact(FACT.status, STOPPING);
@@ -219,6 +230,8 @@ export class Membership implements LivenessService, PeerDirectory {
           ahead: this.#options.lead?.ahead(),
         };
       case 'probe-for': {
+        // Only a node that announces its start asks for a probe of itself.
+        if (request.nodeId === from.nodeId) this.#useAtOnce(from.nodeId);
         const timeoutMs = Math.min(request.timeoutMs, remainingMs);
         return { kind: 'probed', alive: await this.#prober.probeFor(request.nodeId, timeoutMs) };
       }
@@ -328,6 +341,15 @@ export class Membership implements LivenessService, PeerDirectory {
       others: () => this.#memberList.others(),
       boundMs,
     });
+  }
+
+  /** After a start of either node, a peer waits neither for heartbeats nor for a link's backoff. */
+  #useAtOnce(nodeId: NodeId): void {
+    const state = this.#table.get(nodeId);
+    if (this.#stopped || !this.#memberList.isOther(nodeId)) return;
+    if (state !== undefined && factOf(state, FACT.status) === STOPPING) return;
+    this.#links.renew(nodeId, state?.boot ?? 0);
+    this.#watch.started(nodeId);
   }
 
   #statesFailure(nodeId: NodeId, fact: string): boolean {

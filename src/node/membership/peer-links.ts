@@ -39,6 +39,18 @@ export class PeerLinks {
     this.#entries.set(nodeId, { address: { host, port, nodeId }, link: undefined, isUsed: false });
   }
 
+  /** Replaces a link that waits in a backoff, or that still leads to a process before `boot`. */
+  renew(nodeId: NodeId, boot: number): void {
+    const entry = this.#entries.get(nodeId);
+    const old = entry?.link;
+    if (entry === undefined || old === undefined) return;
+    if (old.failure() === undefined && (old.remote()?.boot ?? boot) >= boot) return;
+    entry.link = this.#transport.link(entry.address);
+    // Reads avoid a link that is not connected, so they would never dial it.
+    if (old.state() !== 'idle') entry.link.connect?.();
+    old.close();
+  }
+
   /** Closes the link to each of these nodes, unless it was used since the last call. */
   closeUnused(nodeIds: readonly NodeId[]): void {
     for (const nodeId of nodeIds) {

@@ -41,7 +41,7 @@ export class Prober {
     if (await this.probeDirectly(nodeId, GOSSIP_LIMITS.probeMs)) return { alive: true };
     const others = this.#options.helpers().filter((id) => id !== nodeId);
     const chosen = sample(others, GOSSIP_LIMITS.indirectProbes, this.#options.draw);
-    const replies = await Promise.all(chosen.map((helper) => this.#probeThrough(helper, nodeId)));
+    const replies = await Promise.all(chosen.map((helper) => this.probeThrough(helper, nodeId)));
     return replies.includes(true) ? { alive: true } : { alive: false, indirect: chosen.length };
   }
 
@@ -79,7 +79,8 @@ export class Prober {
     }
   }
 
-  async #probeThrough(helper: NodeId, nodeId: NodeId): Promise<boolean> {
+  /** Returns whether `helper` reaches the node. */
+  async probeThrough(helper: NodeId, nodeId: NodeId): Promise<boolean> {
     const link = this.#options.linkTo(helper);
     if (link === undefined) return false;
     const request = { kind: 'probe-for', nodeId, timeoutMs: GOSSIP_LIMITS.probeMs } as const;

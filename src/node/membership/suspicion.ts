@@ -48,6 +48,8 @@ export type Evidence =
   | { readonly kind: 'probing'; readonly silentMs: number }
   /** The peer replied to a probe or contacted this node directly. */
   | { readonly kind: 'answered' }
+  /** The peer has started again, so nothing that its earlier process did counts against it. */
+  | { readonly kind: 'started' }
   /** The probe round that started at `startedMs` got no reply. */
   | {
       readonly kind: 'unanswered';
@@ -129,6 +131,8 @@ export function evaluate(suspicion: Suspicion, evidence: Evidence, nowMs: number
       return onHeartbeat(suspicion, nowMs);
     case 'answered':
       return suspicion.kind === 'down' ? unchanged(suspicion) : toUp(suspicion, nowMs);
+    case 'started':
+      return toUp(suspicion, nowMs);
     case 'silence':
       return onSilence(suspicion, evidence, nowMs);
     case 'probing':

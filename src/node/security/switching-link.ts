@@ -58,6 +58,10 @@ export class SwitchingLink implements PeerLink {
     this.#current = this.#dial();
   }
 
+  connect(): void {
+    this.#current.link.connect();
+  }
+
   state(): LinkState {
     return this.#current.link.state();
   }

@@ -10,6 +10,7 @@ import { listenHttp, type HttpListener } from '../../node/io/http/http-server.js
 import { PrometheusMetrics } from '../../node/io/metrics/prometheus-metrics.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../node/io/process/daemon.js';
 import { tuneHeap } from '../../node/io/process/heap.js';
+import { notifySystemd } from '../../node/io/process/notify-systemd.js';
 import type { PinoLogger } from '../../node/io/process/pino-logger.js';
 import { processLog } from '../../node/io/process/process-log.js';
 import { clearReadyFile, writeReadyFile } from '../../node/io/ready-file.js';
@@ -144,13 +145,14 @@ class Primary {
     return statuses.find(({ unready }) => unready !== undefined)?.unready;
   }
 
-  /** Writes the ready file when the router is ready for the first time. */
+  /** Writes the ready file and tells systemd when the router is ready for the first time. */
   #announce(): void {
     const { readyFile } = this.#config;
     if (this.#phase !== 'listening' || this.#unready() !== undefined) return;
     this.#phase = 'announced';
     try {
       if (readyFile !== undefined) writeReadyFile(readyFile, this.#facts());
+      notifySystemd(this.#log);
     } catch (error) {
       this.failed.resolve(asKvError(error));
     }

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ClientRequest } from '../../../src/core/operations.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
 import { nextTurn } from '../../../src/host/turn.js';
+import { connectionError } from '../../../src/rpc/connection-error.js';
 import { writeClientOp } from '../../../src/rpc/wire/client-frame.js';
 import { ProtoWriter } from '../../../src/rpc/wire/proto-writer.js';
 import { decodeServerFrame } from '../../../src/rpc/wire/server-frame.js';
@@ -62,6 +63,20 @@ describe('draining a node with a slow client', () => {
     await drained;
     expect(await stream.ended).toMatchObject({ code: 0 });
     expect(responses()).toBe(OPERATIONS);
+  });
+
+  it('asks the client to leave, and answers an operation that crosses that frame', async () => {
+    stream.call.resume();
+    await expect.poll(responses).toBe(OPERATIONS);
+    const drained = port.server.drain(60_000);
+    const writer = new ProtoWriter(1024);
+    writeClientOp(writer, { id: OPERATIONS + 1, request: GET, remainingMs: 60_000 });
+    stream.send(writer.finish());
+    await drained;
+    const status = await stream.ended;
+    expect(responses()).toBe(OPERATIONS + 1);
+    expect(stream.received.some((frame) => decodeServerFrame(frame).leave === true)).toBe(true);
+    expect(connectionError({ host: 'n1', port: 1 }, status).message).not.toContain('OK');
   });
 
   it('still delivers the responses in transit when it times out', async () => {

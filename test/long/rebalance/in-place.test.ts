@@ -51,6 +51,22 @@ describe('a node that lost its volume and keeps its name', () => {
     expect(await nextSteps(cluster)).toBe('');
   });
 
+  it('holds the disruption budget until it has its data, unless another member is down', async () => {
+    const cluster = await ChangingCluster.of(3);
+    const awaited = (name: string): string | undefined => cluster.at(name).node.awaitedData();
+    await wipe(cluster, 'n2');
+    await stage(cluster, 'n2');
+    expect(awaited('n2')).toContain('replaced in place');
+    expect(awaited('n1')).toBeUndefined();
+    await cluster.run(cluster.drain('n1'));
+    expect(awaited('n2')).toBeUndefined();
+    await cluster.start('n1');
+    await cluster.scheduler.advance(25_000);
+    await cluster.change('n3', inPlace('n2'), { commit: true });
+    await cluster.planEnds();
+    expect(awaited('n2')).toBeUndefined();
+  });
+
   it('is replaced before the first write', async () => {
     const cluster = new ChangingCluster(new Scheduler(eachTurn), 1);
     await cluster.boot(3);

@@ -22,6 +22,8 @@ import type { Watches } from './watch-serving.js';
 
 /** Polling interval while draining. */
 const DRAIN_STEP_MS = 10;
+/** How long a session stays open after `leave`, for the operations that are on their way. */
+const LEAVE_GRACE_MS = 1_000;
 
 /** Dependencies of the client server. */
 export interface ClientServerEnv extends ListenerEnv {
@@ -106,14 +108,18 @@ export class GrpcClientServer {
   }
 
   /**
-   * Stops accepting connections. Resolves once all session operations have finished and their
-   * replies are sent, or after `graceMs`.
+   * Stops accepting connections, and asks the clients to move. Resolves once all session operations
+   * have finished and their replies are sent, or after `graceMs`.
    */
   async drain(graceMs: number): Promise<void> {
     this.#listener.stopAccepting();
     this.#watches.end();
-    const endMs = this.#clock.monotonicMs() + graceMs;
-    while (this.#sessions.isBusy() && this.#clock.monotonicMs() < endMs) {
+    this.#sessions.leave();
+    const startMs = this.#clock.monotonicMs();
+    // A client that knows `leave` closes its session after the last reply.
+    while (this.#sessions.size > 0) {
+      const tookMs = this.#clock.monotonicMs() - startMs;
+      if (tookMs >= graceMs || (tookMs >= LEAVE_GRACE_MS && !this.#sessions.isBusy())) break;
       await new Promise<void>((resolve) => {
         this.#clock.after(DRAIN_STEP_MS, resolve);
       });

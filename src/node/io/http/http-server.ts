@@ -11,6 +11,8 @@ export interface HttpFacade {
   metrics(): Promise<{ readonly contentType: string; readonly body: string }>;
   /** Returns a one-line reason why the node is not ready, or undefined if it is. */
   notReady(): string | undefined;
+  /** A further reason, for `/readyz?data`. */
+  awaitedData?(): string | undefined;
   /** Returns why a connection may not read the metrics, or undefined if it may. */
   refuseMetrics(inbound: Inbound): string | undefined;
 }
@@ -123,7 +125,8 @@ async function respond(
       reply(response, 200, 'alive\n');
       return;
     case '/readyz': {
-      const reason = facade.notReady();
+      const needsData = new URLSearchParams(request.url?.split('?')[1]).has('data');
+      const reason = facade.notReady() ?? (needsData ? facade.awaitedData?.() : undefined);
       reply(response, reason === undefined ? 200 : 503, `${reason ?? 'ready'}\n`);
       return;
     }

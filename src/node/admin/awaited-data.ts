@@ -1,0 +1,24 @@
+import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { RecoveryReport } from '../../core/repair/repair-views.js';
+import type { LivenessService } from '../services.js';
+
+/**
+ * Says why the node cannot yet stand in for another replica, for a disruption budget. While another
+ * member is down, the data may never arrive and that member holds the budget, so this returns
+ * undefined: the nodes that are left must stay in their load balancer.
+ */
+export function awaitedData(
+  { members }: ClusterMetadata,
+  own: { readonly name: string; readonly recovery: RecoveryReport | undefined },
+  liveness: Pick<LivenessService, 'stateOf'>,
+): string | undefined {
+  const { name, recovery } = own;
+  const present = members.filter(({ state }) => state !== 'removed');
+  const isDown = (nodeId: NodeId): boolean => liveness.stateOf(nodeId) === 'down';
+  if (present.some((one) => one.formerName === undefined && isDown(one.nodeId))) return undefined;
+  if (present.some(({ formerName }) => formerName === name))
+    return 'the node is being replaced in place and does not have its data yet';
+  // A power cut can make every node drop a frame, which affects only a few keys.
+  if (recovery === undefined || recovery.droppedFrame === true) return undefined;
+  return `the node is recovering lost data: ${recovery.back} of ${recovery.ranges} ranges are back`;
+}

@@ -1,0 +1,64 @@
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
+import type { LivenessService, PeerDirectory } from '../services.js';
+import type { Gossiper } from './gossiper.js';
+import type { Prober } from './prober.js';
+
+export interface AnnouncementParts {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  readonly ownId: NodeId;
+  readonly peers: Pick<LivenessService, 'stateOf'> & Pick<PeerDirectory, 'linkTo'>;
+  readonly gossiper: Pick<Gossiper, 'beat' | 'sendOwnStateTo'>;
+  readonly prober: Pick<Prober, 'probeThrough'>;
+  readonly onReply: (peer: NodeId) => void;
+}
+
+/** The wait for a peer that has shown no sign of life. */
+const REPLY_MS = 1_000;
+const RETRY_MS = 100;
+/** The longest backoff of a link, and the time to dial. */
+const REDIAL_MS = 1_200;
+
+/**
+ * Pushes this node's state to its peers, and has each probe it back, which proves that the peer
+ * knows the node and can dial it. Returns the live peers that failed to. Those whose turn does not
+ * come in time have heard the gossip of all the others by then.
+ */
+export async function announceStart(
+  parts: AnnouncementParts,
+  members: ReadonlySet<NodeId>,
+): Promise<readonly NodeId[]> {
+  const { clock, signal, ownId, peers, gossiper, prober } = parts;
+  const startMs = clock.monotonicMs();
+  const tookMs = (): number => clock.monotonicMs() - startMs;
+  const failed = new Set<NodeId>();
+  const isSettled = async (peer: NodeId): Promise<boolean> => {
+    if (peers.stateOf(peer) === 'down') return true;
+    const hasReplied = await gossiper.sendOwnStateTo(peer, REPLY_MS);
+    const hello = peers.linkTo(peer)?.remote();
+    if (!hasReplied || hello?.nodeId !== peer) return peers.stateOf(peer) !== 'up';
+    parts.onReply(peer);
+    if (hello.lineage === undefined) {
+      // Release 0.3.0 waits out the backoff of each stream, and counts heartbeats after a restart too.
+      await pause(clock, REDIAL_MS - tookMs(), signal);
+      for (let beats = 0; beats < GOSSIP_LIMITS.upAfterHeartbeats; beats++) {
+        gossiper.beat();
+        if (!(await gossiper.sendOwnStateTo(peer, REPLY_MS))) return false;
+      }
+    }
+    return await prober.probeThrough(peer, ownId);
+  };
+  await eachAtOnce(members, GOSSIP_LIMITS.probeRounds, async (peer) => {
+    while (!signal.aborted && tookMs() < GOSSIP_LIMITS.announceStartMs) {
+      failed.delete(peer);
+      if (await isSettled(peer)) break;
+      failed.add(peer);
+      await pause(clock, RETRY_MS, signal);
+    }
+  });
+  return [...failed];
+}
