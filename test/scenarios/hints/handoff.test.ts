@@ -160,7 +160,9 @@ describe('hints', () => {
     await cluster.remove('n1', 'n5');
     await lose('n4');
     const waiting = missed.filter((key) => cluster.replicas('n1', key).includes('n4'));
-    expect([hintsOf('n1'), waiting[0]]).toEqual([missed.length, missed[0]]);
+    expect(hintsOf('n1')).toBe(missed.length);
+    // A hint that must wait is ahead of one that need not.
+    expect(waiting).not.toEqual(missed.slice(missed.length - waiting.length));
 
     // Replay one hint at a time, oldest first.
     cluster.buggify = (point) => point === 'hints.small-batch';

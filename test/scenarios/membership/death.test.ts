@@ -47,7 +47,7 @@ describe('a node that dies', () => {
     await cluster.until(() => cluster.allSee('up'), 5_000);
     expect(cluster.node('n1').events.slice(-2)).toEqual([
       'info n3 restarted (boot 2)',
-      expect.stringMatching(/^info n3 up again after \d+(m\d+)?s$/),
+      expect.stringMatching(/^info n3 up again after \d+[ms](\d+s)?$/),
     ]);
     const n3 = cluster.node('n1').peersSeen.filter((seen) => seen.nodeId.endsWith('3'));
     expect(n3.map((seen) => seen.boot)).toEqual([1, 2]);

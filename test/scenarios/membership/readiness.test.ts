@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { GOSSIP_LIMITS } from '../../../src/core/gossip-limits.js';
-import { packLiveness } from '../../../src/core/views/packed-liveness.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks } from '../../support/cluster/link-faults.js';
 
@@ -33,7 +32,7 @@ it('a peer that started alone uses a node that it has never seen', async () => {
   await cluster.start('n1');
   await cluster.until(() => cluster.sees('n1', 'n2') === 'down');
   expect(await startMs(cluster, 'n2')).toBeLessThan(100);
-  await cluster.execute('n1', { kind: 'put', key: 'k' });
+  await cluster.execute('n1', { kind: 'get', key: 'k' });
 });
 
 it('a node is not ready while a live peer cannot dial it, but only for a bounded time', async () => {
@@ -62,7 +61,10 @@ it('the cluster is not healthy while a peer counts a node as down', async () => 
       meta: async (request, ms) => {
         const reply = await link.meta(request, ms);
         if (reply.kind !== 'report' || reply.report.name !== 'n3') return reply;
-        return { ...reply, liveness: packLiveness(['down', 'up', 'up']) };
+        const sightings = reply.report.sightings.map((one) =>
+          one.name === 'n1' ? { ...one, liveness: 'down' as const } : one,
+        );
+        return { ...reply, report: { ...reply.report, sightings } };
       },
     })),
   );
