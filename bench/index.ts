@@ -29,6 +29,7 @@ const ALL = [
   'router',
   'limits',
   'paused',
+  'availability',
   'serial',
   'redis',
   'import',
@@ -52,10 +53,13 @@ if (unknown.length > 0) {
   process.stderr.write(`unknown benchmark ${unknown.join(', ')}; choose from ${ALL.join(', ')}\n`);
   process.exit(2);
 }
+// Ctrl-C reaches the benchmark too. Wait for it, because it may still report and clean up.
+process.on('SIGINT', () => process.exit(130));
 for (const name of named.length > 0 ? named : DEFAULTS) {
   const file = fileURLToPath(new URL(`${name}.ts`, import.meta.url));
-  const { status } = spawnSync(process.execPath, ['--import', 'tsx', file, ...options], {
+  const { status, signal } = spawnSync(process.execPath, ['--import', 'tsx', file, ...options], {
     stdio: 'inherit',
   });
-  if (status !== 0) process.exitCode = 1;
+  if (signal === 'SIGINT' || status === 130) process.exit(130);
+  if (status !== 0) process.exitCode = status === 2 ? 2 : 1;
 }

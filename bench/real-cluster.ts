@@ -122,26 +122,33 @@ function startNode(launcher: string, dir: string, flags: readonly string[]): Pro
 /** Starts a node or router, and waits for its ready file beside `path`. */
 async function startServer(command: readonly string[], path: string): Promise<StartedNode> {
   const ready = `${path}.json`;
-  const name = basename(path);
   rmSync(ready, { force: true });
   const child = spawn(
     process.execPath,
     [...NODE_ARGS, ...command, '--ready-file', ready, '--log-level', 'error'],
     { stdio: ['ignore', 'inherit', 'inherit'] },
   );
-  const deadlineMs = performance.now() + START_MS;
-  while (!existsSync(ready)) {
-    if ((child.exitCode ?? child.signalCode) !== null || performance.now() > deadlineMs)
-      throw new Error(`${name} did not start`);
-    await sleep(20);
-  }
-  const { listen, redis } = JSON.parse(readFileSync(ready, 'utf8')) as {
-    listen: string;
-    redis?: string;
-  };
+  const { listen, redis } = await readyAddresses(child, ready);
   const [host = '', port = ''] = listen.split(':');
   const redisPort = redis === undefined ? undefined : Number(redis.split(':')[1]);
   return { child, endpoint: { host, port: Number(port) }, redisPort };
+}
+
+export interface ReadyAddresses {
+  readonly listen: string;
+  readonly http: string;
+  readonly redis?: string;
+}
+
+/** Waits for the ready file of a node or router. */
+export async function readyAddresses(child: ChildProcess, file: string): Promise<ReadyAddresses> {
+  const deadlineMs = performance.now() + START_MS;
+  while (!existsSync(file)) {
+    if ((child.exitCode ?? child.signalCode) !== null || performance.now() > deadlineMs)
+      throw new Error(`${basename(file, '.json')} did not start`);
+    await sleep(20);
+  }
+  return JSON.parse(readFileSync(file, 'utf8')) as ReadyAddresses;
 }
 
 async function agreed(client: KvClient, count: number): Promise<void> {
@@ -155,7 +162,11 @@ async function agreed(client: KvClient, count: number): Promise<void> {
   client.close();
 }
 
-async function ended(child: ChildProcess | undefined, signal: NodeJS.Signals): Promise<void> {
+/** Signals a process and waits for it to exit. */
+export async function ended(
+  child: ChildProcess | undefined,
+  signal: NodeJS.Signals,
+): Promise<void> {
   if (child?.exitCode !== null || child.signalCode !== null) return;
   const exit = new Promise((resolve) => child.once('exit', resolve));
   child.kill(signal);

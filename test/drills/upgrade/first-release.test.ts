@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Stage, type CommandEnd } from '../../support/processes/stage.js';
 import { testAuthority, writeTlsDir } from '../../support/security/certificates.js';
-import { earlierBuild } from './earlier-build.js';
+import { earlierBuild } from '../../support/processes/earlier-build.js';
 import { formats, RollingUpgrade } from './rolling-upgrade.js';
 
 /** The first release: metadata format 4 and data format 1. */

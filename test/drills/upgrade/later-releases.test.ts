@@ -1,12 +1,13 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { RELEASE_0_3_0 } from '../../support/processes/earlier-build.js';
 import { Stage } from '../../support/processes/stage.js';
 import { formats, RollingUpgrade } from './rolling-upgrade.js';
 
 /** Each release's commit, and its metadata and data formats. */
 const RELEASES = [
   ['0.2.0', '8dc7338f538c596759b0b1816022283d04cb76da', '6/2'],
-  ['0.3.0', 'c6a111203e128a8a1be44b9d7087fd65a954e588', '7/2'],
+  ['0.3.0', RELEASE_0_3_0, '7/2'],
 ] as const;
 
 let stage: Stage;

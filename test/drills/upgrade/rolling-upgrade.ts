@@ -4,7 +4,7 @@ import type { KvClient } from '../../../src/client/client.js';
 import { QuorumLoad } from '../../support/processes/quorum-load.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import type { CommandEnd, Stage } from '../../support/processes/stage.js';
-import { earlierBuild } from './earlier-build.js';
+import { earlierBuild } from '../../support/processes/earlier-build.js';
 
 /** Three real nodes of an earlier release, under load, that are restarted one at a time. */
 export class RollingUpgrade {

@@ -2,7 +2,9 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
-import { ROOT } from '../../support/processes/staged-process.js';
+import { ROOT } from './staged-process.js';
+
+export const RELEASE_0_3_0 = 'c6a111203e128a8a1be44b9d7087fd65a954e588';
 
 const CACHE = join(ROOT, '.cache', 'earlier-builds');
 const SHIPPED = ['bin', 'src', 'proto', 'package.json', 'oclif.manifest.json'];
@@ -17,7 +19,7 @@ export async function earlierBuild(commit: string): Promise<string> {
   if (existsSync(launcher)) return launcher;
   if (spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status !== 0)
     throw new Error(
-      `commit ${commit} is not in this checkout: the upgrade drill needs git and the full history (git fetch --unshallow)`,
+      `commit ${commit} is not in this checkout: an upgrade from it needs git and the full history (git fetch --unshallow)`,
     );
   mkdirSync(CACHE, { recursive: true });
   // An interrupted build must not be mistaken for a cached one.
@@ -25,6 +27,9 @@ export async function earlierBuild(commit: string): Promise<string> {
   try {
     await compile(commit, fresh);
     renameSync(fresh, folder);
+  } catch (error) {
+    // Another process may have built the same commit meanwhile.
+    if (!existsSync(launcher)) throw error;
   } finally {
     rmSync(fresh, { recursive: true, force: true });
   }

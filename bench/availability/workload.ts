@@ -1,0 +1,73 @@
+import { randomInt } from 'node:crypto';
+import type { Call, Key, Mode, Path } from './history.js';
+
+/** A new key then takes its place, so the time to check a history grows linearly with its calls. */
+const CALLS_PER_KEY = 64;
+/** Keys in use at a time: for each row of the mix, and shared by the paths of each mode. */
+const OWN_KEYS = 200;
+const SHARED_KEYS = 4;
+const SHARED_PERCENT = 10;
+const WRITE_PERCENT = 30;
+/** Of the writes. */
+const DELETE_PERCENT = 10;
+
+const MIX: readonly (readonly [Path, Mode, percent: number])[] = [
+  ['library', 'lww', 40],
+  ['library', 'serial', 10],
+  ['library', 'siblings', 15],
+  ['router', 'lww', 15],
+  ['router', 'serial', 5],
+  ['router', 'siblings', 5],
+  ['redis', 'serial', 10],
+];
+const ROWS = MIX.flatMap((row) => Array.from({ length: row[2] }, () => row));
+
+/** Chooses the calls, and keeps their history by key. */
+export class Workload {
+  readonly keys: Key[] = [];
+  readonly #inUse = new Map<string, Key>();
+
+  next(): readonly [Key, Call] {
+    const [path, mode] = ROWS[randomInt(ROWS.length)]!;
+    const isShared = chance(SHARED_PERCENT);
+    const index = randomInt(isShared ? SHARED_KEYS : OWN_KEYS);
+    const key = this.#keyAt(`${mode}-${isShared ? 'shared' : path}-${index}`, mode);
+    return [key, beginCall(key, path, kindFor(key, mode === 'serial' && index % 2 === 0))];
+  }
+
+  #keyAt(place: string, mode: Mode): Key {
+    const used = this.#inUse.get(place);
+    if (used !== undefined && used.calls.length < CALLS_PER_KEY) return used;
+    const key = { name: `${place}.${this.keys.length}`, mode, calls: [] };
+    this.#inUse.set(place, key);
+    this.keys.push(key);
+    return key;
+  }
+}
+
+/** Adds a pending call to the history of a key. */
+export function beginCall(key: Key, path: Path, kind: Call['kind']): Call {
+  const call: Call = {
+    path,
+    kind,
+    value: kind === 'put' ? `${key.name}#${key.calls.length}` : undefined,
+    basis: kind === 'get' ? undefined : key.lastRead?.call,
+    startMs: performance.now(),
+    endMs: Infinity,
+    outcome: 'unknown',
+    seen: [],
+  };
+  key.calls.push(call);
+  return call;
+}
+
+function kindFor({ mode, lastRead }: Key, isCounter: boolean): Call['kind'] {
+  if (!chance(WRITE_PERCENT)) return 'get';
+  if (isCounter) return 'add';
+  const canDelete = mode !== 'siblings' || lastRead !== undefined;
+  return canDelete && chance(DELETE_PERCENT) ? 'delete' : 'put';
+}
+
+function chance(percent: number): boolean {
+  return randomInt(100) < percent;
+}
