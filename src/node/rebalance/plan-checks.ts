@@ -4,6 +4,7 @@ import { copiesByCentre, effectiveReplication } from '../../core/metadata/replic
 import { isCovered } from '../../core/rebalance/fencing.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
 import { adaptChanges } from '../../core/rebalance/later-changes.js';
+import { departingIn } from '../../core/rebalance/plan-entries.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
 import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
@@ -20,6 +21,7 @@ import {
   type MovedPiece,
   type PlanInputs,
 } from './plan-preview.js';
+import { upCheck } from './up-check.js';
 
 /** The input to the checks that run before a plan starts. */
 export interface CheckedPlan {
@@ -142,11 +144,7 @@ function leaverChecks(
  */
 function maintenanceChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
   const { maintenance = [] } = view.metadata;
-  const goes = changes.flatMap((change) => {
-    if (change.kind === 'leave') return [change.nodeId];
-    return change.kind === 'join' && change.replaces !== undefined ? [change.replaces] : [];
-  });
-  return goes
+  return [...departingIn(changes)]
     .filter((nodeId) => maintenance.includes(nodeId))
     .map((nodeId): PlanCheck => {
       const name = nameIn(view, nodeId);
@@ -185,20 +183,23 @@ function quorumCheck(
     dcOf: (nodeId: NodeId): string => dcs.get(nodeId) ?? '',
     does: (nodeId: NodeId): boolean => up.has(nodeId),
   };
-  const lacking = (given: typeof facts): number =>
-    countRanges(moves, ({ old, next }) => !isCovered({ old, next, write: old, read: old }, given));
+  const isShort = ({ old, next }: Pick<MovedPiece, 'old' | 'next'>, given: typeof facts): boolean =>
+    !isCovered({ old, next, write: old, read: old }, given);
+  const lacking = (given: typeof facts): number => countRanges(moves, (one) => isShort(one, given));
   const short = lacking(facts);
   if (short > 0) {
+    const pieces = moves.flatMap((move) => move.pieces).filter((one) => isShort(one, facts));
+    const owners = new Set(pieces.flatMap(({ old, next }) => [...old, ...next]));
+    // If only receivers are missing, no data has to be given up.
+    const hasSources = pieces.every(({ old }) => !isShort({ old, next: old }, facts));
+    const spared = hasSources ? departingIn(changes) : forgotten;
     const dead = view.metadata.members.filter(
-      ({ nodeId, state }) =>
-        state !== 'removed' && stateOf(nodeId) === 'down' && !forgotten.has(nodeId),
+      ({ nodeId }) => owners.has(nodeId) && stateOf(nodeId) === 'down' && !spared.has(nodeId),
     );
-    const [first] = dead;
     const names = namesText(dead.map(({ name }) => name));
+    const flags = hasSources ? '--stage' : '--forget --stage';
     const remedy =
-      first === undefined
-        ? ''
-        : `: start ${names}, or remove them with --forget --stage if permanently lost`;
+      dead.length === 0 ? '' : `: start ${names}, or remove them with ${flags} if permanently lost`;
     const message = `${short} of ${countRanges(moves)} moving ranges have too few live owners${remedy}`;
     return { name: 'quorum', passed: false, message };
   }
@@ -208,43 +209,6 @@ function quorumCheck(
       ? `every moving range has enough live owners`
       : `${given} of ${countRanges(moves)} moving ranges have too few owners left: data held only by forgotten nodes is lost`;
   return { name: 'quorum', passed: true, message };
-}
-
-function upCheck(
-  { view, changes }: CheckedPlan,
-  { stateOf, reports, claimants = [] }: PlanInputs,
-): PlanCheck {
-  const exempt = new Set(
-    changes.flatMap((change) => {
-      if (change.kind === 'leave' && change.isDead) return [change.nodeId];
-      return change.kind === 'join' && change.replaces !== undefined ? [change.replaces] : [];
-    }),
-  );
-  for (const { nodeId } of claimants) exempt.add(nodeId);
-  // A node that waits for a later plan has no part in this one.
-  const joiners = new Set(changes.flatMap((one) => (one.kind === 'join' ? [one.nodeId] : [])));
-  for (const { nodeId, state } of view.metadata.members)
-    if (state === 'joining' && !joiners.has(nodeId)) exempt.add(nodeId);
-  const away = view.metadata.members.filter(
-    ({ nodeId, state }) => state !== 'removed' && !exempt.has(nodeId) && stateOf(nodeId) !== 'up',
-  );
-  const silent = view.metadata.members.filter(
-    (member) =>
-      member.state !== 'removed' &&
-      !exempt.has(member.nodeId) &&
-      !away.includes(member) &&
-      !reports.has(member.nodeId),
-  );
-  const passed = away.length + silent.length === 0;
-  const [down, silentNames] = [away, silent].map((some) => namesText(some.map(({ name }) => name)));
-  const reasons = [
-    ...(away.length === 0 ? [] : [`${down} ${away.length === 1 ? 'is' : 'are'} not up`]),
-    ...(silent.length === 0
-      ? []
-      : [`${silentNames} ${silent.length === 1 ? 'does' : 'do'} not respond`]),
-  ];
-  const all = exempt.size === 0 ? 'all nodes are up' : 'all other nodes are up';
-  return { name: 'up', passed, message: passed ? all : reasons.join('; ') };
 }
 
 const NO_LOSS = 'no namespace loses a replica';
