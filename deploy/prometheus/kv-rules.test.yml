@@ -359,6 +359,8 @@ tests:
         values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_CLOCK_SKEW", severity="warn"}'
         values: 1x89 stale
+      - series: 'kv_alerts{instance="n1", code="KV_HEAL_BLOCKED", severity="warn"}'
+        values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_PLAN_STALLED", severity="warn"}'
         values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_PLAN_PAUSED", severity="warn"}'
@@ -401,6 +403,7 @@ tests:
           - { labels: '{alertname="KvDiskFilling", code="KV_DISK_LOW"}', value: 1 }
           - { labels: '{alertname="KvDiskFilling", code="KV_DISK_PINNED"}', value: 1 }
           - { labels: '{alertname="KvClockWrong", code="KV_CLOCK_SKEW"}', value: 1 }
+          - { labels: '{alertname="KvHealingBlocked", code="KV_HEAL_BLOCKED"}', value: 1 }
           - { labels: '{alertname="KvPlanStuck", code="KV_PLAN_STALLED"}', value: 1 }
           - { labels: '{alertname="KvPlanStuck", code="KV_PLAN_PAUSED"}', value: 1 }
           - { labels: '{alertname="KvHintsNotDelivered", code="KV_HINTS_PAUSED"}', value: 1 }

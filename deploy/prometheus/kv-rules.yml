@@ -287,6 +287,15 @@ groups:
           description: *any
           runbook_url: docs/incidents.md#a-clock-is-wrong
 
+      - alert: KvHealingBlocked
+        expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_HEAL_BLOCKED"})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A dead node of {{ $labels.cluster }} needs an operator
+          description: *any
+          runbook_url: docs/incidents.md#a-node-is-permanently-lost
+
       - alert: KvPlanStuck
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code=~"KV_PLAN_STALLED|KV_PLAN_PAUSED"})
         for: 30m

@@ -46,6 +46,10 @@ export const ALERTS = {
     means: 'The topology plan has made no progress for five minutes.',
     next: 'Find and fix what blocks the plan, or cancel it.',
   },
+  KV_HEAL_BLOCKED: {
+    means: 'A node has been down for longer than healing waits, but healing may not remove it.',
+    next: 'Clear the obstacle that the alert names, or restart, remove or replace the node yourself.',
+  },
   KV_RING_DISAGREES: {
     means: 'The nodes are at different epochs of the cluster metadata.',
     next: 'Wait a few seconds; if the alert persists, check which nodes are behind.',

@@ -104,6 +104,13 @@ export const LIMITS = {
   planStreamsListed: 3,
   /** Gaining nodes that the driver asks for progress at once. */
   planReportsAtOnce: 32,
+  /** Bounds on how long a machine must be down before healing removes it. */
+  healMinAfterMs: 5_000,
+  healMaxAfterMs: 30 * 24 * 3_600_000,
+  /** Time for a reboot. Healing waits this long after an outage changes, unless it is set to less. */
+  healSettleMs: 5 * 60_000,
+  /** While a machine is down, healing collects reports this far apart, times the number of nodes. */
+  healCheckMsPerNode: 50,
 
   requestMs: 2_000,
   clientTotalMs: 5_000,

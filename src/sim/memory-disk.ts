@@ -63,6 +63,8 @@ export class MemoryDisk implements Disk {
   #locked = false;
   #filesFail = false;
   #freeBytes: number | undefined;
+  /** The free space that the disk reports while none is set. */
+  defaultFreeBytes: number | undefined;
   /** Log size when the free space was set. Free space then follows changes in log size. */
   #filledBytes = 0;
   /** Counts crashes. A call that started before a crash never settles. */
@@ -152,7 +154,7 @@ export class MemoryDisk implements Disk {
   }
 
   async freeBytes(): Promise<number | undefined> {
-    return this.#freeBytes === undefined ? undefined : Math.max(0, this.#roomBytes());
+    return this.#freeBytes === undefined ? this.defaultFreeBytes : Math.max(0, this.#roomBytes());
   }
 
   async probe(): Promise<void> {

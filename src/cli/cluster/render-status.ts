@@ -26,7 +26,11 @@ import { isTooLong } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, rightColumn, type Column } from '../output/table.js';
-import { planChangeCommands, planChangeLines } from '../rebalance/render-plan-change.js';
+import {
+  healingLines,
+  planChangeCommands,
+  planChangeLines,
+} from '../rebalance/render-plan-change.js';
 import { securityLines } from '../security/render-security.js';
 import { entryLines, redisColumns, routerLines } from './render-routers.js';
 import { fewAlerts, summaryLines } from './status-summary.js';
@@ -116,6 +120,7 @@ function verdictLines(view: StatusView, options: RenderOptions): readonly string
     ...securityLines(view, options),
     ...backupLines(view, paint),
     ...clockLines(view),
+    ...healingLines(view.healing, options),
     ...planChangeLines(view, options),
   ];
 }

@@ -18,6 +18,7 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_NODE_MAINTENANCE: ['kv node list', 'kv help node maintenance'],
   KV_PLAN_PAUSED: ['kv job list', 'kv help job'],
   KV_PLAN_STALLED: ['kv job list', 'kv help job'],
+  KV_HEAL_BLOCKED: ['kv cluster heal', 'kv help cluster heal'],
   KV_RING_DISAGREES: ['kv ring show'],
   KV_MIXED_RELEASES: ['kv cluster upgrade'],
   KV_NO_WAY_BACK: ['kv cluster upgrade'],

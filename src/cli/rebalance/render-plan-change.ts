@@ -1,9 +1,11 @@
+import { healingText, type HealingView } from '../../core/rebalance/healing-view.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { wrapText } from '../../host/text-width.js';
 import { flow } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
+import { cleanText } from '../output/show-key.js';
 import { planParts, waitingText } from './plan-text.js';
 
 /** Returns the commands that show the details behind `planChangeLines`. */
@@ -28,4 +30,15 @@ export function planChangeLines(
     lines.push(...flow([`${head}:`, ...text], width, ' '));
   }
   return lines.map((line) => paint('warn', line));
+}
+
+/** Says when healing will act, or why it will not. */
+export function healingLines(
+  healing: HealingView | undefined,
+  { width, paint }: RenderOptions,
+): readonly string[] {
+  if (healing === undefined) return [];
+  return wrapText(cleanText(healingText(healing)), width).map((line) =>
+    healing.state === 'idle' ? line : paint('warn', line),
+  );
 }

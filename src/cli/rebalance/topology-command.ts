@@ -118,7 +118,7 @@ export abstract class TopologyCommand extends ClientCommand {
       const isOlder =
         ('host' in change && /has no node named\s*$/.test(message)) ||
         (isInPlace(change) && message.includes('already owns ranges')) ||
-        ('dc' in change && message.startsWith('unknown topology action'));
+        message.startsWith('unknown topology action');
       throw isOlder ? waitsForUpgrade([described.name]) : error;
     }
   }

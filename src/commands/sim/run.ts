@@ -86,6 +86,9 @@ for the rules and the scenario file syntax.`);
     'ring-changes': Flags.boolean({
       summary: 'add, remove and kill nodes and change replication during the run',
     }),
+    heal: Flags.boolean({
+      summary: 'turn healing on and let a machine die for good; needs 4 nodes in a data centre',
+    }),
     routers: Flags.string({
       summary: 'number of routers, which most clients then use; routers have faults too',
     }),
@@ -107,12 +110,12 @@ for the rules and the scenario file syntax.`);
     const scenario = typeof faults === 'string' ? undefined : faults;
     const file = flags.faults;
     const size = sizeOf(flags, scenario === undefined ? undefined : { file, scenario });
-    const ringChanges = flags['ring-changes'];
+    const ring = { ringChanges: flags['ring-changes'], heal: flags.heal };
     const schedule = typeof faults === 'string' ? faults : faults.faults;
     const mode = flags.mode === 'lww' ? undefined : flags.mode;
     const { graceMs, racks } = scenario ?? {};
     const traffic = trafficOf(flags, size);
-    const options = { ...size, ...traffic, mode, faults: schedule, graceMs, racks, ringChanges };
+    const options = { ...size, ...traffic, mode, faults: schedule, graceMs, racks, ...ring };
     if (isFaultFree(schedule, size.minutes))
       await this.note(
         scenario === undefined
@@ -203,6 +206,7 @@ function extrasOf(options: CampaignPlan['options']): readonly string[] {
   return [
     ...(mode === undefined ? [] : [`mode ${mode}`]),
     ...(ringChanges === true ? ['ring-changes'] : []),
+    ...(options.heal === true ? ['heal'] : []),
     ...(routers === undefined ? [] : [`routers ${routers}`]),
     ...(hotKeys === true ? ['hot-keys'] : []),
   ];

@@ -17,7 +17,7 @@ export type NodeId = string;
  * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, 6 adds
  * security, scheduled backups, and the author and time of each entry, and 7 adds final plans,
  * interrupted plans, plans for data centres and the wait for initial nodes. Format 8 adds
- * replacement in place and derived replication.
+ * replacement in place, derived replication and healing.
  */
 export const METADATA_FORMAT = 8;
 
@@ -50,6 +50,8 @@ export interface Member extends NodeDescriptor {
   readonly joinedEpoch: number;
   /** The node is refused like a removed one, and the quorums of moving ranges do without it. */
   readonly isForgotten?: boolean | undefined;
+  /** Healing removed the node, and no operator. */
+  readonly isHealed?: boolean | undefined;
   /** The name in its directory and certificate, if its replacement has taken that name. */
   readonly formerName?: string | undefined;
 }
@@ -127,6 +129,11 @@ export interface ClusterMetadata {
   readonly maintenance?: readonly NodeId[] | undefined;
   /** Rate limit for streaming to a node that gains ranges; absent for the default. */
   readonly streamBytesPerSecond?: number | undefined;
+  /**
+   * Absent while healing is off. It leaves the `spared` nodes alone, because an operator cancelled
+   * their removal.
+   */
+  readonly healing?: { readonly afterMs: number; readonly spared: readonly NodeId[] } | undefined;
   /** The most recently ended plans, oldest first; absent if there are none. */
   readonly ended?: readonly EndedPlan[] | undefined;
   /** Absent until an entry changes it; read it with `securityOf`. */
@@ -244,6 +251,12 @@ export type MetadataChange =
   /** Decided by all surviving nodes after a majority of the voters was lost. */
   | { readonly kind: 'recover'; readonly voters: readonly NodeId[] }
   | { readonly kind: 'maintain'; readonly nodeId: NodeId; readonly on: boolean }
+  /** Sets how long a machine may be down; absent to turn healing off. */
+  | { readonly kind: 'set-healing'; readonly afterMs?: number | undefined }
+  /** Starts the removal of a dead machine in one entry, so that nothing is left staged. */
+  | { readonly kind: 'begin-healing'; readonly nodeIds: readonly NodeId[] }
+  /** The nodes are back. Cancels healing's plan, and stops sparing them. */
+  | { readonly kind: 'end-healing'; readonly nodeIds: readonly NodeId[] }
   /** Sets the streaming rate limit; absent for the default. */
   | { readonly kind: 'limit-streams'; readonly bytesPerSecond?: number | undefined }
   | {

@@ -73,11 +73,15 @@ export function refuseRetired(
 /** Builds the error for a node that was removed from the cluster. */
 function removedIdentity(
   state: ClusterMetadata,
-  node: Pick<NodeDescriptor, 'nodeId' | 'name'>,
+  node: Pick<Member, 'nodeId' | 'name' | 'isHealed'>,
 ): KvError {
+  const rest =
+    node.isHealed === true
+      ? ' by healing, because it was down for too long: to use the machine again, join with an empty directory'
+      : ', and its identity cannot be reused';
   return new KvError(
     'KV_IDENTITY_REMOVED',
-    `${node.name} (${node.nodeId}) was removed from cluster ${state.clusterName}, and its identity cannot be reused`,
+    `${node.name} (${node.nodeId}) was removed from cluster ${state.clusterName}${rest}`,
   );
 }
 

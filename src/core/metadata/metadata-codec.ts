@@ -179,6 +179,7 @@ const readMember: Read<Member> = objectOf({
   tokens: counts,
   joinedEpoch: count,
   isForgotten: optional(flag),
+  isHealed: optional(flag),
   formerName: optional(text),
 });
 
@@ -206,6 +207,7 @@ const readState: Read<ClusterMetadata> = objectOf({
   recoveries: optional(listOf(objectOf({ epoch: count, id: text }))),
   maintenance: optional(listOf(text)),
   streamBytesPerSecond: optional(count),
+  healing: optional(objectOf({ afterMs: count, spared: listOf(text) })),
   initialNodes: optional(count),
   backup: optional(readScheduleState),
   security: optional(readSecurity),

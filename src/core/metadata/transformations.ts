@@ -4,6 +4,7 @@ import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
 import { alterAndBegin, removeDc } from '../rebalance/dc-entries.js';
 import { forgetMembers, revisePlan } from '../rebalance/forget-entries.js';
+import { changeHealing } from '../rebalance/healing.js';
 import { restoreNames, withAlias } from '../rebalance/in-place.js';
 import { interruptPlan } from '../rebalance/interrupt-plan.js';
 import {
@@ -74,6 +75,9 @@ const KINDS: ReadonlySet<string> = new Set([
   'forget',
   'revise-plan',
   'limit-streams',
+  'set-healing',
+  'begin-healing',
+  'end-healing',
   'maintain',
   'recover',
   ...SECURITY_KINDS,
@@ -164,6 +168,10 @@ function applyChange(
       return maintainMember(state, change);
     case 'limit-streams':
       return limitStreams(state, change);
+    case 'set-healing':
+    case 'begin-healing':
+    case 'end-healing':
+      return changeHealing(state, change);
     case 'schedule-backups':
     case 'begin-backup':
     case 'finish-backup':

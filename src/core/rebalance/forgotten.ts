@@ -1,6 +1,6 @@
 import type { ClusterMetadata, NodeId } from '../metadata/cluster-metadata.js';
 import { memberOf } from '../metadata/member-of.js';
-import type { PlannedChange } from './topology-plan.js';
+import { healingPlan, type PlannedChange } from './topology-plan.js';
 
 /** Returns the nodes that these changes ask to forget. Data that only they hold will be lost. */
 export function forgottenIn(changes: readonly PlannedChange[] = []): ReadonlySet<NodeId> {
@@ -22,9 +22,12 @@ export function forgottenMembers({
   return new Set(forgotten.map(({ nodeId }) => nodeId));
 }
 
-/** Whether the running plan forgets a node, or removes or replaces it as dead. */
+/**
+ * Whether the running plan forgets a node, or removes or replaces it as dead. That gives up the
+ * writes which only the node still has, so healing's plan does not count.
+ */
 export function isDeclaredDead(state: ClusterMetadata | undefined, nodeId: NodeId): boolean {
-  if (state?.plan === undefined) return false;
+  if (state?.plan === undefined || healingPlan(state) !== undefined) return false;
   if (memberOf(state, nodeId)?.isForgotten === true) return true;
   return state.plan.changes.some((change) =>
     change.kind === 'leave'

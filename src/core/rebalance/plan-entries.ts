@@ -19,6 +19,7 @@ import { forgottenBy } from './forgotten.js';
 import { adaptChanges, afterStaged, lackOfReplicas } from './later-changes.js';
 import { stateAfter } from './planned-state.js';
 import {
+  healingPlan,
   isUrgent,
   jobOf,
   type PlannedChange,
@@ -236,7 +237,14 @@ export function stepPlan(
     throw refused('a leaving node has not handed over its vote yet');
   const { plan: _, ...rest } = state;
   const ended = endedWith(state, plan, 'done');
-  return afterEnd({ ...stateAfter(rest, plan.changes), placementEpoch: epoch, ended }, plan);
+  const isHealed = healingPlan(state) !== undefined;
+  const members = rest.members.map((one) =>
+    isHealed && going.has(one.nodeId) ? { ...one, isHealed } : one,
+  );
+  return afterEnd(
+    { ...stateAfter({ ...rest, members }, plan.changes), placementEpoch: epoch, ended },
+    plan,
+  );
 }
 
 /**
@@ -264,7 +272,7 @@ function afterEnd(ended: ClusterMetadata, { interrupted, origin }: TopologyPlan)
   };
 }
 
-/** Leaving nodes stay. */
+/** Leaving nodes stay, and healing spares the dead ones. */
 function cancelPlan(state: ClusterMetadata, plan: TopologyPlan): ClusterMetadata {
   if (plan.isFinal === true) throw refusedAsFinal(state, plan);
   if (plan.step === 'read-new')
@@ -273,7 +281,10 @@ function cancelPlan(state: ClusterMetadata, plan: TopologyPlan): ClusterMetadata
     );
   const { plan: _, ...rest } = withoutJoiners(state, plan);
   const members = withLeaving(rest.members, []);
-  return afterEnd({ ...rest, members, placementEpoch: state.epoch + 1 }, plan);
+  const dead = departingIn(plan.changes.filter(isUrgent));
+  const spared = [...new Set([...(state.healing?.spared ?? []), ...dead])];
+  const healing = state.healing && { healing: { ...state.healing, spared } };
+  return afterEnd({ ...rest, ...healing, members, placementEpoch: state.epoch + 1 }, plan);
 }
 
 /**

@@ -58,6 +58,9 @@ export const PLAN_CHANGES = {
   forget: { plan: count, nodeIds: listOf(text) },
   'revise-plan': { plan: count, without: text },
   'limit-streams': { bytesPerSecond: orUndefined(count) },
+  'set-healing': { afterMs: orUndefined(count) },
+  'begin-healing': { nodeIds: listOf(text) },
+  'end-healing': { nodeIds: listOf(text) },
   maintain: { nodeId: text, on: flag },
   recover: { voters: listOf(text) },
 };
@@ -81,6 +84,7 @@ export const readPlan: Read<TopologyPlan> = objectOf({
   pausedFor: optional(text),
   isFinal: optional(flag),
   isShared: optional(flag),
+  isHealing: optional(flag),
   origin: optional(count),
   interrupted: optional(objectOf({ id: count, changes: listOf(readPlannedChange), paused: flag })),
 });

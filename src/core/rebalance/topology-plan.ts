@@ -64,6 +64,8 @@ export interface TopologyPlan {
   readonly isFinal?: boolean | undefined;
   /** The next owners, instead of the driver alone, repair the ranges that no node gains. */
   readonly isShared?: boolean | undefined;
+  /** The cluster started the plan by itself. */
+  readonly isHealing?: boolean | undefined;
   /**
    * The id of the first plan in a series of interruptions; absent if there was none. Nodes keep
    * the data that they received since that plan began, so no purge watermark may rise.
@@ -80,6 +82,16 @@ type InterruptedPlan = Pick<TopologyPlan, 'id' | 'changes' | 'paused'>;
 export function isUrgent(change: PlannedChange): boolean {
   if (change.kind === 'leave') return change.isDead;
   return change.kind === 'join' && change.replaces !== undefined;
+}
+
+/** Returns the running plan if healing started it, and no operator has added to it. */
+export function healingPlan({
+  plan,
+}: {
+  readonly plan?: TopologyPlan | undefined;
+}): TopologyPlan | undefined {
+  const isChanged = plan?.origin !== undefined || plan?.isFinal === true;
+  return plan?.isHealing === true && !isChanged ? plan : undefined;
 }
 
 /** Returns a plan's job id: `p-12`. */

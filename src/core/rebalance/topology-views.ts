@@ -210,6 +210,8 @@ export type TopologyChange =
    * nodes requires `isMinorityMeant`.
    */
   | { readonly action: 'recover'; readonly isMinorityMeant: boolean }
+  /** Sets how long a machine may be down before it is removed; undefined turns healing off. */
+  | { readonly action: 'heal'; readonly afterMs: number | undefined }
   /** Sets the streaming rate limit; undefined for the default. */
   | { readonly action: 'limit'; readonly bytesPerSecond: number | undefined }
   | { readonly action: 'pause' | 'resume' | 'cancel'; readonly plan: number };

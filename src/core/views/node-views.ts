@@ -1,5 +1,6 @@
 import type { HotKeyReport } from '../hot/hot-views.js';
 import type { MembershipState, NodeDescriptor } from '../metadata/cluster-metadata.js';
+import type { HealingView } from '../rebalance/healing-view.js';
 import type { PlanReport } from '../rebalance/plan-views.js';
 import type { RepairReport } from '../repair/repair-views.js';
 import type { SecurityReport } from '../security/security-views.js';
@@ -147,6 +148,8 @@ export interface NodeReport extends RepairReport {
   readonly planWaitsFor?: string | undefined;
   /** Time since the plan last made progress. 0 unless this node is the driver. */
   readonly planStalledMs?: number | undefined;
+  /** Absent unless healing is on and this node decides. */
+  readonly healing?: HealingView | undefined;
   /** The new nodes that wait to replace the members of their names; absent if there are none. */
   readonly claims?: { readonly nodes: readonly NodeDescriptor[] } | undefined;
   /** Absent unless the node listens for Redis clients. */

@@ -1,4 +1,5 @@
 import type { ScheduleView } from '../backup/backup-views.js';
+import type { HealingView } from '../rebalance/healing-view.js';
 import type { PlannedChangeView, PlanView } from '../rebalance/topology-views.js';
 import type { LevelsView } from './level-views.js';
 import type { BrokenLinks } from './link-failures.js';
@@ -100,6 +101,8 @@ export interface StatusView {
   readonly streamBytesPerSecond: number;
   /** Absent if no backups are scheduled. */
   readonly backup?: ScheduleView | undefined;
+  /** Absent while healing is off. */
+  readonly healing?: HealingView | undefined;
   /** Absent unless a router has reported within the last minute. */
   readonly routers?: RoutersView | undefined;
 }

@@ -30,6 +30,7 @@ import { invalidCertificateAlerts, securityAlerts } from '../security/security-a
 import { recoveredUserAlerts } from '../security/user-admin.js';
 import { agreement, type ViewContext } from './context.js';
 import { diskAlerts } from './disk-alerts.js';
+import { healingAlerts } from './healing-status.js';
 import { hintAlerts } from './hint-alerts.js';
 import { reachAlerts, voterAlerts } from './reach-alerts.js';
 
@@ -175,7 +176,7 @@ function clockAlerts(
 function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertView[] {
   const { metadata } = context.view;
   const alerts = otherClusterAlerts(metadata, context.otherClusters);
-  alerts.push(...voterAlerts(context, nodes), ...planAlerts(context));
+  alerts.push(...voterAlerts(context, nodes), ...planAlerts(context), ...healingAlerts(context));
   const { agreed, asked } = agreement(context);
   if (agreed < asked) {
     const message = `${asked - agreed} of ${asked} nodes are at a different metadata epoch`;

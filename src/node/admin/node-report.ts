@@ -45,6 +45,7 @@ export interface ReportParts {
     readonly report: PlanReport | undefined;
     readonly waitsFor: string;
     readonly stalledMs: number;
+    readonly healing?: NodeReport['healing'];
   };
   readonly securityReport: () => NodeReport['security'];
   readonly audit?: AuditSink | undefined;
@@ -112,6 +113,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       planReport: plan.report,
       planWaitsFor: plan.waitsFor,
       planStalledMs: plan.stalledMs,
+      healing: plan.healing,
       claims: metadata.claims.report(),
       redis: parts.redis?.(),
       hotKey: parts.hot.report(),

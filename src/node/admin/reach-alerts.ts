@@ -1,3 +1,4 @@
+import { LIMITS } from '../../core/limits.js';
 import type {
   NodeId,
   ClusterMetadata,
@@ -81,10 +82,29 @@ export function* reachAlerts(
       (node) => node.liveness !== 'up' && !refusing.has(node.nodeId),
     );
     if (!isLost || lost.length < (place.kind === 'dc' ? 1 : 2)) continue;
-    alerts.push(placeAlert(reach, place, lost));
+    const alert = placeAlert(reach, place, lost);
+    alerts.push(place.kind === 'host' ? withHealingAdvice(reach, alert, lost) : alert);
     for (const node of lost) silent.delete(node);
   }
-  return [...alerts, ...[...silent].map((node) => nodeAlert(reach, node))];
+  return [
+    ...alerts,
+    ...[...silent].map((node) => withHealingAdvice(reach, nodeAlert(reach, node), [node])),
+  ];
+}
+
+/** Suggests healing for an outage that is longer than a reboot. */
+function withHealingAdvice(
+  { context }: Reach,
+  alert: AlertView,
+  lost: readonly NodeView[],
+): AlertView {
+  const isLong = lost.every(
+    ({ liveness, membership, forMs }) =>
+      liveness === 'down' && membership === 'normal' && forMs >= LIMITS.healSettleMs,
+  );
+  if (!isLong || context.view.metadata.healing !== undefined) return alert;
+  const message = `${alert.message}; turn on healing to have a dead machine removed automatically`;
+  return { ...alert, message, hints: ['kv help cluster heal', ...alert.hints] };
 }
 
 /**

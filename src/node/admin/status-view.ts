@@ -21,6 +21,7 @@ import {
   unavailableNodes,
   type ViewContext,
 } from './context.js';
+import { healingView } from './healing-status.js';
 import { levelsView } from './levels-view.js';
 import { lostVoters } from './reach-alerts.js';
 import { routersView } from './routers-view.js';
@@ -59,6 +60,7 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
     nodes,
     alerts,
     backup: scheduleView(metadata, context.atMs),
+    healing: healingView(context),
     routers: routersView(context.results),
     ...plannedViews(metadata, {
       stateOf: context.stateOf,

@@ -157,12 +157,7 @@ function checkMetadata(identity: Identity, metadata: ClusterMetadata | undefined
       `identity.json belongs to cluster ${identity.clusterId}, but meta/ belongs to cluster ${metadata.clusterId}`,
     );
   const member = memberOf(metadata, identity.nodeId);
-  if (member?.state === 'removed')
-    throw new KvError(
-      'KV_IDENTITY_REMOVED',
-      `${identity.name} was removed from cluster ${metadata.clusterName}`,
-    );
-  const forgotten = refuseRetired(metadata, member);
-  if (forgotten !== undefined) throw forgotten;
+  const retired = refuseRetired(metadata, member);
+  if (retired !== undefined) throw retired;
   return member !== undefined;
 }

@@ -9,6 +9,7 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import { describePlan, describeStep } from '../../core/rebalance/describe-plan.js';
+import { describeHealing } from '../../core/rebalance/healing.js';
 import type { SecurityChange } from '../../core/security/security-state.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatSize } from '../../stdx/size.js';
@@ -76,6 +77,10 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
       return `${nameOf(change.nodeId)} ${change.on ? 'enters' : 'leaves'} maintenance`;
     case 'limit-streams':
       return `streaming is limited to ${formatSize(change.bytesPerSecond ?? LIMITS.planBytesPerSecond)}/s`;
+    case 'set-healing':
+    case 'begin-healing':
+    case 'end-healing':
+      return describeHealing(change, nameOf);
     case 'schedule-backups':
     case 'begin-backup':
     case 'finish-backup':

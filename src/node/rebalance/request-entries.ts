@@ -142,6 +142,8 @@ function entryOf(state: ClusterMetadata, change: SingleChange): MetadataChange {
       const { nodeId } = memberNamed(state, change.node);
       return { kind: 'maintain', nodeId, on: change.action === 'maintain' };
     }
+    case 'heal':
+      return { kind: 'set-healing', afterMs: change.afterMs };
     case 'limit':
       return { kind: 'limit-streams', bytesPerSecond: change.bytesPerSecond };
     case 'pause':

@@ -416,10 +416,12 @@ function refuseDeadEnd(state: ClusterMetadata): void {
 }
 
 /**
- * Whether a pause, resume or maintenance change is already in effect, for example after a lost
- * reply or a concurrent request.
+ * Whether a pause, resume, healing or maintenance change is already in effect, for example after
+ * a lost reply or a concurrent request.
  */
-function isDone({ plan, maintenance = [] }: ClusterMetadata, change: MetadataChange): boolean {
+function isDone(state: ClusterMetadata, change: MetadataChange): boolean {
+  const { plan, healing, maintenance = [] } = state;
+  if (change.kind === 'set-healing') return (healing ?? change.afterMs) === undefined;
   if (change.kind === 'maintain') return maintenance.includes(change.nodeId) === change.on;
   return (
     change.kind === 'pause-plan' &&

@@ -8,12 +8,14 @@ export interface PlanGauges {
   readonly report: () => PlanReport | undefined;
   /** Milliseconds without progress, if this node drives the plan. */
   readonly stalledMs: () => number;
+  readonly healAfterMs: () => number;
 }
 
 const STEPS = { prepare: 1, 'write-both': 2, 'read-new': 3 } as const;
 
 /** Registers the metrics of plans that change the ring. */
-export function topologyMetrics(metrics: Metrics, { plan, report, stalledMs }: PlanGauges): void {
+export function topologyMetrics(metrics: Metrics, gauges: PlanGauges): void {
+  const { plan, report, stalledMs, healAfterMs } = gauges;
   const gauge = (name: string, help: string, read: () => number): void => {
     metrics.gaugeFrom({ name, help }, read);
   };
@@ -24,6 +26,14 @@ export function topologyMetrics(metrics: Metrics, { plan, report, stalledMs }: P
       const step = plan()?.step;
       return step === undefined ? 0 : STEPS[step];
     },
+  );
+  gauge('kv_plan_healing', '1 while a plan that healing started is running.', () =>
+    plan()?.isHealing === true ? 1 : 0,
+  );
+  gauge(
+    'kv_cluster_heal_after_seconds',
+    'Time after which a dead machine is removed; 0 if healing is off.',
+    () => healAfterMs() / 1000,
   );
   gauge('kv_plan_paused', '1 while the running plan is paused.', () =>
     plan()?.paused === true ? 1 : 0,

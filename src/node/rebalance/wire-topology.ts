@@ -4,8 +4,9 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { ClusterReports, reportsIn } from '../admin/cluster-reports.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { EventSink, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { clearOnce, type ClearedSlotsParts } from './cleared-slots.js';
+import { Healer } from './healer.js';
 import { PlanDriver, type PlanDriverParts } from './plan-driver.js';
 import { PlanFollower } from './plan-follower.js';
 import { PlanTracker, type PlanTrackerParts } from './plan-tracker.js';
@@ -20,6 +21,7 @@ export interface TopologyResources {
   readonly liveness: LivenessService &
     PlanDriverParts['liveness'] & { epochOf(nodeId: NodeId): number };
   readonly peers: PeerDirectory;
+  readonly events: EventSink;
   readonly repairs: GroupRepairs;
   readonly store: ClearedSlotsParts['store'];
   readonly clear: ClearedSlotsParts['clear'];
@@ -39,6 +41,7 @@ export interface TopologyServices {
     readonly report: PlanReport | undefined;
     readonly waitsFor: string;
     readonly stalledMs: number;
+    readonly healing: NodeReport['healing'];
   };
   readonly admin: TopologyAdmin;
   start(): void;
@@ -62,7 +65,8 @@ export function wireTopology(resources: TopologyResources): TopologyServices {
   const fetch: PlanTrackerParts['fetch'] = async (nodeIds) =>
     reportsIn(await reports.fetch(nodeIds));
   const tracker = new PlanTracker({ ...resources, clock, log, fetch });
-  let tracking: Promise<void> | undefined;
+  const healer = new Healer({ ...resources, clock, log, reports });
+  let loops: Promise<unknown> | undefined;
   const follower = new PlanFollower({
     tracker,
     ...resources,
@@ -84,6 +88,7 @@ export function wireTopology(resources: TopologyResources): TopologyServices {
     plan: () => resources.metadata.current()?.metadata.plan,
     report: () => follower.report(),
     stalledMs: () => driver.stalledMs,
+    healAfterMs: () => resources.metadata.current()?.metadata.healing?.afterMs ?? 0,
   });
   return {
     admin,
@@ -91,16 +96,17 @@ export function wireTopology(resources: TopologyResources): TopologyServices {
       report: follower.report(),
       waitsFor: driver.waitsFor,
       stalledMs: driver.stalledMs,
+      healing: healer.report(),
     }),
     start: () => {
       follower.start();
       driver.start();
-      tracking = tracker.run();
+      loops = Promise.all([tracker.run(), healer.run()]);
     },
     idle: async () => {
       await follower.idle();
       await driver.idle();
-      await tracking;
+      await loops;
     },
   };
 }

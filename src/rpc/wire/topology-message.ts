@@ -207,6 +207,8 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
       return { action, node: node === '' ? undefined : node };
     case 'commit':
       return { action };
+    case 'heal':
+      return { action, afterMs: message.afterMs };
     case 'limit':
       return { action, bytesPerSecond };
     case 'pause':
@@ -216,7 +218,7 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
     default:
       throw new KvError(
         'KV_USAGE',
-        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume, cancel, limit, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
+        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume, cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
       );
   }
 }

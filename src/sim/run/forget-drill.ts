@@ -32,7 +32,9 @@ export interface DrillParts {
 }
 
 /** Whether a run begins with the drill: every fourth seed with ring changes and enough nodes. */
-export function hasForgetDrill({ ringChanges, seed, nodes, dcs = 1 }: SimOptions): boolean {
+export function hasForgetDrill({ ringChanges, heal, seed, nodes, dcs = 1 }: SimOptions): boolean {
+  // The drill would leave no node for healing to remove.
+  if (heal === true) return false;
   return ringChanges === true && seed % 4 === 0 && nodes >= Math.max(VOTERS, DC_NODES * dcs);
 }
 

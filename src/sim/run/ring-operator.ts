@@ -48,6 +48,8 @@ interface RingOperatorParts {
  * survive all of this.
  */
 export class RingOperator {
+  /** While set, the operator begins nothing. */
+  isHeld = false;
   readonly #world: World;
   readonly #random: Random;
   readonly #findings: Findings;
@@ -74,7 +76,7 @@ export class RingOperator {
 
   /** Begins with a `ForgetDrill`. Call it before the first write. */
   async beginDrill(): Promise<void> {
-    const change = this.#command.bind(this);
+    const change = this.command.bind(this);
     this.#drill = new ForgetDrill({ world: this.#world, random: this.#random, change });
     await this.#drill.start({ mayLoseThird: !this.#hasRot && this.#dcs === 1 });
   }
@@ -99,7 +101,7 @@ export class RingOperator {
       const state = metadata?.members.find((member) => member.name === name)?.state;
       if (this.#stopped || (state ?? 'joining') !== 'joining') return;
       if (state !== undefined && metadata?.plan === undefined)
-        this.#command({ action: 'commit' }, { checks: 'skip' });
+        this.command({ action: 'commit' }, { checks: 'skip' });
       this.#commitJoin(name);
     });
   }
@@ -145,14 +147,20 @@ export class RingOperator {
     );
   }
 
+  /** Moves the staged changes or the running plan on. Returns true if there are none. */
+  settle(): boolean {
+    const metadata = newestViewOf(this.#world.cluster)?.metadata;
+    if (metadata !== undefined) this.#raise(metadata);
+    if (metadata?.plan === undefined && metadata?.staged === undefined) return true;
+    if (metadata.plan === undefined) this.command({ action: 'commit' });
+    else if (metadata.plan.paused) this.command({ action: 'resume', plan: metadata.plan.id });
+    return false;
+  }
+
   async #finish(): Promise<void> {
     const { cluster } = this.#world;
     for (let waitedMs = 0; waitedMs < END_MS; waitedMs += POLL_MS) {
-      const metadata = newestViewOf(cluster)?.metadata;
-      if (metadata !== undefined) this.#raise(metadata);
-      if (metadata?.plan === undefined && metadata?.staged === undefined) return;
-      if (metadata.plan === undefined) this.#command({ action: 'commit' });
-      else if (metadata.plan.paused) this.#command({ action: 'resume', plan: metadata.plan.id });
+      if (this.settle()) return;
       await cluster.scheduler.advance(POLL_MS);
     }
     const { plan, staged = [] } = newestViewOf(cluster)?.metadata ?? {};
@@ -175,7 +183,7 @@ export class RingOperator {
   #next(): void {
     this.#world.cluster.scheduler.after(this.#random.nextFloat() * 2 * TURN_MS, () => {
       if (this.#stopped) return;
-      if (this.#drill?.isRunning() !== true) this.#turn();
+      if (!this.isHeld && this.#drill?.isRunning() !== true) this.#turn();
       this.#next();
     });
   }
@@ -194,8 +202,8 @@ export class RingOperator {
       );
       const isReplacing = first?.kind === 'join' && first.replaces !== undefined;
       if (this.#dead !== undefined && joiner !== undefined && !isReplacing)
-        this.#command({ action: 'replace', node: this.#dead, by: joiner.name });
-      else if (this.#random.nextFloat() < 0.7) this.#command({ action: 'commit' });
+        this.command({ action: 'replace', node: this.#dead, by: joiner.name });
+      else if (this.#random.nextFloat() < 0.7) this.command({ action: 'commit' });
       else this.#stage(view);
     } else this.#stage(view);
   }
@@ -207,14 +215,14 @@ export class RingOperator {
     const spare = this.#spareOf(members.filter(({ state }) => state === 'normal'));
     const mayKill = this.#dead === undefined && spare.length > 0 && !this.#hasRot;
     if (this.#dead !== undefined && !plan.changes.some(isUrgent) && chance < 0.8)
-      this.#command({ action: 'remove', node: this.#dead }, { commit: true });
+      this.command({ action: 'remove', node: this.#dead }, { commit: true });
     else if (mayKill && chance > 0.6) {
       // The pause keeps the plan running until the node is known to be down.
-      this.#command({ action: 'pause', plan: plan.id });
+      this.command({ action: 'pause', plan: plan.id });
       this.#killPermanently(spare);
-    } else if (plan.paused) this.#command({ action: 'resume', plan: plan.id });
-    else if (chance < 0.1) this.#command({ action: 'cancel', plan: plan.id });
-    else if (chance < 0.2) this.#command({ action: 'pause', plan: plan.id });
+    } else if (plan.paused) this.command({ action: 'resume', plan: plan.id });
+    else if (chance < 0.1) this.command({ action: 'cancel', plan: plan.id });
+    else if (chance < 0.2) this.command({ action: 'pause', plan: plan.id });
     else if (chance < 0.5) this.#killJoiner();
   }
 
@@ -222,7 +230,7 @@ export class RingOperator {
     const owners = view.metadata.members.filter(({ state }) => state === 'normal');
     const chance = this.#random.nextFloat();
     if (this.#dead !== undefined) {
-      if (chance < 0.7) this.#command({ action: 'remove', node: this.#dead });
+      if (chance < 0.7) this.command({ action: 'remove', node: this.#dead });
       else this.#join(dcOf(this.#dead, this.#dcs));
       return;
     }
@@ -253,7 +261,7 @@ export class RingOperator {
     while (dc !== undefined && dcOf(`n${this.#nextNode}`, this.#dcs) !== dc) this.#nextNode += 1;
     const name = `n${this.#nextNode}`;
     this.#nextNode += 1;
-    this.#count('join');
+    this.count('join');
     supervisor.adopt(name, { kind: 'join', clusterId: first.node.clusterId(), seeds });
     supervisor.ensure(name);
     return name;
@@ -261,7 +269,7 @@ export class RingOperator {
 
   #leave(owners: readonly Member[]): void {
     const { name } = pick(owners, this.#random);
-    this.#command({ action: 'leave', node: name });
+    this.command({ action: 'leave', node: name });
   }
 
   #replicate(owners: readonly Member[]): void {
@@ -271,7 +279,7 @@ export class RingOperator {
       this.#dcs === 1
         ? min + Math.floor(this.#random.nextFloat() * 3)
         : Math.min(pick([2, DC_OWNERS], this.#random), countIn(dc, owners));
-    this.#command({
+    this.command({
       action: 'replicate',
       namespace: this.#namespace,
       replication: Object.fromEntries(namesOf('dc', this.#dcs).map((dc) => [dc, copiesIn(dc)])),
@@ -283,7 +291,7 @@ export class RingOperator {
     const { cluster, supervisor } = this.#world;
     const { name } = pick(owners, this.#random);
     if (cluster.find(name) === undefined) return;
-    this.#count('bury');
+    this.count('bury');
     this.#dead = name;
     supervisor.hold(name);
     cluster.kill(name);
@@ -310,7 +318,7 @@ export class RingOperator {
     const joiners = cluster.processes().filter(({ machine }) => supervisor.isAdopted(machine.name));
     if (joiners.length === 0) return;
     const { name } = pick(joiners, this.#random).machine;
-    this.#count('kill');
+    this.count('kill');
     supervisor.hold(name);
     cluster.kill(name, drawnSurvivors(this.#random));
     cluster.scheduler.after(this.#random.nextFloat() * MAX_DOWNTIME_MS, () => {
@@ -322,13 +330,13 @@ export class RingOperator {
    * Sends a command to a random running node. Rejections are expected, but an error without a code
    * is a bug.
    */
-  #command(
+  command(
     change: TopologyChange,
     how: Partial<Pick<TopologyChangeRequest, 'commit' | 'checks'>> = {},
   ): void {
     const running = this.#world.cluster.running();
     if (running.length === 0) return;
-    this.#count(change.action);
+    if (change.action !== 'heal') this.count(change.action);
     const request: TopologyChangeRequest = {
       change,
       checks: 'enabled',
@@ -349,7 +357,7 @@ export class RingOperator {
     });
   }
 
-  #count(kind: string): void {
+  count(kind: string): void {
     this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1);
   }
 }

@@ -27,6 +27,8 @@ export interface SimOptions {
   readonly mode?: SimMode | undefined;
   /** Whether nodes join and leave during the run. */
   readonly ringChanges?: boolean | undefined;
+  /** Whether healing is on, and a machine dies for good. */
+  readonly heal?: boolean | undefined;
   /** Three of every four clients use this many routers, which have faults of their own. */
   readonly routers?: number | undefined;
   /** Whether keys become hot in bursts, and some reads accept a cached copy. `lww` only. */

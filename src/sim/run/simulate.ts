@@ -31,6 +31,7 @@ import { describeError } from './describe-error.js';
 import { FailingRepairs } from './failing-repairs.js';
 import { Findings } from './findings.js';
 import { hasForgetDrill } from './forget-drill.js';
+import { HealDrill } from './heal-drill.js';
 import { HintWatch } from './hint-watch.js';
 import { IndexWatch } from './index-watch.js';
 import { KeyWatch } from './key-watch.js';
@@ -213,6 +214,7 @@ class Simulation {
     if (this.#options.ringChanges === true) this.#ring.start(this.#options.mode);
     if (this.#options.faults !== 'none') this.#routers?.startFaults();
     const bursts = this.#options.hotKeys === true ? this.#startBursts() : undefined;
+    const healing = this.#options.heal === true ? this.#startHealing() : undefined;
     await this.#work(minutes * MINUTE_MS);
     bursts?.stop();
     this.#routers?.stop();
@@ -223,6 +225,7 @@ class Simulation {
     this.#injector.healAll();
     this.#repairs.stop();
     await this.#awaitResponses();
+    await healing?.finish();
     await this.#ring.finish();
     const auditor = this.#addClient('auditor');
     const keys = this.#mode === undefined ? this.#keys.all().map(({ name }) => name) : [];
@@ -248,6 +251,18 @@ class Simulation {
       launched: (process) => this.#processes.set(process.name, process),
     });
     await this.#routers.boot();
+  }
+
+  #startHealing(): HealDrill {
+    const drill = new HealDrill({
+      world: this.#world,
+      random: chanceOf(this.#options.seed, 'healing'),
+      findings: this.#findings,
+      ring: this.#ring,
+      schedule: this.#schedule,
+    });
+    drill.start(this.#options.minutes * MINUTE_MS);
+    return drill;
   }
 
   #startBursts(): HotBursts {
@@ -340,7 +355,10 @@ class Simulation {
         const voting = this.#metadata.watchVotes(run, env.transport);
         const transport = this.#repairs.watch(this.#lateCopies.watch(run, voting));
         // Use a new release on each restart, so that the node has a metadata change to propose.
-        const starts = this.#world.supervisor.starts();
+        // Healing, though, needs one release and known free space.
+        const { heal = false } = this.#options;
+        if (heal) run.machine.disk.defaultFreeBytes = 1024 ** 4;
+        const starts = heal ? 0 : this.#world.supervisor.starts();
         const release = starts === 0 ? env.facts.release : `0.0.0-start${starts}`;
         const nodeEnv = { ...env, transport, facts: { ...env.facts, release } };
         const watched = this.#watermarks.watch(run, this.#hints.watch(run, nodeEnv));

@@ -108,6 +108,7 @@ export class SiblingsWorkload implements ModeWorkload {
     await awaitRepair(world, { namespace: NAMESPACE, keys: KEYS }, findings);
     const isFinal =
       options.ringChanges !== true &&
+      options.heal !== true &&
       !schedule.some(destroysRecords) &&
       !schedule.some(({ fault }) => ['rollback', 'clone'].includes(fault.kind));
     const session = this.#sessionOf(auditor);

@@ -117,6 +117,7 @@ export type RuleName =
   /** A node still holds unowned data long after a ring change. */
   | 'left-over'
   | 'false-death'
+  | 'healed-wrongly'
   | 'clock-stuck'
   | 'status-unreadable'
   | 'queue-over-bound'

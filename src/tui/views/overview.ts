@@ -1,4 +1,5 @@
 import { scheduleStateText } from '../../core/backup/backup-views.js';
+import { healingText } from '../../core/rebalance/healing-view.js';
 import { hasSteps, stepsText } from '../../core/security/security-summary.js';
 import { hintsByTarget } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
@@ -83,6 +84,7 @@ function heights(state: State, area: Area): Heights {
     entryLines(status, area.width).length +
     usage +
     backupLines(status).length +
+    healingLines(status, area.width).length +
     changes +
     1 +
     alertRows +
@@ -125,6 +127,7 @@ function draw(state: State, theme: Theme): Drawn {
     ...entryLines(status, area.width),
     ...usageLines(status.usage, area.width),
     ...backupLines(status),
+    ...healingLines(status, area.width),
     ...(change === undefined ? [] : [change]),
     ...table,
     ...alertLines(status.alerts, state, { rows: size.alerts, width: area.width, theme }),
@@ -138,6 +141,13 @@ function backupLines(status: StatusView | undefined): readonly Line[] {
   if (status?.backup === undefined) return [];
   const text = clean(scheduleStateText(status.backup, status.atMs));
   return [[span(' backup: '), span(text, status.backup.overdue ? 'warn' : undefined)]];
+}
+
+function healingLines(status: StatusView | undefined, width: number): readonly Line[] {
+  if (status?.healing === undefined) return [];
+  const role = status.healing.state === 'idle' ? undefined : 'warn';
+  const rows = wrapText(clean(healingText(status.healing)), width - 2);
+  return rows.slice(0, 2).map((row) => [span(` ${row}`, role)]);
 }
 
 interface Section {

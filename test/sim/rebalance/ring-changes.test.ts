@@ -11,6 +11,12 @@ describe('two virtual minutes of heavy faults while nodes join and leave', () =>
     moved += report.ringChanges['commit'] ?? 0;
   });
 
+  it('break no rule while a dead machine heals', { timeout: 180_000 }, async () => {
+    const report = await runSeed(1, { ringChanges: true, heal: true });
+    expect(brokenRules(report)).toEqual([]);
+    expect(report.ringChanges['healed']).toBe(1);
+  });
+
   it('commit at least one plan', () => {
     expect(moved).toBeGreaterThan(0);
   });

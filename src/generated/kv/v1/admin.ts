@@ -200,6 +200,10 @@ export interface StatusResponse {
   readonly backup?:
     | ScheduledBackups
     | undefined;
+  /** Absent while healing is off. */
+  readonly healing?:
+    | Healing
+    | undefined;
   /** Present while a new cluster refuses writes because it has fewer nodes than this. */
   readonly initialNodes?:
     | number
@@ -208,6 +212,23 @@ export interface StatusResponse {
   readonly levels: readonly Levels[];
   /** Absent unless a router has reported within the last minute. */
   readonly routers?: Routers | undefined;
+}
+
+/** The automatic removal of a dead machine. */
+export interface Healing {
+  readonly afterMs: number;
+  /** One of: idle, waiting, blocked, healing, unknown. */
+  readonly state: string;
+  /** The nodes that are down or being removed. */
+  readonly nodes: readonly string[];
+  /** When it will act, or why it will not. */
+  readonly message: string;
+  /** One word for the obstacle, if it is blocked. */
+  readonly reason?:
+    | string
+    | undefined;
+  /** What is left of the wait, if it is waiting or blocked. */
+  readonly dueInMs?: number | undefined;
 }
 
 export interface Routers {
@@ -455,7 +476,11 @@ export interface NodeReport {
   /** An operator has redirected the node's clients. */
   readonly drained: boolean;
   /** How long the plan has made no progress. 0 unless this node is the driver. */
-  readonly planStalledMs?: number | undefined;
+  readonly planStalledMs?:
+    | number
+    | undefined;
+  /** Absent unless healing is on and this node decides. */
+  readonly healing?: Healing | undefined;
   readonly claims?:
     | NameClaims
     | undefined;
@@ -1582,7 +1607,7 @@ export interface DrainResponse {
 export interface ChangeTopologyRequest {
   /**
    * One of: leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume,
-   * cancel, limit, maintain, serve, recover, add-dc, retire-dc, abandon-dc.
+   * cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc.
    */
   readonly action: string;
   /** Node name. For discard, empty means all staged changes. */
@@ -1631,7 +1656,11 @@ export interface ChangeTopologyRequest {
   /** For abandon-dc: the namespaces that may lose all their keys. */
   readonly lose: readonly string[];
   /** For a request that starts a plan. */
-  readonly decisions?: DcDecisions | undefined;
+  readonly decisions?:
+    | DcDecisions
+    | undefined;
+  /** For heal: how long a machine may be down before it is removed. Absent turns healing off. */
+  readonly afterMs?: number | undefined;
 }
 
 export interface ChangeTopologyRequest_ReplicationEntry {
@@ -2748,6 +2777,7 @@ function createBaseStatusResponse(): StatusResponse {
     streamBytesPerSecond: 0,
     usage: undefined,
     backup: undefined,
+    healing: undefined,
     initialNodes: undefined,
     levels: [],
     routers: undefined,
@@ -2818,6 +2848,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.backup !== undefined) {
       ScheduledBackups.encode(message.backup, writer.uint32(170).fork()).join();
+    }
+    if (message.healing !== undefined) {
+      Healing.encode(message.healing, writer.uint32(322).fork()).join();
     }
     if (message.initialNodes !== undefined) {
       writer.uint32(176).uint32(message.initialNodes);
@@ -3012,6 +3045,14 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             message.backup = ScheduledBackups.decode(reader, reader.uint32());
             continue;
           }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.healing = Healing.decode(reader, reader.uint32());
+            continue;
+          }
           case 22: {
             if (tag !== 176) {
               break;
@@ -3034,6 +3075,107 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.routers = Routers.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHealing(): Healing {
+  return { afterMs: 0, state: "", nodes: [], message: "", reason: undefined, dueInMs: undefined };
+}
+
+export const Healing: MessageFns<Healing> = {
+  encode(message: Healing, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.afterMs !== 0) {
+      writer.uint32(8).uint64(message.afterMs);
+    }
+    if (message.state !== "") {
+      writer.uint32(18).string(message.state);
+    }
+    for (const v of message.nodes) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.message !== "") {
+      writer.uint32(34).string(message.message);
+    }
+    if (message.reason !== undefined) {
+      writer.uint32(42).string(message.reason);
+    }
+    if (message.dueInMs !== undefined) {
+      writer.uint32(49).double(message.dueInMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Healing {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHealing() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.afterMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.state = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.nodes.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.message = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.dueInMs = reader.double();
             continue;
           }
         }
@@ -4532,6 +4674,7 @@ function createBaseNodeReport(): NodeReport {
     planWaitsFor: undefined,
     drained: false,
     planStalledMs: undefined,
+    healing: undefined,
     claims: undefined,
     hintsRecovered: undefined,
     diskBytes: undefined,
@@ -4662,6 +4805,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.planStalledMs !== undefined) {
       writer.uint32(281).double(message.planStalledMs);
+    }
+    if (message.healing !== undefined) {
+      Healing.encode(message.healing, writer.uint32(882).fork()).join();
     }
     if (message.claims !== undefined) {
       NameClaims.encode(message.claims, writer.uint32(722).fork()).join();
@@ -5018,6 +5164,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.planStalledMs = reader.double();
+            continue;
+          }
+          case 110: {
+            if (tag !== 882) {
+              break;
+            }
+
+            message.healing = Healing.decode(reader, reader.uint32());
             continue;
           }
           case 90: {
@@ -14046,6 +14200,7 @@ function createBaseChangeTopologyRequest(): ChangeTopologyRequest {
     to: undefined,
     lose: [],
     decisions: undefined,
+    afterMs: undefined,
   };
 }
 
@@ -14107,6 +14262,9 @@ export const ChangeTopologyRequest: MessageFns<ChangeTopologyRequest> = {
     }
     if (message.decisions !== undefined) {
       DcDecisions.encode(message.decisions, writer.uint32(154).fork()).join();
+    }
+    if (message.afterMs !== undefined) {
+      writer.uint32(240).uint64(message.afterMs);
     }
     return writer;
   },
@@ -14277,6 +14435,14 @@ export const ChangeTopologyRequest: MessageFns<ChangeTopologyRequest> = {
             }
 
             message.decisions = DcDecisions.decode(reader, reader.uint32());
+            continue;
+          }
+          case 30: {
+            if (tag !== 240) {
+              break;
+            }
+
+            message.afterMs = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -71,6 +71,7 @@ function topologyAction(request: ChangeTopologyRequest): AuditedAction | undefin
     replicas(request.replication),
     request.plan === 0 ? undefined : `p-${request.plan}`,
     option('bytes-per-second', request.bytesPerSecond),
+    request.action === 'heal' ? (option('after-ms', request.afterMs) ?? 'off') : undefined,
     request.checks === 'skip' ? 'checks=skip' : undefined,
   );
 }

@@ -1,0 +1,196 @@
+import { LIMITS } from '../../core/limits.js';
+import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { ringMembers } from '../../core/metadata/replication.js';
+import { majority } from '../../core/metadata/voters.js';
+import { changeHealing, type HealingChange } from '../../core/rebalance/healing.js';
+import type { HealingView } from '../../core/rebalance/healing-view.js';
+import { healingPlan, jobOf } from '../../core/rebalance/topology-plan.js';
+import { hostsOf } from '../../core/views/locations.js';
+import type { NodeReport, PeerLivenessView } from '../../core/views/node-views.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { perPair } from '../../stdx/per-pair.js';
+import { namesText } from '../../stdx/wording.js';
+import { clusterViewOf } from '../metadata/cluster-view.js';
+import { claimantsIn } from '../metadata/name-claims.js';
+import type { ClusterView } from '../services.js';
+import { checksOf, nodesThatSee } from './plan-checks.js';
+import { movesOf, type PlanInputs } from './plan-preview.js';
+
+/** What the deciding node knows. All times come from monotonic clocks. */
+export interface HealFacts {
+  readonly view: ClusterView;
+  /** The owners that it sees as down. */
+  readonly down: readonly Member[];
+  /** The longest of their outages. */
+  readonly downMs: number;
+  /** For how long `down`, their maintenance marks and the setting have been the same. */
+  readonly steadyMs: number;
+  /** Whether a node is up, with a working disk. */
+  readonly works: (nodeId: NodeId) => boolean;
+  /** Whether a node responds, but only to refuse the link. */
+  readonly refuses: (nodeId: NodeId) => boolean;
+  /** Fresh reports that list the nodes in `down`. No plan starts without them. */
+  readonly reports?: PlanInputs['reports'] | undefined;
+}
+
+export interface HealDecision {
+  /** Absent while healing is off. */
+  readonly shown?: HealingView | undefined;
+  readonly entry?: HealingChange | undefined;
+}
+
+type Obstacle = readonly [reason: string, text: string];
+
+/** A node that has just started takes a dead peer for alive or suspect for at most this long. */
+const STARTING_MS = 30_000;
+
+/** Decides whether to remove a dead machine now, later or not at all. See ADR 0034. */
+export function decideHealing(facts: HealFacts): HealDecision {
+  const { view, down, reports } = facts;
+  const { healing, members } = view.metadata;
+  const plan = healingPlan(view.metadata);
+  const showing = (state: string, nodes: readonly Member[], message: string) =>
+    healing && { afterMs: healing.afterMs, state, nodes: nodes.map(({ name }) => name), message };
+  if (plan !== undefined) {
+    const going = members.filter(({ state }) => state === 'leaving');
+    const nodeIds = going.map(({ nodeId }) => nodeId);
+    const isBack = plan.step !== 'read-new' && !plan.paused && nodeIds.every(facts.works);
+    return {
+      shown: showing('healing', going, `plan ${jobOf(plan)} is removing ${namesOf(going)}`),
+      entry: isBack ? { kind: 'end-healing', nodeIds } : undefined,
+    };
+  }
+  const idle = showing('idle', down, 'no machine is down');
+  const back = healing?.spared.filter(facts.works) ?? [];
+  const entry = back.length > 0 ? ({ kind: 'end-healing', nodeIds: back } as const) : undefined;
+  if (idle === undefined || down.length === 0) return { shown: idle, entry };
+  const { afterMs } = idle;
+  const obstacle =
+    outageObstacle(facts) ??
+    operatorObstacle(facts) ??
+    (reports && (peerObstacle(facts, reports) ?? planObstacle(facts, reports)));
+  if (obstacle !== undefined) {
+    const [reason, text] = obstacle;
+    const message = `will not remove ${namesOf(down)}: ${text}`;
+    const dueInMs = Math.max(0, afterMs - facts.downMs);
+    return { shown: { ...idle, state: 'blocked', message, reason, dueInMs }, entry };
+  }
+  const downMs = reports === undefined ? facts.downMs : agreedDownMs(facts, reports);
+  // When a rack returns, its slowest machine is briefly the only one that is down, and long overdue.
+  const settleMs = Math.min(afterMs, LIMITS.healSettleMs) - facts.steadyMs;
+  const dueInMs = Math.max(0, afterMs - downMs, settleMs);
+  const when = dueInMs === 0 ? 'now' : `in ${formatDuration(Math.ceil(dueInMs / 1000) * 1000)}`;
+  const message = `will remove host ${down[0]!.host} (${namesOf(down)}) ${when}`;
+  return {
+    shown: { ...idle, state: 'waiting', message, dueInMs },
+    entry: dueInMs === 0 && reports !== undefined ? removalOf(down) : entry,
+  };
+}
+
+/** Returns for how long a peer has been down without a single heartbeat. */
+export function downMsOf(peer: PeerLivenessView | undefined): number {
+  return peer?.liveness === 'down' ? Math.min(peer.forMs, peer.heartbeatAgeMs) : 0;
+}
+
+/**
+ * Returns the length of outage that most live nodes have witnessed, and that none contradicts. A node
+ * that started during the outage knows only a part of it, which is no contradiction.
+ */
+function agreedDownMs({ down }: HealFacts, reports: PlanInputs['reports']): number {
+  const seen = [...reports.values()].map(({ sightings, uptimeMs }) => {
+    const each = down.map(({ nodeId }) => downMsOf(sightings.find((one) => one.nodeId === nodeId)));
+    return { ms: Math.min(...each), uptimeMs };
+  });
+  const witnessedMs = seen.toSorted((a, b) => b.ms - a.ms)[majority(seen.length) - 1]?.ms ?? 0;
+  const sawItAlive = seen.filter(({ ms, uptimeMs }) => uptimeMs - ms > STARTING_MS);
+  return Math.min(witnessedMs, ...sawItAlive.map(({ ms }) => ms));
+}
+
+/** Finds why the outage is something other than the death of one machine. */
+function outageObstacle({ view: { metadata }, down, refuses }: HealFacts): Obstacle | undefined {
+  const { voters, maintenance = [] } = metadata;
+  const ids = new Set(down.map(({ nodeId }) => nodeId));
+  const left = ringMembers(metadata).filter(({ nodeId }) => !ids.has(nodeId));
+  const marked = down.filter(({ nodeId }) => maintenance.includes(nodeId));
+  const machines = hostsOf(down).length;
+  if (hostsOf(marked).length === machines)
+    return ['maintenance', `maintenance mode is on for ${namesOf(marked)}`];
+  const lostDc = down.find(({ dc }) => left.every((one) => one.dc !== dc));
+  if (lostDc !== undefined) return ['site', `all of data centre ${lostDc.dc} is unreachable`];
+  if (left.length <= down.length)
+    return ['minority', `only ${left.length} of ${left.length + down.length} nodes are in reach`];
+  if (voters.filter((id) => !ids.has(id)).length < majority(voters.length))
+    return ['minority', 'no majority of the voters is in reach'];
+  const { dc, rack, host } = down[0]!;
+  const near = left.filter((one) => one.dc === dc);
+  if (machines > 1)
+    return near.some((one) => one.rack === rack)
+      ? ['several', `${machines} machines have nodes down at once`]
+      : ['rack', `all of rack ${rack} is unreachable, and ${machines} machines are down`];
+  const running = near.filter((one) => one.host === host);
+  if (running.length > 0) return ['alive', `host ${host} still runs ${namesOf(running)}`];
+  return [...ids].some(refuses) ? ['alive', `host ${host} runs, but is refused`] : undefined;
+}
+
+/** Finds what an operator has begun or decided. */
+function operatorObstacle({ view, down }: HealFacts): Obstacle | undefined {
+  const { plan, staged, healing } = view.metadata;
+  if (plan !== undefined) return ['plan', `plan ${jobOf(plan)} must end first`];
+  if (staged !== undefined) return ['staged', 'changes are staged; commit or discard them'];
+  if (!down.some(({ nodeId }) => healing?.spared.includes(nodeId) === true)) return undefined;
+  return ['cancelled', 'an operator cancelled the removal; set healing again to allow it'];
+}
+
+/** Finds a node that disagrees, or that may lack data which the dead machine has. */
+function peerObstacle(
+  { view: { metadata }, down }: HealFacts,
+  reports: PlanInputs['reports'],
+): Obstacle | undefined {
+  const seenBy = new Set(down.flatMap(({ nodeId }) => nodesThatSee(nodeId, reports)));
+  if (seenBy.size > 0) return ['alive', `not down according to ${namesText([...seenBy])}`];
+  const waiting = claimantsIn(metadata, reports.values());
+  if (waiting.length > 0) return ['alive', `a new node waits to replace ${namesOf(waiting)}`];
+  const left = ringMembers(metadata).filter((one) => !down.includes(one));
+  const silent = left.filter(({ nodeId }) => reports.get(nodeId)?.ready !== true);
+  if (silent.length > 0) return ['up', `${namesOf(silent)} must respond and be ready first`];
+  const damaged = [...reports.values()].filter(lacksData);
+  if (damaged.length === 0) return undefined;
+  return ['recovering', `it may have the last copy of data that ${namesOf(damaged)} lost`];
+}
+
+function lacksData({ recovery, damage }: NodeReport): boolean {
+  return recovery !== undefined || damage.unhealed + damage.unreadable > 0;
+}
+
+/** Placing a large ring is costly, so the result lasts as long as the epoch. */
+const viewWithout = perPair((view: ClusterView, { dc, host }: Member) => {
+  const nodes = ringMembers(view.metadata).filter((one) => one.dc === dc && one.host === host);
+  return clusterViewOf(changeHealing(view.metadata, removalOf(nodes)), view);
+});
+
+/** Runs the checks of an operator's removal. Nobody reads a warning, so each one blocks. */
+function planObstacle(facts: HealFacts, reports: PlanInputs['reports']): Obstacle | undefined {
+  const first = facts.down[0]!;
+  const view = viewWithout(facts.view, first);
+  const { members, plan } = view.metadata;
+  const failed = checksOf(
+    { view, changes: plan?.changes ?? [], running: undefined },
+    { reports, stateOf: (nodeId) => (reports.has(nodeId) ? 'up' : 'down') },
+  ).find(({ passed }) => !passed);
+  if (failed?.name === 'quorum')
+    return ['quorum', 'it may have the only copy of some data, as with one replica'];
+  if (failed !== undefined) return [failed.name, failed.message];
+  const racks = new Map(members.map(({ nodeId, dc, rack }) => [nodeId, `${dc}/${rack}`]));
+  const spread = (ids: readonly NodeId[]): number => new Set(ids.map((id) => racks.get(id))).size;
+  const pieces = movesOf(view).flatMap((move) => move.pieces);
+  if (pieces.every(({ old, next }) => spread(next) >= spread(old))) return undefined;
+  return ['rack', `it is all of rack ${first.rack}, and the replicas would span fewer racks`];
+}
+
+function removalOf(nodes: readonly Member[]): HealingChange {
+  return { kind: 'begin-healing', nodeIds: nodes.map(({ nodeId }) => nodeId) };
+}
+
+function namesOf(nodes: readonly { readonly name: string }[]): string {
+  return namesText(nodes.map(({ name }) => name));
+}
