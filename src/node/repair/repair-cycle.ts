@@ -4,6 +4,7 @@ import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import type { Timer } from '../../env/clock.js';
+import { inBatches } from '../../env/incremental.js';
 import type { Logger } from '../../env/log.js';
 import type { ClusterView, EventSink, MetadataService, PeerDirectory } from '../services.js';
 import type { GroupRepairEnd } from './group-repair.js';
@@ -134,7 +135,10 @@ export class RepairCycle {
       this.#learn();
       await this.#recover();
       await this.#beginTimes();
-      next = this.#turns.next(this.#known);
+      const known = this.#known;
+      next = await inBatches(this.#parts.clock, this.#turns.next(known));
+      this.#learn();
+      if (known !== this.#known || this.#parts.stopping.aborted) return false;
       return next !== undefined && (await this.#repair(next));
     } catch (error) {
       if (!(error instanceof KvError)) throw error;

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
+import type { Steps } from '../../stdx/steps.js';
 import type { HlcService, LivenessService } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
 import { driverOf, type RepairGroup } from './repair-groups.js';
@@ -16,6 +17,9 @@ export interface RepairSchedulerParts {
   /** The period in which every range should be repaired once. */
   readonly cycleMs: number;
 }
+
+/** A node of a large cluster has about 384 groups in each namespace. */
+const GROUPS_AT_ONCE = 256;
 
 /** Chooses which of its groups a node repairs next. */
 export class RepairScheduler {
@@ -35,15 +39,22 @@ export class RepairScheduler {
    * The least recently attempted goes first. Groups that failed go last, because they may keep
    * failing.
    */
-  next(known: readonly RepairProgress[]): RepairProgress | undefined {
+  *next(known: readonly RepairProgress[]): Steps<RepairProgress | undefined> {
     const nowMs = this.#parts.clock.monotonicMs();
-    const ready = known.filter(({ againMs }) => againMs <= nowMs);
-    const mine = ready.filter((progress) => this.#isMine(progress));
-    const urgent = [
-      ...ready.filter((progress) => this.#isWanted(progress)),
-      ...mine.filter((progress) => this.#isUrgent(progress)),
-    ];
-    const regular = nowMs < this.#nextTurnMs ? undefined : this.#regular(mine);
+    const wanted: RepairProgress[] = [];
+    const outdated: RepairProgress[] = [];
+    const due: RepairProgress[] = [];
+    for (let from = 0; from < known.length; from += GROUPS_AT_ONCE) {
+      if (from > 0) yield;
+      const ready = known.slice(from, from + GROUPS_AT_ONCE).filter((one) => one.againMs <= nowMs);
+      const mine = ready.filter((progress) => this.#isMine(progress));
+      wanted.push(...ready.filter((progress) => this.#isWanted(progress)));
+      outdated.push(...mine.filter((progress) => this.#isUrgent(progress)));
+      const oldest = nowMs < this.#nextTurnMs ? undefined : this.#regular(mine);
+      if (oldest !== undefined) due.push(oldest);
+    }
+    const urgent = [...wanted, ...outdated];
+    const regular = this.#regular(due);
     if (regular !== undefined) {
       this.#nextTurnMs = nowMs + this.#parts.cycleMs / known.length;
       return regular;
