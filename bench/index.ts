@@ -27,6 +27,7 @@ const ALL = [
   'hot-key',
   'cache',
   'router',
+  'clients',
   'limits',
   'paused',
   'availability',

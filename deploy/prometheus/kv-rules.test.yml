@@ -371,6 +371,8 @@ tests:
         values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_REPAIR_LATE", severity="warn"}'
         values: 1x89 stale
+      - series: 'kv_alerts{instance="n1", code="KV_CLIENT_LIMIT", severity="warn"}'
+        values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_HOT_KEY", severity="warn"}'
         values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_SCRUB_LATE", severity="warn"}'
@@ -409,6 +411,7 @@ tests:
           - { labels: '{alertname="KvHintsNotDelivered", code="KV_HINTS_PAUSED"}', value: 1 }
           - { labels: '{alertname="KvHintsNotDelivered", code="KV_REPAIR_MARKED"}', value: 1 }
           - { labels: '{alertname="KvRepairLate", code="KV_REPAIR_LATE"}', value: 1 }
+          - { labels: '{alertname="KvClientLimit", code="KV_CLIENT_LIMIT"}', value: 1 }
           - { labels: '{alertname="KvHotKey", code="KV_HOT_KEY"}', value: 1 }
           - { labels: '{alertname="KvScrubLate", code="KV_SCRUB_LATE"}', value: 1 }
           - { labels: '{alertname="KvBackupFailing", code="KV_BACKUP_FAILED"}', value: 1 }

@@ -332,6 +332,15 @@ groups:
           description: *any
           runbook_url: docs/incidents.md#the-scrub-is-late
 
+      - alert: KvClientLimit
+        expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_CLIENT_LIMIT"})
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A node of {{ $labels.cluster }} is near its limit on clients
+          description: *any
+          runbook_url: docs/incidents.md#a-node-has-too-many-clients
+
       - alert: KvHotKey
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_HOT_KEY"})
         for: 15m

@@ -23,10 +23,10 @@ import {
 import { OperationWindow, type SendWindow } from '../env/operation-window.js';
 import type { ClientOptions, ReadOptions } from './options.js';
 import { Persistence } from './persistence.js';
-import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
+import { allRoutes, connectedRoute, isLocal, type RouteSources } from './policies/route-policy.js';
 import { ReadCache, type CacheStats } from './read-cache.js';
 import { requestRefusal } from './requests.js';
-import { RingCopy } from './ring-copy.js';
+import { RingCopy, type NodeRingView } from './ring-copy.js';
 import type { PageSource } from './scan-failover.js';
 import { StallDetector } from './stall-detector.js';
 import type { ClientConnection } from './transport.js';
@@ -190,14 +190,7 @@ export class Dispatcher {
       clock,
       dc,
       persistence,
-      fetch: () =>
-        this.nodes.callEachOnce(
-          async (by, ms) => ({
-            by,
-            view: await this.pin.admitReply(by.endpoint, await by.describe(ms)),
-          }),
-          this.timeoutMs,
-        ),
+      fetch: () => this.#fetchRing(),
       connections: () => allRoutes(ANYWHERE, this.context.sources),
       taken: ({ nodes, epoch, isFromRouter }) => {
         if (this.calls.isClosed) return;
@@ -211,6 +204,18 @@ export class Dispatcher {
         this.#connections.retain([...nodes.map((node) => node.endpoint), ...endpoints]);
       },
     });
+  }
+
+  /** Asks a random node first, so that the configured endpoints do not serve every client. */
+  #fetchRing(): Promise<NodeRingView> {
+    const fetch = async (by: ClientConnection, ms: number): Promise<NodeRingView> => ({
+      by,
+      view: await this.pin.admitReply(by.endpoint, await by.describe(ms)),
+    });
+    const fromAny = (): Promise<NodeRingView> => this.nodes.callEachOnce(fetch, this.timeoutMs);
+    const { sources, random } = this.context;
+    const node = connectedRoute(sources, random);
+    return node === undefined ? fromAny() : fetch(node, LIMITS.silentNodeProbeMs).catch(fromAny);
   }
 
   /** Uses getters, because the ring can change between uses. */

@@ -126,6 +126,7 @@ export class RingCopy {
     const [best] = views.toSorted((a, b) => livingIn(b) - livingIn(a) || b.epoch - a.epoch);
     if (best === undefined)
       throw new KvError('KV_UNREACHABLE', 'the nodes returned only outdated rings');
+    if (this.#map?.isOf(best) === true) return;
     this.#map = new TokenMap(best, this.#map);
     this.#parts.taken(this.#map);
   }

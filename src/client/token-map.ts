@@ -1,7 +1,11 @@
 import { Placement } from '../core/ring/placement.js';
 import { Ring } from '../core/ring/ring.js';
 import { tokenOf } from '../core/ring/token.js';
-import type { DescribedNode, DescribeView } from '../core/views/describe-views.js';
+import {
+  hasSameGossip,
+  type DescribedNode,
+  type DescribeView,
+} from '../core/views/describe-views.js';
 import { formatAddress } from '../stdx/address.js';
 import type { Endpoint } from './transport.js';
 
@@ -31,6 +35,7 @@ export class TokenMap {
   /** The home data centre, if any, of each namespace in serial mode. */
   readonly serialHomes: ReadonlyMap<string, string | undefined>;
   readonly #clusterId: string;
+  readonly #described: readonly DescribedNode[];
   readonly #modes: ReadonlyMap<string, string>;
   readonly #byId: ReadonlyMap<string, RoutedNode>;
   readonly #dcByAddress: ReadonlyMap<string, string>;
@@ -52,6 +57,7 @@ export class TokenMap {
     this.epoch = view.epoch;
     this.isFromRouter = view.routerDc !== undefined;
     this.#clusterId = view.clusterId;
+    this.#described = view.nodes;
     const serial = view.namespaces.filter(({ mode }) => mode === 'serial');
     this.serialHomes = new Map(serial.map(({ name, home }) => [name, home]));
     this.#modes = new Map(view.namespaces.map(({ name, mode = 'lww' }) => [name, mode]));
@@ -75,6 +81,12 @@ export class TokenMap {
       owners.map((node) => [node.dc, view.replicationFactor]),
     );
     if (owners.length > 0) this.#ring = Ring.of(owners, [before && before.#ring]);
+  }
+
+  /** Whether a map of this view would be the same. */
+  isOf({ clusterId, epoch, routerDc, nodes }: DescribeView): boolean {
+    if (clusterId !== this.#clusterId || epoch !== this.epoch) return false;
+    return this.isFromRouter === (routerDc !== undefined) && hasSameGossip(nodes, this.#described);
   }
 
   /** True when the view shows the same cluster at an earlier epoch. */

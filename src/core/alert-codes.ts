@@ -109,6 +109,10 @@ export const ALERTS = {
       "A node's check of all records for corruption has overrun its --scrub-interval by a quarter.",
     next: 'Keep the node running; if it does not catch up, check its disk and load, or raise --scrub-interval.',
   },
+  KV_CLIENT_LIMIT: {
+    means: 'A node has 90 % of the clients that --max-clients allows, or refuses new ones.',
+    next: 'Raise --max-clients, with memory and open files to match, or put routers before the nodes.',
+  },
   KV_HOT_KEY: {
     means: 'One key or hash tag has had 2,000 operations a second for 10 seconds.',
     next: "Find the key and watch its replicas' latency; cache its reads, or spread or limit its writes.",

@@ -215,8 +215,8 @@ export const ERRORS = {
   ),
   KV_OVERLOADED: row(
     [75, 'RESOURCE_EXHAUSTED', true],
-    'A queue is full; the request was rejected before it had any effect.',
-    'Slow down and retry with backoff.',
+    'A queue is full, or a node has too many clients; the request was rejected before it had any effect.',
+    'Slow down and retry with backoff, or raise the limit if the message names one.',
   ),
   KV_RATE_LIMITED: row(
     [75, 'RESOURCE_EXHAUSTED', true],

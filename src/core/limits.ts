@@ -52,10 +52,12 @@ export const LIMITS = {
    * the batch size alone.
    */
   peerReceiveBytes: (16 + 2) * 1024 * 1024,
-  /** Concurrent client sessions and watches per node. */
-  clientStreams: 1024,
+  /** The range of the default `--max-clients`. */
+  clientsMin: 1024,
+  clientsMax: 32_768,
+  /** Concurrent watches per node. */
   watchStreams: 32,
-  /** Health watches, and reflection streams, per connection. A node has `clientStreams` of each. */
+  /** Health watches, and reflection streams, per connection. A node has `--max-clients` of each. */
   standardStreams: 32,
   /** Calls in progress per connection, including those that never send a request. Others wait. */
   connectionCalls: 4096,

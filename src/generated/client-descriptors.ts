@@ -728,9 +728,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"results","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.OpResult","jsonName":"results"},
             {"name":"chunk","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Chunk","oneofIndex":0,"jsonName":"chunk","proto3Optional":true},
             {"name":"leave","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"leave"},
+            {"name":"idle","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":1,"jsonName":"idle","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_chunk"},
+            {"name":"_idle"},
           ],
         },
         {
@@ -1046,11 +1048,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"known_cluster_id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"knownClusterId","proto3Optional":true},
             {"name":"known_epoch","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"knownEpoch","proto3Optional":true},
             {"name":"sync","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":2,"jsonName":"sync","proto3Optional":true},
+            {"name":"known_digests","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":3,"jsonName":"knownDigests","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_known_cluster_id"},
             {"name":"_known_epoch"},
             {"name":"_sync"},
+            {"name":"_known_digests"},
           ],
         },
         {
@@ -1071,12 +1075,32 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"at_ms","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"atMs","proto3Optional":true},
             {"name":"tokens_omitted","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":2,"jsonName":"tokensOmitted","proto3Optional":true},
             {"name":"router_dc","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":3,"jsonName":"routerDc","proto3Optional":true},
+            {"name":"parts","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.DescribedParts","oneofIndex":4,"jsonName":"parts","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_formats"},
             {"name":"_at_ms"},
             {"name":"_tokens_omitted"},
             {"name":"_router_dc"},
+            {"name":"_parts"},
+          ],
+        },
+        {
+          name: "DescribedParts",
+          field: [
+            {"name":"digests","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":0,"jsonName":"digests","proto3Optional":true},
+            {"name":"liveness","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"liveness"},
+          ],
+          oneofDecl: [
+            {"name":"_digests"},
+          ],
+        },
+        {
+          name: "ClientLimitReport",
+          field: [
+            {"name":"sessions","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"sessions"},
+            {"name":"limit","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"limit"},
+            {"name":"is_refusing","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"isRefusing"},
           ],
         },
         {
@@ -1416,6 +1440,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"scrub_overdue_ms","number":61,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":22,"jsonName":"scrubOverdueMs","proto3Optional":true},
             {"name":"redis","number":71,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":23,"jsonName":"redis","proto3Optional":true},
             {"name":"hot_key","number":72,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HotKeyReport","oneofIndex":24,"jsonName":"hotKey","proto3Optional":true},
+            {"name":"client_limit","number":77,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ClientLimitReport","oneofIndex":25,"jsonName":"clientLimit","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
@@ -1443,6 +1468,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_scrub_overdue_ms"},
             {"name":"_redis"},
             {"name":"_hot_key"},
+            {"name":"_client_limit"},
           ],
         },
         {

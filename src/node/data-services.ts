@@ -107,10 +107,14 @@ function isLeaving({ metadata, ownId }: Pick<DataParts, 'metadata' | 'ownId'>): 
  * replicas.
  */
 function hintPartsOf(
-  { env, directory, disk }: NodeResources,
+  { env, directory, disk, hintBytes }: NodeResources,
   coordinator: () => Coordinator,
-): Pick<HintServiceParts, 'log' | 'boot' | 'isDiskFull' | 'fanouts' | 'reportCorrupt'> {
+): Pick<
+  HintServiceParts,
+  'log' | 'boot' | 'hintBytes' | 'isDiskFull' | 'fanouts' | 'reportCorrupt'
+> {
   return {
+    hintBytes,
     isDiskFull: (use, bytes) => disk.refuse(use, bytes) !== undefined,
     log: env.log.child('hints'),
     boot: directory.boot.boot,

@@ -1,6 +1,6 @@
 import type { KvError } from '../core/errors.js';
 import type { NodeAddresses, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
-import type { RedisReport } from '../core/views/node-views.js';
+import type { ClientReport, RedisReport } from '../core/views/node-views.js';
 import type { BackupFiles } from '../env/backup-files.js';
 import type { NodeEnv } from '../env/env.js';
 import type { MeasurePinnedFiles } from '../env/pinned-files.js';
@@ -38,14 +38,16 @@ export interface NodeOptions {
   readonly gossipIntervalMs?: number | undefined;
   /** Writes are rejected when free disk space falls below this many bytes. */
   readonly diskReserveBytes?: number | undefined;
+  /** Space for hints. Defaults to the cluster's settings. */
+  readonly hintBytes?: number | undefined;
   /** Size of the record cache. 0 or undefined disables it. */
   readonly cacheBytes?: number | undefined;
   /** Size of the cache for hash tree pages. */
   readonly treeCacheBytes?: number | undefined;
   /** Counts the keys of each namespace, which takes one slow walk of the index after the start. */
   readonly countsKeys?: boolean | undefined;
-  /** Returns the number of open client sessions. */
-  readonly clientStreams?: (() => number) | undefined;
+  /** Describes the open client sessions. */
+  readonly clientReport?: (() => ClientReport) | undefined;
   /** Describes the listener for Redis clients, if there is one. */
   readonly redis?: (() => RedisReport | undefined) | undefined;
   /** Handles admin calls forwarded by other nodes. If absent, such calls are refused. */

@@ -1,6 +1,6 @@
 import type { KvError } from '../core/errors.js';
 import type { SecurityReport } from '../core/security/security-views.js';
-import type { RedisReport } from '../core/views/node-views.js';
+import type { ClientReport, RedisReport } from '../core/views/node-views.js';
 import type { BackupFiles } from '../env/backup-files.js';
 import type { NodeEnv } from '../env/env.js';
 import type { MeasurePinnedFiles } from '../env/pinned-files.js';
@@ -31,7 +31,8 @@ export interface NodeResources {
   readonly readiness: NodeReadiness;
   /** Returns an empty string until the node has joined its cluster. */
   readonly clusterId: () => string;
-  readonly clientStreams: () => number;
+  readonly clientReport: () => ClientReport;
+  readonly hintBytes?: number | undefined;
   readonly redis?: (() => RedisReport | undefined) | undefined;
   readonly securityReport: () => SecurityReport | undefined;
   readonly handleAdmin: HandleAdminCall;

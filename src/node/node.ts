@@ -80,7 +80,8 @@ export class KvNode {
       ...opened,
       env: options.env,
       clusterId: () => this.#clusterId,
-      clientStreams: options.clientStreams ?? ((): number => 0),
+      clientReport: () => options.clientReport?.() ?? { clientStreams: 0 },
+      hintBytes: options.hintBytes,
       redis: options.redis,
       securityReport: () => this.#peerSecurity.report(),
       handleAdmin: async (call, remainingMs) =>

@@ -6,7 +6,7 @@ import { authorize } from '../core/security/authorize.js';
 import type { AdmittedCaller } from '../core/security/requester.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
 import { operating, reading, VIEW, type Rule } from './access-rule.js';
-import { withoutKnownTokens } from './known-tokens.js';
+import { withoutKnownParts } from './known-description.js';
 import { backupResultFromMessage, backupCallFromMessage } from './wire/backup-message.js';
 import { gossipFromMessage, gossipToMessage, tickToMessage } from './wire/gossip-message.js';
 import {
@@ -93,11 +93,11 @@ const routerStateOf = choiceOf('router state', ['up', 'draining']);
 
 /** One row for each unary method of kv.v1.Admin. A call runs `request`, `serve`, then `result`. */
 const ROWS: Rows = {
-  // The clients of these two keep state between calls: see `KnownTokens` and `pollTicks`.
+  // The clients of these two keep state between calls: see `KnownDescription` and `pollTicks`.
   describe: {
     access: 'describe',
     serve: async (request, { admin, ms }) =>
-      withoutKnownTokens(await admin.describe(ms, request), request),
+      withoutKnownParts(await admin.describe(ms, request), request),
   },
   tick: {
     access: 'view-cluster',

@@ -9,7 +9,8 @@ export const WINDOW_BYTES = 2 * 1024 * 1024;
 
 /**
  * Options shared by client and server channels. Keepalive detects a dead host within 15 s. It
- * tolerates a 10 s process pause, which starting a large batch of operations can cause.
+ * tolerates a 10 s process pause, which starting a large batch of operations can cause. An idle
+ * connection skips most pings: see `pingRarelyWhileIdle`.
  */
 export const COMMON_OPTIONS: ChannelOptions = {
   'grpc.max_receive_message_length': LIMITS.grpcReceiveBytes,
@@ -44,6 +45,9 @@ export const MODES_HEADER = 'kv-modes';
 
 /** The response header with the newest metadata format that a node reads. Release 0.2.0 omits it. */
 export const FORMAT_HEADER = 'kv-format';
+
+/** The start of the `user-agent` of `kv` commands, for which a full node keeps a few places. */
+export const COMMAND_AGENT = 'kv-command';
 
 /** The response header by which a router identifies itself. It holds the router's data centre. */
 export const ROUTER_HEADER = 'kv-router';

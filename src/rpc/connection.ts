@@ -1,3 +1,5 @@
+import type { EventEmitter } from 'node:events';
+import type { Http2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import {
   Client,
@@ -25,6 +27,8 @@ import {
   mutationError,
 } from './connection-error.js';
 import { DialCredentials, type DialSecurity } from './dial-credentials.js';
+import { http2StreamOf } from './frame-channel.js';
+import { pingRarelyWhileIdle } from './idle-pings.js';
 
 /** A listener's address. */
 export interface Target {
@@ -75,6 +79,9 @@ export class Connection {
   readonly #discarded = new WeakSet<Client>();
   /** Start time of the current dial, if any. */
   #dialledMs = 0;
+  /** Unary calls and server streams in progress. */
+  #calls = 0;
+  #wantsPing = false;
 
   constructor(
     target: Target,
@@ -101,7 +108,30 @@ export class Connection {
   stream(path: string): FrameCall {
     const call = this.#current().makeBidiStreamRequest(path, asIs, asIs, this.#headers(), {});
     this.#dialledWith.set(call, this.#credentials);
+    this.pingSoon();
+    call.once('metadata', () => {
+      const session = (http2StreamOf(call) as Http2Stream | undefined)?.session;
+      if (session !== undefined) pingRarelyWhileIdle(session, 'dialler', this.#takePing);
+    });
     return call;
+  }
+
+  /** Makes keepalive check the connection at its next turn. Call it for each request on a stream. */
+  pingSoon(): void {
+    this.#wantsPing = true;
+  }
+
+  readonly #takePing = (): boolean => {
+    const isWanted = this.#wantsPing || this.#calls > 0;
+    this.#wantsPing = false;
+    return isWanted;
+  };
+
+  #track(call: EventEmitter): void {
+    this.#dialledWith.set(call, this.#credentials);
+    this.pingSoon();
+    this.#calls += 1;
+    call.once('status', () => (this.#calls -= 1));
   }
 
   /** Whether the server has been reached with a password, which it may take seconds to check. */
@@ -184,7 +214,7 @@ export class Connection {
           else resolve(response);
         },
       );
-      this.#dialledWith.set(call, this.#credentials);
+      this.#track(call);
       const dial = this.#clock.after(this.dialMs, () => {
         if (!this.#isReached(client)) call.cancel();
       });
@@ -211,7 +241,7 @@ export class Connection {
       this.#headers(),
       {},
     );
-    this.#dialledWith.set(call, this.#credentials);
+    this.#track(call);
     const dial = this.#clock.after(this.dialMs, () => {
       if (!this.#isReached(client)) call.cancel();
     });
@@ -245,7 +275,7 @@ export class Connection {
   #current(): Client {
     this.#endLostDial();
     if (this.#client !== undefined) return this.#client;
-    const { tls, login } = this.#security?.() ?? {};
+    const { tls, login, agent = '' } = this.#security?.() ?? {};
     const address = formatAddress(this.target);
     this.#credentials = new DialCredentials(
       tls && { tls, address, host: this.target.host, clock: this.#clock },
@@ -255,6 +285,7 @@ export class Connection {
       tls && login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`;
     this.#client = new Client(address, this.#credentials, {
       ...CHANNEL_OPTIONS,
+      'grpc.primary_user_agent': agent,
       'grpc.max_receive_message_length': this.#receiveBytes,
     });
     return this.#client;

@@ -25,6 +25,8 @@ export interface DialTls {
 /** How a connection is encrypted, and who makes its calls. */
 export interface DialSecurity {
   readonly tls?: DialTls | undefined;
+  /** The start of the `user-agent` header. */
+  readonly agent?: string | undefined;
   /** Sent only over TLS. */
   readonly login?: { readonly user: string; readonly password: string } | undefined;
 }

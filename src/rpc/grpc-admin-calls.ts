@@ -7,7 +7,7 @@ import { AdminService } from '../generated/kv/v1/admin.js';
 import { formatAddress } from '../stdx/address.js';
 import { ADMIN_METHODS, type DerivedCalls, type DerivedMethod } from './admin-methods.js';
 import { Connection, type ConnectionBounds, type Target } from './connection.js';
-import { KnownTokens } from './known-tokens.js';
+import { KnownDescription } from './known-description.js';
 import { watchTicks } from './watch-ticks.js';
 import { BadFrame } from './wire/bad-frame.js';
 import { describeFromMessage } from './wire/ring-message.js';
@@ -48,7 +48,7 @@ export async function describeAt(
 
 class AdminClient {
   readonly #caller: AdminCaller;
-  readonly #tokens: KnownTokens;
+  readonly #known: KnownDescription;
 
   // The methods are on the prototype, because a client creates an instance for each route to a node.
   static {
@@ -62,14 +62,14 @@ class AdminClient {
     }
   }
 
-  /** Connections that share `tokens` fetch those of a large cluster once per epoch. */
-  constructor(caller: AdminCaller, tokens = new KnownTokens()) {
+  /** Connections that share `known` fetch each part of the description once. */
+  constructor(caller: AdminCaller, known = new KnownDescription()) {
     this.#caller = caller;
-    this.#tokens = tokens;
+    this.#known = known;
   }
 
   describe(timeoutMs: number, query?: DescribeQuery): Promise<DescribeView> {
-    const response = this.#tokens.describe((request) =>
+    const response = this.#known.describe((request) =>
       this.#caller.unary(AdminService.describe, { sync: query?.sync, ...request }, timeoutMs),
     );
     return this.#read(response, describeFromMessage);

@@ -11,6 +11,7 @@ const INTERNALS = [
       'rpc/connection.ts': 'No connection established',
       'rpc/connection-error.ts': 'Channel closed before',
       'node/io/grpc/grpc-listener.ts': 'http2Servers',
+      'rpc/idle-pings.ts': 'session.ping',
       'rpc/frame-channel.ts': 'nextCall',
       'node/io/grpc/serving-stream.ts': 'rstCode',
       'node/io/grpc/access-gate.ts': '.register',

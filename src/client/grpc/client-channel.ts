@@ -10,11 +10,11 @@ import { ConnectionDropped } from '../../rpc/connection-error.js';
 import { Connection, type Target } from '../../rpc/connection.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
+import { isNoResponse, PROBE, StaleWatch } from '../../rpc/stale-watch.js';
 import { watchTicks } from '../../rpc/watch-ticks.js';
 import { formatAddress } from '../../stdx/address.js';
 import { clientClosed } from '../open-calls.js';
 import { pollTicks, type TickPosition } from './poll-ticks.js';
-import { StaleWatch } from './stale-watch.js';
 
 export interface ChannelParts {
   readonly onNotice?: OnNotice | undefined;
@@ -26,16 +26,6 @@ export interface ChannelParts {
   readonly hasOperations: () => boolean;
 }
 
-/** The health check needs no login and no running node. Its empty request is zero bytes. */
-const PROBE: MethodDefinition<undefined, Buffer> = {
-  path: '/grpc.health.v1.Health/Check',
-  requestStream: false,
-  responseStream: false,
-  requestSerialize: () => Buffer.alloc(0),
-  requestDeserialize: () => undefined,
-  responseSerialize: (bytes) => bytes,
-  responseDeserialize: (bytes) => bytes,
-};
 /** A node resets the streams before it closes the socket, so one resend may still use the old one. */
 const RESENDS = 2;
 /** How long a second socket waits for a paused node. Keepalive ends the first soon after. */
@@ -216,8 +206,4 @@ export class ClientChannel extends Connection implements AdminCaller {
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     return () => deadlineMs - clock.monotonicMs();
   }
-}
-
-function isNoResponse(reply: Buffer | KvError): boolean {
-  return reply instanceof KvError && ['KV_UNREACHABLE', 'KV_READ_TIMEOUT'].includes(reply.code);
 }

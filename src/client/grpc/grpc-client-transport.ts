@@ -13,9 +13,10 @@ import { RedialPacer } from '../../env/redial-pacer.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { GrpcAdminCalls, type AdminCaller } from '../../rpc/grpc-admin-calls.js';
 import { grpcRestoreCalls } from '../../rpc/grpc-restore-calls.js';
-import { KnownTokens } from '../../rpc/known-tokens.js';
+import { KnownDescription } from '../../rpc/known-description.js';
 import { loginCalls } from '../../rpc/login-calls.js';
 import { securityCalls } from '../../rpc/security-calls.js';
+import type { StaleWatch } from '../../rpc/stale-watch.js';
 import type { StreamEnv } from '../../rpc/stream-link.js';
 import { userCalls } from '../../rpc/user-calls.js';
 import { assert } from '../../stdx/assert.js';
@@ -27,7 +28,6 @@ import { ForwardingCaller } from './forwarding-caller.js';
 import { scanPage } from './scan-call.js';
 import { dialSecurityOf } from './security-options.js';
 import { SessionStream, type SessionGroup } from './session-stream.js';
-import type { StaleWatch } from './stale-watch.js';
 import type { SystemEnv } from './system-env.js';
 
 /** The client's gRPC transport: one connection per node, dialled on first use. */
@@ -38,12 +38,13 @@ export class GrpcClientTransport implements ClientTransport {
   readonly #security: DialSecurity;
   readonly #group = { pending: 0 };
   readonly #watches = new Set<StaleWatch>();
-  readonly #tokens = new KnownTokens();
+  readonly #known = new KnownDescription();
 
   /** `dialMs` overrides the dial timeout of 2 s, and makes it final for a client with `failFast`. */
   constructor(
     env: SystemEnv,
     options: SecurityOptions & {
+      readonly agent?: string | undefined;
       readonly dialMs?: number | undefined;
       readonly onNotice?: OnNotice | undefined;
     } = {},
@@ -51,7 +52,7 @@ export class GrpcClientTransport implements ClientTransport {
     this.#env = { ...env, redials: new RedialPacer(env.clock) };
     this.#dialMs = options.dialMs;
     this.#onNotice = options.onNotice;
-    this.#security = dialSecurityOf(options);
+    this.#security = { agent: options.agent, ...dialSecurityOf(options) };
   }
 
   connect(endpoint: Endpoint, admits?: AdmitsCluster): ClientConnection {
@@ -61,7 +62,7 @@ export class GrpcClientTransport implements ClientTransport {
       security: this.#security,
       group: this.#group,
       watches: this.#watches,
-      tokens: this.#tokens,
+      known: this.#known,
       admits,
     });
   }
@@ -87,7 +88,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   #session: SessionStream;
   /** Sessions that the server has asked to leave, and that may still await replies. */
   #leaving: readonly SessionStream[] = [];
-  readonly #tokens: KnownTokens;
+  readonly #known: KnownDescription;
 
   constructor(
     endpoint: Endpoint,
@@ -98,7 +99,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       admits,
       group,
       security,
-      tokens,
+      known,
       watches,
     }: {
       readonly dialMs?: number | undefined;
@@ -106,7 +107,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       readonly admits?: AdmitsCluster | undefined;
       readonly group?: SessionGroup | undefined;
       readonly security: DialSecurity;
-      readonly tokens: KnownTokens;
+      readonly known: KnownDescription;
       readonly watches: Set<StaleWatch>;
     },
   ) {
@@ -118,7 +119,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       watches,
       hasOperations: () => this.#session.isWaiting(),
     });
-    super(connection, tokens);
+    super(connection, known);
     this.endpoint = endpoint;
     this.restore = grpcRestoreCalls(connection);
     this.security = securityCalls(connection);
@@ -126,14 +127,14 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     this.logins = loginCalls(connection);
     this.#env = env;
     this.#connection = connection;
-    this.#tokens = tokens;
+    this.#known = known;
     const open = (): SessionStream =>
       new SessionStream(connection, env, { admits, group, onLeave });
-    const onLeave = (): void => {
+    const onLeave = (isIdle: boolean): void => {
       this.#leaving = [...this.#leaving, this.#session].filter((session) => session.isWaiting());
       connection.discard();
       this.#session = open();
-      this.#session.connect();
+      if (!isIdle) this.#session.connect();
     };
     this.#session = open();
   }
@@ -164,6 +165,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     done: (result: ClientResult | KvError) => void,
   ): void {
     this.#session.operate(request, remainingMs, done);
+    this.#connection.pingSoon();
     this.#connection.staleWatch.start();
   }
 
@@ -174,7 +176,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   through(node: string): AdminCalls {
     return new GrpcAdminCalls(
       new ForwardingCaller(this.#connection, node, this.#env.clock),
-      this.#tokens,
+      this.#known,
     );
   }
 

@@ -140,7 +140,7 @@ export class SessionStream {
   #format = 0;
   readonly #linger = new Linger();
   readonly #group: SessionGroup;
-  readonly #onLeave: (() => void) | undefined;
+  readonly #onLeave: ((isIdle: boolean) => void) | undefined;
   #chunks = new ChunkAssembly();
   #routerDc: string | undefined;
   /** Set once the server has sent `leave`. The session closes after its last reply. */
@@ -157,7 +157,7 @@ export class SessionStream {
       readonly admits?: AdmitsCluster | undefined;
       readonly group?: SessionGroup | undefined;
       /** Called when the server sends `leave`. Further operations must use another session. */
-      readonly onLeave?: (() => void) | undefined;
+      readonly onLeave?: ((isIdle: boolean) => void) | undefined;
     } = {},
   ) {
     this.#group = group;
@@ -319,9 +319,9 @@ export class SessionStream {
     this.#lastFrameMs = this.#clock.monotonicMs();
     pacer.allocated(bytes.length, this.#lastFrameMs);
     const frame = decodeServerFrame(bytes);
-    if (frame.leave === true && !this.#isLeaving && this.#onLeave !== undefined) {
+    if ((frame.leave ?? frame.idle) === true && !this.#isLeaving && this.#onLeave !== undefined) {
       this.#isLeaving = true;
-      this.#onLeave();
+      this.#onLeave(frame.idle === true);
       this.#closeIfIdle();
     }
     this.#settle(frame.results);

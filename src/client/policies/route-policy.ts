@@ -1,4 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
+import type { Random } from '../../env/random.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { Connections } from '../connections.js';
 import type { RoutedNode, TokenMap } from '../token-map.js';
@@ -122,6 +123,21 @@ export function steadyRoute(
   turn: number,
 ): ClientConnection | undefined {
   return sources.routers === undefined ? nodeInTurn(nodes, sources, turn) : undefined;
+}
+
+/** Picks a random local node that is connected and responsive. It dials none. */
+export function connectedRoute(
+  { map, routers, connections, dc }: RouteSources,
+  random: Random,
+): ClientConnection | undefined {
+  if (map === undefined || routers !== undefined) return undefined;
+  const start = random.nextU32();
+  for (let i = 0; i < map.nodes.length; i++) {
+    const node = map.nodes[(start + i) % map.nodes.length]!;
+    const connection = connections.to(node.endpoint);
+    if (node.alive && node.dc === dc && connections.isPrompt(connection)) return connection;
+  }
+  return undefined;
 }
 
 /** Operations that follow the first one to its node. Further ones go to another replica. */

@@ -64,6 +64,17 @@ export interface DescribedNode {
   readonly plannedTokens: readonly number[];
 }
 
+/** Whether two lists of one epoch agree on the rest: liveness and addresses. */
+export function hasSameGossip(a: readonly DescribedNode[], b: readonly DescribedNode[]): boolean {
+  const isSame = (one: DescribedNode, other: DescribedNode): boolean =>
+    one.liveness === other.liveness &&
+    one.addressHost === other.addressHost &&
+    one.clientPort === other.clientPort &&
+    one.peerPort === other.peerPort &&
+    one.httpPort === other.httpPort;
+  return a.length === b.length && a.every((one, at) => isSame(one, b[at]!));
+}
+
 /** The cluster that an endpoint belongs to. */
 export interface EndpointCluster extends Pick<DescribeView, 'clusterId' | 'cluster'> {
   /** `host:port` */

@@ -4,6 +4,7 @@ import type { HealingView } from '../rebalance/healing-view.js';
 import type { PlanReport } from '../rebalance/plan-views.js';
 import type { RepairReport } from '../repair/repair-views.js';
 import type { SecurityReport } from '../security/security-views.js';
+import type { ClientLimitReport } from './client-limit.js';
 import type { DamageReport } from './damage-views.js';
 import type { HintReport } from './hint-views.js';
 import { isRefusal, type LinkFailureView } from './link-failures.js';
@@ -51,6 +52,9 @@ export interface OperationView {
   readonly p50Ms?: number | undefined;
   readonly p99Ms?: number | undefined;
 }
+
+/** What the client port adds to a node's report. */
+export type ClientReport = Pick<NodeReport, 'clientStreams' | 'clientLimit'>;
 
 /** The listener for Redis clients of a node or router. */
 export interface RedisReport {
@@ -105,6 +109,8 @@ export interface NodeReport extends RepairReport {
   /** Space that the node holds besides its records, largest first. */
   readonly pinned: readonly PinnedSpace[];
   readonly clientStreams: number;
+  /** Present while the node is near its limit on clients. */
+  readonly clientLimit?: ClientLimitReport | undefined;
   readonly queuedBytes: number;
   readonly gossipRound: number;
   readonly sightings: readonly PeerLivenessView[];

@@ -12,7 +12,11 @@ import { holderOf } from '../../core/rebalance/in-place.js';
 import type { RepairResult, RepairCall } from '../../core/repair/repair-views.js';
 import { afterMoves } from '../../core/ring/rebalance.js';
 import { tokenOf } from '../../core/ring/token.js';
-import type { DescribedNode, DescribeView } from '../../core/views/describe-views.js';
+import {
+  hasSameGossip,
+  type DescribedNode,
+  type DescribeView,
+} from '../../core/views/describe-views.js';
 import type { EventsQuery, EventView, WatchTick } from '../../core/views/event-views.js';
 import type { GossipView } from '../../core/views/gossip-views.js';
 import type { HintReport, HintsAction, HintsDone } from '../../core/views/hint-views.js';
@@ -25,6 +29,7 @@ import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
 import { inBatches, nextTurn } from '../../env/incremental.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
+import { perObject } from '../../stdx/per-object.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { Inspection } from '../coordinator/inspect.js';
 import type { HotKeys } from '../hot/hot-keys.js';
@@ -88,6 +93,7 @@ export interface AdminServiceParts {
 export class AdminService {
   readonly #parts: AdminServiceParts;
   readonly #reports: ClusterReports;
+  readonly #lastDescribed = new WeakMap<ClusterMetadata, readonly DescribedNode[]>();
   readonly namespaces: NamespaceAdmin;
   readonly users: UserAdmin;
 
@@ -144,12 +150,8 @@ export class AdminService {
       opened: metadata.opened,
       replicationFactor: metadata.settings.defaultReplicationFactor,
       valueBytesMax: metadata.settings.valueBytesMax,
-      nodes: metadata.members.map((member) => this.#described(member)),
-      namespaces: metadata.namespaces.map((one) => ({
-        name: one.name,
-        copies: effectiveReplication(metadata, one),
-        ...modeView(one),
-      })),
+      nodes: this.#describedNodes(metadata),
+      namespaces: describedNamespaces(metadata),
       formats: {
         metadata: METADATA_FORMAT,
         metadataInUse: metadata.minFormat,
@@ -335,7 +337,18 @@ export class AdminService {
     return member.nodeId;
   }
 
-  #described(member: Member): DescribedNode {
+  /** Returns the same list until it changes, so that it is hashed and encoded only once. */
+  #describedNodes(metadata: ClusterMetadata): readonly DescribedNode[] {
+    const last = this.#lastDescribed.get(metadata);
+    const nodes = metadata.members.map((member, at) =>
+      this.#described(member, last?.[at]?.plannedTokens ?? plannedTokens(metadata, member)),
+    );
+    if (last !== undefined && hasSameGossip(last, nodes)) return last;
+    this.#lastDescribed.set(metadata, nodes);
+    return nodes;
+  }
+
+  #described(member: Member, planned: readonly number[]): DescribedNode {
     const { ownId, liveness } = this.#parts;
     // Prefer the gossiped address: without a voter majority, the one in the metadata can be long
     // out of date.
@@ -353,10 +366,18 @@ export class AdminService {
       peerPort: addresses.peerPort,
       httpPort: addresses.httpPort,
       tokens: member.tokens,
-      plannedTokens: plannedTokens(this.#view().metadata, member),
+      plannedTokens: planned,
     };
   }
 }
+
+const describedNamespaces = perObject((metadata: ClusterMetadata) =>
+  metadata.namespaces.map((one) => ({
+    name: one.name,
+    copies: effectiveReplication(metadata, one),
+    ...modeView(one),
+  })),
+);
 
 /** Returns the tokens that the running plan, or else the staged changes, will assign to a node. */
 function plannedTokens({ plan, staged = [] }: ClusterMetadata, before: Member): readonly number[] {

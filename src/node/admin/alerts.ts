@@ -10,6 +10,7 @@ import { isLate } from '../../core/repair/oldest-repair.js';
 import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import { securityReports } from '../../core/security/security-summary.js';
+import { clientLimitText } from '../../core/views/client-limit.js';
 import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
 import type { LevelsView } from '../../core/views/level-views.js';
 import { stuckText } from '../../core/views/log-views.js';
@@ -111,6 +112,7 @@ function reportAlerts(context: ViewContext, node: NodeView): AlertView[] {
     ...recoveryAlerts(node.name, report),
     ...damageAlerts(report),
     ...auditAlerts(report),
+    ...clientAlerts(report),
   ];
 }
 
@@ -124,6 +126,12 @@ function maintenanceAlerts({ name, maintenance, liveness, forMs }: NodeView): Al
   const message = `in maintenance, ${state}: rejects clients; down alerts are silenced`;
   const hints = [`kv node maintenance ${name} off`];
   return [alert('warn', 'KV_NODE_MAINTENANCE', { node: name, message, hints })];
+}
+
+function clientAlerts({ name, clientLimit }: NodeReport): AlertView[] {
+  if (clientLimit === undefined) return [];
+  const about = { node: name, message: clientLimitText(clientLimit, 'node'), hints: [] };
+  return [alert(clientLimit.isRefusing ? 'bad' : 'warn', 'KV_CLIENT_LIMIT', about)];
 }
 
 function auditAlerts({ name, auditProblem }: NodeReport): AlertView[] {

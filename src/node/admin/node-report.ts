@@ -3,7 +3,7 @@ import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
-import type { NodeReport, OperationView } from '../../core/views/node-views.js';
+import type { ClientReport, NodeReport, OperationView } from '../../core/views/node-views.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { Clock } from '../../env/clock.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
@@ -49,7 +49,7 @@ export interface ReportParts {
   };
   readonly securityReport: () => NodeReport['security'];
   readonly audit?: AuditSink | undefined;
-  readonly clientStreams: () => number;
+  readonly clientReport: () => ClientReport;
   readonly redis?: (() => NodeReport['redis']) | undefined;
   readonly hot: { report(): NodeReport['hotKey'] };
   readonly pinned: () => NodeReport['pinned'];
@@ -98,7 +98,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       diskFreeBytes: parts.disk.freeBytes(),
       diskReserveBytes: parts.disk.reserveBytes,
       pinned: parts.pinned(),
-      clientStreams: parts.clientStreams(),
+      ...parts.clientReport(),
       queuedBytes: parts.queuedBytes(),
       gossipRound: liveness.round(),
       sightings: listed?.flatMap((id) => liveness.livenessOf(id) ?? []) ?? liveness.peerLiveness(),

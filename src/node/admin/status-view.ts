@@ -111,7 +111,7 @@ const INFORMATIONAL_DISK_ALERTS = ['KV_ROTTEN_COPIES', 'KV_SEGMENTS_STUCK'];
  * counted separately.
  */
 function isInformational({ code, severity }: AlertView): boolean {
-  if (SECURITY_ALERTS.includes(code)) return severity === 'warn';
+  if (SECURITY_ALERTS.includes(code) || code === 'KV_CLIENT_LIMIT') return severity === 'warn';
   // A failed backup is retried, and degrades health only once it is overdue.
   if (code === 'KV_BACKUP_FAILED') return true;
   // The traffic is the application's choice, and every replica is available.

@@ -9,6 +9,13 @@ export interface HintLoad {
   readonly totalBytes: number;
 }
 
+/** Scales the cluster's limits to the node's space for hints, if it has a figure of its own. */
+export function boundsOf(cluster: HintBounds, spaceBytes: number | undefined): HintBounds {
+  if (spaceBytes === undefined) return cluster;
+  const targetShare = cluster.hintTargetBytes / cluster.hintTotalBytes;
+  return { hintTargetBytes: spaceBytes * targetShare, hintTotalBytes: spaceBytes };
+}
+
 /** Returns the limit that a new hint would exceed, or undefined if it fits. */
 export function refusalOf(
   load: HintLoad,

@@ -18,7 +18,7 @@ import type {
   PeerDirectory,
 } from '../services.js';
 import { DirtySlots } from './dirty-slots.js';
-import { windowLeftMs } from './hint-bounds.js';
+import { boundsOf, windowLeftMs, type HintBounds } from './hint-bounds.js';
 import { HintDelivery, type CorruptTarget, type DeliveryParts } from './hint-delivery.js';
 import { HintEvents } from './hint-events.js';
 import { hintMetrics, type HintMetrics } from './hint-metrics.js';
@@ -48,6 +48,7 @@ export interface HintServiceParts {
   readonly hlc: Pick<HlcService, 'versionMs' | 'isCompared'>;
   readonly fanouts: DeliveryParts['fanouts'];
   readonly reportCorrupt: (copy: CorruptTarget) => void;
+  readonly hintBytes?: number | undefined;
   readonly isDiskFull?: HintStoreParts['isDiskFull'];
 }
 
@@ -78,7 +79,7 @@ export class HintService implements HintSink {
     const nowMs = (): number => hlc.versionMs();
     this.#parts = parts;
     this.marks = new DirtySlots({ store, clock, nowMs });
-    const bounds = (): ClusterSettings => this.#settings();
+    const bounds = (): HintBounds => boundsOf(this.#settings(), parts.hintBytes);
     this.#hints = new HintStore({ store, marks: this.marks, nowMs, boot, bounds, isDiskFull });
     this.#delivery = new HintDelivery(parts);
     this.#remote = new RemoteHints({

@@ -143,7 +143,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
         own: { host: config.advertise, port: listeners.addresses.clientPort },
         setStartingError,
       }),
-      clientStreams: () => listeners.client.streams(),
+      clientReport: () => listeners.client.report(),
       redis: () => listeners.redis?.report(config.advertise),
       backupFiles: new DiskBackupFiles({ ...config, ...env }),
       handleAdmin: listeners.client.handleAdmin,
@@ -181,12 +181,12 @@ function logSizes(config: NodeConfig, sized: SizedNode, log: PinoLogger): void {
 }
 
 type Tuning = Pick<NodeConfig, 'initialNodes' | 'vnodes' | 'gossipIntervalMs' | 'scrubCycleMs'> &
-  Pick<NodeSizes, 'diskReserveBytes' | 'cacheBytes' | 'treeCacheBytes' | 'storage'>;
+  Pick<NodeSizes, 'diskReserveBytes' | 'cacheBytes' | 'treeCacheBytes' | 'hintBytes' | 'storage'>;
 
 function tuningOf(config: Tuning): Tuning {
   const { initialNodes, vnodes, gossipIntervalMs, scrubCycleMs } = config;
-  const { diskReserveBytes, cacheBytes, treeCacheBytes, storage } = config;
-  const sizes = { diskReserveBytes, cacheBytes, treeCacheBytes, storage };
+  const { diskReserveBytes, cacheBytes, treeCacheBytes, hintBytes, storage } = config;
+  const sizes = { diskReserveBytes, cacheBytes, treeCacheBytes, hintBytes, storage };
   return { initialNodes, vnodes, gossipIntervalMs, scrubCycleMs, ...sizes };
 }
 
@@ -303,6 +303,7 @@ async function openListeners(
     ...base,
     ...tls.listener('client'),
     metadata,
+    maxClients: config.maxClients,
     observer: audit,
     notStarted: () => (node() === undefined ? starting() : undefined),
     facade: {

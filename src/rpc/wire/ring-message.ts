@@ -16,6 +16,7 @@ const copyOf = wordOf('present', 'tombstone', 'missing', 'corrupt', 'unknown');
 export function describeFromMessage(message: DescribeResponse): DescribeView {
   return {
     ...message,
+    namespaces: [...message.namespaces],
     nodes: message.nodes.map((node) => ({
       ...node,
       membership: membershipOf(node.membership),

@@ -29,10 +29,14 @@ export interface ServerFrame {
   readonly chunk: Chunk | undefined;
   /** A router asks for further operations on a new connection. */
   readonly leave?: true;
+  /** Like `leave`, but the client dials only when it has an operation to send. */
+  readonly idle?: true;
 }
 
 /** A ServerFrame that has only `leave`. */
 export const LEAVE_FRAME = Buffer.from([24, 1]);
+/** A ServerFrame that has only `idle`. */
+export const IDLE_FRAME = Buffer.from([32, 1]);
 
 const READ = 1;
 const WRITTEN = 2;
@@ -109,6 +113,7 @@ export function decodeServerFrame(bytes: Uint8Array): ServerFrame {
   const results: OpResult[] = [];
   let chunk: Chunk | undefined;
   let leave = false;
+  let idle = false;
   for (let tag = reader.frameTag(); tag !== 0; tag = reader.frameTag()) {
     if (tag === 10 || tag === 18) {
       const outer = reader.enter();
@@ -117,10 +122,13 @@ export function decodeServerFrame(bytes: Uint8Array): ServerFrame {
       reader.leave(outer);
     } else if (tag === 24) {
       leave = reader.bool();
+    } else if (tag === 32) {
+      idle = reader.bool();
     } else {
       reader.skip(tag);
     }
   }
+  if (idle) return { results, chunk, idle };
   return leave ? { results, chunk, leave } : { results, chunk };
 }
 

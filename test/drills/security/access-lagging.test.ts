@@ -123,7 +123,7 @@ describe.each([
   });
 
   it('are limited per node', async () => {
-    for (let count = 0; count < LIMITS.clientStreams; count += LIMITS.standardStreams)
+    for (let count = 0; count < LIMITS.clientsMin; count += LIMITS.standardStreams)
       await fill(port.dial('plain'));
     expect(await open(port.dial('plain'))).toContain('the node has too many open streams');
   });

@@ -8,14 +8,12 @@ import type { LivenessState } from '../../../src/core/views/node-views.js';
 import type { Clock } from '../../../src/env/clock.js';
 import {
   AdminService,
-  DescribeResponse,
   GossipResponse,
   StatusResponse,
   WatchTick,
 } from '../../../src/generated/kv/v1/admin.js';
 import { reportReply } from '../../../src/node/admin/brief-report.js';
 import { preparedTick, withPreparedResponses } from '../../../src/node/io/grpc/large-responses.js';
-import { KnownTokens, withoutKnownTokens } from '../../../src/rpc/known-tokens.js';
 import {
   gossipFromMessage,
   gossipToMessage,
@@ -182,24 +180,6 @@ describe('the answering node', () => {
     const { admin, traffic } = clusterOf({ members: 300 });
     await admin.owners(Uint8Array.of(1), { offline: true });
     expect(traffic.requests).toBeLessThanOrEqual(3);
-  });
-
-  it('sends the tokens to a client once per epoch', async () => {
-    const view = clusterOf({ members: 60, vnodes: 128 }).admin.describe();
-    const known = new KnownTokens();
-    const sizes: number[] = [];
-    const describeAt = (epoch: number): Promise<DescribeResponse> =>
-      known.describe((request) => {
-        const bytes = DescribeResponse.encode(
-          withoutKnownTokens({ ...view, epoch }, request),
-        ).finish();
-        sizes.push(bytes.length);
-        return Promise.resolve(DescribeResponse.decode(bytes));
-      });
-    expect(await describeAt(1)).toEqual(await describeAt(1));
-    await describeAt(2);
-    expect(sizes[1]).toBeLessThan(sizes[0]! / 5);
-    expect(sizes[2]).toBe(sizes[0]);
   });
 });
 

@@ -57,9 +57,9 @@ export interface OpenPeer {
 }
 
 /** Opens a peer that admits every node and sends the same reply to every request. */
-export async function openPeer(name: string): Promise<OpenPeer> {
+export async function openPeer(name: string, clock = new SystemClock()): Promise<OpenPeer> {
   const env = realEnv();
-  const transport = new GrpcTransport(env);
+  const transport = new GrpcTransport({ ...env, clock });
   const node: OpenPeer['node'] = {
     seen: 0,
     reply: { kind: 'value', record: Uint8Array.of(1), stamp: STAMP },

@@ -65,6 +65,18 @@ describe("a client's copy of the ring", () => {
     expect(await coordinators(nodes)).toEqual(ALL.slice(1));
   });
 
+  it('is refreshed by random nodes, and follows liveness within an epoch', async () => {
+    const views = new Map(ALL.map((name) => [name, viewOf(ALL)]));
+    const nodes = clientOf(views);
+    for (let i = 0; i < 25; i++) {
+      await nodes.end(nodes.client.put('k', 'v'));
+      await nodes.scheduler.advance(OLD_MS);
+    }
+    expect(new Set(nodes.described)).toEqual(new Set(ALL));
+    for (const name of ALL) views.set(name, viewOf(ALL.slice(1)));
+    expect(await coordinators(nodes)).toEqual(ALL.slice(1));
+  });
+
   it('is never replaced by an older epoch', async () => {
     const views = new Map(ALL.map((name) => [name, viewOf(ALL)]));
     const nodes = clientOf(views);

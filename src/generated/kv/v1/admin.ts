@@ -81,7 +81,14 @@ export interface DescribeRequest {
    * First learn what a majority of the voters has applied, or fail with KV_NO_VOTER_MAJORITY.
    * Ignored before release 0.3.0.
    */
-  readonly sync?: boolean | undefined;
+  readonly sync?:
+    | boolean
+    | undefined;
+  /**
+   * The digests of the parts that the caller has, or empty if it has none. Asks for a response with
+   * `parts`, and overrides `known_epoch`. Ignored before release 0.4.0.
+   */
+  readonly knownDigests?: Uint8Array | undefined;
 }
 
 export interface DescribeResponse {
@@ -110,7 +117,28 @@ export interface DescribeResponse {
     | boolean
     | undefined;
   /** Set only by a router: its data centre. Send operations to the router, not to the nodes. */
-  readonly routerDc?: string | undefined;
+  readonly routerDc?:
+    | string
+    | undefined;
+  /** If set, `namespaces` and `nodes` lack each part whose digest the request had in the same place. */
+  readonly parts?: DescribedParts | undefined;
+}
+
+/** The first part of a description is its namespaces. Each further one is the next 64 members. */
+export interface DescribedParts {
+  /** Eight opaque bytes for each part. Absent if they equal those of the request. */
+  readonly digests?:
+    | Uint8Array
+    | undefined;
+  /** Two bits for every member, lowest first: 0 up, 1 suspect, 2 down. Trailing zero bytes are left out. */
+  readonly liveness: Uint8Array;
+}
+
+export interface ClientLimitReport {
+  readonly sessions: number;
+  readonly limit: number;
+  /** The node has refused a client in the last 30 seconds. */
+  readonly isRefusing: boolean;
 }
 
 export interface Formats {
@@ -535,7 +563,11 @@ export interface NodeReport {
     | RedisReport
     | undefined;
   /** Present while a key that is busy on this node raises KV_HOT_KEY. */
-  readonly hotKey?: HotKeyReport | undefined;
+  readonly hotKey?:
+    | HotKeyReport
+    | undefined;
+  /** Present while the node is near its limit on clients. */
+  readonly clientLimit?: ClientLimitReport | undefined;
 }
 
 /** The hints that a brief report does not list. */
@@ -1987,7 +2019,7 @@ export const ForwardResponse: MessageFns<ForwardResponse> = {
 };
 
 function createBaseDescribeRequest(): DescribeRequest {
-  return { knownClusterId: undefined, knownEpoch: undefined, sync: undefined };
+  return { knownClusterId: undefined, knownEpoch: undefined, sync: undefined, knownDigests: undefined };
 }
 
 export const DescribeRequest: MessageFns<DescribeRequest> = {
@@ -2000,6 +2032,9 @@ export const DescribeRequest: MessageFns<DescribeRequest> = {
     }
     if (message.sync !== undefined) {
       writer.uint32(24).bool(message.sync);
+    }
+    if (message.knownDigests !== undefined) {
+      writer.uint32(34).bytes(message.knownDigests);
     }
     return writer;
   },
@@ -2041,6 +2076,14 @@ export const DescribeRequest: MessageFns<DescribeRequest> = {
             message.sync = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.knownDigests = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2071,6 +2114,7 @@ function createBaseDescribeResponse(): DescribeResponse {
     atMs: undefined,
     tokensOmitted: undefined,
     routerDc: undefined,
+    parts: undefined,
   };
 }
 
@@ -2120,6 +2164,9 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
     }
     if (message.routerDc !== undefined) {
       writer.uint32(170).string(message.routerDc);
+    }
+    if (message.parts !== undefined) {
+      DescribedParts.encode(message.parts, writer.uint32(178).fork()).join();
     }
     return writer;
   },
@@ -2255,6 +2302,139 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
             }
 
             message.routerDc = reader.string();
+            continue;
+          }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.parts = DescribedParts.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDescribedParts(): DescribedParts {
+  return { digests: undefined, liveness: new Uint8Array(0) };
+}
+
+export const DescribedParts: MessageFns<DescribedParts> = {
+  encode(message: DescribedParts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.digests !== undefined) {
+      writer.uint32(10).bytes(message.digests);
+    }
+    if (message.liveness.length !== 0) {
+      writer.uint32(18).bytes(message.liveness);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DescribedParts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDescribedParts() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.digests = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.liveness = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseClientLimitReport(): ClientLimitReport {
+  return { sessions: 0, limit: 0, isRefusing: false };
+}
+
+export const ClientLimitReport: MessageFns<ClientLimitReport> = {
+  encode(message: ClientLimitReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sessions !== 0) {
+      writer.uint32(8).uint32(message.sessions);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(16).uint32(message.limit);
+    }
+    if (message.isRefusing !== false) {
+      writer.uint32(24).bool(message.isRefusing);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientLimitReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClientLimitReport() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sessions = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isRefusing = reader.bool();
             continue;
           }
         }
@@ -4690,6 +4870,7 @@ function createBaseNodeReport(): NodeReport {
     scrubOverdueMs: undefined,
     redis: undefined,
     hotKey: undefined,
+    clientLimit: undefined,
   };
 }
 
@@ -4853,6 +5034,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.hotKey !== undefined) {
       HotKeyReport.encode(message.hotKey, writer.uint32(578).fork()).join();
+    }
+    if (message.clientLimit !== undefined) {
+      ClientLimitReport.encode(message.clientLimit, writer.uint32(618).fork()).join();
     }
     return writer;
   },
@@ -5292,6 +5476,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.hotKey = HotKeyReport.decode(reader, reader.uint32());
+            continue;
+          }
+          case 77: {
+            if (tag !== 618) {
+              break;
+            }
+
+            message.clientLimit = ClientLimitReport.decode(reader, reader.uint32());
             continue;
           }
         }

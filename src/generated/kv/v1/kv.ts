@@ -331,6 +331,11 @@ export interface ServerFrame {
    * those that were sent on this one.
    */
   readonly leave: boolean;
+  /**
+   * A full node or router asks an idle client to close this connection after its last reply, and to
+   * dial again only for its next operation.
+   */
+  readonly idle?: boolean | undefined;
 }
 
 /**
@@ -2066,7 +2071,7 @@ export const ClientFrame: MessageFns<ClientFrame> = {
 };
 
 function createBaseServerFrame(): ServerFrame {
-  return { results: [], chunk: undefined, leave: false };
+  return { results: [], chunk: undefined, leave: false, idle: undefined };
 }
 
 export const ServerFrame: MessageFns<ServerFrame> = {
@@ -2079,6 +2084,9 @@ export const ServerFrame: MessageFns<ServerFrame> = {
     }
     if (message.leave !== false) {
       writer.uint32(24).bool(message.leave);
+    }
+    if (message.idle !== undefined) {
+      writer.uint32(32).bool(message.idle);
     }
     return writer;
   },
@@ -2118,6 +2126,14 @@ export const ServerFrame: MessageFns<ServerFrame> = {
             }
 
             message.leave = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.idle = reader.bool();
             continue;
           }
         }

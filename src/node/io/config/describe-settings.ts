@@ -51,6 +51,8 @@ export async function describeSettings(raw: RawSettings): Promise<{
     'disk-reserve': formatSize(sized.sizes.diskReserveBytes),
     memory: formatSize(sized.sizes.memoryBytes),
     'cache-size': formatSize(sized.sizes.cacheBytes),
+    'max-clients': String(sized.sizes.maxClients),
+    'hint-space': formatSize(sized.sizes.hintBytes),
     'scrub-interval': formatDuration(config.scrubCycleMs),
     'gossip-interval': `${config.gossipIntervalMs / 1000}s`,
     'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),

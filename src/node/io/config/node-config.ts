@@ -47,6 +47,9 @@ export interface NodeConfig {
   readonly memory: SettingValue<'memory'> | undefined;
   /** The record cache. If undefined, it follows the memory. */
   readonly cacheBytes: number | undefined;
+  /** If undefined, these follow the machine. */
+  readonly maxClients: number | undefined;
+  readonly hintBytes: number | undefined;
   readonly scrubCycleMs: number;
   readonly gossipIntervalMs: number;
   readonly readyFile: string | undefined;
@@ -89,6 +92,8 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     isDiskReserveSet: raw['disk-reserve'] !== undefined,
     memory: raw.memory?.value,
     cacheBytes: raw['cache-size']?.value,
+    maxClients: raw['max-clients']?.value,
+    hintBytes: raw['hint-space']?.value,
     scrubCycleMs: raw['scrub-interval']?.value ?? STORE_LIMITS.scrubCycleMs,
     gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,
     readyFile: raw['ready-file']?.value,

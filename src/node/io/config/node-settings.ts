@@ -145,6 +145,20 @@ export const NODE_SETTINGS = [
     help: 'memory for frequently read records, up to 32GiB; 0 disables',
   },
   {
+    name: 'max-clients',
+    value: 'text',
+    helpValue: 'N',
+    fallback: 'from --memory and open files',
+    help: 'library clients to serve at once; idle ones make room for new ones',
+  },
+  {
+    name: 'hint-space',
+    value: 'text',
+    helpValue: 'SIZE',
+    fallback: '1% of the volume, at least 4GiB',
+    help: 'disk space for writes that other nodes missed; one node gets up to a quarter',
+  },
+  {
     name: 'scrub-interval',
     value: 'text',
     helpValue: 'DURATION',

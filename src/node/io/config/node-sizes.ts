@@ -1,3 +1,5 @@
+import { LIMITS } from '../../../core/limits.js';
+import { DEFAULT_SETTINGS } from '../../../core/settings.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import type { StorageOptions } from '../../../env/storage.js';
 import { STORE_OPTIONS } from '../../store/store-options.js';
@@ -29,6 +31,11 @@ const SOCKETS_MAX = 16_384;
 const SOCKETS_PER_MEMBER = 8;
 /** A few clients, and what Node.js itself has open. */
 const OTHER_SOCKETS = 96;
+/** Memory for each client. It uses about a third, which comes from the half that the caches leave. */
+const BYTES_PER_CLIENT = 192 * 1024;
+/** The rest of the descriptors is for tables and peers. Idle segments close to make room. */
+const CLIENT_DESCRIPTOR_SHARE = 5 / 8;
+const HINT_SHARE = 1 / 100;
 
 /** What a node has to work with. */
 export interface Machine {
@@ -46,13 +53,15 @@ export interface Machine {
 
 export type SizeSettings = Pick<
   NodeConfig,
-  'memory' | 'cacheBytes' | 'diskReserveBytes' | 'isDiskReserveSet'
+  'memory' | 'cacheBytes' | 'diskReserveBytes' | 'isDiskReserveSet' | 'maxClients' | 'hintBytes'
 >;
 
 /** The sizes that follow the machine. */
 export interface NodeSizes {
   readonly memoryBytes: number;
   readonly diskReserveBytes: number;
+  readonly maxClients: number;
+  readonly hintBytes: number;
   /** The record cache. */
   readonly cacheBytes: number;
   readonly treeCacheBytes: number;
@@ -88,6 +97,11 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
   return {
     memoryBytes,
     diskReserveBytes: settings.isDiskReserveSet ? settings.diskReserveBytes : defaultBytes,
+    maxClients:
+      settings.maxClients ?? Math.min(LIMITS.clientsMax, clientsFor(memoryBytes, machine)),
+    hintBytes:
+      settings.hintBytes ??
+      Math.max(DEFAULT_SETTINGS.hintTotalBytes, Math.floor(machine.volumeBytes * HINT_SHARE)),
     cacheBytes,
     treeCacheBytes,
     openSegments,
@@ -100,6 +114,13 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
       diskReads: READS_PER_THREAD * Math.max(2, machine.threads - OTHER_THREADS),
     },
   };
+}
+
+/** Returns the number of clients that a node has the memory and the descriptors for. */
+export function clientsFor(memoryBytes: number, { descriptors }: Machine): number {
+  const byMemory = (memoryBytes - RUNTIME_BYTES) / BYTES_PER_CLIENT;
+  const clients = Math.min(byMemory, descriptors * CLIENT_DESCRIPTOR_SHARE);
+  return Math.max(LIMITS.clientsMin, Math.floor(clients));
 }
 
 /** Returns the bytes that `--memory` stands for. It is never more than the machine has. */

@@ -107,6 +107,8 @@ const PARSERS = {
   'disk-reserve': parseBytes,
   memory: parseMemory,
   'cache-size': parseCacheSize,
+  'max-clients': wholeNumber(1, 1_000_000),
+  'hint-space': parseBytes,
   'scrub-interval': parseScrubInterval,
   'gossip-interval': parseGossipInterval,
   'ready-file': parsePath,

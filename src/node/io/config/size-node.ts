@@ -8,6 +8,7 @@ import { SHARD_FOLDER } from '../../store/store.js';
 import { volumeFor } from '../files/volume.js';
 import type { NodeConfig } from './node-config.js';
 import {
+  clientsFor,
   memoryOf,
   nodeSizes,
   type Machine,
@@ -70,9 +71,9 @@ export function describeSizes({ machine, sizes }: SizedNode): readonly Described
 
 /** Returns the line of the startup log that shows the sizes. */
 export function sizesText(sized: SizedNode): string {
-  const { memoryBytes, cacheBytes } = sized.sizes;
+  const { memoryBytes, cacheBytes, maxClients, hintBytes } = sized.sizes;
   const derived = describeSizes(sized).map(({ name, value }) => `${name} ${value}`);
-  return `sized for ${formatSize(memoryBytes)} of memory: record cache ${formatSize(cacheBytes)}, ${derived.join(', ')}`;
+  return `sized for ${formatSize(memoryBytes)} of memory: record cache ${formatSize(cacheBytes)}, ${derived.join(', ')}, clients ${maxClients}, hint space ${formatSize(hintBytes)}`;
 }
 
 /** Returns a warning if the settings ask for more memory than there is. */
@@ -84,6 +85,9 @@ export function memoryWarning(
     return `--memory ${formatSize(memory)} is more than the ${formatSize(machine.memoryBytes)} that this machine allows: lower it`;
   if (sizes.cacheBytes > sizes.memoryBytes / 2)
     return `--cache-size ${formatSize(sizes.cacheBytes)} is more than half of --memory ${formatSize(sizes.memoryBytes)}, so the node may use more than that: lower the first or raise the second`;
+  const clients = clientsFor(sizes.memoryBytes, machine);
+  if (sizes.maxClients > clients)
+    return `--max-clients ${sizes.maxClients} is more than the ${clients} that --memory ${formatSize(sizes.memoryBytes)} and ${machine.descriptors} open files allow: lower it or raise those`;
   return undefined;
 }
 

@@ -32,6 +32,7 @@ interface GateParts {
   readonly metadata: MetadataSource;
   readonly notStarted?: (() => KvError | undefined) | undefined;
   readonly isRouter?: boolean;
+  readonly maxClients?: number | undefined;
   readonly authenticator: CallerSource;
   readonly observer: CallObserver | undefined;
 }
@@ -139,7 +140,8 @@ export class AccessGate {
 
   /** Bounds the streams of a standard gRPC service. Each kv service has limits of its own. */
   #bounded(handler: Handler): Handler {
-    const quota = new StreamQuota(this.#parts.isRouter === true ? 'router' : 'node');
+    const { isRouter, maxClients } = this.#parts;
+    const quota = new StreamQuota(isRouter === true ? 'router' : 'node', maxClients);
     const take = (call: AnyCall): KvError | undefined => {
       const connection = this.#parts.listener.connectionOf(call);
       return connection === undefined ? closed() : quota.take(connection, call);

@@ -28,8 +28,8 @@ export interface DataFacade {
   readonly scan: (request: ScanRequest, remainingMs: number, caller: Caller) => Promise<ScanResult>;
   /** This node's cluster id; empty until it belongs to a cluster. */
   readonly clusterId: () => string;
-  /** Only on a router: its data centre, and how many sessions it accepts. */
-  readonly router?: { readonly dc: () => string; readonly sessionsMax: number };
+  /** Only on a router: its data centre. */
+  readonly router?: { readonly dc: () => string };
 }
 
 /** The node's interface to its client port: the coordinator and the admin API. */

@@ -1,5 +1,7 @@
 import type { KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
 import type { MetadataSource } from '../../../core/security/caller.js';
+import type { ClientReport } from '../../../core/views/node-views.js';
 import type { Clock } from '../../../env/clock.js';
 import { Authenticator } from '../../security/io/authenticator.js';
 import { Passwords } from '../../security/io/passwords.js';
@@ -12,11 +14,12 @@ import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
 import { GrpcListener, type ListenAddress, type ListenerEnv } from './grpc-listener.js';
 import { addHealthService } from './health-service.js';
-import { addKvService, type Sessions } from './kv-service.js';
+import { addKvService } from './kv-service.js';
 import { addLoginsService } from './logins-service.js';
 import { addReflectionService } from './reflection-service.js';
 import { addRestoreService } from './restore-service.js';
 import { addSecurityService } from './security-service.js';
+import { Sessions } from './sessions.js';
 import { addUsersService } from './users-service.js';
 import type { Watches } from './watch-serving.js';
 
@@ -33,6 +36,7 @@ export interface ClientServerEnv extends ListenerEnv {
   readonly metadata?: MetadataSource | undefined;
   /** Returns the error that calls get until the node has loaded its users. */
   readonly notStarted?: (() => KvError | undefined) | undefined;
+  readonly maxClients?: number | undefined;
   readonly observer?: CallObserver | undefined;
 }
 
@@ -50,7 +54,13 @@ export class GrpcClientServer {
 
   constructor(env: ClientServerEnv) {
     const listener = new GrpcListener('client', env);
-    const { clock, facade, observer, metadata = () => undefined } = env;
+    const {
+      clock,
+      facade,
+      observer,
+      metadata = () => undefined,
+      maxClients = LIMITS.clientsMin,
+    } = env;
     const passwords = new Passwords(env);
     const authenticator = new Authenticator({ clock, metadata, passwords });
     const gate = new AccessGate({ ...env, listener, metadata, authenticator, observer });
@@ -59,7 +69,8 @@ export class GrpcClientServer {
     this.#gate = gate;
     this.#clock = clock;
     this.#listener = listener;
-    this.#sessions = addKvService(services);
+    this.#sessions = new Sessions({ ...env, ...services }, maxClients);
+    addKvService(services, this.#sessions);
     this.#watches = addAdminService(services);
     this.handleAdmin = (call, remainingMs) => serveForwarded(services, call, remainingMs);
     if (facade.security !== undefined) addSecurityService(services, facade.security);
@@ -87,6 +98,10 @@ export class GrpcClientServer {
   /** Returns the open connections. */
   connections(): Inbound[] {
     return this.#listener.connections();
+  }
+
+  report(): ClientReport {
+    return { clientStreams: this.streams(), clientLimit: this.#sessions.nearLimit() };
   }
 
   /** Returns the number of open sessions and watches. */

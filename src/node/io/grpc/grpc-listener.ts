@@ -1,4 +1,4 @@
-import type { Http2Server, ServerHttp2Session } from 'node:http2';
+import type { Http2Server, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { KvError } from '../../../core/errors.js';
@@ -6,6 +6,7 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../env/log.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
 import { COMMON_OPTIONS } from '../../../rpc/channel-options.js';
+import { pingRarelyWhileIdle } from '../../../rpc/idle-pings.js';
 import { formatAddress } from '../../../stdx/address.js';
 import { Acceptor, type TlsSource } from '../../security/io/tls-acceptor.js';
 import type { Inbound } from '../../security/io/tls-inbound.js';
@@ -30,8 +31,6 @@ export interface ListenAddress {
 export interface ListenerBounds {
   readonly receiveBytes?: number | undefined;
   readonly windowBytes?: number | undefined;
-  /** Interval between keepalive pings, if it is not the usual one. */
-  readonly pingMs?: number | undefined;
 }
 
 /** A call that can identify its connection. */
@@ -64,16 +63,16 @@ export class GrpcListener {
   constructor(
     name: string,
     env: ListenerEnv,
-    { receiveBytes = LIMITS.grpcReceiveBytes, windowBytes, pingMs }: ListenerBounds = {},
+    { receiveBytes = LIMITS.grpcReceiveBytes, windowBytes }: ListenerBounds = {},
   ) {
     this.server = new Server({
       ...COMMON_OPTIONS,
-      ...(pingMs === undefined ? {} : { 'grpc.keepalive_time_ms': pingMs }),
       'grpc.max_receive_message_length': receiveBytes,
       'grpc.max_concurrent_streams': LIMITS.connectionCalls,
     });
     this.#injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
     if (windowBytes !== undefined) widenWindow(this.server, windowBytes);
+    this.onSession(paceKeepalive);
     this.#log = env.log.child(`grpc-${name}`);
     this.badFrames = env.metrics.counter({
       name: 'kv_transport_bad_frames_total',
@@ -156,6 +155,26 @@ export class GrpcListener {
     this.badFrames.inc();
     this.#log.warn('closed a connection that sent an invalid frame', { peer, why });
   }
+}
+
+/** The streams that stay open while their caller is idle. */
+const STANDING = /\.(Kv\/Session|Peer\/Data|Peer\/Control|Health\/Watch)$/;
+
+/** A connection is busy during its handshake or a call, and while its replies are stuck. */
+function paceKeepalive(session: ServerHttp2Session): void {
+  const standing = new Set<ServerHttp2Stream>();
+  let calls = 0;
+  session.on('stream', (stream, headers) => {
+    if (STANDING.test(headers[':path'] ?? '')) standing.add(stream);
+    else calls += 1;
+    stream.once('close', () => standing.delete(stream) || (calls -= 1));
+  });
+  const isStuck = (): boolean => [...standing].some((stream) => stream.writableLength > 0);
+  pingRarelyWhileIdle(
+    session,
+    'listener',
+    () => session.pendingSettingsAck || calls > 0 || isStuck(),
+  );
 }
 
 /** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */

@@ -30,12 +30,6 @@ export interface GrpcTransportEnv extends ListenerEnv {
   readonly dcOf?: ((nodeId: NodeId) => string | undefined) | undefined;
 }
 
-/**
- * The dialling side of a connection pings to detect a dead peer. The listener pings only to free the
- * socket, and a large cluster gives it thousands.
- */
-const PING_MS = 60_000;
-
 /** The gRPC transport between nodes: one listener, and one link per peer. */
 export class GrpcTransport implements Transport {
   readonly #env: GrpcTransportEnv;
@@ -49,11 +43,7 @@ export class GrpcTransport implements Transport {
     this.#env = env;
     this.#redials = new RedialPacer(env.clock);
     this.#traffic = new PeerTraffic(env.metrics, (nodeId) => env.dcOf?.(nodeId));
-    const bounds = {
-      receiveBytes: LIMITS.peerReceiveBytes,
-      windowBytes: WINDOW_BYTES,
-      pingMs: PING_MS,
-    };
+    const bounds = { receiveBytes: LIMITS.peerReceiveBytes, windowBytes: WINDOW_BYTES };
     const admits = (inbound: Inbound): boolean => env.gate?.admits(inbound) ?? true;
     this.#listener = new GrpcListener('peer', { ...env, admits }, bounds);
     addPeerService({ listener: this.#listener, clock: env.clock }, () => this.#node);

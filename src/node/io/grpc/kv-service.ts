@@ -1,6 +1,5 @@
 import type { handleUnaryCall, sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
 import { asKvError, KvError } from '../../../core/errors.js';
-import { LIMITS } from '../../../core/limits.js';
 import {
   errorForCaller,
   isWrite,
@@ -31,40 +30,14 @@ import { failure } from './failure.js';
 import { rawMethod } from './raw-method.js';
 import { scanHandler } from './scan-serving.js';
 import type { FrameServerCall } from './serving-stream.js';
-import { SessionServing } from './session-serving.js';
-
-/** A node's open client sessions. */
-export interface Sessions {
-  readonly size: number;
-  /** Whether any session has operations in progress or unsent replies. */
-  isBusy(): boolean;
-  end(): void;
-  /**
-   * Closes sessions opened before the node was in a cluster, so that their clients reconnect and
-   * learn the cluster id.
-   */
-  endEarly(): void;
-  /** Asks the clients of all sessions, or of one connection's, to move. Returns whether there were any. */
-  leave(connection?: string): boolean;
-}
+import type { Sessions } from './sessions.js';
 
 /** Serves kv.v1.Kv on the listener. */
-export function addKvService(env: DataServiceEnv): Sessions {
-  const sessions = new Set<SessionServing>();
-  const session = (call: FrameServerCall): void => {
-    const { router } = env.facade;
-    if (sessions.size >= (router?.sessionsMax ?? LIMITS.clientStreams)) {
-      const message = `the ${router === undefined ? 'node' : 'router'} has too many open sessions`;
-      call.emit('error', failure(new KvError('KV_OVERLOADED', message)));
-      return;
-    }
-    const serving: SessionServing = new SessionServing(call, env, () => sessions.delete(serving));
-    sessions.add(serving);
-  };
+export function addKvService(env: DataServiceEnv, sessions: Sessions): void {
   env.listener.server.addService(
     { ...KvService, session: rawMethod(KvService.session) },
     {
-      session,
+      session: (call: FrameServerCall) => sessions.serve(call),
       get: unary(env, (message: GetRequest) => readRequest('get', message), readResponse),
       exists: unary(env, (message: GetRequest) => readRequest('exists', message), readResponse),
       put: unary(env, putRequest, writeResponse),
@@ -73,23 +46,6 @@ export function addKvService(env: DataServiceEnv): Sessions {
       scan: scanHandler(env),
     },
   );
-  return {
-    get size() {
-      return sessions.size;
-    },
-    isBusy: () => [...sessions].some((serving) => serving.isBusy()),
-    end: () => {
-      for (const serving of sessions) serving.end();
-    },
-    leave: (connection) => {
-      const chosen = [...sessions].filter(({ peer }) => peer === (connection ?? peer));
-      for (const serving of chosen) serving.leave();
-      return chosen.length > 0;
-    },
-    endEarly: () => {
-      for (const serving of sessions) if (serving.isBeforeCluster()) serving.end();
-    },
-  };
 }
 
 function unary<Q, R>(

@@ -20,6 +20,8 @@ const ROWS_AT_ONCE = 64;
 const RANGES_AT_ONCE = 1_024;
 
 const encodings = new WeakMap<object, Buffer>();
+/** Many responses share one list of members. */
+const encodedRows = new WeakMap<object, Promise<Buffer>>();
 
 /** The methods whose responses grow with the cluster. */
 const LARGE = new Map<object, (response: never) => Promise<unknown>>([
@@ -95,14 +97,21 @@ async function prepare<List extends string, M extends Readonly<Record<List, read
   if (long.length === 0) return message;
   const empty = codec.decode(new Uint8Array(0));
   const head = { ...message, ...Object.fromEntries(long.map((list) => [list, []])) };
-  const parts = [codec.encode(head).finish()];
-  for (const list of long) {
+  const parts: Uint8Array[] = [codec.encode(head).finish()];
+  const encode = async (list: List): Promise<Buffer> => {
     const rows = message[list];
+    const batches = [];
     const atOnce = list === 'ranges' ? RANGES_AT_ONCE : ROWS_AT_ONCE;
     for (let from = 0; from < rows.length; from += atOnce) {
       await nextTurn();
-      parts.push(codec.encode({ ...empty, [list]: rows.slice(from, from + atOnce) }).finish());
+      batches.push(codec.encode({ ...empty, [list]: rows.slice(from, from + atOnce) }).finish());
     }
+    return Buffer.concat(batches);
+  };
+  for (const list of long) {
+    const encoded = encodedRows.get(message[list]) ?? encode(list);
+    encodedRows.set(message[list], encoded);
+    parts.push(await encoded);
   }
   encodings.set(message, Buffer.concat(parts));
   return message;

@@ -18,6 +18,7 @@ import {
   type ClientOp,
 } from '../../../rpc/wire/client-frame.js';
 import {
+  IDLE_FRAME,
   LEAVE_FRAME,
   opResultBytes,
   writeOpResult,
@@ -45,6 +46,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   };
   readonly limitBytes = LIMITS.sessionQueueBytes;
   readonly ended: () => void;
+  readonly #used: () => void;
   /** The remote address of its connection. */
   readonly peer: string;
   readonly #env: DataServiceEnv;
@@ -56,8 +58,13 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   /** The cluster id sent to the client. */
   readonly #clusterId: string;
 
-  /** `ended` is called once, when the stream closes. */
-  constructor(call: FrameServerCall, env: DataServiceEnv, ended: () => void) {
+  /** `ended` is called once, when the stream closes, and `used` for each frame. */
+  constructor(
+    call: FrameServerCall,
+    env: DataServiceEnv,
+    { ended, used }: Record<'ended' | 'used', () => void>,
+  ) {
+    this.#used = used;
     this.#env = env;
     this.ended = ended;
     this.peer = call.getPeer();
@@ -94,12 +101,18 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     this.#stream.greet(LEAVE_FRAME);
   }
 
+  /** Asks the client to close its connection until it has an operation to send. */
+  dismiss(): void {
+    this.#stream.greet(IDLE_FRAME);
+  }
+
   /** Closes the session after the replies already written. */
   end(): void {
     this.#stream.end();
   }
 
   requestsIn(bytes: Buffer): readonly ClientOp[] {
+    this.#used();
     this.#window.received(bytes.length);
     const frame = decodeClientFrame(bytes);
     const whole = frame.chunk === undefined ? undefined : this.#chunks.add(frame.chunk);

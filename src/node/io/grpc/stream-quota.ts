@@ -7,15 +7,17 @@ import type { Inbound } from '../../security/io/tls-inbound.js';
 export class StreamQuota {
   readonly #ofConnection = new WeakMap<Inbound, number>();
   readonly #holder: string;
+  readonly #max: number;
   #open = 0;
 
-  constructor(holder: 'node' | 'router') {
+  constructor(holder: 'node' | 'router', max = 0) {
+    this.#max = Math.max(max, LIMITS.clientsMin);
     this.#holder = holder;
   }
 
   /** Counts a stream until it closes, or returns the error to refuse it with. */
   take(connection: Inbound, call: EventEmitter): KvError | undefined {
-    if (this.#open >= LIMITS.clientStreams) return tooMany(this.#holder);
+    if (this.#open >= this.#max) return tooMany(this.#holder);
     if ((this.#ofConnection.get(connection) ?? 0) >= LIMITS.standardStreams)
       return tooMany('connection');
     this.#count(connection, 1);

@@ -87,7 +87,9 @@ export class Acceptor {
   }
 
   connections(): Inbound[] {
-    return [...this.#accepted.values()].flatMap(({ inbound }) => inbound ?? []);
+    return [...this.#accepted.values()]
+      .map(({ inbound }) => inbound)
+      .filter((one) => one !== undefined);
   }
 
   /** Closes all connections, including those in a handshake. */

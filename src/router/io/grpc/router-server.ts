@@ -8,8 +8,9 @@ import type { DataServiceEnv } from '../../../node/io/grpc/client-env.js';
 import type { DataFacade } from '../../../node/io/grpc/client-facade.js';
 import { GrpcListener } from '../../../node/io/grpc/grpc-listener.js';
 import { addHealthService } from '../../../node/io/grpc/health-service.js';
-import { addKvService, type Sessions } from '../../../node/io/grpc/kv-service.js';
+import { addKvService } from '../../../node/io/grpc/kv-service.js';
 import { addReflectionService } from '../../../node/io/grpc/reflection-service.js';
+import { Sessions } from '../../../node/io/grpc/sessions.js';
 import type { Watches } from '../../../node/io/grpc/watch-serving.js';
 import { remoteOf } from '../../../node/security/io/tls-inbound.js';
 import { ROUTER_LIMITS } from '../../router-limits.js';
@@ -47,6 +48,7 @@ export class RouterServer {
       metrics,
       metadata: () => undefined,
       isRouter: true,
+      maxClients: ROUTER_LIMITS.sessions,
       authenticator: security.authenticator,
       notStarted: () => router.refusal(),
       observer: undefined,
@@ -56,7 +58,8 @@ export class RouterServer {
     this.#parts = parts;
     this.listener = listener;
     this.gate = gate;
-    this.#sessions = addKvService(env);
+    this.#sessions = new Sessions({ log, metrics, ...env }, ROUTER_LIMITS.sessions);
+    addKvService(env, this.#sessions);
     this.#watches = addRelayedServices(env, router);
     this.#setServing = addHealthService(listener.server);
     addReflectionService(listener.server);
@@ -132,6 +135,6 @@ function facadeOf(router: Router): DataFacade {
       return await router.scan({ ...request, caller: caller.routed }, remainingMs);
     },
     clusterId: () => router.clusterId,
-    router: { dc: () => router.dc, sessionsMax: ROUTER_LIMITS.sessions },
+    router: { dc: () => router.dc },
   };
 }

@@ -236,6 +236,11 @@ describe('hint events', () => {
 });
 
 describe('hints over the size limit', () => {
+  it("of the node's own space are rejected at a quarter for one target", async () => {
+    const hints = begin({ hintBytes: 4 * 2 * (VALUE_BYTES + 200) });
+    expect(await keep(hints, ...NAMES.slice(0, 3))).toEqual([true, true, false]);
+  });
+
   it('are rejected, counted and reported once, and leave dirty slots', async () => {
     const hints = begin({ metadata: withSettings({ hintTargetBytes: 3 * (VALUE_BYTES + 200) }) });
     expect(await keep(hints, ...NAMES.slice(0, 5))).toEqual([true, true, true, false, false]);

@@ -33,6 +33,26 @@ it('keeps the filters, tables and segments of a billion records at hand', () => 
 });
 
 it.each([
+  [{}, {}, 32_768],
+  [{}, { memoryBytes: 4 * GIB }, 10_069],
+  [{}, { descriptors: 16_384 }, 10_240],
+  [{}, { descriptors: 1_024 }, 1_024],
+  [{ memory: '256MiB' }, {}, 1_024],
+  [{ 'max-clients': '50' }, {}, 50],
+])('limits the clients with %o on %o to %i', (flags, machine, clients) => {
+  expect(sizes(flags, machine).maxClients).toBe(clients);
+});
+
+it.each([
+  [{}, 10e12, 100e9],
+  [{}, 100e9, 4 * GIB],
+  [{}, 0, 4 * GIB],
+  [{ 'hint-space': '1GiB' }, 10e12, GIB],
+])('gives hints with %o on a volume of %i bytes %i', (flags, volumeBytes, bytes) => {
+  expect(sizes(flags, { volumeBytes }).hintBytes).toBe(bytes);
+});
+
+it.each([
   ['25%', 16 * GIB],
   ['12.5 %', 8 * GIB],
   ['3GiB', 3 * GIB],

@@ -1,7 +1,9 @@
 import type { Socket } from 'node:net';
-import { LIMITS } from '../../core/limits.js';
-import type { Clock } from '../../env/clock.js';
-import { pause } from '../../env/pause.js';
+import type { MethodDefinition } from '@grpc/grpc-js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { Clock } from '../env/clock.js';
+import { pause } from '../env/pause.js';
 
 /** The connection that a StaleWatch monitors. */
 export interface Watched {
@@ -19,6 +21,16 @@ export interface Watched {
   respondsElsewhere(): Promise<boolean>;
 }
 
+/** The health check needs no login and no running node. Its empty request is zero bytes. */
+export const PROBE: MethodDefinition<undefined, Buffer> = {
+  path: '/grpc.health.v1.Health/Check',
+  requestStream: false,
+  responseStream: false,
+  requestSerialize: () => Buffer.alloc(0),
+  requestDeserialize: () => undefined,
+  responseSerialize: (bytes) => bytes,
+  responseDeserialize: (bytes) => bytes,
+};
 /** The silence before a probe, and the time that the probe gets. */
 const QUIET_MS = 400;
 /** A node that has just resumed may answer the new socket shortly before the old one. */
@@ -36,7 +48,7 @@ export class StaleWatch {
   readonly #group: Set<StaleWatch>;
   #isRunning = false;
 
-  /** `group` holds the watches of one client, whose sockets tend to die together. */
+  /** `group` holds the watches of one client or peer link, whose sockets tend to die together. */
   constructor(watched: Watched, group: Set<StaleWatch>) {
     this.#watched = watched;
     this.#group = group.add(this);
@@ -82,4 +94,8 @@ export class StaleWatch {
     socket.destroy();
     for (const other of this.#group) if (!other.#isRunning) void other.#run({ isSuspect: true });
   }
+}
+
+export function isNoResponse(reply: Buffer | KvError): boolean {
+  return reply instanceof KvError && ['KV_UNREACHABLE', 'KV_READ_TIMEOUT'].includes(reply.code);
 }

@@ -1,0 +1,33 @@
+import type { Http2Session } from 'node:http2';
+
+/**
+ * One in this many pings is sent: every 45 or 55 s, within the minute after which many load
+ * balancers close a connection. The listener waits longer, so it pings only clients that do not.
+ */
+const ONE_IN = { dialler: 9, listener: 11 };
+
+const paced = new WeakSet<Http2Session>();
+
+/**
+ * Lets few of gRPC's keepalive pings through while a connection is idle, and answers the others
+ * locally. gRPC has only one interval, and counts an open stream as a call in progress.
+ */
+export function pingRarelyWhileIdle(
+  session: Http2Session,
+  side: keyof typeof ONE_IN,
+  isBusy: () => boolean,
+): void {
+  if (paced.has(session)) return;
+  paced.add(session);
+  const ping = session.ping.bind(session);
+  let skipped = 0;
+  session.on('ping', () => (skipped = 0));
+  session.ping = ((done: (error: Error | null) => void): boolean => {
+    if (isBusy() || ++skipped >= ONE_IN[side]) {
+      skipped = 0;
+      return ping(done);
+    }
+    queueMicrotask(() => done(null));
+    return true;
+  }) as Http2Session['ping'];
+}
