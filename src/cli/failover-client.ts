@@ -21,14 +21,29 @@ export class FailoverClient {
 
   /** @throws KvError; the next call tries other nodes */
   async status(query?: StatusQuery): Promise<StatusView> {
+    const view = await this.use((client) => client.status(query));
+    this.learn(view);
+    return view;
+  }
+
+  /** The number of nodes that it can fail over to. */
+  get size(): number {
+    return this.#learned.length;
+  }
+
+  /** Remembers the nodes to fail over to. */
+  learn({ nodes }: StatusView): void {
+    this.#learned = nodes.flatMap((node) => {
+      const address = parseAddress(node.address);
+      return node.state === 'down' || 'wanted' in address ? [] : [address];
+    });
+  }
+
+  /** @throws KvError; the next call tries other nodes */
+  async use<T>(call: (client: KvClient) => Promise<T>): Promise<T> {
     this.#client ??= await this.#connect(this.#endpoints);
     try {
-      const view = await this.#client.status(query);
-      this.#learned = view.nodes.flatMap((node) => {
-        const address = parseAddress(node.address);
-        return node.state === 'down' || 'wanted' in address ? [] : [address];
-      });
-      return view;
+      return await call(this.#client);
     } catch (error) {
       if (error instanceof KvError) this.#moveOn();
       throw error;

@@ -143,6 +143,11 @@ export const ERRORS = {
     'The cluster is not ready for this security stage.',
     'Correct the problems listed and try again; the stage has not changed.',
   ),
+  KV_RESTART_REFUSED: row(
+    [6, 'FAILED_PRECONDITION', false],
+    'A rolling restart would lose a quorum however long it waited, or another one holds the lock.',
+    'Read the reason in the message.',
+  ),
   KV_RESTORE_REFUSED: row(
     [6, 'FAILED_PRECONDITION', false],
     'The target of a restore holds other data, or belongs to another restore.',
@@ -252,6 +257,11 @@ export const ERRORS = {
     [75, 'UNAVAILABLE', true],
     'The cluster metadata changed while the request ran.',
     'Retry; the next attempt uses the new metadata.',
+  ),
+  KV_RESTART_STOPPED: row(
+    [75, 'FAILED_PRECONDITION', false],
+    'A step of a rolling restart failed or timed out, so no further node was stopped.',
+    'Correct the cause, then run the command again to continue; --skip leaves out a node that is lost.',
   ),
   KV_SUPERSEDED: row(
     [75, 'FAILED_PRECONDITION', false],

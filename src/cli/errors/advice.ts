@@ -20,6 +20,7 @@ const HARMFUL: ReadonlySet<string> = new Set([
   'backup delete',
   'cluster discard',
   'cluster recover',
+  'cluster restart',
   'compact stop',
   'context remove',
   'dc abandon',

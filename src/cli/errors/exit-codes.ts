@@ -13,7 +13,7 @@ export const EXIT = {
   notFound: 3,
   /** `get`: a key has several siblings. */
   siblings: 4,
-  /** `status --fail-on`, `cluster upgrade --check`: the cluster is not in the wanted state. */
+  /** `status --fail-on`, `cluster upgrade --check`, `node safe-to-stop`: not in the wanted state. */
   belowHealth: 5,
   /** `storage verify`: data is inconsistent with the records, or unreadable. */
   damaged: 5,
@@ -21,7 +21,7 @@ export const EXIT = {
   rejected: 65,
   /** `storage verify`: some of the requested data was not checked. */
   unverified: 75,
-  /** `status --until`: the wait timed out. */
+  /** `status --until`, `node safe-to-stop --wait`, `cluster restart`: a wait timed out. */
   deadline: 124,
   /** SIGINT, as a shell reports it. */
   interrupted: 130,

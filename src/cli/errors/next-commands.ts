@@ -8,6 +8,7 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_WRONG_MODE: ['kv namespace list'],
   KV_NO_TERMINAL: ['kv status -w'],
   KV_PLAN_REFUSED: ['kv cluster plan', 'kv job list'],
+  KV_RESTART_STOPPED: ['kv status'],
   KV_UNAVAILABLE: ['kv status'],
   KV_READ_TIMEOUT: ['kv status'],
   KV_NO_VOTER_MAJORITY: ['kv status', 'kv cluster recover --dry-run'],

@@ -113,6 +113,7 @@ const COMMANDS: Readonly<Record<string, string>> = {
   up: 'dev up',
   down: 'dev down',
   stop: 'dev down',
+  'node restart': 'cluster restart',
   health: 'status',
   top: 'dashboard',
   ui: 'dashboard',

@@ -2,6 +2,7 @@ import type { KvClient } from '../../client/client.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
 import type { RingView } from '../../core/views/ring-views.js';
+import type { StatusQuery } from '../../core/views/status-views.js';
 import type { RingResponses } from './ring-snapshot.js';
 
 /** Maximum number of attempts to get responses from a single epoch. */
@@ -33,20 +34,21 @@ export async function fetchRingView(
   );
 }
 
-async function responsesOf(node: AdminCalls, timeoutMs: number): Promise<RingResponses> {
+export async function responsesOf(node: AdminCalls, timeoutMs: number, query?: StatusQuery): Promise<RingResponses> {
   const [described, namespaces, status] = await Promise.all([
     node.describe(timeoutMs),
     node.namespaces(timeoutMs),
-    node.status(timeoutMs),
+    node.status(timeoutMs, query),
   ]);
   return { described, namespaces, status };
 }
 
-function epochsOf({ described, namespaces, status }: RingResponses): readonly number[] {
+export function epochsOf({ described, namespaces, status }: RingResponses): readonly number[] {
   return [described.epoch, namespaces.epoch, status.ring.epoch];
 }
 
-async function sameEpoch<T>(
+/** Repeats a fetch until its responses have one epoch. @throws KvError as `fetchRing` */
+export async function sameEpoch<T>(
   client: Pick<KvClient, 'askAny'>,
   fetch: (node: AdminCalls, timeoutMs: number) => Promise<T>,
   epochs: (responses: T) => readonly number[],

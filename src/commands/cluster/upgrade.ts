@@ -10,7 +10,7 @@ import { missingWarnings } from '../../cli/output/envelope.js';
 export default class ClusterUpgrade extends ClientCommand {
   static override readonly summary = 'show the progress of a rolling upgrade';
 
-  static override readonly description = `Shows what each node runs, which features wait for the last node, and whether you can go back. It changes nothing: to upgrade, restart the nodes one at a time with the new version.
+  static override readonly description = `Shows what each node runs, which features wait for the last node, and whether you can go back. It changes nothing: to upgrade, install the new version and use \`kv cluster restart\`.
 
 Versions are compared by their formats and numbers. METADATA is the newest metadata format that a node supports, and DATA is the format of its directory.`;
 

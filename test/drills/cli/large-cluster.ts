@@ -28,7 +28,8 @@ export async function serve(cluster: StatusCluster): Promise<ServedCluster> {
     audit: () => Promise.resolve(auditPageOf(called())),
     changeAudit: () => Promise.resolve({ data: 'off', keys: 'hashed' }),
   };
-  const facade = adminFacade({ node: () => cluster as unknown as KvNode, starting, clock, audit });
+  const node = Object.assign(cluster, { syncWithVoters: () => Promise.resolve() });
+  const facade = adminFacade({ node: () => node as unknown as KvNode, starting, clock, audit });
   const forwarded = { calls: 0, maxAtOnce: 0 };
   let running = 0;
   const server: GrpcClientServer = new GrpcClientServer({

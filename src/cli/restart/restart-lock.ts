@@ -1,0 +1,186 @@
+import { expected, KvError } from '../../core/errors.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
+import type { NamespaceChange, NamespaceView } from '../../core/views/namespace-views.js';
+import type { NodeView } from '../../core/views/node-views.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { stepsOf, stepText, type StepUnit } from './restart-steps.js';
+import { takeSurvey, waitFor, type Survey, type SurveyParts } from './survey.js';
+
+/**
+ * A run's lock is an empty namespace, because nodes of every release can create, change and drop
+ * one through the metadata log. `docs/internals/adr/` has the reasons.
+ *
+ * The name holds the unit, the start time, the holder and a random part. The default TTL is
+ * `seconds * POSITIONS + position`: the lease's end counted from the start, or 0 once the run has
+ * stopped, and the position in the member list, from 1, of a node of the current step, or 0.
+ */
+const NAME = /^kv-restart\.(node|host|rack)\.(\d+)\.([\w-]+)\.\w+$/;
+/** More than a cluster can have members. */
+const POSITIONS = 20_000;
+/** A lease outlasts the command's timeout by this much. */
+const MARGIN_MS = 30_000;
+/** The error of a boot time, which comes from one node's clock and another's uptime. */
+export const BOOT_ERROR_MS = 1_500;
+
+/** A run that has not finished. Times are those of the cluster. */
+export interface RunRecord {
+  readonly namespace: NamespaceView;
+  readonly by: StepUnit;
+  readonly sinceMs: number;
+  readonly holder: string;
+  /** Not positive once the run has stopped, or its lease has ended. */
+  readonly leftMs: number;
+  readonly step: readonly NodeView[];
+}
+
+export interface LockParts extends SurveyParts {
+  readonly by: StepUnit;
+  readonly takeOver: boolean;
+  /** Names this process, and tells it from an earlier one of the same name. */
+  readonly holder: string;
+  readonly nonce: string;
+  /** Whether the process of another holder is known to have ended. */
+  readonly hasEnded: (holder: string) => boolean;
+}
+
+export function isLockName(name: string): boolean {
+  return NAME.test(name);
+}
+
+/** Returns the unfinished runs, oldest first. A lock from a backup says nothing about this cluster. */
+export function runsIn({ namespaces, described, status }: Survey): readonly RunRecord[] {
+  return namespaces.namespaces.flatMap((namespace) => {
+    const [, unit, since, holder] = NAME.exec(namespace.name) ?? [];
+    if (holder === undefined || namespace.restore !== undefined) return [];
+    const [by, sinceMs, state] = [unit as StepUnit, Number(since), namespace.defaultTtlMs ?? 0];
+    const seconds = Math.floor(state / POSITIONS);
+    const leftMs = seconds === 0 ? 0 : sinceMs + seconds * 1000 - status.atMs;
+    const id = described.nodes[(state % POSITIONS) - 1]?.nodeId;
+    const step = stepsOf(status.nodes, by).find((one) => one.some(({ nodeId }) => nodeId === id));
+    return { namespace, by, sinceMs, holder, leftMs, step: step ?? [] };
+  });
+}
+
+/** Returns the nodes that another run may stop at any moment. */
+export function claimedNodes(survey: Survey, ownLock?: string): ReadonlySet<NodeId> {
+  const live = runsIn(survey).filter((run) => run.leftMs > 0 && run.namespace.name !== ownLock);
+  return new Set(live.flatMap(({ step }) => step.map(({ nodeId }) => nodeId)));
+}
+
+/** Returns when a node's process started, or 0 if it did not respond. */
+export function bootedAtMs({ status }: Survey, { report }: NodeView): number {
+  return report === undefined ? 0 : status.atMs - report.uptimeMs;
+}
+
+/** Returns a start time for a new run that is later than every boot so far. */
+export function startTimeMs(survey: Survey): number {
+  const boots = survey.status.nodes.map((node) => bootedAtMs(survey, node) + BOOT_ERROR_MS);
+  return Math.ceil(Math.max(survey.status.atMs, ...boots));
+}
+
+/** @throws KvError KV_RESTART_REFUSED if another run, or its command, may still stop a node */
+export function refuseLiveRun(survey: Survey, { takeOver, hasEnded }: LockParts): void {
+  for (const { by, sinceMs, holder, leftMs, step } of takeOver ? [] : runsIn(survey)) {
+    const mayStop = step.some((node) => node.report && bootedAtMs(survey, node) <= sinceMs);
+    if (leftMs <= 0 || (hasEnded(holder) && !mayStop)) continue;
+    const at = step.length === 0 ? '' : ` at ${stepText(step, by)}`;
+    const what = hasEnded(holder)
+      ? `an earlier restart was killed${at}, and its command may still run`
+      : `another restart (${holder}) is in progress${at}`;
+    const message = `${what}: wait, or take over if it has ended; its lock expires in ${formatDuration(leftMs)}`;
+    throw new KvError('KV_RESTART_REFUSED', message, { hints: ['--take-over'] });
+  }
+}
+
+/** Lets one run at a time stop nodes, and records its progress for the next. */
+export class RestartLock {
+  readonly name: string;
+  readonly #parts: LockParts;
+  readonly #sinceMs: number;
+  #position = 0;
+
+  constructor(parts: LockParts, sinceMs: number) {
+    this.#parts = parts;
+    this.#sinceMs = sinceMs;
+    this.name = `kv-restart.${parts.by}.${sinceMs}.${parts.holder}.${parts.nonce}`;
+  }
+
+  /**
+   * Creates the lock, and drops those that `before` shows. Of two new locks, the first in the log
+   * wins. The holder of a dropped lock cannot claim another step.
+   * @throws KvError KV_RESTART_REFUSED
+   */
+  async acquire(before: Survey): Promise<void> {
+    const { name } = this;
+    const known = before.namespaces.namespaces;
+    const { replication, defaultLevel } = namespaceNamed(known, DEFAULT_NAMESPACE.name);
+    const defaultTtlMs = this.#state(before, runsIn(before).at(-1)?.step ?? []);
+    const namespace = { name, mode: 'lww', replication, defaultLevel, defaultTtlMs } as const;
+    await waitFor(this.#parts, async () => {
+      await this.#change({ action: 'create', namespace });
+      const { namespaces, isConfirmed } = await takeSurvey(this.#parts.cluster);
+      if (!isConfirmed) return 'the voters have no majority';
+      const locks = namespaces.namespaces.filter((one) => isLockName(one.name));
+      for (const lock of locks) {
+        if (lock.name === name) return lock;
+        const old = known.find(({ id }) => id === lock.id);
+        if (old === undefined || old.defaultTtlMs !== lock.defaultTtlMs) break;
+        const dropped = await this.#change({ action: 'drop', name: lock.name });
+        // Its holder has woken up and claimed a step.
+        if (dropped !== undefined && dropped.defaultTtlMs !== old.defaultTtlMs) break;
+      }
+      await this.drop();
+      throw new KvError('KV_RESTART_REFUSED', 'another restart has just begun: let it finish');
+    });
+  }
+
+  /** Records the current step, or none, with a lease that outlasts its command. @throws KvError */
+  async claim(survey: Survey, step: readonly NodeView[]): Promise<void> {
+    if ((await this.#store(this.#state(survey, step))) === undefined) throw takenOver();
+  }
+
+  /** Renews the lease if it ends soon. With `isIdle`, gives up the step. @throws KvError */
+  async keep(survey: Survey, isIdle = false): Promise<void> {
+    if (!survey.isConfirmed) return;
+    const own = runsIn(survey).find(({ namespace }) => namespace.name === this.name);
+    if (own === undefined) throw takenOver();
+    if (own.leftMs < MARGIN_MS || (isIdle && own.step.length > 0))
+      await this.claim(survey, isIdle ? [] : own.step);
+  }
+
+  /** Ends the lease, and keeps the progress for the next run. @throws KvError */
+  async release(): Promise<void> {
+    await this.#store(this.#position === 0 ? 'none' : this.#position);
+  }
+
+  /** @throws KvError */
+  async drop(): Promise<void> {
+    await this.#change({ action: 'drop', name: this.name });
+  }
+
+  #state({ described, status }: Survey, step: readonly NodeView[]): number {
+    this.#position = described.nodes.findIndex(({ nodeId }) => nodeId === step[0]?.nodeId) + 1;
+    const leaseMs = status.atMs - this.#sinceMs + this.#parts.timeoutMs + MARGIN_MS;
+    return Math.max(1, Math.ceil(leaseMs / 1000)) * POSITIONS + this.#position;
+  }
+
+  #store(defaultTtlMs: number | 'none'): Promise<NamespaceView | undefined> {
+    const { name } = this;
+    return this.#change({ action: 'alter', name, defaultTtlMs, defaultLevel: undefined });
+  }
+
+  /** Returns undefined if the namespace already exists, or is already gone. */
+  async #change(change: NamespaceChange): Promise<NamespaceView | undefined> {
+    const result = await this.#parts.cluster
+      .use((client) => client.askAny((node, ms) => node.changeNamespace(change, ms)))
+      .catch(expected);
+    if (!(result instanceof KvError)) return result.namespace;
+    if (['KV_NAMESPACE_EXISTS', 'KV_NAMESPACE_UNKNOWN'].includes(result.code)) return undefined;
+    throw result;
+  }
+}
+
+function takenOver(): KvError {
+  return new KvError('KV_RESTART_REFUSED', 'the lock is gone: another restart has taken over');
+}

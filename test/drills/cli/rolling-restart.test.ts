@@ -1,0 +1,52 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { RealCluster } from '../../support/processes/real-cluster.js';
+import { Stage } from '../../support/processes/stage.js';
+
+const stage = new Stage();
+let cluster: RealCluster;
+beforeAll(async () => {
+  cluster = await RealCluster.start(stage, 3);
+});
+afterAll(() => stage.clear());
+
+function words(line: string, ...command: readonly string[]): readonly string[] {
+  return [...line.split(' '), '-e', cluster.node('n1').ready.listen, ...command];
+}
+
+it('restarts each node through one endpoint, and keeps the JSON clean', async () => {
+  const script = 'echo "please restart $KV_RESTART_NODE $0"';
+  const run = stage.kv(words('cluster restart --json', '--', 'sh', '-c', script, '$HOME --help'));
+  for (const name of ['n1', 'n2', 'n3']) {
+    const asked = `please restart ${name} $HOME --help`;
+    await expect.poll(() => run.stderr, { timeout: 60_000 }).toContain(asked);
+    const { process, ready } = cluster.node(name);
+    process.signal('SIGTERM');
+    await process.ended;
+    await cluster.startNode(name, ['--listen', ready.listen, '--peer-listen', ready.peer]);
+  }
+  expect(await run.ended).toMatchObject({ code: 0 });
+  expect(JSON.parse(run.stdout)).toMatchObject({ result: { steps: { length: 3 } } });
+});
+
+it('holds its node until Ctrl-C, which ends the command', async () => {
+  const run = stage.kv(words('cluster restart', '--', 'tail', '-f', '/dev/null'));
+  await expect.poll(() => run.stderr, { timeout: 60_000 }).toContain('n1: restarting');
+  expect(await stage.command(words('node safe-to-stop n2'))).toMatchObject({ code: 5 });
+  const wait = words('node safe-to-stop n2 --wait --timeout 1ms');
+  expect(await stage.command(wait)).toMatchObject({ code: 124 });
+  run.signal('SIGINT');
+  expect(await run.ended).toMatchObject({ code: 130 });
+  expect(await stage.command(words('node safe-to-stop n2 --wait'))).toMatchObject({ code: 0 });
+});
+
+it.each([
+  ['node safe-to-stop', [], 2, 'give either'],
+  ['node safe-to-stop n1 n2 --wait', [], 6, '--allow-outage'],
+  ['cluster restart true', [], 2, 'after --'],
+  ['cluster restart', ['--', 'no such program'], 2, 'cannot run'],
+  ['cluster restart', ['--', 'false'], 75, 'exit code 1'],
+  ['cluster restart --step-timeout 1s', ['--', 'tail', '-f', '/dev/null'], 124, 'timed out'],
+])('kv %s %j exits with %i', async (line, command, exit, text) => {
+  const { code, stdout, stderr } = await stage.command(words(line, ...command));
+  expect([code, stdout + stderr]).toEqual([exit, expect.stringContaining(text)]);
+});

@@ -1,0 +1,283 @@
+import { describe, expect, it } from 'vitest';
+import { failureOf } from '../../../src/cli/errors/exit-codes.js';
+import { FailoverClient } from '../../../src/cli/failover-client.js';
+import { RollingRestart, type RestartParts } from '../../../src/cli/restart/rolling-restart.js';
+import { stopCheck } from '../../../src/cli/restart/stop-safety.js';
+import { takeSurvey, type Survey } from '../../../src/cli/restart/survey.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
+import type { NodeReport } from '../../../src/core/views/node-views.js';
+import { pause } from '../../../src/env/pause.js';
+import { clientAddressOf } from '../../../src/sim/sim-machine.js';
+import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+
+const { signal } = new AbortController();
+const ALL = ['n1', 'n2', 'n3'];
+
+/** Runs the commands' logic on a simulated cluster, and records which nodes it stops. */
+class Operator {
+  readonly stopped: string[] = [];
+  readonly cluster: ChangingCluster;
+  #clients = 0;
+
+  /** Nodes go to three racks, and to the data centres, in turn. */
+  static async of(size: number, { dcs = 1, seed = 1 } = {}): Promise<Operator> {
+    const cluster = await ChangingCluster.of(size, seed, (one) => {
+      one.locationOf = (host) => {
+        const at = Number(host.slice(1)) - 1;
+        return { host, rack: `r${(at % 3) + 1}`, dc: `dc${(at % dcs) + 1}` };
+      };
+    });
+    await cluster.scheduler.advance(10_000);
+    return new Operator(cluster);
+  }
+
+  constructor(cluster: ChangingCluster) {
+    this.cluster = cluster;
+  }
+
+  connect(through = 'n1'): FailoverClient {
+    return new FailoverClient([clientAddressOf(through)], (endpoints) => {
+      const options = { endpoints, routing: 'any', failFast: true } as const;
+      return Promise.resolve(this.cluster.client(`c${++this.#clients}`, options).client);
+    });
+  }
+
+  readonly restart: RestartParts['restart'] = async (nodes) => {
+    this.stopped.push(nodes.map(({ name }) => name).join(' '));
+    for (const { name } of nodes) if (this.cluster.find(name)) this.cluster.kill(name);
+    await pause(this.clock(), 2_000, signal);
+    for (const { name } of nodes) this.cluster.launch(name);
+  };
+
+  clock(): RestartParts['clock'] {
+    return this.cluster.client(`c${++this.#clients}`).process;
+  }
+
+  /** Resolves to the result, or to the exit code and message. */
+  async begin(given: Partial<RestartParts> = {}) {
+    const parts: RestartParts = {
+      ...{ cluster: this.connect(), clock: this.clock(), signal, timeoutMs: 30_000 },
+      ...{ by: 'node', skip: [], allowOutage: false, fromStart: false, takeOver: false },
+      ...{ holder: `m${this.#clients}-1`, nonce: '0', hasEnded: () => false },
+      ...{ note: () => Promise.resolve(), restart: this.restart, ...given },
+    };
+    try {
+      return await new RollingRestart(parts, await takeSurvey(parts.cluster)).run();
+    } catch (thrown) {
+      const { exit, error } = failureOf(thrown);
+      return `${exit} ${error.message}`;
+    }
+  }
+
+  roll(given: Partial<RestartParts> = {}) {
+    return this.cluster.scheduler.settle(this.begin(given), 300_000);
+  }
+
+  /** Starts a run that freezes in its first command, and returns a function that wakes it. */
+  async freeze() {
+    let wake: (() => void) | undefined;
+    const end = this.begin({ restart: () => new Promise((resolve) => (wake = resolve)) });
+    await this.cluster.until(() => wake !== undefined);
+    return () => {
+      wake?.();
+      return this.cluster.run(end);
+    };
+  }
+
+  /** Runs until the command leaves n2 down. */
+  async failAtSecond(given: Partial<RestartParts> = {}): Promise<void> {
+    const restart: RestartParts['restart'] = async (nodes) => {
+      if (nodes[0]?.name !== 'n2') return await this.restart(nodes);
+      if (this.cluster.find('n2')) this.cluster.kill('n2');
+      throw new KvError('KV_RESTART_STOPPED', 'failed');
+    };
+    expect(await this.roll({ restart, ...given })).toBe('75 failed');
+    await this.cluster.scheduler.advance(15_000);
+  }
+
+  async problems(names: string, edit = (survey: Survey) => survey) {
+    const survey = edit(await this.cluster.run(takeSurvey(this.connect())));
+    const nodes = survey.status.nodes.filter(({ name }) => names.split(' ').includes(name));
+    return stopCheck(survey)(nodes);
+  }
+
+  async create(spec: Partial<NamespaceSpec>): Promise<void> {
+    const defaults = { replication: undefined, defaultTtlMs: undefined, defaultLevel: 'quorum' };
+    const namespace = { name: 'other', mode: 'lww', ...defaults, ...spec } as const;
+    const { namespaces } = this.cluster.at('n1').node.admin;
+    await this.cluster.run(namespaces.change({ action: 'create', namespace }, 5_000));
+  }
+}
+
+function lacking(node: string, reason: string) {
+  const unavailable = [{ node, reason: expect.stringContaining(reason) as unknown }];
+  return ['ranges', 'voters'].map((kind) => ({ kind, permanent: false, unavailable }));
+}
+
+describe('the check before a stop', () => {
+  it('does not count on a node that is drained, in maintenance, claimed or down', async () => {
+    const operator = await Operator.of(3);
+    const { cluster } = operator;
+    expect(await operator.problems('n2')).toEqual([]);
+    const wake = await operator.freeze();
+    expect(await operator.problems('n2')).toMatchObject(lacking('n1', 'being restarted'));
+    await wake();
+    cluster.at('n3').node.admin.drain(true);
+    await cluster.scheduler.advance(1_000);
+    expect(await operator.problems('n2')).toMatchObject(lacking('n3', 'drained'));
+    await cluster.change('n1', { action: 'maintain', node: 'n3' });
+    expect(await operator.problems('n2')).toMatchObject(lacking('n3', 'maintenance'));
+    await cluster.lose('n3');
+    expect(await operator.problems('n2')).toMatchObject(lacking('n3', 'down'));
+    expect(await operator.problems('n3')).toEqual([]);
+  });
+
+  it.each<[string, Partial<NodeReport>]>([
+    ['stalled', { ready: false, notReadyReason: 'its disk has stalled' }],
+    ['full disk', { writesRefused: 'full' }],
+    ['recovering', { recovery: { forMs: 1, ranges: 9, back: 8, alone: 0, aloneIn: [] } }],
+  ])('does not count on a node that reports: %s', async (reason, facts) => {
+    const edit = (survey: Survey): Survey => {
+      const nodes = survey.status.nodes.map((node) =>
+        node.name === 'n3' ? { ...node, report: { ...node.report!, ...facts } } : node,
+      );
+      return { ...survey, status: { ...survey.status, nodes } };
+    };
+    expect(await (await Operator.of(3)).problems('n2', edit)).toMatchObject(lacking('n3', reason));
+  });
+
+  it("trusts neither one node's view nor a minority's", async () => {
+    const operator = await Operator.of(3);
+    const { cluster } = operator;
+    const cut = async (one: string, other: string): Promise<void> => {
+      cluster.network.cut(one, other);
+      cluster.network.cut(other, one);
+      cluster.network.reset(one, other);
+      await cluster.scheduler.advance(40_000);
+    };
+    await cut('n2', 'n3');
+    expect(await operator.problems('n1')).toHaveLength(2);
+    cluster.network.healAll();
+    for (const other of ['n2', 'n3']) await cut('n1', other);
+    expect((await operator.problems('n2')).at(-1)?.message).toMatch('n1 cannot reach a majority');
+  });
+
+  it('covers local quorums and the home of a serial namespace', async () => {
+    const operator = await Operator.of(6, { dcs: 2 });
+    await operator.create({ mode: 'serial', home: 'dc2', defaultLevel: 'serial' });
+    expect(await operator.problems('n1 n2')).toEqual([]);
+    await operator.cluster.lose('n6');
+    expect(await operator.problems('n1')).toEqual([]);
+    expect(await operator.problems('n2')).toMatchObject([
+      { namespaces: ['default'], dc: 'dc2' },
+      { namespaces: ['other'], dc: 'dc2' },
+    ]);
+  });
+
+  it('covers the next owners once a plan runs', async () => {
+    const operator = await Operator.of(3);
+    const { cluster } = operator;
+    await cluster.join('n4');
+    await cluster.scheduler.advance(10_000);
+    expect(await operator.problems('n2 n4')).toEqual([]);
+    const { plan } = await cluster.change('n1', { action: 'commit' });
+    await cluster.change('n1', { action: 'pause', plan: plan!.id });
+    expect((await operator.problems('n2 n4'))[0]?.message).toMatch('planned ranges');
+    expect(await operator.problems('n1 n4')).toEqual([]);
+  });
+});
+
+describe('a rolling restart', () => {
+  it('outlives its only endpoint, leaves no lock, and starts afresh the next time', async () => {
+    const operator = await Operator.of(3);
+    await operator.roll();
+    expect(await operator.roll()).toMatchObject({ earlier: [], down: [] });
+    expect(operator.stopped).toEqual([...ALL, ...ALL]);
+    const { namespaces, minFormat } = operator.cluster.view('n1').metadata;
+    expect(namespaces).toHaveLength(1);
+    // The first release reads format 4.
+    expect(minFormat).toBeLessThanOrEqual(4);
+  });
+
+  it('continues with the node that a failed run left down', async () => {
+    const operator = await Operator.of(3);
+    await operator.failAtSecond();
+    expect(await operator.roll()).toMatchObject({ earlier: ['n1'] });
+    expect(operator.stopped).toEqual(ALL);
+  });
+
+  it('can start over, beginning with the node that is down', async () => {
+    const operator = await Operator.of(3);
+    await operator.failAtSecond();
+    await operator.failAtSecond({ fromStart: true });
+    await operator.roll({ skip: ['n3'] });
+    expect(operator.stopped).toEqual(['n1', 'n2', 'n1']);
+  });
+
+  it('notices a command that restarts nothing', async () => {
+    const operator = await Operator.of(3);
+    expect(await operator.roll({ restart: () => Promise.resolve() })).toMatch(/^75 .*n1 did not/);
+    expect(operator.cluster.view('n1').metadata.namespaces).toHaveLength(1);
+  });
+
+  it('waits for hints, also when it continues', async () => {
+    const operator = await Operator.of(3);
+    const { cluster } = operator;
+    await operator.failAtSecond();
+    await cluster.run(cluster.at('n3').node.admin.hints('pause', 'n2'));
+    await cluster.put('n3', 'missed', 'v');
+    for (let run = 0; run < 2; run++)
+      expect(await operator.roll()).toMatch(/^124 .*n2 has 1 paused hint/);
+    await cluster.run(cluster.at('n3').node.admin.hints('resume', 'n2'));
+    await operator.roll();
+    expect(operator.stopped).toEqual(ALL);
+  });
+
+  it('takes the safe steps first, and a down node once it has returned', async () => {
+    const operator = await Operator.of(6);
+    await operator.cluster.lose('n6');
+    const end = operator.begin({ by: 'rack' });
+    await operator.cluster.scheduler.advance(20_000);
+    expect(operator.stopped).toEqual(['n3']);
+    operator.cluster.launch('n6');
+    await operator.cluster.run(end);
+    expect(operator.stopped.toSorted()).toEqual(['n1 n4', 'n2 n5', 'n3', 'n6']);
+  });
+
+  it('leaves out a down node that no quorum needs', async () => {
+    const operator = await Operator.of(3);
+    await operator.cluster.join('n4');
+    await operator.cluster.lose('n4');
+    expect(await operator.roll()).toMatchObject({ down: ['n4'] });
+    expect(operator.stopped).toEqual(ALL);
+  });
+
+  it.each([1, 2, 3])('of %i nodes with too few replicas needs consent', async (size) => {
+    const operator = await Operator.of(size);
+    await operator.create({ replication: { dc1: 1 } });
+    expect(await operator.roll()).toMatch(/^6 n1 can never stop safely/);
+    expect(await operator.roll({ allowOutage: true })).toMatchObject({ down: [] });
+    expect(operator.stopped).toEqual(ALL.slice(0, size));
+  });
+
+  it.each([1, 2, 3, 4])('lets one of three racing runs go on (seed %i)', async (seed) => {
+    const operator = await Operator.of(3, { seed });
+    if (seed % 2 === 0) await operator.failAtSecond();
+    const runs = ['n1', 'n3', 'n3'].map((name) => operator.begin({ cluster: operator.connect(name) }));
+    const ends = await operator.cluster.run(Promise.all(runs));
+    expect(ends.filter((end) => typeof end === 'string' && end.startsWith('6 '))).toHaveLength(2);
+    expect(operator.stopped).toEqual(ALL);
+  });
+
+  it.each([false, true])('replaces a frozen run, which then stops (forced: %s)', async (takeOver) => {
+    const operator = await Operator.of(3);
+    const wake = await operator.freeze();
+    expect(await operator.roll()).toMatch(/^6 another restart .* at n1/);
+    expect(await operator.roll({ hasEnded: () => true })).toMatch(/^6 .*may still run/);
+    if (!takeOver) await operator.cluster.scheduler.advance(62_000);
+    await operator.roll({ takeOver });
+    expect(await wake()).toMatch(/^6 .*taken over/);
+    expect(operator.stopped).toEqual(ALL);
+  });
+});
