@@ -9,7 +9,7 @@ import { takeSurvey, waitFor, type Survey, type SurveyParts } from './survey.js'
 
 /**
  * A run's lock is an empty namespace, because nodes of every release can create, change and drop
- * one through the metadata log. `docs/internals/adr/` has the reasons.
+ * one through the metadata log. ADR 0035 has the reasons.
  *
  * The name holds the unit, the start time, the holder and a random part. The default TTL is
  * `seconds * POSITIONS + position`: the lease's end counted from the start, or 0 once the run has

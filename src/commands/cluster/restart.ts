@@ -31,10 +31,8 @@ The run stops at the first failure (exit 75) or timeout (124). Run it again, on 
     `<%= config.bin %> <%= command.id %> -- sh -c 'kubectl delete pod "$KV_RESTART_NODE"'`,
   ];
 
-  static override readonly strict = false;
-
   static override readonly args = {
-    command: Args.string({ description: 'program and arguments, after --', ignoreStdin: true }),
+    command: Args.string({ description: 'program and arguments, after --', ignoreStdin: true, multiple: true }),
   };
 
   static override readonly flags = {

@@ -35,10 +35,8 @@ Exits with 0 if stopping is safe, 5 if it is not safe now, and 6 if waiting cann
     '<%= config.bin %> <%= command.id %> --rack r1 --json',
   ];
 
-  static override readonly strict = false;
-
   static override readonly args = {
-    node: Args.string({ description: 'nodes that would stop together', ignoreStdin: true }),
+    node: Args.string({ description: 'nodes that would stop together', ignoreStdin: true, multiple: true }),
   };
 
   static override readonly flags = {
@@ -48,12 +46,13 @@ Exits with 0 if stopping is safe, 5 if it is not safe now, and 6 if waiting cann
   };
 
   async run(): Promise<void> {
-    const { flags, argv } = await this.parse(NodeSafeToStop);
-    if ((argv.length === 0) === ((flags.host ?? flags.rack ?? flags.dc) === undefined))
+    const { flags, args } = await this.parse(NodeSafeToStop);
+    const names = args.node ?? [];
+    if ((names.length === 0) === ((flags.host ?? flags.rack ?? flags.dc) === undefined))
       throw new KvError('KV_USAGE', 'give either node names, or --host, --rack or --dc');
     const judge = (survey: Survey): Verdict => {
       const among = filteredStatus(survey.status, flags).nodes;
-      const named = new Set(argv.flatMap((name) => nodesNamed(among, String(name))));
+      const named = new Set(names.flatMap((name) => nodesNamed(among, name)));
       const nodes = named.size === 0 ? among : [...named];
       const problems = stopCheck(survey)(nodes);
       const permanent = !flags['allow-outage'] && problems.some((one) => one.permanent);

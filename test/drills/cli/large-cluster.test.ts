@@ -48,7 +48,7 @@ describe('with 1,200 members on 300 hosts, and a dead rack', () => {
     ['namespace list', /~400B/],
     ['node drain --host db2', /host db2 \(n5 n6 n7 n8\) is drained/],
     ['security status', /16 of 1200 rows/],
-    ['cluster restart --by host --dry-run', /800 nodes in 200 steps[^]*and 184 more/],
+    ['cluster restart --by host --dry-run --allow-outage', /800 nodes in 200 steps[^]*and 184 more/],
     ['cluster upgrade', /and 392 more\s+did\snot\srespond/],
   ])('kv %s fits a screen', async (line, expected) => {
     await expectScreen(line, { code: 0, expected });
@@ -73,7 +73,7 @@ describe('with 1,200 members on 300 hosts, and a dead rack', () => {
   });
 
   it('kv node safe-to-stop names a few of the nodes that are down', async () => {
-    await expectScreen('node safe-to-stop --rack r1', { code: 5, expected: /down and \d+ more/ });
+    await expectScreen('node safe-to-stop --rack r2', { code: 5, expected: /down and \d+ more/ });
   });
 
   it('a refused plan names a few of the nodes that are down', async () => {

@@ -19,6 +19,8 @@ const SECTIONS_NOT_RUN: Readonly<Record<string, string>> = {
   'docs/deployment.md#routers-in-kubernetes': 'test/deploy runs it',
   'docs/deployment.md#more-pods-and-new-certificates': 'test/deploy runs it',
   'docs/protocol.md#quick-start': 'test/deploy runs it',
+  'docs/deployment.md#rolling-restarts': 'needs other machines',
+  'docs/deployment.md#upgrading-by-rack': 'needs other machines',
   'docs/deployment.md#several-nodes-on-one-machine': 'needs other machines',
   'docs/incidents.md#a-node-is-permanently-lost': 'needs dead nodes',
   'docs/incidents.md#a-node-has-lost-its-volume': 'in-place.test.ts runs it',
