@@ -85,7 +85,9 @@ export function renderUpgrade(
     '',
     ...wrapped(nextStep(view, status)),
     ...adviceLines(
-      view.complete ? [] : [done < nodes.length ? 'kv cluster restart --dry-run' : 'kv storage show'],
+      view.complete
+        ? []
+        : [done < nodes.length ? 'kv cluster restart --dry-run' : 'kv storage show'],
       options,
     ),
   ]);
@@ -99,7 +101,8 @@ function featureText({ waitsFor, unconfirmed }: UpgradeFeature): string {
 
 function nextStep({ nodes }: UpgradeView, { ranges }: StatusView): string {
   const silent = namesText(namesOf(nodes, ({ upgrade }) => upgrade === 'unknown'));
-  if (silent !== '') return `No response from ${silent}. Stop no other node without checking that it is safe.`;
+  if (silent !== '')
+    return `No response from ${silent}. Stop no other node without checking that it is safe.`;
   const next = nodes.find(({ upgrade }) => upgrade === 'needed');
   if (next === undefined) return migrationStep(nodes) ?? 'The upgrade is complete.';
   const wait = ranges.degraded + ranges.noQuorum > 0 ? 'wait for all replicas, then ' : '';

@@ -7,7 +7,16 @@ import { formatDuration } from '../../stdx/duration.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { timeText } from '../output/lines.js';
 import { downNodes, faultsOf, lagOf } from './node-faults.js';
-import { BOOT_ERROR_MS, bootedAtMs, refuseLiveRun, RestartLock, runsIn, startTimeMs, type LockParts, type RunRecord } from './restart-lock.js';
+import {
+  BOOT_ERROR_MS,
+  bootedAtMs,
+  refuseLiveRun,
+  RestartLock,
+  runsIn,
+  startTimeMs,
+  type LockParts,
+  type RunRecord,
+} from './restart-lock.js';
 import { namesOf, stepsOf, stepText } from './restart-steps.js';
 import { problemsText, stopCheck, type StopProblem } from './stop-safety.js';
 import { takeSurvey, waitFor, type Survey } from './survey.js';
@@ -158,7 +167,8 @@ export class RollingRestart {
     const [check, down] = [this.#check(this.#lock.name), downNodes(this.#survey)];
     return (step) => {
       const problems = check(step).filter(({ permanent }) => !permanent);
-      if (problems.length > 0) return `without ${this.#named(step).name}, ${problemsText(problems)}`;
+      if (problems.length > 0)
+        return `without ${this.#named(step).name}, ${problemsText(problems)}`;
       // Without its boot count, nothing would show that the node has restarted.
       const silent = step.nodes.find((node) => !node.report && !down.has(node.nodeId));
       return silent && `${silent.name} does not respond`;
@@ -193,7 +203,10 @@ export class RollingRestart {
         const { nodeId, name, report } = node;
         const isOld = report?.ready === true && report.boot === boots.get(nodeId);
         if (isOld && clock.monotonicMs() >= stopByMs)
-          throw new KvError('KV_RESTART_STOPPED', `the command succeeded, but ${name} did not restart`);
+          throw new KvError(
+            'KV_RESTART_STOPPED',
+            `the command succeeded, but ${name} did not restart`,
+          );
         const reason = isOld ? 'has not restarted' : (faults.get(nodeId) ?? lagOf(survey, node));
         if (reason === undefined && (isListed || nodeId === about)) boots.delete(nodeId);
         else reasons.push(`${name} ${reason ?? 'may have hints to receive'}`);

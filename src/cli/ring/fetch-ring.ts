@@ -34,7 +34,11 @@ export async function fetchRingView(
   );
 }
 
-export async function responsesOf(node: AdminCalls, timeoutMs: number, query?: StatusQuery): Promise<RingResponses> {
+export async function responsesOf(
+  node: AdminCalls,
+  timeoutMs: number,
+  query?: StatusQuery,
+): Promise<RingResponses> {
   const [described, namespaces, status] = await Promise.all([
     node.describe(timeoutMs),
     node.namespaces(timeoutMs),

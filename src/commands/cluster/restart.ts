@@ -6,7 +6,11 @@ import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { processHolder, runStepCommand } from '../../cli/restart/restart-process.js';
 import { STEP_UNITS } from '../../cli/restart/restart-steps.js';
-import { RollingRestart, type RestartParts, type RestartView } from '../../cli/restart/rolling-restart.js';
+import {
+  RollingRestart,
+  type RestartParts,
+  type RestartView,
+} from '../../cli/restart/rolling-restart.js';
 import { problemsText } from '../../cli/restart/stop-safety.js';
 import { OUTAGE_FLAG, SurveyCommand } from '../../cli/restart/survey-command.js';
 import { takeSurvey } from '../../cli/restart/survey.js';
@@ -32,13 +36,23 @@ The run stops at the first failure (exit 75) or timeout (124). Run it again, on 
   ];
 
   static override readonly args = {
-    command: Args.string({ description: 'program and arguments, after --', ignoreStdin: true, multiple: true }),
+    command: Args.string({
+      description: 'program and arguments, after --',
+      ignoreStdin: true,
+      multiple: true,
+    }),
   };
 
   static override readonly flags = {
-    by: Flags.option({ summary: 'what restarts in one step', default: 'node' as const, options: STEP_UNITS })(),
+    by: Flags.option({
+      summary: 'what restarts in one step',
+      default: 'node' as const,
+      options: STEP_UNITS,
+    })(),
     'dry-run': Flags.boolean({ summary: 'list the steps, and what they would wait for' }),
-    'step-timeout': durationFlag({ summary: 'limit for each wait and each command [default: 10m]' }),
+    'step-timeout': durationFlag({
+      summary: 'limit for each wait and each command [default: 10m]',
+    }),
     skip: Flags.string({ helpValue: 'NAME,..', summary: 'leave out these nodes or hosts' }),
     'from-start': Flags.boolean({ summary: 'also restart the nodes that an unfinished run did' }),
     ...OUTAGE_FLAG,

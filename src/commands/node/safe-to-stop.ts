@@ -36,7 +36,11 @@ Exits with 0 if stopping is safe, 5 if it is not safe now, and 6 if waiting cann
   ];
 
   static override readonly args = {
-    node: Args.string({ description: 'nodes that would stop together', ignoreStdin: true, multiple: true }),
+    node: Args.string({
+      description: 'nodes that would stop together',
+      ignoreStdin: true,
+      multiple: true,
+    }),
   };
 
   static override readonly flags = {

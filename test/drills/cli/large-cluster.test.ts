@@ -48,7 +48,10 @@ describe('with 1,200 members on 300 hosts, and a dead rack', () => {
     ['namespace list', /~400B/],
     ['node drain --host db2', /host db2 \(n5 n6 n7 n8\) is drained/],
     ['security status', /16 of 1200 rows/],
-    ['cluster restart --by host --dry-run --allow-outage', /800 nodes in 200 steps[^]*and 184 more/],
+    [
+      'cluster restart --by host --dry-run --allow-outage',
+      /800 nodes in 200 steps[^]*and 184 more/,
+    ],
     ['cluster upgrade', /and 392 more\s+did\snot\srespond/],
   ])('kv %s fits a screen', async (line, expected) => {
     await expectScreen(line, { code: 0, expected });

@@ -46,7 +46,7 @@ it.each([
   ['cluster restart', ['--', 'no such program'], 2, 'cannot run'],
   ['cluster restart', ['--', 'false'], 75, 'exit code 1'],
   ['cluster restart --step-timeout 1s', ['--', 'tail', '-f', '/dev/null'], 124, 'timed out'],
-])('kv %s %j exits with %i', async (line, command, exit, text) => {
+])('kv %s %j exits with %i', async (...[line, command, exit, text]) => {
   const { code, stdout, stderr } = await stage.command(words(line, ...command));
   expect([code, stdout + stderr]).toEqual([exit, expect.stringContaining(text)]);
 });

@@ -10,6 +10,7 @@ import type { NodeReport } from '../../../src/core/views/node-views.js';
 import { pause } from '../../../src/env/pause.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { defined } from '../../support/defined.js';
 
 const { signal } = new AbortController();
 const ALL = ['n1', 'n2', 'n3'];
@@ -88,7 +89,10 @@ class Operator {
   /** Runs until the command leaves n2 down. */
   async failAtSecond(given: Partial<RestartParts> = {}): Promise<void> {
     const restart: RestartParts['restart'] = async (nodes) => {
-      if (nodes[0]?.name !== 'n2') return await this.restart(nodes);
+      if (nodes[0]?.name !== 'n2') {
+        await this.restart(nodes);
+        return;
+      }
       if (this.cluster.find('n2')) this.cluster.kill('n2');
       throw new KvError('KV_RESTART_STOPPED', 'failed');
     };
@@ -140,7 +144,7 @@ describe('the check before a stop', () => {
   ])('does not count on a node that reports: %s', async (reason, facts) => {
     const edit = (survey: Survey): Survey => {
       const nodes = survey.status.nodes.map((node) =>
-        node.name === 'n3' ? { ...node, report: { ...node.report!, ...facts } } : node,
+        node.name === 'n3' ? { ...node, report: { ...defined(node.report), ...facts } } : node,
       );
       return { ...survey, status: { ...survey.status, nodes } };
     };
@@ -182,7 +186,7 @@ describe('the check before a stop', () => {
     await cluster.scheduler.advance(10_000);
     expect(await operator.problems('n2 n4')).toEqual([]);
     const { plan } = await cluster.change('n1', { action: 'commit' });
-    await cluster.change('n1', { action: 'pause', plan: plan!.id });
+    await cluster.change('n1', { action: 'pause', plan: defined(plan).id });
     expect((await operator.problems('n2 n4'))[0]?.message).toMatch('planned ranges');
     expect(await operator.problems('n1 n4')).toEqual([]);
   });
@@ -264,20 +268,25 @@ describe('a rolling restart', () => {
   it.each([1, 2, 3, 4])('lets one of three racing runs go on (seed %i)', async (seed) => {
     const operator = await Operator.of(3, { seed });
     if (seed % 2 === 0) await operator.failAtSecond();
-    const runs = ['n1', 'n3', 'n3'].map((name) => operator.begin({ cluster: operator.connect(name) }));
+    const runs = ['n1', 'n3', 'n3'].map((name) =>
+      operator.begin({ cluster: operator.connect(name) }),
+    );
     const ends = await operator.cluster.run(Promise.all(runs));
     expect(ends.filter((end) => typeof end === 'string' && end.startsWith('6 '))).toHaveLength(2);
     expect(operator.stopped).toEqual(ALL);
   });
 
-  it.each([false, true])('replaces a frozen run, which then stops (forced: %s)', async (takeOver) => {
-    const operator = await Operator.of(3);
-    const wake = await operator.freeze();
-    expect(await operator.roll()).toMatch(/^6 another restart .* at n1/);
-    expect(await operator.roll({ hasEnded: () => true })).toMatch(/^6 .*may still run/);
-    if (!takeOver) await operator.cluster.scheduler.advance(62_000);
-    await operator.roll({ takeOver });
-    expect(await wake()).toMatch(/^6 .*taken over/);
-    expect(operator.stopped).toEqual(ALL);
-  });
+  it.each([false, true])(
+    'replaces a frozen run, which then stops (forced: %s)',
+    async (takeOver) => {
+      const operator = await Operator.of(3);
+      const wake = await operator.freeze();
+      expect(await operator.roll()).toMatch(/^6 another restart .* at n1/);
+      expect(await operator.roll({ hasEnded: () => true })).toMatch(/^6 .*may still run/);
+      if (!takeOver) await operator.cluster.scheduler.advance(62_000);
+      await operator.roll({ takeOver });
+      expect(await wake()).toMatch(/^6 .*taken over/);
+      expect(operator.stopped).toEqual(ALL);
+    },
+  );
 });
