@@ -20,3 +20,11 @@ it('the overview lists the largest namespaces that fit', () => {
     'data space4 ~40.0k keys 4.0 MiB   space3 ~30.0k keys 3.0 MiB   and 2 more',
   );
 });
+
+it('the overview says when healing will act', () => {
+  const tick = fakeTick(SIX_NODES);
+  const message = 'will remove host m4 (n4) in 27m';
+  const healing = { afterMs: 1_800_000, state: 'waiting', nodes: ['n4'], message };
+  const { state } = new Bench(80, 24).tick({ ...tick, status: { ...tick.status, healing } });
+  expect(frame(state, THEMES.mono).map(plain).join('\n')).toContain(`after 30m: ${message}`);
+});
