@@ -15,9 +15,11 @@ import type { PeerDirectory } from '../services.js';
 import { dataBound } from '../store/data-range.js';
 import { pageOf, type Page } from './merge-pages.js';
 import { planPage, type PagePlan } from './page-plan.js';
-import { lower, slotsOf } from './scan-range.js';
+import { SCAN_LIMITS } from './scan-limits.js';
+import { isBelow, lower, slotsOf, startOfToken } from './scan-range.js';
 import type { PageRequest } from './scan-replica.js';
 import { SerialPage } from './serial-page.js';
+import { WideRead } from './wide-read.js';
 
 export interface PageGatherParts {
   readonly context: OperationContext;
@@ -31,6 +33,10 @@ interface GatherTask {
   readonly namespace: Namespace;
   readonly level: string;
   readonly body: Omit<PageRequestBody, 'runs'>;
+  /** Where the page ends at the latest, if it turns out to be sparse. */
+  readonly wideLt: Uint8Array;
+  /** Shared by the pages of this node. */
+  readonly wideReads: { running: number };
   readonly deadlineMs: number;
 }
 
@@ -59,7 +65,9 @@ export class PageGather {
       const round = this.#plan(this.#failed);
       if (this.#remainingMs() <= 0)
         throw new KvError('KV_READ_TIMEOUT', 'the replicas did not deliver a page in time');
-      const gathered = await this.#hedged(round);
+      let gathered = await this.#hedged(round);
+      if (gathered !== undefined && this.#mayWiden(round, gathered))
+        gathered = await this.#widened(round, gathered);
       if (this.#placement().plans.view.metadata.placementEpoch > round.epoch) {
         replans += 1;
         this.#failed.clear();
@@ -133,18 +141,75 @@ export class PageGather {
 
   /** Returns undefined if a replica failed. */
   async #gather(round: Round): Promise<Page | undefined> {
+    const { namespace, body } = this.#task;
+    const lt = lower(body.lt, dataBound(namespace.id, round.endSlot * SLOT_SIZE));
+    return await this.#read({ ...body, lt }, (request) => this.#sendToAll(round, request));
+  }
+
+  /** Whether the page is nearly empty, and ended only because its plan did. */
+  #mayWiden({ endSlot }: Round, { copies, until }: Page): boolean {
+    const { namespace, body, wideLt, wideReads } = this.#task;
+    const isCutByPlan =
+      this.#placement().plans.view.metadata.members.length > SCAN_LIMITS.nodes &&
+      isBelow(until, wideLt) &&
+      !isBelow(until, dataBound(namespace.id, endSlot * SLOT_SIZE));
+    if (!isCutByPlan || wideReads.running >= SCAN_LIMITS.wideReads) return false;
+    const values = body.content === 'values' ? copies : [];
+    const bytes = values.reduce((sum, { record }) => sum + record.encodedBytes, 0);
+    const share = Math.max(copies.length / body.limit, bytes / SCAN_LIMITS.pageBytes);
+    return share < SCAN_LIMITS.sparseShare;
+  }
+
+  /** Continues a page with all prompt nodes of its data centres. If that fails, it stays as it is. */
+  async #widened({ epoch, runs }: Round, page: Page): Promise<Page> {
+    const { clock, router } = this.#parts.context;
+    const { level, body, wideLt, wideReads } = this.#task;
+    const { plans, namespace } = this.#placement();
+    const [startMs, timeMs] = [clock.monotonicMs(), this.#remainingMs()];
+    const dcs = new Set([...runs.keys()].map((id) => router.monitor.dcOf(id)));
+    const prompt = plans.view.metadata.members
+      .filter(
+        ({ nodeId, dc }) => dcs.has(dc) && !this.#failed.has(nodeId) && router.isAlive(nodeId),
+      )
+      .map(({ nodeId }) => nodeId)
+      .filter(
+        (id) => (router.monitor.lateForMs(id, 'page', startMs) ?? 0) < LIMITS.silentReplicaMs,
+      );
+    const timeoutMs = Math.min(timeMs, LIMITS.clientTotalMs) / 8;
+    const call = (nodeId: NodeId, request: PageRequestBody): Promise<PageReply | undefined> =>
+      this.#call(nodeId, { epoch, namespace: namespace.id, body: request }, timeoutMs);
+    const wide = new WideRead({ clock, plans, namespace, level, call, nodes: new Set(prompt) });
+    // A serial page takes three queries, and each gets another quarter of the time.
+    let quarters = namespace.mode === 'serial' ? 0 : 1;
+    wideReads.running += 1;
+    const more = await this.#read({ ...body, gte: page.until, lt: wideLt }, (request) =>
+      wide.query(request, startMs + (timeMs * Math.min(3, ++quarters)) / 4),
+    ).finally(() => (wideReads.running -= 1));
+    if (more === undefined) return page;
+    // Only the first partition of a page may be split.
+    const until = startOfToken(more.until);
+    return {
+      copies: page.copies.concat(more.copies.filter(({ dataKey }) => isBelow(dataKey, until))),
+      until,
+      restMs: page.restMs + more.restMs,
+      clockMs: Math.max(page.clockMs, more.clockMs),
+    };
+  }
+
+  async #read(
+    body: GatherTask['body'],
+    query: (request: GatherTask['body']) => Promise<readonly PageReply[] | undefined>,
+  ): Promise<Page | undefined> {
     const { namespace, deadlineMs } = this.#task;
-    const lt = lower(this.#task.body.lt, dataBound(namespace.id, round.endSlot * SLOT_SIZE));
-    const body = { ...this.#task.body, lt };
     if (namespace.mode !== 'serial') {
-      const replies = await this.#sendToAll(round, body);
-      return replies && pageOf(replies, lt);
+      const replies = await query(body);
+      return replies && pageOf(replies, body.lt);
     }
     const spareMs = this.#remainingMs() / 2;
     const parts = {
       namespace: namespace.id,
       coordinator: this.#parts.serial.coordinator,
-      query: (request: GatherTask['body']) => this.#sendToAll(round, request),
+      query,
       deadlineMs,
       hasTime: () => this.#remainingMs() > spareMs,
     };
@@ -164,10 +229,13 @@ export class PageGather {
     return replies.every((reply) => reply !== undefined) ? replies : undefined;
   }
 
-  async #call(nodeId: NodeId, request: PageRequest): Promise<PageReply | undefined> {
+  /** The default timeout leaves time to ask another replica. */
+  async #call(
+    nodeId: NodeId,
+    request: PageRequest,
+    timeoutMs = this.#remainingMs() / 2,
+  ): Promise<PageReply | undefined> {
     const { clock, router } = this.#parts.context;
-    // Leave time to ask another replica.
-    const timeoutMs = this.#remainingMs() / 2;
     const requested = { nodeId, sentMs: clock.monotonicMs() };
     this.#pending.add(requested);
     try {

@@ -61,18 +61,25 @@ function hasRoom(runs: PagePlan['runs'], chosen: readonly NodeId[]): boolean {
 }
 
 /** Returns the first slot after `slot` at which a range starts, or the end of the ring. */
-function endOfRange(ranges: RingPieces, slot: number): number {
+export function endOfRange(ranges: RingPieces, slot: number): number {
   const end = slotOf(ranges.at(ranges.indexOf(slot * SLOT_SIZE)).end);
   return end > slot ? end : SLOT_COUNT;
 }
 
+/** Returns the replicas of a token, and which of them a read needs. */
+export function quorumsOf(
+  { plans, namespace, level }: Pick<PagePlanOptions, 'plans' | 'namespace' | 'level'>,
+  token: number,
+): Quorums | KvError {
+  return namespace.mode === 'serial'
+    ? votersOf(plans, { namespace: namespace.id, token })
+    : plans.request(namespace, { operation: 'read', token, level });
+}
+
 /** Picks the nearest replicas that meet the requirement of a read of this token. */
 function chooseReplicas(options: PagePlanOptions, token: number): readonly NodeId[] | KvError {
-  const { plans, router, namespace, level, failed } = options;
-  const quorums =
-    namespace.mode === 'serial'
-      ? votersOf(plans, { namespace: namespace.id, token })
-      : plans.request(namespace, { operation: 'read', token, level });
+  const { router, failed } = options;
+  const quorums = quorumsOf(options, token);
   if (quorums instanceof KvError) return quorums;
   const { plan, requirement, preferred } = quorums;
   const alive = router.aliveOf(plan);

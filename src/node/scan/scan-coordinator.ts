@@ -62,6 +62,7 @@ export class ScanCoordinator {
   readonly #parts: ScanCoordinatorParts;
   readonly #validator: RequestValidator;
   readonly #turns = new Semaphore(SCAN_LIMITS.coordinated);
+  readonly #wideReads = { running: 0 };
   readonly #counters: Readonly<Record<'pages' | 'keys' | 'failures', Counter>>;
   /** Shared by all scans, so that several together get no more than one. */
   #restUntilMs = 0;
@@ -167,10 +168,14 @@ export class ScanCoordinator {
     // Each holder of a turn ends by its own deadline, which bounds this wait.
     await this.#turns.acquire();
     try {
+      const body = pageBodyOf(scan);
       const gather = new PageGather(this.#parts, {
         namespace,
         level,
-        body: pageBodyOf(scan),
+        body,
+        // A shorter span means that earlier pages were full.
+        wideLt: scan.cursor.spanSlots >= SCAN_LIMITS.spanSlots ? range.lt : body.lt,
+        wideReads: this.#wideReads,
         deadlineMs,
       });
       const gathered = await gather.run();

@@ -8,10 +8,15 @@ export const SCAN_LIMITS = {
   pageBytes: 1024 * 1024,
   /** The fewest live records that a page after the first asks of a replica. */
   minRecords: 64,
-  /** Maximum slots and nodes that a page covers, and separate runs that it asks of one node. */
+  /** Maximum slots and nodes that a page plans for, and separate runs that it asks of one node. */
   spanSlots: SLOT_COUNT / 8,
   nodes: 8,
   runs: 64,
+  /** A page that those nodes fill less than this goes on with a wide read. */
+  sparseShare: 1 / 8,
+  /** Wide reads that a node coordinates at a time, and the open requests of each. */
+  wideReads: 4,
+  wideRequests: 32,
   /** Keys with an open Paxos proposal in one reply. */
   openKeys: 256,
   /** Partitions of one page that are being written. Each takes a serial read. */

@@ -42,6 +42,11 @@ export function higher(a: Uint8Array, b: Uint8Array): Uint8Array {
   return isBelow(a, b) ? b : a;
 }
 
+/** Returns the bound before all keys of this bound's token. */
+export function startOfToken(bound: Uint8Array): Uint8Array {
+  return dataBound(namespaceOfData(bound), tokenOfData(bound));
+}
+
 /** Returns the token of a bound, or `RING_SIZE` for the end of the namespace. */
 function tokenAt(namespace: number, bound: Uint8Array): number {
   return namespaceOfData(bound) === namespace ? tokenOfData(bound) : RING_SIZE;

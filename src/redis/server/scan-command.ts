@@ -18,7 +18,7 @@ interface ScanOptions {
 }
 
 const COUNT = { min: 100, max: 10_000 };
-/** The pages of one reply. An empty database takes eight. */
+/** The pages of one reply. An empty database takes up to eight. */
 const PAGES = 16;
 /** Up to these, a reply holds all keys of a token, so that its cursor needs no state. */
 const IN_ONE_TOKEN = { keys: 10_000, pages: 128 };
