@@ -214,6 +214,111 @@ tests:
           - { labels: '{alertname="KvDiskFilling", code="KV_DISK_FULL"}', value: 1 }
       - { expr: *firing, eval_time: 30m }
 
+  - name: one attempt in 100 is bad for ten minutes
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x300' }
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="good"}'
+        values: 0+1000000x300
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="bad"}'
+        values: 0x60 10000+10000x9 100000x60
+    promql_expr_test:
+      - { expr: *firing, eval_time: 60m }
+      - expr: *firing
+        eval_time: 63m
+        exp_samples:
+          - { labels: '{alertname="KvErrorBudgetBurning"}', value: 1 }
+      - { expr: *firing, eval_time: 103m }
+
+  - name: the budget burns eight times too fast
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x300' }
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="good"}'
+        values: 0+1000000x300
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="bad"}'
+        values: 0+80x60
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="KvErrorBudgetBurning"}', value: 1 }
+
+  - name: the budget burns twice too fast
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x300' }
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="good"}'
+        values: 0+1000000x300
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="bad"}'
+        values: 0+20x90
+    promql_expr_test:
+      - { expr: *firing, eval_time: 50m }
+      - expr: *firing
+        eval_time: 70m
+        exp_samples:
+          - { labels: '{alertname="KvErrorBudgetShrinking"}', value: 1 }
+
+  - name: the budget lasts
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x300' }
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="good"}'
+        values: 0+1000000x300
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="bad"}'
+        values: 0+5x90
+    promql_expr_test:
+      - { expr: *firing, eval_time: 90m }
+
+  - name: restarts reset the counters, and retries hide their failures
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x300' }
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="good"}'
+        values: 0+6000x9 stale 0+6000x20
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="brief"}'
+        values: 0+200x9 stale 0+200x20
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="bad"}'
+        values: 0x9 stale 0x20
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m }
+      - { expr: *firing, eval_time: 13m }
+      - { expr: *firing, eval_time: 30m }
+
+  - name: a cluster is idle, then one call fails, and later all of its few calls
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x300' }
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="good"}'
+        values: 0x60
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="bad"}'
+        values: 0x10 5x19 10+5x20
+    promql_expr_test:
+      - { expr: *firing, eval_time: 10m }
+      - { expr: *firing, eval_time: 14m }
+      - expr: *firing
+        eval_time: 36m
+        exp_samples:
+          - { labels: '{alertname="KvErrorBudgetBurning"}', value: 1 }
+
+  - name: a lost quorum burns the budget, and pages only once
+    interval: 1m
+    input_series:
+      - { series: 'kv_node_info{instance="n1", cluster="c", dc="dc1", node="n1"}', values: '1x300' }
+      - { series: 'kv_cluster_ranges_without_quorum{instance="n1"}', values: '9x9 0x80' }
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="good"}'
+        values: 0+1000000x300
+      - series: 'kv_availability_attempts_total{instance="n1", outcome="bad"}'
+        values: 0+9000x10 90000x80
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="KvRangesWithoutQuorum"}', value: 1 }
+      - { expr: *firing, eval_time: 15m }
+      - { expr: *firing, eval_time: 40m }
+      - { expr: *firing, eval_time: 80m }
+
   - name: operations fail in one namespace, while another has many rejections and few failures
     interval: 1m
     input_series:

@@ -41,6 +41,41 @@ groups:
               * on (job, instance) group_left (cluster) kv_node_info
           )
 
+      # The error budget of 99.999 %. Long windows add up this rate, so their cost does not grow with the nodes.
+      - record: cluster:kv_availability_attempts:rate2m
+        expr: |
+          sum by (cluster, outcome) (
+            rate(kv_availability_attempts_total{outcome=~"good|bad"}[2m])
+              * on (job, instance) group_left (cluster) instance:kv_node_info:last
+          )
+      - record: cluster:kv_availability_attempts:increase
+        expr: 60 * sum_over_time(cluster:kv_availability_attempts:rate2m[5m:1m])
+        labels: { window: 5m }
+      - record: cluster:kv_availability_attempts:increase
+        expr: 60 * sum_over_time(cluster:kv_availability_attempts:rate2m[30m:1m])
+        labels: { window: 30m }
+      - record: cluster:kv_availability_attempts:increase
+        expr: 60 * sum_over_time(cluster:kv_availability_attempts:rate2m[1h:1m])
+        labels: { window: 1h }
+      - record: cluster:kv_availability_attempts:increase
+        expr: 60 * sum_over_time(cluster:kv_availability_attempts:rate2m[6h:1m])
+        labels: { window: 6h }
+      - record: cluster:kv_availability_attempts:increase
+        expr: 60 * sum_over_time(cluster:kv_availability_attempts:rate2m[3d:1m])
+        labels: { window: 3d }
+
+      # At 1, the budget lasts exactly. For another target, change 0.00001.
+      - record: cluster:kv_error_budget:burn_rate
+        expr: |
+          sum by (cluster, window) (cluster:kv_availability_attempts:increase{outcome="bad"})
+            / (sum by (cluster, window) (cluster:kv_availability_attempts:increase) > 0) / 0.00001
+
+      # With little traffic, the attempts of one failed call would exceed every threshold.
+      - record: cluster:kv_error_budget:significant_burn_rate
+        expr: |
+          cluster:kv_error_budget:burn_rate
+            and on (cluster, window) cluster:kv_availability_attempts:increase{outcome="bad"} >= 20
+
       # Whether each router is ready. It is 0 while the target is down.
       - record: instance:kv_router_ready:last
         expr: |
@@ -146,6 +181,26 @@ groups:
             {{ .Labels.namespace }} {{ .Value | humanizePercentage }};{{ end }} see kv status.
           runbook_url: docs/incidents.md#operations-fail
 
+      # 2 % of the budget of 30 days in an hour, or 5 % in six. The short windows end the alert. An
+      # outage that has paged under its own name does not page again while it leaves those windows.
+      - alert: KvErrorBudgetBurning
+        expr: |
+          max by (cluster) (
+            cluster:kv_error_budget:significant_burn_rate{window="1h"} > 14.4
+              and on (cluster) cluster:kv_error_budget:burn_rate{window="5m"} > 14.4
+            or cluster:kv_error_budget:significant_burn_rate{window="6h"} > 6
+              and on (cluster) cluster:kv_error_budget:burn_rate{window="30m"} > 6
+          ) unless on (cluster) (
+            ALERTS{alertname=~"KvClusterUnreachable|KvDataCentreUnreachable|KvRangesWithoutQuorum|KvWritesRefused|KvOperationsFailing"}
+            or last_over_time(ALERTS{alertstate="firing", alertname=~"KvClusterUnreachable|KvDataCentreUnreachable|KvRangesWithoutQuorum|KvWritesRefused|KvOperationsFailing"}[35m])
+          )
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Failures quickly spend the error budget of {{ $labels.cluster }}
+          description: &burn Attempts fail {{ $value | printf "%.1f" }} times as often as 99.999 % allows.
+          runbook_url: docs/incidents.md#the-error-budget-is-burning
+
       - alert: KvTwoClusters
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_CLUSTER_MISMATCH"})
         for: 5m
@@ -178,6 +233,20 @@ groups:
           summary: Nodes of {{ $labels.cluster }} are down
           description: *agreed
           runbook_url: docs/incidents.md#a-node-is-down
+
+      # 10 % of the budget of 30 days in three days.
+      - alert: KvErrorBudgetShrinking
+        expr: |
+          max by (cluster) (
+            cluster:kv_error_budget:significant_burn_rate{window="3d"} > 1
+              and on (cluster) cluster:kv_error_budget:burn_rate{window="6h"} > 1
+          ) unless on (cluster) last_over_time(ALERTS{alertstate="firing", alertname=~"Kv.*", severity="critical"}[6h])
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: Failures slowly spend the error budget of {{ $labels.cluster }}
+          description: *burn
+          runbook_url: docs/incidents.md#the-error-budget-is-burning
 
       - alert: KvRackUnreachable
         expr: sum by (cluster, code) (cluster:kv_alerts:agreed{code="KV_NODE_DOWN", scope="rack"})

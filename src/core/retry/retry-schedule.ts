@@ -149,7 +149,7 @@ export class RetrySchedule {
 }
 
 /** Whether every missing replica has long been down. All releases report that time as text. */
-function isLongOutage({ replicas }: KvError): boolean {
+export function isLongOutage({ replicas }: KvError): boolean {
   const missing = replicas.filter(({ state }) => state !== 'up' && state !== 'suspect');
   return (
     missing.length > 0 &&

@@ -3,6 +3,7 @@ import type { ErrorCode } from '../../core/errors.js';
 import type { ClientRequest } from '../../core/operations.js';
 import type { Counter, Metrics, Observer } from '../../env/metrics.js';
 import type { MetadataService } from '../services.js';
+import { ErrorBudget } from './error-budget.js';
 import { NamespaceOperations } from './namespace-operations.js';
 
 type OperationKind = ClientRequest['kind'];
@@ -24,6 +25,7 @@ export class CoordinatorMetrics {
   readonly writeFlights: Counter;
   readonly mergedWrites: Counter;
   readonly byNamespace: NamespaceOperations;
+  readonly errorBudget: ErrorBudget;
   readonly #superseded: Counter;
   readonly #metrics: Metrics;
   readonly #durations: ReadonlyMap<OperationKind, Observer>;
@@ -31,6 +33,7 @@ export class CoordinatorMetrics {
 
   constructor(metrics: Metrics, metadata: MetadataService) {
     this.#metrics = metrics;
+    this.errorBudget = new ErrorBudget(metrics);
     this.byNamespace = new NamespaceOperations(metrics, metadata);
     const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
     this.readRepairs = counter(

@@ -444,9 +444,13 @@ export class Coordinator {
   #end(running: Running, result: ClientResult | KvError): void {
     const { request, done } = running;
     const tookMs = this.#tookMs(running);
-    const outcome = result instanceof KvError ? result.code : 'ok';
+    const error = result instanceof KvError ? result : undefined;
+    const outcome = error?.code ?? 'ok';
     this.#metrics.ended(request, outcome, tookMs);
-    if (!running.isForwarded) this.#metrics.byNamespace.count(request.kind, request, outcome);
+    if (!running.isForwarded) {
+      this.#metrics.byNamespace.count(request.kind, request, outcome);
+      this.#metrics.errorBudget.count(error, running.startMs, running.startMs + tookMs);
+    }
     if (outcome === 'ok') this.#context.hedging.refill();
     if (!(result instanceof KvError))
       this.#sketch.countResult(running, resultValueBytes(result) ?? 0);

@@ -32,6 +32,11 @@ const REJECTIONS: ReadonlySet<string> = new Set([
   ...ROUTINE_CODES,
 ]);
 
+/** Whether an error is the caller's own, or one that a healthy cluster gives too. */
+export function isRejection(code: ErrorCode): boolean {
+  return REJECTIONS.has(code);
+}
+
 interface Tally {
   readonly namespace: Namespace;
   /** Allocated at the namespace's first operation. */
@@ -69,7 +74,7 @@ export class NamespaceOperations {
     if (tally === undefined) return;
     const level = request.level === '' ? tally.namespace.defaultLevel : request.level;
     const levelAt = LEVEL_INDEXES.get(level) ?? LEVELS.length - 1;
-    const outcomeAt = outcome === 'ok' ? 0 : REJECTIONS.has(outcome) ? 1 : 2;
+    const outcomeAt = outcome === 'ok' ? 0 : isRejection(outcome) ? 1 : 2;
     const counts = (tally.counts ??= new Float64Array(CELLS.length));
     counts[(KINDS.indexOf(kind) * LEVELS.length + levelAt) * OUTCOMES.length + outcomeAt]! += 1;
   }

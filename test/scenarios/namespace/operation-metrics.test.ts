@@ -44,6 +44,7 @@ describe('the operations of a namespace', () => {
       'carts get one ok': 1,
       'carts scan one ok': 1,
     });
+    expect(cluster.at('n1').metrics.series('kv_availability_attempts_total')['good']).toBe(3);
 
     await change(cluster, { action: 'drop', name: 'carts' });
     expect(counts(cluster)).toEqual({});
