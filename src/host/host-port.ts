@@ -1,3 +1,4 @@
+import { isIPv4 } from 'node:net';
 import { formatAddress } from '../stdx/address.js';
 
 /** A host and a TCP port; port 0 asks the system for a free one. */
@@ -27,6 +28,11 @@ export function splitList(text: string): readonly string[] {
 export function parsePort(text: string): number | undefined {
   const port = Number(text);
   return /^\d{1,5}$/.test(text) && port <= 65_535 ? port : undefined;
+}
+
+/** Whether only this machine can reach a host. */
+export function isLoopback(host: string): boolean {
+  return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
 }
 
 /**

@@ -170,8 +170,11 @@ export class KvNode {
     return this.#services.forwarder;
   }
 
-  /** Lets peer discovery check for contact with peers and supply their addresses. */
-  get peers(): Pick<NodeServices['membership'], 'isAlone' | 'setAddress'> {
+  /** What peer discovery and the Redis listener need of gossip. */
+  get peers(): Pick<
+    NodeServices['membership'],
+    'isAlone' | 'setAddress' | 'setFact' | 'announce' | 'liveFacts'
+  > {
     return this.#services.membership;
   }
 

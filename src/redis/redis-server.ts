@@ -24,7 +24,8 @@ import type { ListenerCommand } from './server/listener-command.js';
 import { ListenerMetrics } from './server/listener-metrics.js';
 import type { Listener, RedisSettings } from './server/listener.js';
 
-export interface RedisServerParts extends Pick<DataOptions, 'prepareScript'> {
+export interface RedisServerParts
+  extends Pick<DataOptions, 'prepareScript'>, Pick<Listener, 'peers'> {
   readonly settings: RedisSettings;
   readonly clock: Clock;
   readonly random: Random;
@@ -57,6 +58,7 @@ export class RedisServer {
       clock,
       random,
       release,
+      peers: parts.peers,
       runId: toHex(random.bytes(20)),
       startedMs: clock.monotonicMs(),
       counts: { connections: 0, rejectedConnections: 0, commands: 0, errors: 0 },

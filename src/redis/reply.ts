@@ -1,3 +1,5 @@
+import { utf8Encode } from '../stdx/bytes.js';
+
 /** A reply, independent of the protocol version. Bytes are a bulk string, and numbers are integers. */
 export type Reply =
   | null
@@ -27,6 +29,15 @@ export const OK: Reply = { kind: 'status', text: 'OK' };
 
 export function errorReply(text: string): ErrorReply {
   return { kind: 'error', text };
+}
+
+/** Builds a map. Its names and texts become bulk strings. */
+export function mapReply(fields: Readonly<Record<string, Reply | string>>): Reply {
+  const items = Object.entries(fields).flat();
+  return {
+    kind: 'map',
+    items: items.map((one) => (typeof one === 'string' ? utf8Encode(one) : one)),
+  };
 }
 
 export function isErrorReply(reply: unknown): reply is ErrorReply {

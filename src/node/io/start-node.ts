@@ -46,6 +46,7 @@ import type { PinoLogger } from './process/pino-logger.js';
 import { NodeProcessFacts } from './process/process-facts.js';
 import { reportDroppedLines } from './process/process-log.js';
 import { clearReadyFile, readyFacts, writeReadyFile, type ReadyFacts } from './ready-file.js';
+import { advertisedListener, ListenerGossip } from './redis/listener-gossip.js';
 import { nodeRedisPort } from './redis/node-redis-port.js';
 import type { RedisPort } from './redis/redis-port.js';
 import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
@@ -201,6 +202,9 @@ function serve(parts: {
   readonly disk: LogDisk;
 }): RunningNode {
   const { config, log, listeners, node, fatal, finder, ballast } = parts;
+  const named = listeners.redisAddress && advertisedListener(config, listeners.redisAddress);
+  if (listeners.redis !== undefined && named !== undefined)
+    listeners.redis.gossip = new ListenerGossip(node, named, config.redis.namespace);
   const follow = (): void => {
     listeners.client.setServing(node.readiness.refusesClients() === undefined);
     listeners.redis?.review();

@@ -24,6 +24,10 @@ export const FACT = {
   space: 'space',
   /** `abstains` after a rollback, then `counted`; absent otherwise. */
   votes: 'votes',
+  /** `DC NAMESPACE HOST:PORT` while the node's Redis listener takes clients, or else empty or absent. */
+  redis: 'redis',
+  /** `used` once the node knows that some Redis client is in cluster mode; absent until then. */
+  redisCluster: 'redis-cluster',
   /** In a tombstone: wall time of the removal in ms. */
   departed: 'departed',
 } as const;

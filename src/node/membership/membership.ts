@@ -195,6 +195,22 @@ export class Membership implements LivenessService, PeerDirectory {
     await this.#gossiper.sendOwnState(this.#inState('up'), remainingMs);
   }
 
+  /** Publishes a fact, and sends it to live peers at once if it has changed. */
+  async announce(name: string, value: string, remainingMs: number): Promise<void> {
+    if (factOf(this.#table.self(), name) === value) return;
+    this.setFact(name, value);
+    await this.#gossiper.sendOwnState(this.#inState('up'), remainingMs);
+  }
+
+  /** Returns a fact of this node and of each that is up. A failed link shows a crash before gossip does. */
+  liveFacts(name: string): readonly string[] {
+    return [this.#table.selfId, ...this.#inState('up')]
+      .filter((nodeId) => this.#links.existing(nodeId)?.failure() === undefined)
+      .map((nodeId) => this.#endpointOf(nodeId))
+      .map((state) => state && factOf(state, name))
+      .filter((fact) => fact !== undefined);
+  }
+
   addressesOf(nodeId: NodeId): NodeAddresses | undefined {
     const state = this.#endpointOf(nodeId);
     return state && statedAddresses(state);

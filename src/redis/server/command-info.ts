@@ -67,7 +67,7 @@ function infoOf(command: Command): Reply {
     flags.map(status),
     ...('keys' in command ? command.keys : [0, 0, 0]),
     categories.map((category) => status(`@${category}`)),
-    // Tips and key specifications are for cluster clients.
+    // Tips and key specifications matter only with several shards.
     [],
     [],
     subcommandsOf(command).map(infoOf),

@@ -3,6 +3,7 @@ import { DATA_COMMANDS } from '../data/command-table.js';
 import { hasValidArity, arityError, type Args } from '../data/command.js';
 import { wordOf } from '../data/commands/arguments.js';
 import { errorReply, type ErrorReply } from '../reply.js';
+import { CLUSTER_COMMANDS } from './cluster-commands.js';
 import { commandInfo } from './command-info.js';
 import { CONNECTION_COMMANDS } from './connection-commands.js';
 import { DATABASE_COMMANDS } from './database-commands.js';
@@ -18,8 +19,8 @@ export class CommandLookup {
 
   constructor(more: readonly ListenerCommand[]) {
     const table = new Map<string, Command>(DATA_COMMANDS);
-    const own = [...CONNECTION_COMMANDS, ...SERVER_COMMANDS, ...DATABASE_COMMANDS, ...more];
-    for (const command of [...own, commandInfo(table)]) table.set(command.name, command);
+    const own = [CONNECTION_COMMANDS, SERVER_COMMANDS, CLUSTER_COMMANDS, DATABASE_COMMANDS, more];
+    for (const command of [...own.flat(), commandInfo(table)]) table.set(command.name, command);
     for (const [name, command] of table)
       this.#bySpelling.set(name, command).set(name.toUpperCase(), command);
   }

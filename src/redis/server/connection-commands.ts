@@ -5,7 +5,7 @@ import { loginFailure, type Client } from '../client.js';
 import { arityError, type Args } from '../data/command.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
 import { LISTENER_LIMITS } from '../listener-limits.js';
-import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../reply.js';
+import { errorReply, isErrorReply, mapReply, OK, type ErrorReply, type Reply } from '../reply.js';
 import { container, numberOf, shown, type Call, type ListenerCommand } from './listener-command.js';
 import { REDIS_VERSION } from './listener.js';
 
@@ -65,18 +65,15 @@ async function hello({ args, client }: Call): Promise<Reply> {
   if (isErrorReply(loggedIn)) return loggedIn;
   client.name = name;
   client.protocol = protocol;
-  const facts = {
+  return mapReply({
     server: 'redis',
     version: REDIS_VERSION,
     proto: protocol,
     id: client.parts.id,
     mode: 'standalone',
     role: 'master',
-  };
-  const items = [...Object.entries(facts).flat(), 'modules'].map((item) =>
-    typeof item === 'string' ? utf8Encode(item) : item,
-  );
-  return { kind: 'map', items: [...items, []] };
+    modules: [],
+  });
 }
 
 async function ensureLogin(client: Client): Promise<Reply> {

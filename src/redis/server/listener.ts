@@ -16,6 +16,17 @@ export interface RedisSettings {
   readonly isStrict: boolean;
 }
 
+export interface ListenerAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface ListenerPeers {
+  readonly own: ListenerAddress;
+  /** The listeners of this data centre and namespace that take clients, this one included. */
+  readonly ready: readonly ListenerAddress[];
+}
+
 /** What a listener has done since it started. */
 interface ListenerCounts {
   connections: number;
@@ -30,6 +41,8 @@ export interface Listener {
   readonly random: Random;
   readonly settings: RedisSettings;
   readonly release: string;
+  /** Without peers, a listener names only the address at which it was reached. */
+  readonly peers?: (() => ListenerPeers | undefined) | undefined;
   readonly runId: string;
   /** Monotonic. */
   readonly startedMs: number;

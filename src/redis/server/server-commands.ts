@@ -9,7 +9,6 @@ import { REDIS_VERSION } from './listener.js';
 const group = 'server';
 const EVERY_SECTION = ['default', 'all', 'everything'];
 const PATTERNS_MAX = 128;
-const NO_CLUSTER = errorReply('ERR This instance has cluster support disabled');
 
 /** Every write is synced, and nothing is evicted. */
 const CONFIG = {
@@ -25,9 +24,6 @@ export const SERVER_COMMANDS: readonly ListenerCommand[] = [
   { name: 'info', arity: -1, group, flags: [], run: info },
   { name: 'time', arity: 1, group, flags: ['fast'], run: time },
   { name: 'role', arity: 1, group, flags: ['fast'], run: () => [utf8Encode('master'), 0, []] },
-  { name: 'cluster', arity: -2, group: 'cluster', flags: [], run: () => NO_CLUSTER },
-  // `redis-cli --bigkeys` sends it, and accepts only this error.
-  { name: 'readonly', arity: 1, group: 'cluster', flags: ['fast'], run: () => NO_CLUSTER },
   container({ name: 'config', group }, [{ name: 'get', arity: -3, run: getConfig }]),
 ];
 

@@ -55,7 +55,7 @@ describe.each([
       ['INFO cluster', 'txt:# Cluster\r\ncluster_enabled:0\r\n'],
       ['CONFIG GET slave-read-only data*', ['databases', '16']],
       ['SENTINEL MASTERS', "-ERR unknown command 'SENTINEL', with args beginning with: 'MASTERS' "],
-      ['CLUSTER NODES', '-ERR This instance has cluster support disabled'],
+      ['CLUSTER MEET', "-ERR unknown subcommand 'MEET'. Try CLUSTER HELP."],
       ['COMMAND GETKEYS MSET a 1 b 2', ['a', 'b']],
       ['COMMAND INFO get nope', [expect.arrayContaining(['get', 2]), null]],
       ['AUTH secret', expect.stringMatching(/^-ERR AUTH <password> called without any password/)],

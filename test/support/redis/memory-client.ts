@@ -10,7 +10,7 @@ import type { BootedCluster } from '../cluster/booted-cluster.js';
 import { bytesOf, encode, ReplyDecoder, type Decoded } from './resp.js';
 
 type Command = string | readonly string[];
-type ListenerOptions = Partial<RedisSettings> & Pick<RedisServerParts, 'commands'>;
+type ListenerOptions = Partial<RedisSettings> & Pick<RedisServerParts, 'commands' | 'peers'>;
 
 /** A listener on a simulated node. */
 export class MemoryListener {
@@ -19,7 +19,11 @@ export class MemoryListener {
   readonly metrics = new MetricsRecorder();
   readonly openLogin: () => Login;
 
-  constructor(cluster: BootedCluster, name: string, { commands, ...given }: ListenerOptions = {}) {
+  constructor(
+    cluster: BootedCluster,
+    name: string,
+    { commands, peers, ...given }: ListenerOptions = {},
+  ) {
     const { node, process: clock } = cluster.at(name);
     const settings = { namespace: 'redis', timeoutMs: 2_500, isStrict: false, ...given };
     const env = { clock, random: new SeededRandom(Number(name.slice(1))) };
@@ -31,6 +35,7 @@ export class MemoryListener {
       ...env,
       settings,
       commands,
+      peers,
       release: '0.0.0',
       metrics: this.metrics,
       log: new LogRecorder().logger('test'),
@@ -38,8 +43,8 @@ export class MemoryListener {
     });
   }
 
-  connect(login: () => Login = this.openLogin): MemoryClient {
-    return new MemoryClient(this, login);
+  connect(login: () => Login = this.openLogin, address = 'app:1'): MemoryClient {
+    return new MemoryClient(this, login, address);
   }
 }
 
@@ -55,7 +60,7 @@ export class MemoryClient {
   #isReading = true;
   #unread: (() => void) | undefined;
 
-  constructor({ cluster, server }: MemoryListener, login: () => Login) {
+  constructor({ cluster, server }: MemoryListener, login: () => Login, address: string) {
     this.#cluster = cluster;
     const close = (state: 'ended' | 'destroyed'): void => {
       if (this.state !== 'open') return;
@@ -64,7 +69,7 @@ export class MemoryClient {
     };
     this.connection = server.accept(
       {
-        address: 'app:1',
+        address,
         localAddress: 'node:6379',
         write: (bytes, sent) => {
           this.writes += 1;

@@ -16,6 +16,7 @@ import { assert } from '../../../stdx/assert.js';
 import { Acceptor } from '../../security/io/tls-acceptor.js';
 import type { Inbound } from '../../security/io/tls-inbound.js';
 import { listenOn, type ListenerEnv } from '../grpc/grpc-listener.js';
+import type { ListenerGossip } from './listener-gossip.js';
 import type { RedisConfig } from './redis-settings.js';
 
 export interface RedisPortParts
@@ -34,6 +35,8 @@ const KEEPALIVE_MS = 60_000;
 
 /** The Redis port of a node or router. It serves plain and TLS connections. */
 export class RedisPort {
+  /** Set once a node is in its cluster, if other machines can reach this port. */
+  gossip: ListenerGossip | undefined;
   readonly #parts: RedisPortParts;
   readonly #scripts: Scripts;
   readonly #server: RedisServer;
@@ -41,6 +44,7 @@ export class RedisPort {
   readonly #listening: Server;
   readonly #served = new WeakMap<Inbound, Connection>();
   #bound: HostPort;
+  #state: 'open' | 'shut' | 'opening' | 'closed' = 'open';
   #expiryCheck: Timer | undefined;
 
   constructor(parts: RedisPortParts) {
@@ -53,6 +57,7 @@ export class RedisPort {
     this.#server = new RedisServer({
       ...parts,
       settings: parts.config,
+      peers: () => this.gossip?.peers(),
       prepareScript: (args, client) => scripts.prepare(args, client),
       commands: [scriptCommand(scripts)],
     });
@@ -67,7 +72,10 @@ export class RedisPort {
     });
     this.#listening = createServer(
       { noDelay: true, allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS },
-      (socket) => this.#acceptor.accept(socket),
+      (socket) => {
+        this.#acceptor.accept(socket);
+        this.#followRefusal();
+      },
     );
     this.#listening.maxConnections = LISTENER_LIMITS.connections + REFUSED_MAX;
   }
@@ -99,11 +107,14 @@ export class RedisPort {
 
   /** Call it when `refusal` may have changed. */
   review(): void {
+    this.#followRefusal();
     this.#server.review();
   }
 
   /** Stops accepting connections, answers the commands that have arrived, and closes. */
   async drain(): Promise<void> {
+    this.#state = 'closed';
+    await this.gossip?.withdraw();
     this.#listening.close();
     await this.#server.drain();
     this.close();
@@ -111,6 +122,7 @@ export class RedisPort {
 
   /** Closes all connections at once. */
   close(): void {
+    this.#state = 'closed';
     this.#expiryCheck?.cancel();
     this.#listening.close();
     this.#server.close();
@@ -118,11 +130,36 @@ export class RedisPort {
     void this.#scripts.close();
   }
 
+  /** A client in cluster mode stays with a listener that replies with errors, so the port must shut. */
+  #followRefusal(): void {
+    const refuses = this.#parts.refusal?.() !== undefined;
+    if (this.#state === 'shut' && !refuses) this.#reopen();
+    if (this.#state !== 'open' || !refuses || this.gossip?.hasStandIn() !== true) return;
+    this.#state = 'shut';
+    this.#listening.close();
+  }
+
+  #reopen(): void {
+    this.#state = 'opening';
+    this.#listening.removeAllListeners('error').removeAllListeners('listening');
+    void listenOn(this.#listening, this.#bound)
+      .catch((error: unknown) => {
+        this.#parts.log.error(
+          `cannot open the Redis port again; retrying each minute: ${expected(error).message}`,
+        );
+      })
+      .then(() => {
+        if (this.#state === 'closed') this.#listening.close();
+        else this.#state = this.#listening.listening ? 'open' : 'shut';
+      });
+  }
+
   #watchExpiry(): void {
     const { clock } = this.#parts;
     this.#expiryCheck = clock.after(EXPIRY_CHECK_MS, () => {
       for (const inbound of this.connections())
         if ((inbound.certificate?.expiresMs ?? Infinity) < clock.wallMs()) inbound.end();
+      this.#followRefusal();
       this.#watchExpiry();
     });
   }

@@ -1,4 +1,3 @@
-import { isIPv4 } from 'node:net';
 import type { Validity } from '../../../core/security/certificate-times.js';
 import { mergeClients, mergeRouters } from '../../../core/security/security-summary.js';
 import type { TlsReport } from '../../../core/security/security-views.js';
@@ -6,7 +5,7 @@ import type { Timer } from '../../../env/clock.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type { LinkOptions, NodeTls, ReplaceableLink, TlsOwner } from '../../../env/tls.js';
 import type { PeerAddress } from '../../../env/transport.js';
-import type { HostPort } from '../../../host/host-port.js';
+import { isLoopback, type HostPort } from '../../../host/host-port.js';
 import { formatAddress } from '../../../stdx/address.js';
 import { assert } from '../../../stdx/assert.js';
 import type { EventSink } from '../../services.js';
@@ -186,8 +185,4 @@ function firstToExpire({ validities }: NodeFiles): Validity {
   return validities
     .slice(0, Math.max(1, validities.length - 1))
     .reduce((first, one) => (one.expiresAtMs < first.expiresAtMs ? one : first));
-}
-
-function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
 }

@@ -55,6 +55,9 @@ func work(worker int, port, counter string) {
 }
 
 func main() {
+	if os.Args[1] == "cluster" {
+		cluster(os.Args[2], os.Args[3:])
+	}
 	ports := os.Args[1:]
 	last := len(ports) - 1
 	for worker, port := range ports[:last] {
