@@ -65,7 +65,8 @@ async function connect(env: Record<string, string> = {}): Promise<RealNode> {
   const node = await master();
   const files = ['ca.crt', 'admin.crt', 'admin.key'].map((file) => join(stage.dir, file));
   const { port } = endpointOf(defined(node.ready.redis));
-  await send(node, ['FLUSHDB', 'MSET first:a 1 first:b 2']);
+  const prepare = (): Promise<unknown> => send(node, ['FLUSHDB', 'MSET first:a 1 first:b 2']);
+  await expect.poll(prepare, POLL).toEqual(['+OK', '+OK']);
   for (const [name, command] of Object.entries(PROGRAMS))
     programs.set(name, stage.run([...command(), `${port}`, ...files], { env }));
   await progress();

@@ -10,8 +10,12 @@ const redisOptions = { socketTimeout, tls: ca && { ca, cert, key } };
 const redis = new Cluster([{ host: '127.0.0.1', port: ports[0] }], { redisOptions });
 redis.on('error', (error) => report('notice', error.message));
 
-report('listed', (await redis.keys('first:*')).length);
+let listed;
 await repeat(0, async (round) => {
+  if (listed === undefined) {
+    listed = await redis.keys('first:*');
+    report('listed', listed.length);
+  }
   const name = `ioredis:${round}`;
   await redis.set(name, name);
   report('set', name);

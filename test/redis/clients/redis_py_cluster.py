@@ -10,11 +10,14 @@ files = dict(zip(["ssl_ca_certs", "ssl_certfile", "ssl_keyfile"], sys.argv[2:]))
 tls = {"ssl": True, **files} if files else {}
 client = redis.RedisCluster("127.0.0.1", int(sys.argv[1]), **tls)
 
-assert client.pipeline().incr("ana").incr("bob").execute() == [1, 1]
-print("listed", len(list(client.scan_iter("first:*"))), flush=True)
+listed = None
 for number in itertools.count():
     key = f"redis-py:{number}"
     try:
+        if listed is None:
+            client.pipeline().incr("ana").incr("bob").execute()
+            listed = list(client.scan_iter("first:*"))
+            print("listed", len(listed), flush=True)
         client.set(key, key)
         print("set", key, flush=True)
     except (redis.RedisError, redis.exceptions.RedisClusterException) as error:

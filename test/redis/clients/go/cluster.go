@@ -33,8 +33,17 @@ func cluster(port string, files []string) {
 		options.TLSConfig = &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}}
 	}
 	client := redis.NewClusterClient(options)
-	fmt.Println("listed", len(must(client.Keys(ctx, "first:*").Result())))
+	listed := false
 	for round := 0; ; round++ {
+		if !listed {
+			keys, err := client.Keys(ctx, "first:*").Result()
+			if err != nil {
+				fmt.Println("error", err)
+				continue
+			}
+			listed = true
+			fmt.Println("listed", len(keys))
+		}
 		key := fmt.Sprintf("go-redis:%d", round)
 		if err := client.Set(ctx, key, key, 0).Err(); err != nil {
 			fmt.Println("error", err)
