@@ -202,9 +202,7 @@ function serve(parts: {
   readonly disk: LogDisk;
 }): RunningNode {
   const { config, log, listeners, node, fatal, finder, ballast } = parts;
-  const named = listeners.redisAddress && advertisedListener(config, listeners.redisAddress);
-  if (listeners.redis !== undefined && named !== undefined)
-    listeners.redis.gossip = new ListenerGossip(node, named, config.redis.namespace);
+  announceRedis(node, listeners, config);
   const follow = (): void => {
     listeners.client.setServing(node.readiness.refusesClients() === undefined);
     listeners.redis?.review();
@@ -263,6 +261,12 @@ function serve(parts: {
       log.info('drained and stopped');
     },
   };
+}
+
+function announceRedis(node: KvNode, { redis, redisAddress }: Listeners, config: NodeConfig): void {
+  const named = redisAddress && advertisedListener(config, redisAddress);
+  if (redis !== undefined && named !== undefined)
+    redis.gossip = new ListenerGossip(node, named, config.redis.namespace);
 }
 
 /** Calls `then` once, when the node serves its peers. A node in maintenance does. */

@@ -167,17 +167,21 @@ export class PageGather {
     const { plans, namespace } = this.#placement();
     const [startMs, timeMs] = [clock.monotonicMs(), this.#remainingMs()];
     const dcs = new Set([...runs.keys()].map((id) => router.monitor.dcOf(id)));
+    const lateForMs = (id: NodeId): number | undefined =>
+      router.monitor.lateForMs(id, 'page', startMs);
     const prompt = plans.view.metadata.members
       .filter(
         ({ nodeId, dc }) => dcs.has(dc) && !this.#failed.has(nodeId) && router.isAlive(nodeId),
       )
       .map(({ nodeId }) => nodeId)
-      .filter(
-        (id) => (router.monitor.lateForMs(id, 'page', startMs) ?? 0) < LIMITS.silentReplicaMs,
+      .filter((id) => (lateForMs(id) ?? 0) < LIMITS.silentReplicaMs);
+    const timeoutOf = (nodeId: NodeId): number =>
+      Math.min(
+        timeMs / 8,
+        lateForMs(nodeId) === undefined ? SCAN_LIMITS.wideReplyMs : LIMITS.silentReplicaMs,
       );
-    const timeoutMs = Math.min(timeMs, LIMITS.clientTotalMs) / 8;
     const call = (nodeId: NodeId, request: PageRequestBody): Promise<PageReply | undefined> =>
-      this.#call(nodeId, { epoch, namespace: namespace.id, body: request }, timeoutMs);
+      this.#call(nodeId, { epoch, namespace: namespace.id, body: request }, timeoutOf(nodeId));
     const wide = new WideRead({ clock, plans, namespace, level, call, nodes: new Set(prompt) });
     // A serial page takes three queries, and each gets another quarter of the time.
     let quarters = namespace.mode === 'serial' ? 0 : 1;

@@ -17,6 +17,8 @@ export const SCAN_LIMITS = {
   /** Wide reads that a node coordinates at a time, and the open requests of each. */
   wideReads: 4,
   wideRequests: 32,
+  /** A wide read goes on without a node that takes longer. */
+  wideReplyMs: 500,
   /** Keys with an open Paxos proposal in one reply. */
   openKeys: 256,
   /** Partitions of one page that are being written. Each takes a serial read. */

@@ -9,7 +9,7 @@ describe('a small namespace on more nodes than a page plans for', () => {
   let cluster: ScanCluster;
 
   async function counted<T>(work: () => Promise<T>) {
-    const pages = (): number => cluster.at('n1').metrics.value('kv_scan_pages_total') ?? 0;
+    const pages = (): number => cluster.at('n1').metrics.value('kv_scan_pages_total');
     const before = { pages: pages(), requests: cluster.sent.length };
     const result = await work();
     return {
