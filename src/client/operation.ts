@@ -92,7 +92,7 @@ const LAST_ATTEMPT_MS = 500;
  * Runs one operation to completion once the window has room. Each attempt goes to a different node,
  * and all share one deadline. `done` is called exactly once.
  *
- * Attempts are sequential, except for one hedge: if a node stalls, its request also goes to another
+ * Attempts are sequential, but each can have a hedge: if a node stalls, its request also goes to another
  * node. Either success ends the operation. A failure waits for the other attempt, which may still
  * apply. If both fail, the operation continues as if the hedge had been a retry of the first.
  * `RetryState` has the rules for retrying and restamping.
@@ -179,12 +179,13 @@ class Operation implements Sendable, AttemptOwner {
   }
 
   /** Hedges the attempt if that is safe. Waits for a better node and for the budget. */
-  onStall({ connection, health }: Attempt): boolean {
+  onStall({ connection, health, request }: Attempt): boolean {
     const { clock, hedgeBudget, isClosed, sources, stats } = this.#context;
     const nowMs = clock.monotonicMs();
     if (this.#isOver || this.#hedge !== undefined || hedgeBudget === undefined) return false;
     if (isClosed() || nowMs >= this.#state.deadlineMs || !this.#state.hasRoomForHedge) return false;
-    if (!mayHedge(this.#state.request, sources.map)) return false;
+    // A restamp has abandoned the attempts of earlier requests.
+    if (request !== this.#state.request || !mayHedge(request, sources.map)) return false;
     const other = hedgeRoute(this.#state.request, sources, this.#call.start);
     if (other === undefined || !hedgeBudget.take(nowMs)) return true;
     stats.hedges += 1;
@@ -307,7 +308,7 @@ class Operation implements Sendable, AttemptOwner {
     }
     if (this.#state.restampsFreely(error)) {
       if (this.#inFlight > 0) this.#state.record(unanswered());
-      this.#hedgeError = undefined;
+      this.#hedge = this.#hedgeError = undefined;
       this.#continueAfter(attempt, error);
       return;
     }
@@ -316,7 +317,7 @@ class Operation implements Sendable, AttemptOwner {
     if (this.#inFlight > 0) return;
     // The hedge's error decides. A refusal of the first attempt does not rule out the hedge.
     const hedgeError = this.#hedgeError;
-    this.#hedgeError = undefined;
+    this.#hedge = this.#hedgeError = undefined;
     if (hedge === undefined || hedgeError === undefined) this.#continueAfter(attempt, error);
     else this.#continueAfter(hedge, hedgeError);
   }

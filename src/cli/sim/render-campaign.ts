@@ -80,7 +80,9 @@ function countLines(campaign: Campaign, options: RenderOptions): readonly string
   const sizes = [`status ${formatSize(status)}`, `dashboard ${formatSize(dashboard)}`];
   const availability = [
     `had to succeed ${formatCount(available.operations)}`,
-    `of those during a cut between data centres ${formatCount(available.duringCuts)}`,
+    available.duringCuts === 0
+      ? ''
+      : `of those during a cut between data centres ${formatCount(available.duringCuts)}`,
   ];
   const { routerFaults, mergedWrites, cacheHits } = totals.trafficCounts;
   const traffic = [

@@ -1,5 +1,5 @@
 import { parseDuration } from '../../stdx/duration.js';
-import type { ErrorCode, KvError } from '../errors.js';
+import type { ErrorCode, KvError, ReplicaReport } from '../errors.js';
 import { LIMIT_PROBE_MS } from '../rate-limit.js';
 import type { RetryBudget } from './retry-budget.js';
 
@@ -88,7 +88,7 @@ export class RetrySchedule {
 
   /** Counts a failed attempt. */
   record(error: KvError): void {
-    const cause = CAUSES[error.code];
+    const cause = causeOf(error);
     this.#failures.set(cause, (this.#failures.get(cause) ?? 0) + 1);
     if (cause !== 'not started' && cause !== 'overload') this.#costly += 1;
     if (cause === 'replicas') this.#longDown = isLongOutage(error) ? this.#longDown + 1 : 0;
@@ -106,7 +106,7 @@ export class RetrySchedule {
   after(error: KvError, nowMs: number, spacingMs = 0): RetryDelay | undefined {
     const { budget, patience, random } = this.#rules;
     const { deadlineMs, timeoutMs } = this.#time;
-    const cause = CAUSES[error.code];
+    const cause = causeOf(error);
     const failures = this.#failures.get(cause) ?? 0;
     if (cause === undefined || nowMs >= deadlineMs || !this.#mayRetry(cause, failures))
       return undefined;
@@ -148,13 +148,21 @@ export class RetrySchedule {
   }
 }
 
-/** Whether every missing replica has long been down. All releases report that time as text. */
+function causeOf({ code, replicas }: KvError): Cause | undefined {
+  const cause = CAUSES[code];
+  const mayReturn = (one: ReplicaReport): boolean =>
+    one.state === 'unreachable' || (one.state === 'down' && !isLongDown(one));
+  // A replica that returns can stand in for a full or corrupt one.
+  return cause === 'one node' && replicas.some(mayReturn) ? 'timeout' : cause;
+}
+
+/** Whether every missing replica has long been down. */
 export function isLongOutage({ replicas }: KvError): boolean {
   const missing = replicas.filter(({ state }) => state !== 'up' && state !== 'suspect');
-  return (
-    missing.length > 0 &&
-    missing.every(
-      ({ state, detail = '' }) => state === 'down' && (parseDuration(detail) ?? 0) >= LONG_DOWN_MS,
-    )
-  );
+  return missing.length > 0 && missing.every(isLongDown);
+}
+
+/** Nodes of every release report that time, as text. */
+function isLongDown({ state, detail = '' }: ReplicaReport): boolean {
+  return state === 'down' && (parseDuration(detail) ?? 0) >= LONG_DOWN_MS;
 }

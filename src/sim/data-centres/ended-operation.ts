@@ -1,7 +1,7 @@
 import type { KvError } from '../../core/errors.js';
 import type { Version } from '../../core/version/version.js';
 
-/** An operation in `lww` or `siblings` mode whose client has just got the result. */
+/** An operation whose client has just got the result. */
 export interface EndedOperation {
   readonly client: string;
   readonly kind: string;

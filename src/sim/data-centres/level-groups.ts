@@ -1,3 +1,10 @@
+import { memberOf } from '../../core/metadata/member-of.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import type { ClusterView } from '../../node/services.js';
+import { utf8Encode } from '../../stdx/bytes.js';
+import type { EndedOperation } from './ended-operation.js';
+
 /** A replica of a key. */
 export interface Owner {
   readonly name: string;
@@ -12,18 +19,21 @@ export interface LevelGroup {
 
 /**
  * What a level requires of a key's owners for a client in `dc`, written independently of the
- * coordinator's rules. Levels that ignore data centres, except `quorum` and `all`, have no groups.
+ * coordinator's rules. For `serial`, `dc` is the home. `any`, `two` and `three` have no groups.
  */
 export function groupsOf(
   level: string,
   owners: readonly Owner[],
-  dc: string,
+  dc: string | undefined,
 ): readonly LevelGroup[] {
   const namesIn = (wanted?: string): readonly string[] =>
     owners.filter((owner) => owner.dc === (wanted ?? owner.dc)).map(({ name }) => name);
   switch (level) {
     case 'local-one':
       return [{ names: namesIn(dc), needed: 1 }];
+    case 'one':
+      return [{ names: namesIn(), needed: 1 }];
+    case 'serial':
     case 'local-quorum':
       return [majorityOf(namesIn(dc))];
     case 'each-quorum':
@@ -39,4 +49,26 @@ export function groupsOf(
 
 function majorityOf(names: readonly string[]): LevelGroup {
   return { names, needed: Math.floor(names.length / 2) + 1 };
+}
+
+/** A key's stored form, and its owners: one set, or two while it moves. */
+export interface Placed {
+  readonly dataKey: Uint8Array;
+  readonly home: string | undefined;
+  readonly sets: readonly (readonly Owner[])[];
+}
+
+export function place(view: ClusterView, operation: EndedOperation): Placed | undefined {
+  const namespace = view.metadata.namespaces.find(({ name }) => name === operation.namespace);
+  if (namespace === undefined) return undefined;
+  const key = utf8Encode(operation.key);
+  const token = tokenOf(key);
+  const { old, next } = view.ownersOf(namespace, token);
+  return {
+    dataKey: encodeDataKey({ namespace: namespace.id, token, key }),
+    home: namespace.home,
+    sets: (old === next ? [old] : [old, next]).map((set) =>
+      set.flatMap((nodeId) => memberOf(view.metadata, nodeId) ?? []),
+    ),
+  };
 }

@@ -19,8 +19,7 @@ export interface ModeParts {
   readonly findings: Findings;
   readonly options: SimOptions;
   readonly schedule: readonly ScheduledFault[];
-  /** Undefined with one data centre. */
-  readonly levels: LevelWatch | undefined;
+  readonly levels: LevelWatch;
 }
 
 /** The workload and checks of a namespace mode. It runs instead of the `lww` workload. */

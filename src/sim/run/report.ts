@@ -1,4 +1,4 @@
-import type { Available } from '../data-centres/level-watch.js';
+import type { Available } from './availability-watch.js';
 import type { Fault, ScheduledFault } from '../faults/fault.js';
 import type { Traffic } from '../network.js';
 import type { TrafficCounts } from '../traffic/traffic-counts.js';
@@ -46,7 +46,7 @@ export interface SimReport {
     readonly operations: number;
     readonly undecided: number;
   };
-  /** Coverage of `level-unavailable`, which needs several data centres. */
+  /** Coverage of `level-unavailable`. */
   readonly available: Available;
   readonly trafficCounts: TrafficCounts;
   /** Ring changes requested, by kind. */

@@ -49,7 +49,6 @@ import type { SimHost, SimOptions } from './sim-options.js';
 import { checkStuckClocks } from './stuck-clocks.js';
 import { Supervisor } from './supervisor.js';
 import { Timeline } from './timeline.js';
-import { NO_TOTALS } from './totals.js';
 import { TreeWatch } from './tree-watch.js';
 import { ViewReader } from './view-reader.js';
 import { WatermarkWatch } from './watermark-watch.js';
@@ -102,7 +101,7 @@ class Simulation {
   readonly #views: ViewReader;
   readonly #schedule: readonly ScheduledFault[];
   readonly #keyWatch: KeyWatch | undefined;
-  readonly #levels: LevelWatch | undefined;
+  readonly #levels: LevelWatch;
   readonly #modeClients: ModeClient[] = [];
   /** The processes of clients and routers. */
   readonly #processes = new Map<string, SimProcess>();
@@ -208,7 +207,7 @@ class Simulation {
     if (this.#mode !== undefined) await this.#mode.start([...this.#modeClients]);
     this.#injector.schedule(this.#schedule);
     this.#monitor.start(this.#schedule);
-    this.#levels?.start(this.#schedule);
+    this.#levels.availability.start(this.#schedule);
     // The operator drops voters, and the drill leaves none to spare.
     if (!hasDrill) this.#operator.start();
     if (this.#options.ringChanges === true) this.#ring.start(this.#options.mode);
@@ -222,6 +221,7 @@ class Simulation {
     this.#ring.stop();
     for (const client of this.#clients) client.stop();
     this.#mode?.stop();
+    this.#levels.availability.stop();
     this.#injector.healAll();
     this.#repairs.stop();
     await this.#awaitResponses();
@@ -287,11 +287,10 @@ class Simulation {
     });
   }
 
-  #newLevelWatch(): LevelWatch | undefined {
+  #newLevelWatch(): LevelWatch {
     const { dcs = 1 } = this.#options;
-    if (dcs === 1) return undefined;
     return new LevelWatch({
-      cluster: this.#cluster,
+      world: this.#world,
       findings: this.#findings,
       dcs,
       isWrongDisk: (disk) => this.#injector.isWrongDisk(disk),
@@ -324,7 +323,7 @@ class Simulation {
       ...(endpoints && { endpoints }),
       dc: dcs === 1 ? undefined : dcOf(name, dcs),
       onRequest: (request, node) => {
-        this.#levels?.sent(name, request, node);
+        this.#levels.sent(name, request, node);
         simClient.onRequest(request);
       },
     });
@@ -339,8 +338,9 @@ class Simulation {
       random: chanceOf(this.#options.seed, `client ${name}`),
       thinkMs: THINK_MS * dcs,
       dcs,
-      onEnd: (operation) => this.#levels?.ended(operation),
+      onEnd: (operation) => this.#levels.ended(operation),
     });
+    if (endpoints !== undefined) this.#levels.availability.exempt.add(name);
     this.#clients.push(simClient);
     this.#modeClients.push({ name, client, process });
     this.#processes.set(name, process);
@@ -405,7 +405,7 @@ class Simulation {
       restarts: this.#world.supervisor.starts(),
       epochs: this.#metadata.epochs(),
       linearized,
-      available: this.#levels?.available() ?? NO_TOTALS.available,
+      available: this.#levels.checkAvailability(),
       trafficCounts: trafficCounts(history, this.#routers?.faults ?? 0),
       ringChanges: this.#ring.changes(),
       forgotten: this.#watermarks.forgotten(),

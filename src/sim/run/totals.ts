@@ -1,4 +1,4 @@
-import type { Available } from '../data-centres/level-watch.js';
+import type { Available } from './availability-watch.js';
 import type { Fault } from '../faults/fault.js';
 import type { TrafficCounts } from '../traffic/traffic-counts.js';
 import type { SimReport } from './report.js';

@@ -19,6 +19,7 @@ export interface TargetedIntent extends SerialIntent {
   readonly id?: string | undefined;
   /** Called when a read returns a record that has an expiry. */
   readonly onExpiry?: ((expiresAtMs: number, found: boolean) => void) | undefined;
+  readonly onError?: ((error: KvError) => void) | undefined;
   /** Called when a write is acknowledged. */
   readonly onWritten?: ((repeated: boolean) => void) | undefined;
 }
@@ -66,6 +67,7 @@ export async function perform(client: KvClient, intent: TargetedIntent): Promise
     return outcomeOf(intent, read);
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
+    intent.onError?.(error);
     return outcomeOf(intent, error);
   }
 }

@@ -1,3 +1,4 @@
+import type { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Random } from '../../env/random.js';
 import { SERIAL_LIMITS } from '../../node/serial/serial-limits.js';
@@ -211,10 +212,15 @@ export class SerialWorkload implements ModeWorkload {
     };
     this.#histories.set(partition, [...(this.#histories.get(partition) ?? []), call]);
     if (intent.changes?.some((change) => 'ttlMs' in change) === true) clocks.follow(call);
+    const errors: KvError[] = [];
+    const onError = (error: KvError): void => void errors.push(error);
     const [own, other] = await Promise.all([
-      this.#ids.perform(client, { onExpiry: this.#expiryCheck(partition), ...intent }),
+      this.#ids.perform(client, { onError, onExpiry: this.#expiryCheck(partition), ...intent }),
       duplicate && this.#ids.perform(duplicate.client, intent),
     ]);
+    const about = { client: name, namespace: NAMESPACE, key: partition, level: 'serial' };
+    const kind = intent.isScan === true ? 'scan' : 'call';
+    this.#parts.levels.ended({ kind, startMs: call.startMs, result: errors[0] ?? [], ...about });
     call.outcome =
       other === undefined || 'version' in own || other.kind === 'not_applied' ? own : other;
     if (id !== undefined && call.outcome.kind === 'unknown') {

@@ -211,7 +211,7 @@ export class SiblingsWorkload implements ModeWorkload {
     if (ttlMs !== undefined) clocks.follow(operation);
     const about = { client: session.name, kind, namespace: NAMESPACE, key, level };
     const ended = (how: readonly Version[] | KvError): void =>
-      this.#parts.levels?.ended({ startMs: operation.startMs, result: how, ...about });
+      this.#parts.levels.ended({ startMs: operation.startMs, result: how, ...about });
     let result: string;
     try {
       const { values, versions, context } = await send(session.client, intent, name ?? '');

@@ -208,6 +208,13 @@ describe('a hedged write', () => {
     expect(result).toMatchObject({ version: versionOf(asked[0]!.request) });
   });
 
+  it('is hedged again if its retry stalls too', async () => {
+    const stage = await new HedgingClient().warm(put);
+    const failed = { afterMs: 20, result: new KvError('KV_EPOCH_CHANGED', 'moved') };
+    const { tookMs } = await stage.run(put, failed, failed, NEVER);
+    expect(tookMs).toBeLessThan(100);
+  });
+
   it('is not applied only if both attempts say so', async () => {
     const stage = await new HedgingClient().warm(put);
     const refused = { afterMs: 20, result: FORBIDDEN };
@@ -218,8 +225,7 @@ describe('a hedged write', () => {
   it('in lww is restamped at once, and ignores a success of its old version', async () => {
     const stage = await new HedgingClient().warm(put);
     const superseded = { afterMs: 1, result: supersededBy(NEWER) };
-    const { result, asked } = await stage.run(put, { afterMs: 20 }, superseded, { afterMs: 50 });
-    expect(asked).toHaveLength(3);
+    const { result } = await stage.run(put, { afterMs: 20 }, superseded, { afterMs: 50 }, NEVER);
     expect(result).toMatchObject({ version: { ms: NEWER.ms } });
   });
 

@@ -89,3 +89,15 @@ it('a rate limit is tested again long before the named time', () => {
   expect(step.kind).toBe('retry');
   expect(step.nowMs).toBeLessThan(1_500);
 });
+
+it.each([
+  ['2.0s', 'retry'],
+  ['3m12s', 'give-up'],
+])('a full disk beside a replica that is down for %s leads to %s', (detail, kind) => {
+  const fail = failing();
+  const full = new KvError('KV_DISK_FULL', '', {
+    replicas: [{ node: 'n2', state: 'down', detail }],
+  });
+  fail(full);
+  expect(fail(full).kind).toBe(kind);
+});

@@ -1,0 +1,216 @@
+import { isLocal } from '../../client/policies/route-policy.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { ClusterView } from '../../node/services.js';
+import type { EndedOperation } from '../data-centres/ended-operation.js';
+import { groupsOf, place } from '../data-centres/level-groups.js';
+import { endOf, machinesOf } from '../faults/fault-parts.js';
+import type { Fault, ScheduledFault } from '../faults/fault.js';
+import { dcOf, isDc } from '../faults/machine-list.js';
+import { MachineClock } from '../machine-clock.js';
+import { newestViewOf } from '../newest-view.js';
+import type { World } from './world.js';
+
+const SAMPLE_MS = 250;
+/** A call must succeed if a quorum is reachable for this share of its timeout. */
+const MOST = 0.75;
+/** A node needs this long to see free space again, or a replica that has long been away. */
+const NOTICE_MS = 5_000;
+/** Nodes refuse to work with clocks that are twice this far apart. */
+const CLOCK_MS = 4_000;
+/** Time for every node to learn of a step of a clock. */
+const CLOCKS_SETTLE_MS = 20_000;
+/** Faults that impair a running node, and that its readiness may not show. */
+const IMPAIRING: readonly Fault['kind'][] = [
+  'disk-slow',
+  'disk-fail',
+  'disk-full',
+  'disk-hang',
+  'rollback',
+  'clone',
+];
+
+/** How many operations had to succeed, and how many of those ran while data centres were cut. */
+export interface Available {
+  readonly operations: number;
+  readonly duringCuts: number;
+}
+
+/** The true state of the machines at one time, whatever they think of each other. */
+interface Sample {
+  /** Undefined while no call has to succeed. */
+  readonly view: ClusterView | undefined;
+  /** The nodes and clients that work. */
+  readonly working: ReadonlySet<string>;
+  readonly faults: readonly Fault[];
+}
+
+/** Checks that a call fails only if no quorum was reachable for most of its time. */
+export class AvailabilityWatch {
+  /** Clients of routers, whose faults are not in the schedule. */
+  readonly exempt = new Set<string>();
+  readonly #world: World;
+  readonly #dcs: number;
+  readonly #trueClock: MachineClock;
+  readonly #samples: Sample[] = [];
+  readonly #ended: EndedOperation[] = [];
+  #startMs = 0;
+  #isStopped = false;
+
+  constructor(world: World, dcs: number) {
+    this.#world = world;
+    this.#dcs = dcs;
+    this.#trueClock = new MachineClock(() => world.cluster.scheduler.nowMs());
+  }
+
+  /** Learns the faults, which are timed from now. */
+  start(schedule: readonly ScheduledFault[]): void {
+    this.#startMs = this.#world.cluster.scheduler.nowMs();
+    this.#sample(schedule);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  ended(operation: EndedOperation): void {
+    if (!this.exempt.has(operation.client)) this.#ended.push(operation);
+  }
+
+  /** Judges each operation by its whole timeout, so one that gave up early is found too. */
+  check(report: (operation: EndedOperation, text: string) => void): Available {
+    const available = { operations: 0, duringCuts: 0 };
+    for (const operation of this.#ended) {
+      const { client, result, startMs } = operation;
+      const samples = this.#between(startMs, startMs + LIMITS.clientTotalMs);
+      if (samples.length * SAMPLE_MS < LIMITS.clientTotalMs) continue;
+      if (!samples.every(({ working }) => working.has(client))) continue;
+      const share = this.#reachableShare(operation, samples);
+      if (share < MOST) continue;
+      available.operations += 1;
+      if (samples[0]?.faults.some(cutsDataCentres) === true) available.duringCuts += 1;
+      if (!(result instanceof KvError) || this.#isExcused(operation, result)) continue;
+      const time = `${Math.round(100 * share)} % of its time, from ${Math.round(startMs)} ms`;
+      report(
+        operation,
+        `fails although a quorum was reachable for ${time}: ${result.code}, ${result.message}`,
+      );
+    }
+    return available;
+  }
+
+  #isExcused(operation: EndedOperation, { code, replicas, row, unsafeRetry }: KvError): boolean {
+    // The key's state, the request or the caller's clock is at fault.
+    if (!row.retryable && unsafeRetry === undefined && code !== 'KV_SUPERSEDED') return true;
+    if (replicas.some(({ state }) => state === 'corrupt')) return true;
+    const longAgoMs = operation.startMs - NOTICE_MS;
+    return this.#reachableShare(operation, this.#between(longAgoMs - 25_000, longAgoMs)) === 0;
+  }
+
+  #between(fromMs: number, toMs: number): readonly Sample[] {
+    const indexOf = (ms: number): number => Math.floor((ms - this.#startMs) / SAMPLE_MS);
+    return this.#samples.slice(Math.max(0, indexOf(fromMs)), Math.max(1, indexOf(toMs) + 1));
+  }
+
+  #reachableShare(operation: EndedOperation, samples: readonly Sample[]): number {
+    let isReachable = false;
+    const reachable = samples.filter((sample, i) => {
+      if (sample !== samples[i - 1]) isReachable = this.#isReachable(operation, sample);
+      return isReachable;
+    });
+    return reachable.length / samples.length;
+  }
+
+  /** Whether enough working replicas reach each other and the client. */
+  #isReachable(operation: EndedOperation, { view, working, faults }: Sample): boolean {
+    const { client } = operation;
+    const level = levelOf(operation);
+    const placed = view && place(view, operation);
+    if (placed === undefined || faults.some(({ kind }) => kind === 'network')) return false;
+    const dc = dcOf(client, this.#dcs);
+    const groups = placed.sets.flatMap((owners) =>
+      groupsOf(level, owners, isLocal(level) ? dc : placed.home),
+    );
+    const areLinked = (a: string, b: string): boolean =>
+      !faults.some((fault) => separates(fault, [a, dcOf(a, this.#dcs)], [b, dcOf(b, this.#dcs)]));
+    const usable = [...new Set(groups.flatMap(({ names }) => names))].filter(
+      (name) => working.has(name) && areLinked(client, name),
+    );
+    return usable.some((first) => {
+      const linked = [first];
+      for (const name of usable) if (linked.every((one) => areLinked(one, name))) linked.push(name);
+      return groups.every(
+        ({ names, needed }) => names.filter((name) => linked.includes(name)).length >= needed,
+      );
+    });
+  }
+
+  #sample(schedule: readonly ScheduledFault[]): void {
+    if (this.#isStopped) return;
+    const { cluster, clients } = this.#world;
+    const ms = this.#samples.length * SAMPLE_MS;
+    const faults = schedule
+      .filter((one) => one.atMs < ms + SAMPLE_MS && endOf(one) + aftermathMs(one.fault) >= ms)
+      .map(({ fault }) => fault);
+    const impaired = faults.filter(({ kind }) => IMPAIRING.includes(kind)).flatMap(machinesOf);
+    const nodes = cluster
+      .running()
+      .filter(
+        ({ node, metrics }) =>
+          node.readiness.notReady() === undefined &&
+          metrics.value('kv_node_recovering_ranges') === 0,
+      );
+    const names = [...nodes.map(({ process }) => process), ...clients.values()]
+      .filter((one) => !one.paused() && this.#isRight(one.clock))
+      .map(({ name }) => name)
+      .filter((name) => !impaired.includes(name));
+    // Nodes go by the median of their clocks, so several wrong ones can make a right one stop.
+    const isSkewed =
+      faults.some((fault) => fault.kind === 'clock-jump' && aftermathMs(fault) > 0) ||
+      cluster.machines().filter(({ clock }) => !this.#isRight(clock)).length > 1;
+    const view = isSkewed ? undefined : newestViewOf(cluster);
+    const last = this.#samples.at(-1);
+    const isSame =
+      last !== undefined &&
+      last.view === view &&
+      areSame([...last.working], names) &&
+      areSame(last.faults, faults);
+    this.#samples.push(isSame ? last : { view, working: new Set(names), faults });
+    cluster.scheduler.after(SAMPLE_MS, () => this.#sample(schedule));
+  }
+
+  #isRight(clock: MachineClock): boolean {
+    return Math.abs(clock.wallMs() - this.#trueClock.wallMs()) < CLOCK_MS;
+  }
+}
+
+function aftermathMs(fault: Fault): number {
+  if (fault.kind === 'clock-jump') return Math.abs(fault.byMs) < CLOCK_MS ? 0 : CLOCKS_SETTLE_MS;
+  return fault.kind === 'disk-full' ? NOTICE_MS : 0;
+}
+
+/** A restarted node assigns no dot until it has read a peer's clock, so one replica is not enough. */
+function levelOf({ level, namespace, kind }: EndedOperation): string {
+  return namespace === 'siblings' && kind !== 'get' ? level.replace(/one$/, 'quorum') : level;
+}
+
+function areSame<T>(a: readonly T[], b: readonly T[]): boolean {
+  return a.length === b.length && a.every((one, i) => one === b[i]);
+}
+
+/** Whether a fault stops either direction between two machines, each named with its data centre. */
+function separates(fault: Fault, a: readonly string[], b: readonly string[]): boolean {
+  const isBetween = (sides: readonly (readonly string[])[]): boolean => {
+    const has = (side: readonly string[], names: readonly string[]): boolean =>
+      names.some((name) => side.includes(name));
+    return sides.some(
+      (one) => has(one, a) && sides.some((other) => other !== one && has(other, b)),
+    );
+  };
+  if (fault.kind === 'clog') return fault.links.some(([from, to]) => isBetween([[from], [to]]));
+  return fault.kind === 'partition' && isBetween(fault.sides);
+}
+
+function cutsDataCentres(fault: Fault): boolean {
+  return fault.kind === 'partition' && machinesOf(fault).every(isDc);
+}
