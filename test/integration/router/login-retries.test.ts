@@ -48,9 +48,24 @@ describe("the login of a router's Redis client", () => {
     });
   });
 
+  it('keeps the version of a write that may have applied, and waits for its replicas', async () => {
+    const unavailable = new KvError('KV_UNAVAILABLE', 'too few replicas');
+    const unknown = new KvError('KV_OVERLOADED', 'full', { outcome: 'unknown' });
+    const errors = [unknown, unavailable, unavailable, unavailable];
+    const versions = new Set<string>();
+    const login = await loginTo({
+      execute: (request, done) => {
+        versions.add(JSON.stringify('version' in request && request.version));
+        done(errors.shift() ?? WRITTEN);
+      },
+    });
+    const end = await new Promise((done) => login.execute(DELETE, 30_000, done));
+    expect(end).toMatchObject({ kind: 'written' });
+    expect(versions.size).toBe(1);
+  });
+
   it.each([
     ['if the limit outlasts its time', limited(60_000)],
-    ['if the write may have applied', new KvError('KV_OVERLOADED', 'full', { outcome: 'unknown' })],
     ['after another error', new KvError('KV_USAGE', 'malformed')],
   ])('does not retry %s', async (_, error) => {
     const { code, outcome } = error;
