@@ -1,4 +1,3 @@
-import { unreachable } from '../../stdx/unreachable.js';
 import { changeSchedule } from '../backup/schedule.js';
 import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
@@ -177,14 +176,8 @@ function applyChange(
     case 'finish-backup':
     case 'fail-backup':
       return { ...state, backup: changeSchedule(state.backup, change) };
-    case 'set-stage':
-    case 'set-audit':
-    case 'put-user':
-    case 'delete-user':
-    case 'revoke-certs':
-      return { ...state, security: changeSecurity(state, change) };
     default:
-      return unreachable(change);
+      return { ...state, security: changeSecurity(state, change) };
   }
 }
 

@@ -86,14 +86,8 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
     case 'finish-backup':
     case 'fail-backup':
       return describeBackupChange(change, nameOf);
-    case 'set-stage':
-    case 'set-audit':
-    case 'put-user':
-    case 'delete-user':
-    case 'revoke-certs':
-      return describeSecurity(change);
     default:
-      return unreachable(change);
+      return describeSecurity(change);
   }
 }
 
