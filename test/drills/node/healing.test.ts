@@ -9,7 +9,7 @@ const cluster = new RealCluster(stage, FAST_GOSSIP);
 afterAll(() => stage.clear());
 
 async function kv(line: string, exit = 0): Promise<string> {
-  const words = [...line.split(' '), '-e', cluster.node('n1').ready.listen];
+  const words = [...line.split(' '), '--timeout', '30s', '-e', cluster.node('n1').ready.listen];
   const { code, stdout, stderr } = await stage.command(words);
   expect(code, `${line}\n${stdout}${stderr}`).toBe(exit);
   return stdout + stderr;
