@@ -262,6 +262,14 @@ export class Connection {
     this.#client = undefined;
   }
 
+  /** Continues on the socket of another connection with the same target and bounds. */
+  protected takeOver(other: Connection): void {
+    this.discard();
+    this.#client = other.#client;
+    this.#credentials = other.#credentials;
+    other.#client = undefined;
+  }
+
   /** Discards the connection of a failed call, unless another call has already replaced it. */
   discardAfter(call: object): void {
     if (this.#dialledWith.get(call) === this.#credentials) this.discard();

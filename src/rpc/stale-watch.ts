@@ -4,21 +4,32 @@ import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
+import { Deferred } from '../stdx/deferred.js';
 
 /** The connection that a StaleWatch monitors. */
 export interface Watched {
   readonly clock: Clock;
   /** Aborts when the connection closes. */
   readonly signal: AbortSignal;
+  /** Whether each dial may reach another server. Otherwise one trial is enough. */
+  readonly mayBeBalanced: boolean;
   socket(): Socket | undefined;
   /** Whether a call awaits a reply. */
   isWaiting(): boolean;
-  /** Size of the unary requests in flight. The node sends nothing until it has read one whole. */
-  uploadBytes(): number;
+  /** How much the node may have to read before it sends anything, given what the watch saw sent. */
+  aheadBytes(sentBytes: number): number;
   /** Sends a request that a node answers at once. */
   probe(): void;
-  /** Whether the node answers on a new socket. */
-  respondsElsewhere(): Promise<boolean>;
+  dialTrial(timeoutMs: number): Trial;
+}
+
+/** A probe on a new socket to the same address. */
+export interface Trial {
+  readonly responds: Promise<boolean>;
+  /** Makes it the connection's socket. Another dial might reach the frozen server again. */
+  use?(): void;
+  /** Does nothing after `use`. */
+  close(): void;
 }
 
 /** The health check needs no login and no running node. Its empty request is zero bytes. */
@@ -35,18 +46,24 @@ export const PROBE: MethodDefinition<undefined, Buffer> = {
 const QUIET_MS = 400;
 /** A node that has just resumed may answer the new socket shortly before the old one. */
 const HEAD_START_MS = 200;
+/** How long new sockets are tried. Keepalive ends the old one soon after. */
+const TRIALS_MS = 10_000;
+/** The pauses between trials grow, because each leaves a socket in a paused node's backlog. */
+const TRIAL_GROWTH = 1.25;
 /** The slowest supported link, in bytes per ms. A probe queues behind what was sent before it. */
 const SLOWEST = LIMITS.sessionMessageBytes / LIMITS.requestMs;
 
 /**
- * Closes a socket that has died silently, as when a NAT forgets it during a freeze. Keepalive would
- * take 15 s, longer than a call waits. A socket is dead if it ignores a probe while the node answers
- * a new one, so a slow or paused node keeps its socket and the calls on it.
+ * Replaces a socket that has died silently: a NAT forgot it, or a load balancer led it to a frozen
+ * server. Keepalive would take 15 s, longer than a call waits. A socket is dead if it ignores a probe
+ * while a new one gets an answer, so a slow or paused node keeps its socket and the calls on it.
  */
 export class StaleWatch {
   readonly #watched: Watched;
   readonly #group: Set<StaleWatch>;
   #isRunning = false;
+  /** A broken session fails its operations at once, so none of them is ever seen to wait. */
+  #wasAsked = false;
 
   /** `group` holds the watches of one client or peer link, whose sockets tend to die together. */
   constructor(watched: Watched, group: Set<StaleWatch>) {
@@ -57,7 +74,12 @@ export class StaleWatch {
 
   /** Call this when a request is sent. */
   start(): void {
+    this.#wasAsked = true;
     if (!this.#isRunning) void this.#run({ isSuspect: false });
+  }
+
+  #isNeeded(): boolean {
+    return this.#wasAsked || this.#watched.isWaiting();
   }
 
   async #run({ isSuspect }: { readonly isSuspect: boolean }): Promise<void> {
@@ -68,31 +90,69 @@ export class StaleWatch {
     do {
       const socket = watched.socket();
       const readBefore = socket?.bytesRead;
+      this.#wasAsked = false;
       await pause(watched.clock, QUIET_MS, watched.signal);
-      if (watched.isWaiting() && socket?.bytesRead === readBefore)
+      if (this.#isNeeded() && socket?.bytesRead === readBefore)
         await this.#examine(socket, (socket?.bytesWritten ?? 0) - sentBefore);
-    } while (watched.isWaiting() && !watched.signal.aborted);
+    } while (this.#isNeeded() && !watched.signal.aborted);
     this.#isRunning = false;
   }
 
   async #examine(socket: Socket | undefined, sentBytes: number): Promise<void> {
     const watched = this.#watched;
     const { clock, signal } = watched;
-    // A socket that never got a response is left to the dial timeout.
-    if (socket === undefined || socket.bytesRead === 0) return;
+    if (socket === undefined || (socket.bytesRead === 0 && !watched.mayBeBalanced)) return;
     const readBefore = socket.bytesRead;
     const isSilent = (): boolean =>
       socket.bytesRead === readBefore && !socket.destroyed && !signal.aborted;
     if (!isSilent()) return;
-    // The node acknowledges each message of a session.
-    const aheadBytes = Math.min(sentBytes, LIMITS.sessionMessageBytes) + watched.uploadBytes();
-    watched.probe();
-    await pause(clock, Math.max(QUIET_MS, aheadBytes / SLOWEST), signal);
-    if (!isSilent() || !(await watched.respondsElsewhere())) return;
+    // Until the first response, the handshake is the probe.
+    if (readBefore > 0) {
+      watched.probe();
+      await pause(clock, Math.max(QUIET_MS, watched.aheadBytes(sentBytes) / SLOWEST), signal);
+    }
+    const trial = await this.#firstToRespond(isSilent);
+    if (trial === undefined) return;
     await pause(clock, HEAD_START_MS, signal);
-    if (!isSilent()) return;
-    socket.destroy();
-    for (const other of this.#group) if (!other.#isRunning) void other.#run({ isSuspect: true });
+    if (isSilent()) {
+      if (watched.socket() === socket) trial.use?.();
+      socket.destroy();
+      for (const other of this.#group) if (!other.#isRunning) void other.#run({ isSuspect: true });
+    }
+    trial.close();
+  }
+
+  /**
+   * A load balancer sends new sockets to a frozen server until its checks notice, so this keeps
+   * dialling. The earlier trials go on, because the link may only be slow.
+   */
+  async #firstToRespond(isSilent: () => boolean): Promise<Trial | undefined> {
+    const { clock, signal } = this.#watched;
+    const trials: Trial[] = [];
+    const first = new Deferred<Trial>();
+    let found: Trial | undefined;
+    let leftMs = this.#watched.mayBeBalanced ? TRIALS_MS : LIMITS.requestMs;
+    for (
+      let gapMs = QUIET_MS;
+      found === undefined && leftMs > 0 && isSilent();
+      gapMs *= TRIAL_GROWTH
+    ) {
+      if (trials.length === 0 || (this.#watched.mayBeBalanced && this.#isNeeded())) {
+        const trial = this.#watched.dialTrial(leftMs);
+        trials.push(trial);
+        void trial.responds.then((responds) => {
+          if (responds) first.resolve(trial);
+        });
+      }
+      this.#wasAsked = false;
+      found = await Promise.race([
+        first.promise,
+        pause(clock, gapMs, signal).then(() => undefined),
+      ]);
+      leftMs -= gapMs;
+    }
+    for (const trial of trials) if (trial !== found) trial.close();
+    return found;
   }
 }
 

@@ -10,7 +10,7 @@ import { ConnectionDropped } from '../../rpc/connection-error.js';
 import { Connection, type Target } from '../../rpc/connection.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
-import { isNoResponse, PROBE, StaleWatch } from '../../rpc/stale-watch.js';
+import { isNoResponse, PROBE, StaleWatch, type Trial } from '../../rpc/stale-watch.js';
 import { watchTicks } from '../../rpc/watch-ticks.js';
 import { formatAddress } from '../../stdx/address.js';
 import { clientClosed } from '../open-calls.js';
@@ -22,14 +22,14 @@ export interface ChannelParts {
   readonly dialMs: number | undefined;
   readonly security: DialSecurity;
   readonly watches: Set<StaleWatch>;
-  /** Whether the session on this channel awaits a reply. */
-  readonly hasOperations: () => boolean;
+  /** Size of the operations that await a reply in the session on this channel. */
+  readonly operationBytes: () => number;
+  /** Called when a socket that responds has replaced a dead one. */
+  readonly onReplaced: () => void;
 }
 
 /** A node resets the streams before it closes the socket, so one resend may still use the old one. */
 const RESENDS = 2;
-/** How long a second socket waits for a paused node. Keepalive ends the first soon after. */
-const TRIAL_MS = 10_000;
 
 /**
  * A client's connection to one node. It may have gone stale while the program was idle or frozen,
@@ -39,12 +39,11 @@ export class ClientChannel extends Connection implements AdminCaller {
   readonly staleWatch: StaleWatch;
   readonly #parts: ChannelParts;
   readonly #closing = new AbortController();
-  #trial: Connection | undefined;
   #waiting = 0;
   #uploadBytes = 0;
 
   constructor(target: Target, parts: ChannelParts) {
-    const { clock, dialMs, security, watches, hasOperations } = parts;
+    const { clock, dialMs, security, watches, operationBytes } = parts;
     super(target, clock, {
       dialMs,
       receiveBytes: LIMITS.adminReceiveBytes,
@@ -55,11 +54,14 @@ export class ClientChannel extends Connection implements AdminCaller {
       {
         clock,
         signal: this.#closing.signal,
+        mayBeBalanced: true,
         socket: () => this.socket(),
-        isWaiting: () => this.#waiting > 0 || hasOperations(),
-        uploadBytes: () => this.#uploadBytes,
+        isWaiting: () => this.#waiting > 0 || operationBytes() > 0,
+        // The node acknowledges each message of a session, but only the whole of a unary request.
+        aheadBytes: () =>
+          Math.min(operationBytes(), LIMITS.sessionMessageBytes) + this.#uploadBytes,
         probe: () => void super.unary(PROBE, undefined, LIMITS.requestMs).catch(expected),
-        respondsElsewhere: () => this.#respondsElsewhere(),
+        dialTrial: (timeoutMs) => this.#dialTrial(timeoutMs),
       },
       watches,
     );
@@ -147,7 +149,6 @@ export class ClientChannel extends Connection implements AdminCaller {
   /** Closes the connection for good, once its in-flight calls finish. */
   close(): void {
     this.#closing.abort();
-    this.#trial?.discard();
     this.discard();
   }
 
@@ -182,13 +183,22 @@ export class ClientChannel extends Connection implements AdminCaller {
     }
   }
 
-  async #respondsElsewhere(): Promise<boolean> {
+  #dialTrial(timeoutMs: number): Trial {
     const { clock, security } = this.#parts;
-    const bounds = { dialMs: TRIAL_MS, security: () => ({ tls: security.tls }) };
-    const trial = (this.#trial = new Connection(this.target, clock, bounds));
-    const reply = await trial.unary(PROBE, undefined, TRIAL_MS).catch(expected);
-    trial.discard();
-    return !isNoResponse(reply);
+    const trial = new Connection(this.target, clock, {
+      dialMs: timeoutMs,
+      receiveBytes: LIMITS.adminReceiveBytes,
+      security: () => ({ tls: security.tls, agent: security.agent }),
+    });
+    const reply = trial.unary(PROBE, undefined, timeoutMs).catch(expected);
+    return {
+      responds: reply.then((one) => !isNoResponse(one)),
+      use: () => {
+        this.takeOver(trial);
+        this.#parts.onReplaced();
+      },
+      close: () => trial.discard(),
+    };
   }
 
   #isRecoverable(error: unknown): boolean {

@@ -117,7 +117,14 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       onNotice,
       security,
       watches,
-      hasOperations: () => this.#session.isWaiting(),
+      operationBytes: () => this.#session.pendingBytes(),
+      // The old session would refuse the retries until its backoff ends.
+      onReplaced: () => {
+        const old = this.#session;
+        this.#session = open();
+        if (old.state() !== 'idle') this.#session.connect();
+        old.end();
+      },
     });
     super(connection, known);
     this.endpoint = endpoint;

@@ -138,6 +138,7 @@ export class SessionStream {
   /** False for older nodes, which ignore a context and close the session on a transaction. */
   #knowsModes = false;
   #format = 0;
+  #pendingBytes = 0;
   readonly #linger = new Linger();
   readonly #group: SessionGroup;
   readonly #onLeave: ((isIdle: boolean) => void) | undefined;
@@ -186,6 +187,10 @@ export class SessionStream {
     return this.#pending.size > 0;
   }
 
+  pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
   gathered(): number {
     return this.#sender.gathered();
   }
@@ -213,6 +218,7 @@ export class SessionStream {
     const time = { stream: this, beganMs: this.#clock.monotonicMs(), remainingMs };
     const operation = new Operation(request, time, (result) => {
       this.#group.pending -= 1;
+      this.#pendingBytes -= operation.bytes;
       done(result);
       if (this.#isLeaving) this.#closeIfIdle();
     });
@@ -224,6 +230,7 @@ export class SessionStream {
       return;
     }
     this.#group.pending += 1;
+    this.#pendingBytes += operation.bytes;
     if (this.#pending.size > 1) this.#linger.overlapped(time.beganMs);
     operation.id = id;
     operation.carriedBytes = queued + operation.bytes;
@@ -240,9 +247,13 @@ export class SessionStream {
     this.#link.close();
   }
 
-  /** Keeps the channel, which the next session already uses. */
+  /** Like `close`, but keeps the channel, which the next session already uses. */
+  end(): void {
+    this.#link.end();
+  }
+
   #closeIfIdle(): void {
-    if (this.#pending.size === 0) this.#link.end();
+    if (this.#pending.size === 0) this.end();
   }
 
   /** Large messages are cheaper, but a slow link needs small ones to show progress in time. */

@@ -248,12 +248,13 @@ export class GrpcPeerLink implements ReplaceableLink {
       signal: this.#closing.signal,
       socket: () => connection.socket(),
       isWaiting: (): boolean => stream.isBusy() || this.#calling.includes(connection),
-      uploadBytes: () => 0,
+      mayBeBalanced: false,
+      aheadBytes: (sentBytes: number) => Math.min(sentBytes, LIMITS.sessionMessageBytes),
       probe: () => void responds(connection),
-      respondsElsewhere: () => {
+      dialTrial: () => {
         const trial = this.#connection();
         this.#dials.delete(trial);
-        return responds(trial).finally(() => trial.discard());
+        return { responds: responds(trial), close: () => trial.discard() };
       },
     };
     const staleWatch = new StaleWatch(watched, this.#watches);
