@@ -83,6 +83,8 @@ export interface OperationCall {
 
 /** What a waiting operation costs beside its payload. */
 const WAITING_BYTES = 16 * 1024;
+/** Beyond this, they keep their places in the window, and later operations stay in the queue. */
+const WAITING_BYTES_MAX = 256 * 1024 * 1024;
 /** The rate at which waiting operations are sent again: about 2,000 small ones a second. */
 const WAITING_BYTES_PER_MS = 24 * 1024;
 /** An operation stops waiting for a rate limit at most this long before its deadline. */
@@ -314,12 +316,27 @@ class Operation implements Sendable, AttemptOwner {
     }
     const hedge = this.#hedge;
     if (attempt === hedge) this.#hedgeError = error;
-    if (this.#inFlight > 0) return;
+    if (this.#inFlight > 0) {
+      if (error.supersededBy !== undefined && !this.#state.ownsVersion)
+        this.#returnInTime(attempt, error);
+      return;
+    }
+    this.#timer?.cancel();
     // The hedge's error decides. A refusal of the first attempt does not rule out the hedge.
     const hedgeError = this.#hedgeError;
     this.#hedge = this.#hedgeError = undefined;
     if (hedge === undefined || hedgeError === undefined) this.#continueAfter(attempt, error);
     else this.#continueAfter(hedge, hedgeError);
+  }
+
+  /** A router waits for a stalled attempt, but leaves its caller half of the time for a restamp. */
+  #returnInTime(superseded: Attempt, error: KvError): void {
+    const { clock } = this.#context;
+    const waitMs = this.#state.deadlineMs - this.#call.timeoutMs / 2 - clock.monotonicMs();
+    this.#timer = clock.after(Math.max(0, waitMs), () => {
+      this.#state.record(unanswered());
+      this.#continueAfter(superseded, error);
+    });
   }
 
   /** Records what an error says about the node, and about the outcome of the operation. */
@@ -387,6 +404,7 @@ class Operation implements Sendable, AttemptOwner {
     }
     this.#timer = clock.after(delayMs, () => this.#attempt());
     if (!this.#state.lacksReplicas || this.#waitingBytes > 0) return;
+    if (waiting.bytes >= WAITING_BYTES_MAX) return;
     // Keys that have their replicas need the window.
     this.#waitingBytes = WAITING_BYTES + this.#place.requestBytes;
     waiting.bytes += this.#waitingBytes;
@@ -398,7 +416,10 @@ class Operation implements Sendable, AttemptOwner {
     const { sources } = this.#context;
     const tried = this.#tried;
     if (tried.length === 0) return route?.() ?? firstRoute(request, sources, start);
-    return retryRoute(request, sources, { tried, isWaiting: this.#waitingBytes > 0 });
+    return retryRoute(request, sources, {
+      tried,
+      isWaiting: this.#state.lacksReplicas && this.#timer !== undefined,
+    });
   }
 
   /** Whether an error that another attempt might cure goes to the caller instead. */

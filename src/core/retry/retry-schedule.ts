@@ -14,6 +14,8 @@ export type Patience = 'patient' | 'quick' | 'relay';
 /** What the operations of one client, router or listener share. */
 export interface RetryRules {
   readonly patience: Patience;
+  /** True if every attempt goes the same way, so that there is no second opinion. */
+  readonly hasOneRoute?: boolean;
   readonly budget: RetryBudget;
   readonly random: { nextFloat(): number };
 }
@@ -116,14 +118,16 @@ export class RetrySchedule {
     if (kind === 'retry' && (failures <= atOnce || (isCostly && patience === 'quick')))
       return { kind, delayMs: 0 };
     const backoffMs = Math.min(maxMs, FIRST_DELAY_MS * 2 ** (failures - atOnce - 1));
+    const spareMs = cause === 'not started' ? 0 : Math.min(timeoutMs / 10, LAST_ATTEMPT_MS);
+    const leftMs = deadlineMs - nowMs - spareMs;
     const boundMs = Math.max(
       kind === 'retry' ? backoffMs : BUDGET_DELAY_MS,
-      cause === 'replicas' ? spacingMs : 0,
+      // However many wait, each gets a turn in the last quarter of its time.
+      cause === 'replicas' ? Math.min(spacingMs, leftMs > timeoutMs / 4 ? leftMs : Infinity) : 0,
     );
     const delayMs = (boundMs / 2) * (1 + random.nextFloat());
     const { retryAfterMs = 0 } = error;
-    const spareMs = cause === 'not started' ? 0 : Math.min(timeoutMs / 10, LAST_ATTEMPT_MS);
-    if (nowMs + retryAfterMs + delayMs + spareMs >= deadlineMs) return undefined;
+    if (retryAfterMs + delayMs >= leftMs) return undefined;
     return { kind, delayMs: Math.min(retryAfterMs, LIMIT_PROBE_MS) + delayMs };
   }
 
@@ -143,7 +147,7 @@ export class RetrySchedule {
         return failures < TIMEOUTS_MAX;
       case 'one node':
         // If two coordinators agree, the fault lies with the replicas or with the caller's clock.
-        return failures < 2;
+        return failures < 2 && this.#rules.hasOneRoute !== true;
     }
   }
 }

@@ -29,8 +29,8 @@ export type RetryStep =
 
 /** After so many restamps, a write is taken to be slower than a rival that keeps writing. */
 const PLAIN_RESTAMPS = 2;
-/** A head start never takes a version further ahead of the wall clock. */
-const HEAD_START_MAX_MS = 1_000;
+/** A head start never takes a version further ahead than a clock may be without a warning. */
+const HEAD_START_MAX_MS = 500;
 
 /**
  * The rules for retrying and restamping one operation, for the library, routers and Redis listeners.

@@ -56,6 +56,7 @@ export class NodeLogins {
       clock,
       random,
       patience: 'patient',
+      hasOneRoute: true,
       modeOf: (name) => namespaces.modeOf(name),
       execute: (request, ms, done) => node.execute(request, Math.min(ms, LIMITS.requestMs), done),
       isClosed: () => node.readiness.refusesClients() !== undefined,

@@ -50,6 +50,7 @@ function retryContext(router: Router, caller: RouterCaller): LocalContext {
   return {
     ...router.dispatcher.context,
     patience: 'patient',
+    hasOneRoute: true,
     isClosed: () => (router.refusal() ?? router.leaveRefusal()) !== undefined,
     execute: (request, remainingMs, done) => {
       const { refusal } = caller.rights();

@@ -52,13 +52,18 @@ describe.each(['nodes', 'a router'] as const)('a call through %s', (path) => {
   });
 
   it('is restamped after an attempt without a reply, which stays harmless', async () => {
-    const { cluster, client } = await setUp(path);
+    const { cluster, client, timed } = await setUp(path);
     const rival = cluster.client('rival');
     rival.process.jumpClock(3_000);
     const keys = ['a', 'b', 'c', 'd', 'e', 'f'];
     for (const key of keys) await cluster.run(rival.client.put(key, 'rival', ALL));
+    for (let i = 0; i < 6; i++) await cluster.run(client.put('k', 'old'));
     cluster.at('n1').process.pause();
-    await cluster.run(Promise.all(keys.map((key) => client.put(key, 'mine'))));
+    const { result, tookMs } = await timed(
+      Promise.all(keys.map((key) => client.put(key, 'mine', { timeoutMs: 1_000 }))),
+    );
+    expect(result).not.toBeInstanceOf(KvError);
+    expect(tookMs).toBeLessThan(600);
     for (const key of keys) {
       expect(text(await cluster.run(client.get(key)))).toBe('mine');
       await cluster.run(client.put(key, 'last'));

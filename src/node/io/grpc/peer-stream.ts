@@ -267,6 +267,7 @@ export class PeerStream<Q, R, F> {
       return;
     }
     this.#remote = hello;
+    this.#usedMs = this.#env.clock.monotonicMs();
     const call = this.#link.accept();
     if (call !== undefined) this.#sender.open(call);
   }

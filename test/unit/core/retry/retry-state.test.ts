@@ -62,10 +62,10 @@ describe('after an attempt without a reply', () => {
   });
 });
 
-it('the third restamp gets a head start, of at most a second', () => {
+it('the third restamp gets a head start, of at most half a second', () => {
   const fail = failing();
   const steps = [10, 10, 10, 4_000].map((tookMs) => fail(SUPERSEDED, tookMs));
-  expect(steps).toMatchObject([1_000, 1_000, 1_020, 2_000].map((ms) => ({ above: { ms } })));
+  expect(steps).toMatchObject([1_000, 1_000, 1_020, 1_500].map((ms) => ({ above: { ms } })));
 });
 
 it.each(['KV_UNAVAILABLE', 'KV_READ_TIMEOUT', 'KV_NOT_READY'] as const)(
@@ -100,4 +100,8 @@ it.each([
   });
   fail(full);
   expect(fail(full).kind).toBe(kind);
+});
+
+it('a listener does not ask its own node twice about a full disk', () => {
+  expect(failing({ hasOneRoute: true })(new KvError('KV_DISK_FULL', '')).kind).toBe('give-up');
 });
