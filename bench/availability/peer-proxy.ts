@@ -15,12 +15,14 @@ interface Connection {
 export class PeerProxy {
   readonly #connections = new Set<Connection>();
   readonly #server = createServer({ noDelay: true, allowHalfOpen: true });
+  #port = 0;
   #cutPids: readonly number[] = [];
 
   /** Listens on a free port of `host`, and forwards to the same port of `target`. */
   async listen(host: string, target: string): Promise<number> {
     await once(this.#server.listen(0, host), 'listening');
     const { port } = this.#server.address() as AddressInfo;
+    this.#port = port;
     this.#server.on('connection', (dialled) => {
       const onward = connect({ host: target, port, noDelay: true, allowHalfOpen: true });
       const connection = { dialled, onward, isFlowing: false };
@@ -49,10 +51,10 @@ export class PeerProxy {
   }
 
   #apply(connections: readonly Connection[]): void {
-    const cut = this.#cutPids.length === 0 ? [] : portPairsOf(this.#cutPids);
+    const cut = this.#cutPids.length === 0 ? [] : portsOf(this.#cutPids, this.#port);
     for (const connection of connections) {
       const { dialled, onward } = connection;
-      const isFlowing = !cut.includes(`${dialled.remotePort} ${dialled.localPort}`);
+      const isFlowing = !cut.includes(dialled.remotePort ?? 0);
       if (isFlowing === connection.isFlowing) continue;
       connection.isFlowing = isFlowing;
       if (isFlowing) dialled.pipe(onward).pipe(dialled);
@@ -64,18 +66,19 @@ export class PeerProxy {
   }
 }
 
-/** The local and remote port of these processes' sockets. All nodes dial from the same address. */
-function portPairsOf(pids: readonly number[]): readonly string[] {
+/** The ports from which these processes have dialled `port`. All dial from the same address. */
+function portsOf(pids: readonly number[], port: number): readonly number[] {
   const inodes = new Set<number>();
   for (const dir of pids.map((pid) => `/proc/${pid}/fd`).filter(existsSync))
     for (const fd of readdirSync(dir)) {
       const stats = statSync(`${dir}/${fd}`, { throwIfNoEntry: false });
       if (stats?.isSocket() === true) inodes.add(stats.ino);
     }
-  const portOf = (address = ''): number => parseInt(address.slice(-4), 16);
-  return readFileSync('/proc/net/tcp', 'utf8')
+  const hex = `:${port.toString(16).toUpperCase().padStart(4, '0')}`;
+  return readFileSync('/proc/net/tcp', 'latin1')
     .split('\n')
+    .filter((line) => line.includes(hex))
     .map((line) => line.trim().split(/ +/))
     .filter((fields) => inodes.has(Number(fields[9])))
-    .map(([, local, remote]) => `${portOf(local)} ${portOf(remote)}`);
+    .map(([, local = '']) => parseInt(local.slice(-4), 16));
 }
