@@ -55,6 +55,8 @@ async function roll({ cluster, step }: Scene, build: Build = cluster.build): Pro
     await node.stop('SIGTERM');
     step(`starting ${node.name}`);
     await node.start(build);
+    // The old release writes its ready file before its peers use it.
+    if (build.isOld) await cluster.settled();
   }
 }
 
