@@ -32,7 +32,7 @@ it('removes a dead machine with two nodes, and tells them why when they return',
   await cluster.until('n1', ({ nodes, ranges }) => nodes.length === 3 && ranges.degraded === 0);
   expect(await kv('get k --consistency all')).toMatch(/^v/);
   expect(await kv('status')).toContain('no machine is down');
-  expect(await kv('events --audit')).toMatch(/after-ms=5000[^]*metadata.begin-healing/);
+  expect(await kv('events --audit')).toMatch(/after-ms=5000[^]*healing starts a plan/);
   expect(await kv('cluster heal --off --json')).toMatch(/"enabled": ?false/);
   const old = spawnNode(stage, 'n4', ['--host', 'm4']);
   await old.ended;
