@@ -59,3 +59,12 @@ export function lagOf({ status }: Survey, { nodeId, report }: NodeView): string 
   const noun = hints?.state === 'paused' ? 'paused hint' : 'hint';
   return hints && `has ${countOf(hints.count, noun)} to receive`;
 }
+
+/** Whether a brief report leaves out hints for more targets than the faulty nodes can explain. */
+export function hidesHints({ status }: Survey, faults: ReadonlyMap<NodeId, string>): boolean {
+  return status.nodes.some(({ report }) => {
+    if (report?.unlisted === undefined || report.unlisted.hints === 0) return false;
+    const listed = report.hints.filter(({ target }) => faults.has(target));
+    return report.unlisted.hintTargets > faults.size - listed.length;
+  });
+}

@@ -1,35 +1,28 @@
 import { expected, KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
+import {
+  isLockName,
+  packLease,
+  restartRecordOf,
+  type Lease,
+  type RestartRecord,
+} from '../../core/metadata/restart-lease.js';
 import type { NamespaceChange, NamespaceView } from '../../core/views/namespace-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { stepsOf, stepText, type StepUnit } from './restart-steps.js';
 import { takeSurvey, waitFor, type Survey, type SurveyParts } from './survey.js';
 
-/**
- * A run's lock is an empty namespace, because nodes of every release can create, change and drop
- * one through the metadata log. ADR 0035 has the reasons.
- *
- * The name holds the unit, the start time, the holder and a random part. The default TTL is
- * `seconds * POSITIONS + position`: the lease's end counted from the start, or 0 once the run has
- * stopped, and the position in the member list, from 1, of a node of the current step, or 0.
- */
-const NAME = /^kv-restart\.(node|host|rack)\.(\d+)\.([\w-]+)\.\w+$/;
-/** More than a cluster can have members. */
-const POSITIONS = 20_000;
 /** A lease outlasts the command's timeout by this much. */
 const MARGIN_MS = 30_000;
 /** The error of a boot time, which comes from one node's clock and another's uptime. */
 export const BOOT_ERROR_MS = 1_500;
 
 /** A run that has not finished. Times are those of the cluster. */
-export interface RunRecord {
+export interface RunRecord extends RestartRecord {
   readonly namespace: NamespaceView;
-  readonly by: StepUnit;
-  readonly sinceMs: number;
-  readonly holder: string;
-  /** Not positive once the run has stopped, or its lease has ended. */
+  /** Not positive once the lease has ended. */
   readonly leftMs: number;
   readonly step: readonly NodeView[];
 }
@@ -37,6 +30,8 @@ export interface RunRecord {
 export interface LockParts extends SurveyParts {
   readonly by: StepUnit;
   readonly takeOver: boolean;
+  /** Names of nodes or hosts to leave out. */
+  readonly skip: readonly string[];
   /** Names this process, and tells it from an earlier one of the same name. */
   readonly holder: string;
   readonly nonce: string;
@@ -44,28 +39,29 @@ export interface LockParts extends SurveyParts {
   readonly hasEnded: (holder: string) => boolean;
 }
 
-export function isLockName(name: string): boolean {
-  return NAME.test(name);
-}
-
 /** Returns the unfinished runs, oldest first. A lock from a backup says nothing about this cluster. */
 export function runsIn({ namespaces, described, status }: Survey): readonly RunRecord[] {
   return namespaces.namespaces.flatMap((namespace) => {
-    const [, unit, since, holder] = NAME.exec(namespace.name) ?? [];
-    if (holder === undefined || namespace.restore !== undefined) return [];
-    const [by, sinceMs, state] = [unit as StepUnit, Number(since), namespace.defaultTtlMs ?? 0];
-    const seconds = Math.floor(state / POSITIONS);
-    const leftMs = seconds === 0 ? 0 : sinceMs + seconds * 1000 - status.atMs;
-    const id = described.nodes[(state % POSITIONS) - 1]?.nodeId;
+    const run = restartRecordOf(namespace);
+    if (run === undefined || namespace.restore !== undefined) return [];
+    const { by, sinceMs, endMs, position } = run;
+    const leftMs = endMs === 0 ? 0 : sinceMs + endMs - status.atMs;
+    const id = described.nodes[position - 1]?.nodeId;
     const step = stepsOf(status.nodes, by).find((one) => one.some(({ nodeId }) => nodeId === id));
-    return { namespace, by, sinceMs, holder, leftMs, step: step ?? [] };
+    return { namespace, leftMs, step: step ?? [], ...run };
   });
 }
 
 /** Returns the nodes that another run may stop at any moment. */
 export function claimedNodes(survey: Survey, ownLock?: string): ReadonlySet<NodeId> {
-  const live = runsIn(survey).filter((run) => run.leftMs > 0 && run.namespace.name !== ownLock);
-  return new Set(live.flatMap(({ step }) => step.map(({ nodeId }) => nodeId)));
+  const others = runsIn(survey).filter((run) => run.namespace.name !== ownLock);
+  return new Set(others.flatMap((run) => claimOf(run, survey).map(({ nodeId }) => nodeId)));
+}
+
+/** A stopped run gives up each node that restarts. In a repeated step, boot times cannot show that. */
+function claimOf({ leftMs, phase, step, sinceMs }: RunRecord, survey: Survey): readonly NodeView[] {
+  if (leftMs <= 0 || phase === 'succeeded') return [];
+  return phase === 'failed' ? step.filter((node) => bootedAtMs(survey, node) <= sinceMs) : step;
 }
 
 /** Returns when a node's process started, or 0 if it did not respond. */
@@ -80,14 +76,24 @@ export function startTimeMs(survey: Survey): number {
 }
 
 /** @throws KvError KV_RESTART_REFUSED if another run, or its command, may still stop a node */
-export function refuseLiveRun(survey: Survey, { takeOver, hasEnded }: LockParts): void {
-  for (const { by, sinceMs, holder, leftMs, step } of takeOver ? [] : runsIn(survey)) {
+export function refuseLiveRun(survey: Survey, parts: LockParts): void {
+  const { takeOver, hasEnded, skip } = parts;
+  for (const run of takeOver ? [] : runsIn(survey)) {
+    const { by, sinceMs, holder, leftMs, step, phase } = run;
+    const takesStep =
+      by === parts.by &&
+      step.some(({ name, host }) => !skip.includes(name) && !skip.includes(host));
     const mayStop = step.some((node) => node.report && bootedAtMs(survey, node) <= sinceMs);
-    if (leftMs <= 0 || (hasEnded(holder) && !mayStop)) continue;
+    const isStopped = phase !== 'running';
+    const isClear = isStopped
+      ? takesStep || claimOf(run, survey).length === 0
+      : hasEnded(holder) && !mayStop;
+    if (leftMs <= 0 || isClear) continue;
     const at = step.length === 0 ? '' : ` at ${stepText(step, by)}`;
-    const what = hasEnded(holder)
-      ? `an earlier restart was killed${at}, and its command may still run`
-      : `another restart (${holder}) is in progress${at}`;
+    const what =
+      isStopped || hasEnded(holder)
+        ? `an earlier restart was ${isStopped ? 'stopped' : 'killed'}${at}, and its command may still run`
+        : `another restart (${holder}) is in progress${at}`;
     const message = `${what}: wait, or take over if it has ended; its lock expires in ${formatDuration(leftMs)}`;
     throw new KvError('KV_RESTART_REFUSED', message, { hints: ['--take-over'] });
   }
@@ -98,7 +104,6 @@ export class RestartLock {
   readonly name: string;
   readonly #parts: LockParts;
   readonly #sinceMs: number;
-  #position = 0;
 
   constructor(parts: LockParts, sinceMs: number) {
     this.#parts = parts;
@@ -149,9 +154,9 @@ export class RestartLock {
       await this.claim(survey, isIdle ? [] : own.step);
   }
 
-  /** Ends the lease, and keeps the progress for the next run. @throws KvError */
-  async release(): Promise<void> {
-    await this.#store(this.#position === 0 ? 'none' : this.#position);
+  /** Keeps the progress for the next run. @throws KvError */
+  async release(lease: Lease): Promise<void> {
+    await this.#store(packLease(lease));
   }
 
   /** @throws KvError */
@@ -160,12 +165,12 @@ export class RestartLock {
   }
 
   #state({ described, status }: Survey, step: readonly NodeView[]): number {
-    this.#position = described.nodes.findIndex(({ nodeId }) => nodeId === step[0]?.nodeId) + 1;
-    const leaseMs = status.atMs - this.#sinceMs + this.#parts.timeoutMs + MARGIN_MS;
-    return Math.max(1, Math.ceil(leaseMs / 1000)) * POSITIONS + this.#position;
+    const position = described.nodes.findIndex(({ nodeId }) => nodeId === step[0]?.nodeId) + 1;
+    const endMs = status.atMs - this.#sinceMs + this.#parts.timeoutMs + MARGIN_MS;
+    return packLease({ endMs, phase: 'running', position });
   }
 
-  #store(defaultTtlMs: number | 'none'): Promise<NamespaceView | undefined> {
+  #store(defaultTtlMs: number): Promise<NamespaceView | undefined> {
     const { name } = this;
     return this.#change({ action: 'alter', name, defaultTtlMs, defaultLevel: undefined });
   }

@@ -1,14 +1,15 @@
+import { stepKey } from '../../core/metadata/restart-lease.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { namesText } from '../../stdx/wording.js';
 
 export const STEP_UNITS = ['node', 'host', 'rack'] as const;
 export type StepUnit = (typeof STEP_UNITS)[number];
 
-/** Groups the nodes that restart together. Data centres may reuse the names of hosts and racks. */
+/** Groups the nodes that restart together. */
 export function stepsOf(nodes: readonly NodeView[], by: StepUnit): readonly NodeView[][] {
   const steps = new Map<string, NodeView[]>();
   for (const node of nodes) {
-    const key = by === 'node' ? node.nodeId : `${node.dc}/${node[by]}`;
+    const key = stepKey(node, by);
     steps.set(key, [...(steps.get(key) ?? []), node]);
   }
   return [...steps.values()];

@@ -1,15 +1,16 @@
 import { expected, KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
-import { unlistedHints } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { countOf, namesText } from '../../stdx/wording.js';
+import { ExitWith } from '../errors/exit-codes.js';
 import { timeText } from '../output/lines.js';
-import { downNodes, faultsOf, lagOf } from './node-faults.js';
+import { downNodes, faultsOf, hidesHints, lagOf } from './node-faults.js';
 import {
   BOOT_ERROR_MS,
   bootedAtMs,
+  claimedNodes,
   refuseLiveRun,
   RestartLock,
   runsIn,
@@ -24,8 +25,6 @@ import { takeSurvey, waitFor, type Survey } from './survey.js';
 export interface RestartParts extends LockParts {
   readonly allowOutage: boolean;
   readonly fromStart: boolean;
-  /** Names of nodes or hosts to leave out. */
-  readonly skip: readonly string[];
   /** Runs the operator's command, and throws unless it succeeds. */
   readonly restart: (nodes: readonly NodeView[]) => Promise<void>;
 }
@@ -52,6 +51,8 @@ export interface RestartView {
 
 /** How long a node may go on serving after its command has succeeded. */
 const STOP_MS = 20_000;
+/** A run that stopped longer ago probably had another purpose. */
+const CONTINUE_MS = 24 * 3_600_000;
 
 /** Restarts a cluster step by step, each time that no quorum is at risk. */
 export class RollingRestart {
@@ -64,6 +65,12 @@ export class RollingRestart {
   readonly #unfinished: ReadonlySet<NodeId>;
   readonly #omitted: Pick<RestartView, 'earlier' | 'skipped'>;
   #survey: Survey;
+  /** The boot counts of the current step's nodes before its command. */
+  #boots = new Map<NodeId, number | undefined>();
+  /** Whether the current step's command has begun, in any run, and has not succeeded. */
+  #isPending: boolean;
+  /** Whether the previous run's command may still stop the current step. */
+  #inheritsClaim: boolean;
 
   /** @throws KvError KV_USAGE */
   constructor(parts: RestartParts, survey: Survey) {
@@ -71,7 +78,12 @@ export class RollingRestart {
     const previous = runsIn(survey).at(-1);
     this.#parts = parts;
     this.#survey = survey;
-    this.#previous = parts.fromStart ? undefined : previous;
+    const isStale =
+      previous !== undefined &&
+      survey.status.atMs - previous.sinceMs - previous.endMs > CONTINUE_MS;
+    this.#previous = parts.fromStart || isStale ? undefined : previous;
+    this.#isPending = this.#previous !== undefined && this.#previous.phase !== 'succeeded';
+    this.#inheritsClaim = !parts.takeOver && claimedNodes(survey).size > 0;
     this.#sinceMs = this.#previous?.sinceMs ?? startTimeMs(survey);
     this.#lock = new RestartLock(parts, this.#sinceMs);
     const skipped = parts.skip.flatMap((name) => {
@@ -80,21 +92,30 @@ export class RollingRestart {
       return named;
     });
     const wanted = nodes.filter((node) => !skipped.includes(node));
-    const earlier = wanted.filter((node) => bootedAtMs(survey, node) > this.#sinceMs);
-    this.#due = idsOf(wanted.filter((node) => !earlier.includes(node)));
     const touched = previous && touchedBy(previous, survey);
     this.#unfinished = idsOf(wanted.filter((node) => touched?.includes(node)));
+    const earlier = wanted.filter(
+      (node) =>
+        bootedAtMs(survey, node) > this.#sinceMs &&
+        !(this.#isPending && this.#unfinished.has(node.nodeId)),
+    );
+    this.#due = idsOf(wanted.filter((node) => !earlier.includes(node)));
     this.#omitted = { earlier: namesOf(earlier), skipped: namesOf([...new Set(skipped)]) };
   }
 
   /** Lists the steps without changing anything. @throws KvError KV_RESTART_REFUSED */
   async preview(): Promise<RestartView> {
     refuseLiveRun(this.#survey, this.#parts);
-    const check = this.#check(runsIn(this.#survey).at(-1)?.namespace.name);
+    const last = runsIn(this.#survey).at(-1);
+    const check = this.#check(last?.namespace.name);
     const steps = this.#steps().map((step) => ({ ...this.#named(step), problems: check(step) }));
     if (this.#previous !== undefined)
       await this.#parts.note(
         `continuing the restart of ${timeText(this.#sinceMs)}, with ${countOf(this.#omitted.earlier.length, 'node')} done; --from-start restarts all`,
+      );
+    else if (last !== undefined && !this.#parts.fromStart)
+      await this.#parts.note(
+        `starting afresh: the restart of ${timeText(last.sinceMs)} stopped more than a day ago`,
       );
     return this.#view(steps);
   }
@@ -114,8 +135,12 @@ export class RollingRestart {
         const [named, startMs] = [this.#named(step), clock.monotonicMs()];
         const label = `[${done.length + 1}/${done.length + this.#steps().length}] ${named.name}`;
         await note(`${label}: restarting`);
+        this.#boots = new Map(step.nodes.map((one) => [one.nodeId, one.report?.boot]));
+        this.#isPending = true;
         await restart(step.nodes);
-        await this.#awaitReturn(new Map(step.nodes.map((one) => [one.nodeId, one.report?.boot])));
+        this.#isPending = false;
+        await this.#awaitReturn(this.#boots);
+        this.#inheritsClaim = false;
         for (const { nodeId } of step.nodes) this.#due.delete(nodeId);
         const tookMs = Math.round(clock.monotonicMs() - startMs);
         done.push({ ...named, tookMs });
@@ -123,15 +148,16 @@ export class RollingRestart {
       }
       return await waitFor(this.#parts, () => this.#lock.drop().then(() => this.#view(done)));
     } catch (error) {
-      const failure = await this.#stop().catch(expected);
+      const isInterrupted = this.#parts.signal.aborted || error instanceof ExitWith;
+      const failure = await this.#stop(isInterrupted).catch(expected);
       if (failure instanceof KvError)
         await note(`could not release the lock, which expires by itself: ${failure.message}`);
       throw error;
     }
   }
 
-  /** A run that has changed nothing leaves no record. */
-  async #stop(): Promise<undefined> {
+  /** An interrupted command may go on remotely, and keeps its lease. A run without effect leaves no record. */
+  async #stop(isInterrupted: boolean): Promise<undefined> {
     const { cluster } = this.#parts;
     // The first attempt may go to the node that has just stopped.
     const survey = await takeSurvey(cluster).catch(() => takeSurvey(cluster));
@@ -140,7 +166,16 @@ export class RollingRestart {
     const hasBegun =
       own.step.some(({ report }) => report?.ready !== true) ||
       survey.status.nodes.some((node) => bootedAtMs(survey, node) > this.#sinceMs);
-    await (hasBegun ? this.#lock.release() : this.#lock.drop());
+    const old = own.step.filter(
+      ({ nodeId, report }) => report !== undefined && report.boot === this.#boots.get(nodeId),
+    );
+    const holds = this.#inheritsClaim || (isInterrupted && old.length > 0);
+    const failed = old.some((node) => bootedAtMs(survey, node) > this.#sinceMs)
+      ? 'failed-again'
+      : 'failed';
+    const phase = holds || this.#isPending || old.length > 0 ? failed : 'succeeded';
+    const endMs = holds ? own.endMs : survey.status.atMs - this.#sinceMs;
+    await (hasBegun || holds ? this.#lock.release({ ...own, endMs, phase }) : this.#lock.drop());
   }
 
   /** Claims the first step that is safe, or returns why none is. */
@@ -197,7 +232,7 @@ export class RollingRestart {
     await waitFor(this.#parts, async () => {
       const [about] = boots.keys();
       const survey = await this.#look(about);
-      const [faults, isListed] = [faultsOf(survey), unlistedHints(survey.status).count === 0];
+      const faults = faultsOf(survey);
       const reasons: string[] = [];
       for (const node of survey.status.nodes.filter(({ nodeId }) => boots.has(nodeId))) {
         const { nodeId, name, report } = node;
@@ -208,9 +243,11 @@ export class RollingRestart {
             `the command succeeded, but ${name} did not restart`,
           );
         const reason = isOld ? 'has not restarted' : (faults.get(nodeId) ?? lagOf(survey, node));
-        if (reason === undefined && (isListed || nodeId === about)) boots.delete(nodeId);
-        else reasons.push(`${name} ${reason ?? 'may have hints to receive'}`);
+        if (reason !== undefined) reasons.push(`${name} ${reason}`);
+        else if (nodeId === about) boots.delete(nodeId);
       }
+      if (reasons.length === 0 && boots.size > 0 && hidesHints(survey, faults))
+        return `${countOf(boots.size, 'node')} may have hints to receive`;
       return reasons.length === 0 ? survey : namesText(reasons, { max: 3, separator: ', ' });
     });
   }

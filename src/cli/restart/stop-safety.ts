@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
+import { isLockName } from '../../core/metadata/restart-lease.js';
 import { majority } from '../../core/metadata/voters.js';
 import { byCentre } from '../../core/rebalance/fencing.js';
 import { Placement } from '../../core/ring/placement.js';
@@ -8,7 +9,7 @@ import type { NodeView } from '../../core/views/node-views.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { ringSnapshot } from '../ring/ring-snapshot.js';
 import { downNodes, faultsOf } from './node-faults.js';
-import { claimedNodes, isLockName } from './restart-lock.js';
+import { claimedNodes } from './restart-lock.js';
 import type { Survey } from './survey.js';
 
 /** One reason why nodes cannot stop. */
@@ -58,10 +59,10 @@ export function stopCheck(survey: Survey, ownLock?: string): StopCheck {
     // Stopping a node that is down takes nothing away.
     const stopping = new Set(selected.map(({ nodeId }) => nodeId).filter((id) => !down.has(id)));
     const problems = quorums.flatMap((one) => rangeProblems(one, { stopping, out }));
-    const lacking = lackingIn(voters, { stopping, out });
     const lost =
       voters.length === 1 ? 'the only voter would stop' : 'the voters would have no majority';
-    if (lacking !== undefined) problems.push({ kind: 'voters', ...explain(lost, lacking, out) });
+    for (const lacking of lackingIn(voters, { stopping, out }))
+      problems.push({ kind: 'voters', ...explain(lost, lacking, out) });
     if (survey.isConfirmed) return problems;
     const unsure = `${survey.status.viewedFrom} cannot reach a majority of the voters`;
     return [...problems, { kind: 'voters', ...explain(unsure, voters, out) }];
@@ -114,14 +115,13 @@ function rangeProblems(quorums: Quorums, outage: Outage): StopProblem[] {
   const held = [...outage.stopping].flatMap((nodeId) => placement.rangesOf(nodeId));
   const losses = new Map<string, { dc?: string | undefined; size: number; lacks: NodeId[][] }>();
   for (const index of new Set(held.map((range) => range.index)))
-    for (const [dc, nodeIds] of groupsOf(placement.replicaSetAt(index))) {
-      const lacking = lackingIn(nodeIds, outage);
-      if (lacking === undefined) continue;
-      const key = `${dc ?? ''} ${lacking.length === 0}`;
-      const loss = losses.get(key) ?? { dc, size: nodeIds.length, lacks: [] };
-      loss.lacks.push(lacking);
-      losses.set(key, loss);
-    }
+    for (const [dc, nodeIds] of groupsOf(placement.replicaSetAt(index)))
+      for (const lacking of lackingIn(nodeIds, outage)) {
+        const key = `${dc ?? ''} ${lacking.length === 0}`;
+        const loss = losses.get(key) ?? { dc, size: nodeIds.length, lacks: [] };
+        loss.lacks.push(lacking);
+        losses.set(key, loss);
+      }
   return [...losses.values()].map(({ dc, size, lacks }) => {
     const ranges = countOf(lacks.length, isPlanned ? 'planned range' : 'range');
     const names = namesText(namespaces, { max: 3, separator: ', ' });
@@ -133,16 +133,15 @@ function rangeProblems(quorums: Quorums, outage: Outage): StopProblem[] {
 }
 
 /**
- * Returns undefined if the stop leaves a group its majority, or does not touch it. Otherwise returns
- * the nodes to wait for, which are none if their return would not help.
+ * Returns the nodes to wait for, once for each problem of a group. An empty list stands for a
+ * majority that is lost in any case. The other replicas must then still serve.
  */
-function lackingIn(group: readonly NodeId[], { stopping, out }: Outage): NodeId[] | undefined {
+function lackingIn(group: readonly NodeId[], { stopping, out }: Outage): NodeId[][] {
   const others = group.filter((nodeId) => !stopping.has(nodeId));
-  if (others.length === group.length) return undefined;
+  if (others.length === group.length) return [];
   const spare = others.length - majority(group.length);
-  if (spare < 0) return [];
   const lacking = others.filter((nodeId) => out.has(nodeId));
-  return lacking.length > spare ? lacking : undefined;
+  return [...(spare < 0 ? [[]] : []), ...(lacking.length > Math.max(0, spare) ? [lacking] : [])];
 }
 
 function explain(

@@ -1,6 +1,7 @@
 import type { BackupSummary } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { isLockName } from '../../core/metadata/restart-lease.js';
 import { backupCalled, type StoredBackup } from '../../host/backup/read-backups.js';
 import { shortened } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
@@ -106,7 +107,9 @@ export function chooseNamespaces(
   { atMs, namespaces: wanted }: BackupChoice,
 ): readonly Namespace[] {
   const offeredBy = ({ summary }: ReadableBackup): readonly Namespace[] =>
-    summary.metadata.namespaces.filter(({ name }) => summary.namespaces.includes(name));
+    summary.metadata.namespaces.filter(
+      ({ name }) => summary.namespaces.includes(name) && !isLockName(name),
+    );
   const previous = series.findLast(({ summary }) => summary.upToMs < (atMs ?? 0));
   const byId = new Map([previous ?? chosen, chosen].flatMap(offeredBy).map((one) => [one.id, one]));
   const names = new Set([...byId.values()].map(({ name }) => name));

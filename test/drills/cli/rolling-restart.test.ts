@@ -28,7 +28,7 @@ it('restarts each node through one endpoint, and keeps the JSON clean', async ()
   expect(JSON.parse(run.stdout)).toMatchObject({ result: { steps: { length: 3 } } });
 });
 
-it('holds its node until Ctrl-C, which ends the command', async () => {
+it('holds its node also after Ctrl-C, which ends the command', async () => {
   const run = stage.kv(words('cluster restart', '--', 'tail', '-f', '/dev/null'));
   await expect.poll(() => run.stderr, { timeout: 60_000 }).toContain('n1: restarting');
   expect(await stage.command(words('node safe-to-stop n2'))).toMatchObject({ code: 5 });
@@ -36,7 +36,8 @@ it('holds its node until Ctrl-C, which ends the command', async () => {
   expect(await stage.command(wait)).toMatchObject({ code: 124 });
   run.signal('SIGINT');
   expect(await run.ended).toMatchObject({ code: 130 });
-  expect(await stage.command(words('node safe-to-stop n2 --wait'))).toMatchObject({ code: 0 });
+  expect(await stage.command(words('node safe-to-stop n2'))).toMatchObject({ code: 5 });
+  expect(await stage.command(words('node safe-to-stop n1 --wait'))).toMatchObject({ code: 0 });
 });
 
 it.each([

@@ -1,9 +1,9 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { failureOf } from '../../../src/cli/errors/exit-codes.js';
 import { FailoverClient } from '../../../src/cli/failover-client.js';
 import { RollingRestart, type RestartParts } from '../../../src/cli/restart/rolling-restart.js';
 import { stopCheck } from '../../../src/cli/restart/stop-safety.js';
-import { takeSurvey, type Survey } from '../../../src/cli/restart/survey.js';
+import { takeSurvey, timedOut, type Survey } from '../../../src/cli/restart/survey.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import type { NodeReport } from '../../../src/core/views/node-views.js';
@@ -100,6 +100,18 @@ class Operator {
     await this.cluster.scheduler.advance(15_000);
   }
 
+  /** Connects through a client that alters every survey. */
+  seeing(edit: (status: Survey['status']) => Partial<Survey['status']>): FailoverClient {
+    const client = this.connect();
+    const use = client.use.bind(client);
+    client.use = async (call) => {
+      const result = await use(call);
+      const { status } = result as Partial<Survey>;
+      return status ? { ...result, status: { ...status, ...edit(status) } } : result;
+    };
+    return client;
+  }
+
   async problems(names: string, edit = (survey: Survey) => survey) {
     const survey = edit(await this.cluster.run(takeSurvey(this.connect())));
     const nodes = survey.status.nodes.filter(({ name }) => names.split(' ').includes(name));
@@ -179,6 +191,15 @@ describe('the check before a stop', () => {
     ]);
   });
 
+  it('waits for the other of two replicas, although an outage is certain', async () => {
+    const operator = await Operator.of(3);
+    await operator.create({ replication: { dc1: 2 } });
+    await operator.cluster.lose('n3');
+    const problems = await operator.problems('n2');
+    const own = problems.filter(({ namespaces }) => namespaces?.includes('other'));
+    expect(own.map(({ permanent }) => permanent)).toEqual([true, false]);
+  });
+
   it('covers the next owners once a plan runs', async () => {
     const operator = await Operator.of(3);
     const { cluster } = operator;
@@ -210,6 +231,79 @@ describe('a rolling restart', () => {
     expect(await operator.roll()).toMatchObject({ earlier: ['n1'] });
     expect(operator.stopped).toEqual(ALL);
   });
+
+  it('repeats a step whose command failed after the restart', async () => {
+    const operator = await Operator.of(3);
+    const restart: RestartParts['restart'] = async (nodes) => {
+      await operator.restart(nodes);
+      throw new KvError('KV_RESTART_STOPPED', 'failed');
+    };
+    await operator.roll({ restart });
+    await operator.cluster.scheduler.advance(15_000);
+    await operator.roll({ restart: () => Promise.reject(timedOut(1, 'hung')) });
+    expect(await operator.problems('n2')).toMatchObject(lacking('n1', 'being restarted'));
+    await operator.roll();
+    expect(operator.stopped).toEqual(['n1', ...ALL]);
+  });
+
+  it('starts afresh after a day, and says so', async () => {
+    const operator = await Operator.of(3);
+    await operator.failAtSecond();
+    const cluster = operator.seeing(({ atMs }) => ({ atMs: atMs + 25 * 3_600_000 }));
+    const note = vi.fn(() => Promise.resolve());
+    expect(await operator.roll({ cluster, note })).toMatchObject({ earlier: [] });
+    expect(note).toHaveBeenCalledWith(expect.stringContaining('starting afresh'));
+  });
+
+  it.each(['rerun', 'boot', 'expiry'])('keeps its claim after a timeout, until %s', async (end) => {
+    const operator = await Operator.of(3);
+    const { cluster } = operator;
+    await operator.roll({ restart: () => Promise.reject(timedOut(1, 'hung')) });
+    expect(await operator.problems('n2')).toMatchObject(lacking('n1', 'being restarted'));
+    expect(await operator.roll({ skip: ['n1'] })).toMatch(/^6 .*may still run/);
+    if (end === 'rerun') expect(await operator.roll()).toMatchObject({ steps: { length: 3 } });
+    if (end === 'boot') {
+      await cluster.lose('n1');
+      cluster.launch('n1');
+    }
+    await cluster.scheduler.advance(end === 'expiry' ? 62_000 : 10_000);
+    expect(await operator.problems('n2')).toEqual([]);
+  });
+
+  it.each([
+    [1, false],
+    [2, true],
+  ])(
+    'with one node down and %i unlisted hint targets, asks about each node: %s',
+    async (hintTargets, asks) => {
+      const operator = await Operator.of(6);
+      await operator.cluster.join('n7');
+      await operator.cluster.lose('n7');
+      const unlisted = { hintTargets, hints: 9, hintBytes: 9 };
+      const cluster = operator.seeing(({ nodes }) => ({
+        nodes: nodes.map((one) =>
+          one.report ? { ...one, report: { ...one.report, unlisted } } : one,
+        ),
+      }));
+      const restart: RestartParts['restart'] = async (nodes) => {
+        await operator.restart(nodes);
+        await pause(operator.clock(), 15_000, signal);
+      };
+      // The timeout allows a single poll.
+      const end = await operator.roll({
+        cluster,
+        restart,
+        by: 'rack',
+        skip: ['n2', 'n3', 'n5', 'n6'],
+        timeoutMs: 0,
+      });
+      expect(end).toEqual(
+        asks
+          ? expect.stringContaining('may have hints')
+          : expect.objectContaining({ down: ['n7'] }),
+      );
+    },
+  );
 
   it('can start over, beginning with the node that is down', async () => {
     const operator = await Operator.of(3);

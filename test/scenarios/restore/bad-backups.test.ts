@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { manifestPath } from '../../../src/host/backup/layout.js';
 import { withBackup, type BackupRequest } from '../../../src/restore/io/open-backup.js';
-import { BackupDir, loggedCluster, READ } from '../../support/restore/backup-dir.js';
+import { addNamespace, BackupDir, loggedCluster, READ } from '../../support/restore/backup-dir.js';
 
 const NODES = ['n1', 'n2', 'n3'];
 const CONTENT = { 'default/the-key': 'the-value' };
@@ -17,6 +17,15 @@ async function backedUp(): Promise<BackupDir> {
   backups.take();
   return backups;
 }
+
+it('leaves the lock of a rolling restart out of a restore', async () => {
+  const cluster = await loggedCluster(1);
+  await addNamespace(cluster, 'kv-restart.node.1.m-1.0');
+  const backups = new BackupDir(cluster);
+  backups.take();
+  const { namespaces } = await (await backups.open()).read(READ);
+  expect(namespaces.map(({ namespace }) => namespace.name)).toEqual(['default']);
+});
 
 describe('a damaged backup', () => {
   const damages: readonly (readonly [string, RegExp, (backups: BackupDir) => void])[] = [

@@ -1,0 +1,62 @@
+import type { Member, Namespace } from './cluster-metadata.js';
+
+/**
+ * The lock of a rolling restart is an empty namespace (ADR 0035). Its name holds the unit, the start
+ * time, the holder and a random part. Its default TTL holds the lease.
+ */
+const NAME = /^kv-restart\.(node|host|rack)\.(\d+)\.([\w-]+)\.\w+$/;
+/** More than a cluster can have members. */
+const POSITIONS = 20_000;
+/** The run goes on, or it stopped with this outcome of its last command. */
+const PHASES = ['running', 'succeeded', 'failed', 'failed-again'] as const;
+
+export interface Lease {
+  /** Counted from the run's start. */
+  readonly endMs: number;
+  readonly phase: (typeof PHASES)[number];
+  /** Of a node of the current step in the member list, from 1; or 0. */
+  readonly position: number;
+}
+
+export interface RestartRecord extends Lease {
+  readonly by: 'node' | 'host' | 'rack';
+  readonly sinceMs: number;
+  readonly holder: string;
+}
+
+export function isLockName(name: string): boolean {
+  return NAME.test(name);
+}
+
+/** Returns the lock's default TTL. The lease's end is rounded down to a second. */
+export function packLease({ endMs, phase, position }: Lease): number {
+  const seconds = Math.max(0, Math.floor(endMs / 1000));
+  return (seconds * PHASES.length + PHASES.indexOf(phase)) * POSITIONS + position;
+}
+
+/** Returns undefined for a namespace that is not a lock. */
+export function restartRecordOf({
+  name,
+  defaultTtlMs = 0,
+}: Pick<Namespace, 'name'> & { readonly defaultTtlMs?: number | undefined }):
+  RestartRecord | undefined {
+  const [, by, since, holder] = NAME.exec(name) ?? [];
+  if (holder === undefined) return undefined;
+  const state = Math.floor(defaultTtlMs / POSITIONS);
+  return {
+    by: by as RestartRecord['by'],
+    sinceMs: Number(since),
+    holder,
+    endMs: Math.floor(state / PHASES.length) * 1000,
+    phase: PHASES[state % PHASES.length]!,
+    position: defaultTtlMs % POSITIONS,
+  };
+}
+
+/** Equal for nodes that restart together. Data centres may reuse the names of hosts and racks. */
+export function stepKey(
+  node: Pick<Member, 'nodeId' | 'dc' | 'host' | 'rack'>,
+  by: RestartRecord['by'],
+): string {
+  return by === 'node' ? node.nodeId : `${node.dc}/${node[by]}`;
+}
