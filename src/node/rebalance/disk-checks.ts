@@ -90,6 +90,7 @@ interface Gainer {
   /** Largest first. */
   readonly own: readonly Gain[];
   readonly free: number | undefined;
+  readonly reserve: number;
 }
 
 /** Nodes on one machine may each report the same free space. They do not say whether they do. */
@@ -100,9 +101,12 @@ function sharedDiskChecks(gainers: readonly Gainer[]): readonly PlanCheck[] {
   return [...byHost].flatMap(([host, nodes]): PlanCheck[] => {
     const bytes = nodes.reduce((sum, { own }) => sum + (own[0]?.bytes ?? 0), 0);
     const free = Math.max(...nodes.map((node) => node.free ?? Infinity));
-    if (nodes.length < 2 || bytes <= free * (1 - FREE_SHARE)) return [];
+    const reserve = Math.max(...nodes.map((node) => node.reserve));
+    const fits = bytes <= free * (1 - FREE_SHARE);
+    if (nodes.length < 2 || (fits && bytes <= free - reserve)) return [];
+    const reserved = fits ? ` and a --disk-reserve of ${formatSize(reserve)}` : '';
     const names = nodes.map(({ name }) => name).join(' ');
-    const message = `${names} on host ${host} would receive up to ${formatSize(bytes)} together: too much if they share one disk with ${formatSize(free)} free`;
+    const message = `${names} on host ${host} would receive up to ${formatSize(bytes)} together: too much if they share one disk with ${formatSize(free)} free${reserved}`;
     return [{ name: WARNS, passed: false, message }];
   });
 }

@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { ringMembers } from '../../core/metadata/replication.js';
+import { restartRecordOf, stepKey } from '../../core/metadata/restart-lease.js';
 import { majority } from '../../core/metadata/voters.js';
 import { changeHealing, type HealingChange } from '../../core/rebalance/healing.js';
 import type { HealingView } from '../../core/rebalance/healing-view.js';
@@ -16,7 +17,7 @@ import type { ClusterView } from '../services.js';
 import { checksOf, nodesThatSee } from './plan-checks.js';
 import { movesOf, type PlanInputs } from './plan-preview.js';
 
-/** What the deciding node knows. All times come from monotonic clocks. */
+/** What the deciding node knows. All durations come from monotonic clocks. */
 export interface HealFacts {
   readonly view: ClusterView;
   /** The owners that it sees as down. */
@@ -25,6 +26,8 @@ export interface HealFacts {
   readonly downMs: number;
   /** For how long `down`, their maintenance marks and the setting have been the same. */
   readonly steadyMs: number;
+  /** Only for the lease of a rolling restart. */
+  readonly wallMs: number;
   /** Whether a node is up, with a working disk. */
   readonly works: (nodeId: NodeId) => boolean;
   /** Whether a node responds, but only to refuse the link. */
@@ -54,7 +57,7 @@ export function decideHealing(facts: HealFacts): HealDecision {
   if (plan !== undefined) {
     const going = members.filter(({ state }) => state === 'leaving');
     const nodeIds = going.map(({ nodeId }) => nodeId);
-    const isBack = plan.step !== 'read-new' && !plan.paused && nodeIds.every(facts.works);
+    const isBack = plan.step !== 'read-new' && !plan.paused && nodeIds.some(facts.works);
     return {
       shown: showing('healing', going, `plan ${jobOf(plan)} is removing ${namesOf(going)}`),
       entry: isBack ? { kind: 'end-healing', nodeIds } : undefined,
@@ -133,8 +136,14 @@ function outageObstacle({ view: { metadata }, down, refuses }: HealFacts): Obsta
 }
 
 /** Finds what an operator has begun or decided. */
-function operatorObstacle({ view, down }: HealFacts): Obstacle | undefined {
-  const { plan, staged, healing } = view.metadata;
+function operatorObstacle({ view, down, wallMs }: HealFacts): Obstacle | undefined {
+  const { plan, staged, healing, namespaces, members } = view.metadata;
+  for (const run of namespaces.flatMap((one) => restartRecordOf(one) ?? [])) {
+    const at = members[run.position - 1];
+    if (at === undefined || run.sinceMs + run.endMs <= wallMs) continue;
+    if (down.some((one) => stepKey(one, run.by) === stepKey(at, run.by)))
+      return ['restart', 'a rolling restart has claimed it'];
+  }
   if (plan !== undefined) return ['plan', `plan ${jobOf(plan)} must end first`];
   if (staged !== undefined) return ['staged', 'changes are staged; commit or discard them'];
   if (!down.some(({ nodeId }) => healing?.spared.includes(nodeId) === true)) return undefined;
@@ -143,9 +152,10 @@ function operatorObstacle({ view, down }: HealFacts): Obstacle | undefined {
 
 /** Finds a node that disagrees, or that may lack data which the dead machine has. */
 function peerObstacle(
-  { view: { metadata }, down }: HealFacts,
+  { view, down }: HealFacts,
   reports: PlanInputs['reports'],
 ): Obstacle | undefined {
+  const { metadata } = view;
   const seenBy = new Set(down.flatMap(({ nodeId }) => nodesThatSee(nodeId, reports)));
   if (seenBy.size > 0) return ['alive', `not down according to ${namesText([...seenBy])}`];
   const waiting = claimantsIn(metadata, reports.values());
@@ -153,7 +163,9 @@ function peerObstacle(
   const left = ringMembers(metadata).filter((one) => !down.includes(one));
   const silent = left.filter(({ nodeId }) => reports.get(nodeId)?.ready !== true);
   if (silent.length > 0) return ['up', `${namesOf(silent)} must respond and be ready first`];
-  const damaged = [...reports.values()].filter(lacksData);
+  const pieces = movesOf(viewWithout(view, down[0]!)).flatMap((move) => move.pieces);
+  const owners = new Set(pieces.flatMap(({ old }) => old));
+  const damaged = [...reports.values()].filter((one) => owners.has(one.nodeId) && lacksData(one));
   if (damaged.length === 0) return undefined;
   return ['recovering', `it may have the last copy of data that ${namesOf(damaged)} lost`];
 }
@@ -168,7 +180,10 @@ const viewWithout = perPair((view: ClusterView, { dc, host }: Member) => {
   return clusterViewOf(changeHealing(view.metadata, removalOf(nodes)), view);
 });
 
-/** Runs the checks of an operator's removal. Nobody reads a warning, so each one blocks. */
+/**
+ * Runs the checks of an operator's removal. Nobody reads a warning, so each one blocks. Releases may
+ * be mixed, because an upgrade cannot finish while the machine is down.
+ */
 function planObstacle(facts: HealFacts, reports: PlanInputs['reports']): Obstacle | undefined {
   const first = facts.down[0]!;
   const view = viewWithout(facts.view, first);
@@ -176,7 +191,7 @@ function planObstacle(facts: HealFacts, reports: PlanInputs['reports']): Obstacl
   const failed = checksOf(
     { view, changes: plan?.changes ?? [], running: undefined },
     { reports, stateOf: (nodeId) => (reports.has(nodeId) ? 'up' : 'down') },
-  ).find(({ passed }) => !passed);
+  ).find(({ name, passed }) => !passed && name !== 'release');
   if (failed?.name === 'quorum')
     return ['quorum', 'it may have the only copy of some data, as with one replica'];
   if (failed !== undefined) return [failed.name, failed.message];

@@ -121,6 +121,7 @@ export class Healer {
       view,
       down,
       downMs: Math.max(0, ...down.map(({ nodeId }) => downMsOf(liveness.livenessOf(nodeId)))),
+      wallMs: clock.wallMs(),
       steadyMs: nowMs - this.#outage.sinceMs,
       works: (nodeId) => liveness.stateOf(nodeId) === 'up' && !liveness.hasFailed(nodeId),
       refuses: (nodeId) => isRefusal(liveness.linkFailure(nodeId)),

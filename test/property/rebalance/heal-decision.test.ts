@@ -11,6 +11,7 @@ import {
   encodeSnapshot,
 } from '../../../src/core/metadata/metadata-codec.js';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
+import { packLease } from '../../../src/core/metadata/restart-lease.js';
 import type { NodeReport } from '../../../src/core/views/node-views.js';
 import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
 import { decideHealing, type HealFacts } from '../../../src/node/rebalance/heal-decision.js';
@@ -21,7 +22,7 @@ const AFTER_MS = 1_800_000;
 const HAZARDS = [
   ...(['off', 'maintenance', 'staged', 'plan', 'cancelled', 'one replica', 'site'] as const),
   ...(['second machine', 'half a machine', 'unsteady', 'refused', 'no reports'] as const),
-  ...(['seen', 'heartbeat', 'recent', 'all restarted', 'silent', 'not ready', 'release'] as const),
+  ...(['seen', 'heartbeat', 'recent', 'all restarted', 'silent', 'not ready'] as const),
   ...(['recovering', 'corrupt', 'full disk', 'unknown disk'] as const),
 ];
 
@@ -71,11 +72,11 @@ function factsOf(given: Case): HealFacts {
       name,
       uptimeMs: isNew ? AFTER_MS : 9 * AFTER_MS,
       ready: !shows('not ready'),
-      release: shows('release') ? '2' : '1',
+      release: '1',
       loadBytes: 2 ** 30,
       diskFreeBytes: has('unknown disk') ? undefined : has('full disk') ? 1 : 2 ** 50,
-      recovery: shows('recovering') ? {} : undefined,
-      damage: { rotten: 1, unhealed: Number(shows('corrupt')), unreadable: 0 },
+      recovery: has('recovering') ? {} : undefined,
+      damage: { rotten: 1, unhealed: Number(has('corrupt')), unreadable: 0 },
       sightings: down.map((one) => ({
         nodeId: one.nodeId,
         liveness: shows('seen') ? 'suspect' : 'down',
@@ -88,6 +89,7 @@ function factsOf(given: Case): HealFacts {
   return {
     view,
     down,
+    wallMs: 0,
     downMs: AFTER_MS,
     steadyMs: has('unsteady') ? 1_000 : AFTER_MS,
     works: (id) => down.every(({ nodeId }) => nodeId !== id),
@@ -124,4 +126,38 @@ it('removes the dead machine exactly if no hazard is present, and the replicas s
     }),
     { examples, numRuns: 300 },
   );
+});
+
+/** The first machine shares the dead one's rack, and so no range with it. */
+function dueFacts(ofFirst: Partial<NodeReport> = {}, change?: MetadataChange): HealFacts {
+  const facts = factsOf({ racks: [0, 1, 2, 0], hazards: [], hasDeciderRestarted: false });
+  for (const n of [1, 2]) Object.assign(facts.reports?.get(idOf(n)) ?? {}, ofFirst);
+  return change ? { ...facts, view: clusterViewOf(after(facts.view.metadata, change)) } : facts;
+}
+
+it.each([{ release: '2' }, { damage: { rotten: 0, unhealed: 0, unreadable: 1 } }])(
+  'heals although an unrelated machine reports %j',
+  (report) => {
+    expect(decideHealing(dueFacts(report)).entry?.kind).toBe('begin-healing');
+  },
+);
+
+it('cancels the plan if a part of the machine returns', () => {
+  const facts = dueFacts({}, { kind: 'begin-healing', nodeIds: [idOf(7), idOf(8)] });
+  expect(decideHealing(facts).entry).toBeUndefined();
+  expect(decideHealing({ ...facts, works: (id) => id !== idOf(8) }).entry?.kind).toBe(
+    'end-healing',
+  );
+});
+
+it.each([
+  ['node', 8, 'restart'],
+  ['rack', 1, 'restart'],
+  ['host', 1, undefined],
+])('heeds a restart of the %s of node %i while its lease lasts', (by, position, reason) => {
+  const defaultTtlMs = packLease({ endMs: 60_000, phase: 'running', position });
+  const namespace = { ...DEFAULT_NAMESPACE, name: `kv-restart.${by}.0.m-1.0`, defaultTtlMs };
+  const facts = dueFacts({}, { kind: 'create-namespace', namespace });
+  expect(decideHealing(facts).shown?.reason).toBe(reason);
+  expect(decideHealing({ ...facts, wallMs: 60_000 }).entry?.kind).toBe('begin-healing');
 });

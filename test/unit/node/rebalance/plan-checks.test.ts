@@ -81,6 +81,18 @@ describe('the disk space check', () => {
     expect(blockersOf(checks, 'enabled')).toEqual(checks);
   });
 
+  it('warns if the nodes of a host together would reach the reserve', () => {
+    const views = new ViewsUnderTest(clusterOf([1, 2].map((n) => nodeOf(n, { host: 'm' }))));
+    views.change({ kind: 'open' });
+    const next = [idOf(1), idOf(2)];
+    const pieces = [{ range: 0, share: 1, old: [], next }];
+    const moves = [{ namespaces: views.now.metadata.namespaces, pieces }];
+    const report = { loadBytes: 10 * GIB, diskFreeBytes: 100 * GIB, diskReserveBytes: 85 * GIB };
+    const checks = diskChecks(views.now, moves, new Map(next.map((id) => [id, report])));
+    expect(checks[0]?.message).toMatch(/share one disk.*--disk-reserve of 85 GiB/);
+    expect(blockersOf(checks, 'strict')).toEqual([]);
+  });
+
   it('only warns for another namespace, which may be nearly empty', () => {
     const checks = checked(50 * GIB);
     expect(checks.map(({ message }) => message)).toContain(
