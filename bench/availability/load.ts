@@ -7,7 +7,7 @@ import { groupOf, type Failure, type Tally } from './tally.js';
 import { beginCall, type Workload } from './workload.js';
 
 /** The calls of one tick start together. */
-const TICK_MS = 40;
+const TICK_MS = 100;
 /** The rate rises for this long, because all processes start cold. These calls count too. */
 const RAMP_MS = 10_000;
 /** A call beyond this bound counts as failed. */

@@ -290,6 +290,8 @@ export const LIMITS = {
    * restamp above the first records written after the restart.
    */
   hlcReserveMs: 4_000,
+  /** How long a load balancer gets to take Redis clients off a node that is about to go. */
+  balancerNoticeMs: 5_000,
   /**
    * How often the ceiling is raised. The disk can stall for the rest of the reserve before
    * timestamps lag the wall clock.

@@ -449,6 +449,8 @@ export class KvNode {
     this.#peerSecurity.applied();
     this.readiness.setMaintained(metadata.maintenance?.includes(this.nodeId) === true);
     this.#services.departure.note(metadata);
+    const isLastStep = metadata.plan?.step === 'read-new';
+    this.readiness.setNotice('leaving', isLastStep && this.#services.departure.isLeaving);
   }
 
   async #close(): Promise<void> {

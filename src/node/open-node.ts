@@ -48,7 +48,7 @@ export async function openNode(
   const readiness = new NodeReadiness(events);
   const reserveBytes = options.diskReserveBytes ?? STORE_LIMITS.diskReserveBytes;
   const disk = new DiskReserve({ env, events, reserveBytes });
-  const stalls = new StallWatch(env, (reason) => readiness.setStalled(reason));
+  const stalls = new StallWatch(env, readiness);
   stalls.start();
   try {
     await disk.start();

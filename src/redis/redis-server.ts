@@ -87,6 +87,11 @@ export class RedisServer {
     };
   }
 
+  /** How many commands it has run. */
+  get commands(): number {
+    return this.#context.listener.counts.commands;
+  }
+
   /** The caller passes the socket's input to the connection, and destroys it when the socket closes. */
   accept(socket: RedisSocket, logIn: LogIn): Connection {
     const connection = new Connection(this.#context, socket, logIn);

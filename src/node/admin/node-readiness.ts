@@ -9,6 +9,13 @@ type State =
   | { readonly kind: 'draining' }
   | { readonly kind: 'failed'; readonly error: KvError; readonly hasVote: boolean };
 
+/** Why a node that still serves clients will soon refuse them. */
+const NOTICES = {
+  stopping: 'the node is about to stop',
+  leaving: 'the node is about to leave the cluster',
+  stalling: 'the data disk has not responded for several seconds',
+} as const;
+
 /**
  * Tracks whether the node is ready to serve, and if not, why. A failure lasts until the node
  * restarts.
@@ -16,6 +23,7 @@ type State =
 export class NodeReadiness implements Readiness {
   readonly #events: EventSink;
   readonly #listeners = new Set<() => void>();
+  readonly #notices = new Set<string>();
   #state: State = { kind: 'starting', waitsFor: undefined };
   #isAnnouncing = false;
   #drained = false;
@@ -73,6 +81,16 @@ export class NodeReadiness implements Readiness {
     const why = this.#maintained ? 'is in maintenance' : 'is drained';
     const message = `the node ${why}: it rejects clients but still serves as a replica`;
     return new KvError('KV_NOT_READY', message);
+  }
+
+  /** Why clients that cannot retry elsewhere should move now, while the node still serves them. */
+  notice(): string | undefined {
+    return [...this.#notices][0];
+  }
+
+  setNotice(kind: keyof typeof NOTICES, applies: boolean): void {
+    if (applies) this.#notices.add(NOTICES[kind]);
+    else this.#notices.delete(NOTICES[kind]);
   }
 
   /**

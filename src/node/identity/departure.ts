@@ -15,6 +15,10 @@ export class Departure {
     this.#self = self;
   }
 
+  get isLeaving(): boolean {
+    return this.#from !== undefined;
+  }
+
   /**
    * Updates the state from new metadata. A node that is removed or replaced as dead is also
    * `leaving`, but does not count because it hands over no data.

@@ -234,6 +234,8 @@ function serve(parts: {
   const filled = ballast.fill(draining.signal);
   const drain = async (): Promise<void> => {
     // A Redis command may need several operations, and its client cannot retry them elsewhere.
+    node.readiness.setNotice('stopping', true);
+    await listeners.redis?.awaitBalancer();
     await listeners.redis?.drain();
     // Redirect clients and deliver their pending replies before closing their sessions.
     await Promise.all([
@@ -345,7 +347,11 @@ async function openListeners(
   };
   const redis =
     config.redis.listen && nodeRedisPort({ ...own, config: config.redis, gate: client.gate });
-  return await bind(config, { client, peers, redis, tls, audit }, httpFacade(config, tls, parts));
+  return await bind(
+    config,
+    { client, peers, redis, tls, audit },
+    httpFacade(config, { tls, redis }, parts),
+  );
 }
 
 /** Binds all ports, or none. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
@@ -401,7 +407,7 @@ function seedEnv(env: SeedEnv, tls: PortSecurity): SeedEnv {
 
 function httpFacade(
   { metricsAccess }: NodeConfig,
-  tls: PortSecurity,
+  { tls, redis }: Pick<Listeners, 'tls' | 'redis'>,
   { metrics, node, starting }: Parameters<typeof openListeners>[1],
 ): HttpFacade {
   return {
@@ -413,9 +419,9 @@ function httpFacade(
     awaitedData: () => node()?.awaitedData(),
     notReady: () => {
       const running = node();
-      return running === undefined
-        ? starting().message
-        : running.readiness.refusesClients()?.message;
+      if (running === undefined) return starting().message;
+      if (redis !== undefined) redis.isChecked = true;
+      return running.readiness.refusesClients()?.message ?? (redis && running.readiness.notice());
     },
   };
 }

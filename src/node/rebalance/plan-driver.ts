@@ -27,7 +27,7 @@ type FetchReports = (nodeIds: readonly NodeId[]) => Promise<ReadonlyMap<NodeId, 
 /** The report fields that the plan driver uses. */
 export interface DriverReport extends Pick<
   NodeReport,
-  'planReport' | 'hintsRecovered' | 'unlisted'
+  'planReport' | 'hintsRecovered' | 'unlisted' | 'redis'
 > {
   readonly hints: readonly Pick<NodeReport['hints'][number], 'target' | 'count' | 'state'>[];
 }
@@ -81,6 +81,7 @@ export class PlanDriver {
   #waitsFor = '';
   /** Each node's last reported progress in the step, and when any node last advanced. */
   #progress = { of: '', done: NOTHING, sinceMs: 0 };
+  #notice: { readonly epoch: number; readonly untilMs: number } | undefined;
   #gainers: { readonly of: ClusterView; readonly nodeIds: readonly NodeId[] } | undefined;
 
   constructor(parts: PlanDriverParts) {
@@ -322,12 +323,22 @@ export class PlanDriver {
     if (alive.length === 0) return undefined;
     const reports = await fetch(alive.map(({ nodeId }) => nodeId));
     const holder = alive.find(({ nodeId }) => !keepsNoHints(reports.get(nodeId)));
-    if (holder === undefined) return undefined;
+    if (holder === undefined) return this.#heldByRedis(metadata.placementEpoch, reports);
     const held = `${holder.name} to deliver its hints`;
     const paused = reports.get(holder.nodeId)?.hints.find(({ state }) => state === 'paused');
     return paused === undefined
       ? held
       : `${held}, which are paused: resume the hints for ${peers.nameOf(paused.target)}`;
+  }
+
+  /** A leaving node has failed its health check since this step began. Balancers need time to notice. */
+  #heldByRedis(epoch: number, reports: ReadonlyMap<NodeId, DriverReport>): string | undefined {
+    const { clock, peers } = this.#parts;
+    if (this.#notice?.epoch !== epoch)
+      this.#notice = { epoch, untilMs: clock.monotonicMs() + LIMITS.balancerNoticeMs };
+    const [nodeId] = [...reports].find(([, { redis }]) => (redis?.connections ?? 0) > 0) ?? [];
+    if (nodeId === undefined || clock.monotonicMs() >= this.#notice.untilMs) return undefined;
+    return `the Redis clients of ${peers.nameOf(nodeId)} to move`;
   }
 }
 

@@ -33,6 +33,13 @@ export interface Forwarding {
   readonly isOptional: boolean;
 }
 
+interface ForwardingQuery {
+  readonly address: PartitionAddress;
+  readonly request: ClientRequest;
+  /** This node's disk hangs, so its ballots would lose to all others. */
+  readonly avoidsSelf: boolean;
+}
+
 /**
  * Routes a request to the first live owner in the home data centre, or in this one after a lost
  * ballot, so that rivals share a queue. Returns undefined if this node coordinates. @throws KvError
@@ -40,9 +47,9 @@ export interface Forwarding {
 export function forwardingOf(
   { context, contended, peers }: ProposerParts,
   { home }: Namespace,
-  { address, request }: { readonly address: PartitionAddress; readonly request: ClientRequest },
+  { address, request, avoidsSelf }: ForwardingQuery,
 ): Forwarding | undefined {
-  const isContended = contended.has(address);
+  const isContended = avoidsSelf || contended.has(address);
   if (home === undefined && !isContended) return undefined;
   const { router, plans, metadata, hlc, clock } = context;
   const { members = [], maintenance = [] } = metadata.current()?.metadata ?? {};
@@ -53,10 +60,11 @@ export function forwardingOf(
   const first = votersOf(plans(), address).plan.replicas.find(
     ({ nodeId, dc }) =>
       dc === (home ?? ownDc) &&
-      (nodeId === router.ownId ||
-        (!maintenance.includes(nodeId) &&
+      (nodeId === router.ownId
+        ? !avoidsSelf
+        : !maintenance.includes(nodeId) &&
           router.livenessOf(nodeId).state === 'up' &&
-          router.monitor.silentAtMs(nodeId) > clock.monotonicMs())),
+          router.monitor.silentAtMs(nodeId) > clock.monotonicMs()),
   )?.nodeId;
   if (first === undefined || first === router.ownId) return undefined;
   // An older owner would ignore a part of the request. Any node can coordinate, only more slowly.

@@ -47,7 +47,7 @@ import type { CommitQueue } from './commit-queue.js';
 export interface ProposerParts {
   readonly context: OperationContext;
   readonly random: Random;
-  readonly hlc: Pick<DurableHlc, 'issueMany'>;
+  readonly hlc: Pick<DurableHlc, 'issueMany' | 'isCeilingLate'>;
   readonly hints: HintSink;
   readonly peers: Pick<PeerDirectory, 'linkTo'>;
   readonly counters: SerialMetrics;

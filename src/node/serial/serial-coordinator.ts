@@ -35,6 +35,7 @@ export interface SerialOperation {
   readonly startMs: number;
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
+  readonly isForwarded?: boolean;
 }
 
 /** A key's decided record, and the replicas that were read. */
@@ -74,7 +75,10 @@ export class SerialCoordinator {
     const address = addressOf(namespace.id, operation.request.key);
     let route: Forwarding | undefined;
     try {
-      route = forwardingOf(this.#parts, namespace, { address, request: operation.request });
+      const { request, isForwarded = false } = operation;
+      // Passing on a forwarded request could make it circle.
+      const avoidsSelf = !isForwarded && this.#parts.hlc.isCeilingLate();
+      route = forwardingOf(this.#parts, namespace, { address, request, avoidsSelf });
     } catch (error) {
       done(expected(error));
       return;

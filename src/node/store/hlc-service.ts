@@ -173,6 +173,11 @@ export class DurableHlc implements HlcService {
     return !this.#closed && ms < this.#ceilingMs;
   }
 
+  /** Whether time is about to reach the ceiling, because the disk has not stored a higher one. */
+  isCeilingLate(): boolean {
+    return this.#reserving && this.versionMs() + LIMITS.hlcReserveMs / 8 >= this.#ceilingMs;
+  }
+
   /** Stops issuing timestamps and raising the ceiling. Idempotent. */
   stop(): void {
     this.#closed = true;

@@ -1,3 +1,4 @@
+import { LIMITS } from '../../core/limits.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Timer } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
@@ -7,20 +8,22 @@ import { formatDuration } from '../../stdx/duration.js';
 
 const { diskPollMs, diskStallMs } = STORE_LIMITS;
 
+interface StallListener {
+  setStalled(reason: string | undefined): void;
+  setNotice(kind: 'stalling', applies: boolean): void;
+}
+
 /** Probes the disk, and reports while it hangs or fails, even if the node is idle. */
 export class StallWatch {
   readonly #env: Pick<NodeEnv, 'clock' | 'disk'>;
-  readonly #report: (reason: string | undefined) => void;
+  readonly #listener: StallListener;
   #timer: Timer | undefined;
   /** The age of the pending probe. It grows with each tick, so a pause of the process is no stall. */
   #waitedMs: number | undefined;
 
-  constructor(
-    env: Pick<NodeEnv, 'clock' | 'disk' | 'metrics'>,
-    report: (reason: string | undefined) => void,
-  ) {
+  constructor(env: Pick<NodeEnv, 'clock' | 'disk' | 'metrics'>, listener: StallListener) {
     this.#env = env;
-    this.#report = report;
+    this.#listener = listener;
     env.metrics.gaugeFrom(
       {
         name: 'kv_disk_stall_seconds',
@@ -35,7 +38,9 @@ export class StallWatch {
       this.start();
       if (this.#waitedMs === undefined) void this.#probe();
       else if ((this.#waitedMs += diskPollMs) >= diskStallMs)
-        this.#report(stallText(this.#env.disk));
+        this.#listener.setStalled(stallText(this.#env.disk));
+      else if (this.#waitedMs >= diskStallMs - LIMITS.balancerNoticeMs)
+        this.#listener.setNotice('stalling', true);
     });
   }
 
@@ -51,7 +56,9 @@ export class StallWatch {
       (error: unknown) => `the data disk fails a test write: ${errorMessage(error)}`,
     );
     // Only a probe that is in time ends a stall.
-    if (this.#timer !== undefined && this.#waitedMs < diskStallMs) this.#report(failure);
+    if (this.#timer !== undefined && this.#waitedMs < diskStallMs)
+      this.#listener.setStalled(failure);
+    this.#listener.setNotice('stalling', false);
     this.#waitedMs = undefined;
   }
 }

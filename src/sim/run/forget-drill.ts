@@ -32,9 +32,10 @@ export interface DrillParts {
 }
 
 /** Whether a run begins with the drill: every fourth seed with ring changes and enough nodes. */
-export function hasForgetDrill({ ringChanges, heal, seed, nodes, dcs = 1 }: SimOptions): boolean {
-  // The drill would leave no node for healing to remove.
-  if (heal === true) return false;
+export function hasForgetDrill(options: SimOptions): boolean {
+  const { ringChanges, heal, mode, seed, nodes, dcs = 1 } = options;
+  // The drill would leave no node for healing to remove, and no quorum for the Redis set-up.
+  if (heal === true || mode === 'redis') return false;
   return ringChanges === true && seed % 4 === 0 && nodes >= Math.max(VOTERS, DC_NODES * dcs);
 }
 

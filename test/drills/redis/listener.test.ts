@@ -156,3 +156,16 @@ describe.each([
     expect(stored).toBe(String(replies.length));
   });
 });
+
+it('a stopping node fails its health check while it still serves commands', async () => {
+  const client = await SocketClient.open(n1.ready.redis);
+  const check = async (): Promise<string> => {
+    const text = await (await fetch(`http://${n1.ready.http}/readyz`)).text();
+    expect(await client.call('SET stopping 1')).toBe('+OK');
+    return text;
+  };
+  expect(await check()).toBe('ready\n');
+  n1.process.signal('SIGTERM');
+  await expect.poll(check).toContain('about to stop');
+  expect((await n1.process.ended).code).toBe(0);
+});

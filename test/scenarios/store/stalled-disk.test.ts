@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { createNamespace } from '../../../src/sim/serial/serial-calls.js';
+import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 
@@ -40,6 +42,28 @@ describe('a stalled disk', () => {
       await cluster.run(client.put(KEY, KEY, { level: 'all' }));
     },
   );
+
+  it('fails no serial call of its node before that, and balancers get notice', async () => {
+    const cluster = await BootedCluster.of(3, 44);
+    await createNamespace(cluster);
+    const { client } = cluster.client('c1', { endpoints: [clientAddressOf('n2')], routing: 'any' });
+    const other = cluster.client('c2', {
+      endpoints: [clientAddressOf('n1')],
+      routing: 'any',
+    }).client;
+    const options = { namespace: 'serial', timeoutMs: 1_000 };
+    const { readiness } = cluster.at('n2').node;
+    await cluster.run(client.add('n', 1, options));
+    hang(cluster, 9_900);
+    for (let i = 0; i < 8; i++) {
+      await cluster.scheduler.advance(1_000);
+      await cluster.run(other.add(`n${i}`, 1, options));
+      expect((await cluster.run(client.add(`n${i}`, 1, options))).value).toBe(2n);
+    }
+    expect(readiness.notice()).toContain('disk');
+    await cluster.scheduler.advance(3_000);
+    expect(readiness.notice()).toBeUndefined();
+  });
 
   it('is not reported if it is as short as a snapshot', async () => {
     const cluster = await BootedCluster.of(3, 42);

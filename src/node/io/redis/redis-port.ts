@@ -1,5 +1,6 @@
 import { createServer, type Server } from 'node:net';
 import { expected, KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
 import type { RedisReport } from '../../../core/views/node-views.js';
 import type { Timer } from '../../../env/clock.js';
 import type { LogIn } from '../../../env/login.js';
@@ -29,6 +30,8 @@ export interface RedisPortParts
 
 /** Connections above the limit that are open long enough to be told so. */
 const REFUSED_MAX = 256;
+/** The time without a command that shows that clients have moved. */
+const QUIET_MS = 1_000;
 const EXPIRY_CHECK_MS = 60_000;
 /** Finds clients that have vanished. The default of most systems is two hours. */
 const KEEPALIVE_MS = 60_000;
@@ -37,6 +40,8 @@ const KEEPALIVE_MS = 60_000;
 export class RedisPort {
   /** Set once a node is in its cluster, if other machines can reach this port. */
   gossip: ListenerGossip | undefined;
+  /** Set once something has asked for `/readyz`, so that there may be a load balancer. */
+  isChecked = false;
   readonly #parts: RedisPortParts;
   readonly #scripts: Scripts;
   readonly #server: RedisServer;
@@ -109,6 +114,16 @@ export class RedisPort {
   review(): void {
     this.#followRefusal();
     this.#server.review();
+  }
+
+  /** Keeps serving until a load balancer has moved the commands elsewhere, or has had time to. */
+  async awaitBalancer(): Promise<void> {
+    const { clock } = this.#parts;
+    for (let ms = 0, commands = 0; this.isChecked && ms < LIMITS.balancerNoticeMs; ms += QUIET_MS) {
+      if (this.#acceptor.connections().length === 0 || commands === this.#server.commands) return;
+      ({ commands } = this.#server);
+      await new Promise<void>((resolve) => clock.after(QUIET_MS, resolve));
+    }
   }
 
   /** Stops accepting connections, answers the commands that have arrived, and closes. */

@@ -31,6 +31,7 @@ export class DrivenPlan {
   readonly silent = new Set<NodeId>();
   /** Groups that node 2 has moved. */
   moved = 0;
+  redisConnections = 0;
   readonly driver: PlanDriver;
   readonly #follower: PlanFollower;
   readonly #under: StoreUnderTest;
@@ -121,6 +122,7 @@ export class DrivenPlan {
     const hintsRecovered = !this.recovering.has(nodeId);
     const state = this.areHintsPaused ? 'paused' : 'waiting';
     const hints = hintsRecovered ? [{ target: idOf(1), count, state } as const] : [];
-    return { planReport, hintsRecovered, hints };
+    const redis = { address: '', connections: this.redisConnections, commandsPerSecond: 0 };
+    return { planReport, hintsRecovered, hints, redis };
   }
 }

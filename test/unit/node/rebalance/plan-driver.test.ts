@@ -59,6 +59,16 @@ describe('a leaving node with hints', () => {
     expect(driven.driver.waitsFor).toBe(reported);
   });
 
+  it('then gives its Redis clients a few seconds to move', async () => {
+    driven.hints.set(idOf(4), 0);
+    driven.redisConnections = 1;
+    driven.start();
+    await driven.advance(4_000);
+    expect(driven.driver.waitsFor).toBe('the Redis clients of n4 to move');
+    await driven.advance(4_000);
+    expect(driven.step).toBeUndefined();
+  });
+
   it('holds up the plan while it is still loading its hints after startup', async () => {
     driven.recovering.add(idOf(4));
     driven.start();
