@@ -63,8 +63,7 @@ export class MemoryDisk implements Disk {
   #locked = false;
   #filesFail = false;
   #freeBytes: number | undefined;
-  /** The free space that the disk reports while none is set. */
-  defaultFreeBytes: number | undefined;
+  #defaultFreeBytes: number | undefined;
   /** Log size when the free space was set. Free space then follows changes in log size. */
   #filledBytes = 0;
   /** Counts crashes. A call that started before a crash never settles. */
@@ -153,8 +152,13 @@ export class MemoryDisk implements Disk {
     };
   }
 
+  /** Sets the free space that the disk reports while it is not being filled. */
+  setDefaultFreeBytes(bytes: number): void {
+    this.#defaultFreeBytes = bytes;
+  }
+
   async freeBytes(): Promise<number | undefined> {
-    return this.#freeBytes === undefined ? this.defaultFreeBytes : Math.max(0, this.#roomBytes());
+    return this.#freeBytes === undefined ? this.#defaultFreeBytes : Math.max(0, this.#roomBytes());
   }
 
   async probe(): Promise<void> {

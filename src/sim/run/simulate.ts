@@ -357,7 +357,7 @@ class Simulation {
         // Use a new release on each restart, so that the node has a metadata change to propose.
         // Healing, though, needs one release and known free space.
         const { heal = false } = this.#options;
-        if (heal) run.machine.disk.defaultFreeBytes = 1024 ** 4;
+        if (heal) run.machine.disk.setDefaultFreeBytes(1024 ** 4);
         const starts = heal ? 0 : this.#world.supervisor.starts();
         const release = starts === 0 ? env.facts.release : `0.0.0-start${starts}`;
         const nodeEnv = { ...env, transport, facts: { ...env.facts, release } };

@@ -17,7 +17,7 @@ async function boot(hosts = 'abcde', afterMs = AFTER_MS): Promise<void> {
       rack: 'r',
       dc: 'dc1',
     });
-    for (let n = 1; n <= hosts.length; n++) one.machine(`n${n}`).disk.defaultFreeBytes = 2 ** 40;
+    for (let n = 1; n <= hosts.length; n++) one.machine(`n${n}`).disk.setDefaultFreeBytes(2 ** 40);
   });
   await cluster.change('n1', { action: 'heal', afterMs });
   await cluster.until(() => cluster.isSettled(hosts.length));

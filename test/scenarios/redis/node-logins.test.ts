@@ -74,7 +74,7 @@ describe("a node's login", () => {
     expect(end).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
   });
 
-  it('restamps a superseded write, but not after an unknown outcome', async () => {
+  it('restamps a superseded lww write, also after an unknown outcome', async () => {
     const cluster = await BootedCluster.of(1);
     const ahead = (byMs: number): Promise<unknown> => {
       const ms = cluster.at('n1').process.wallMs() + byMs;
@@ -90,8 +90,8 @@ describe("a node's login", () => {
     expect(
       await execute(cluster, PUT, (attempt, real) => (attempt === 1 ? LOST : real)),
     ).toMatchObject({
-      end: { outcome: 'unknown' },
-      versions: 1,
+      end: { kind: 'written' },
+      versions: 2,
     });
   });
 });

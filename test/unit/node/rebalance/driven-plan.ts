@@ -123,6 +123,6 @@ export class DrivenPlan {
     const state = this.areHintsPaused ? 'paused' : 'waiting';
     const hints = hintsRecovered ? [{ target: idOf(1), count, state } as const] : [];
     const redis = { address: '', connections: this.redisConnections, commandsPerSecond: 0 };
-    return { planReport, hintsRecovered, hints, redis };
+    return { planReport, hintsRecovered, hints, redis: nodeId === idOf(4) ? redis : undefined };
   }
 }
