@@ -31,6 +31,8 @@ export interface Forwarding {
   readonly request: ClientRequest;
   /** It only avoids contention, so this node may still coordinate. */
   readonly isOptional: boolean;
+  /** No quorum is alive without that owner, so going around it would only start a rivalry. */
+  readonly isNeeded: boolean;
 }
 
 interface ForwardingQuery {
@@ -56,15 +58,19 @@ export function forwardingOf(
   const ownDc = members.find(({ nodeId }) => nodeId === router.ownId)?.dc;
   const isOptional = home === undefined || home === ownDc;
   if (isOptional && !isContended) return undefined;
+  const { plan, isQuorum } = votersOf(plans(), address);
+  const alive = router.aliveOf(plan);
+  const needs = (owner: NodeId): boolean =>
+    !isQuorum((replica) => alive[replica] === true && plan.replicas[replica]!.nodeId !== owner);
   // Stopping at this node means that a request only moves up the list, so it cannot circle.
-  const first = votersOf(plans(), address).plan.replicas.find(
+  const first = plan.replicas.find(
     ({ nodeId, dc }) =>
       dc === (home ?? ownDc) &&
       (nodeId === router.ownId
         ? !avoidsSelf
         : !maintenance.includes(nodeId) &&
           router.livenessOf(nodeId).state === 'up' &&
-          router.monitor.silentAtMs(nodeId) > clock.monotonicMs()),
+          (router.monitor.silentAtMs(nodeId) > clock.monotonicMs() || needs(nodeId))),
   )?.nodeId;
   if (first === undefined || first === router.ownId) return undefined;
   // An older owner would ignore a part of the request. Any node can coordinate, only more slowly.
@@ -73,10 +79,11 @@ export function forwardingOf(
     (peers.linkTo(first)?.remote()?.format ?? 0) < FEATURES.redis.format
   )
     return undefined;
-  if (!isWrite(request)) return { nodeId: first, request, isOptional };
+  const route = { nodeId: first, isOptional, isNeeded: needs(first) };
+  if (!isWrite(request)) return { request, ...route };
   const stamped = { ...request, version: request.version ?? hlc.issue() };
   const repeatable = stamped.kind === 'transact' ? { ...stamped, isRetry: true } : stamped;
-  return { nodeId: first, request: repeatable, isOptional };
+  return { request: repeatable, ...route };
 }
 
 /** Whether another coordinator might succeed where one returned this. */

@@ -33,6 +33,8 @@ export interface Submission {
   /** Monotonic time. */
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
+  /** Offers to take the command back. If it returns true, `done` is never called. */
+  readonly reroute?: ((mayApply: boolean) => boolean) | undefined;
   /** Called exactly once, by the deadline. */
   readonly done: (result: Completed | KvError) => void;
 }
@@ -285,6 +287,7 @@ export class Proposer {
     counters.contended.inc();
     this.#parts.contended.add(this.#address);
     this.#losses += 1;
+    this.#yieldToRival();
     const seniority = 1 + (nowMs - oldest.sinceMs) / SERIAL_LIMITS.seniorityMs;
     const waitMs =
       (random.nextFloat() * Math.min(SERIAL_LIMITS.backoffMs, roundTripMs * 2 ** this.#losses)) /
@@ -295,6 +298,15 @@ export class Proposer {
       ms: competing.ms + Math.floor(waitMs + Math.min(roundTripMs, SERIAL_LIMITS.backoffMs)),
       logical: competing.logical,
     });
+  }
+
+  /** With slow replicas, no backoff is long enough to end a rivalry, so the commands join its queue. */
+  #yieldToRival(): void {
+    for (const waiting of this.#waiting) {
+      if (waiting.submission.reroute?.(waiting.mayApply) !== true) continue;
+      this.#waiting.delete(waiting);
+      this.#parts.context.timers.cancel(waiting.timer);
+    }
   }
 
   /** Fails the commands that a retry cannot help, and waits before the others run again. */

@@ -26,6 +26,7 @@ import { nameOf } from './lanes.js';
 import { Proposer, type Completed, type Submission } from './proposer.js';
 import { encodeId, hashOf } from './receipts.js';
 import type { ProposerParts, Round } from './round.js';
+import { withOutcome } from './round-failure.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import type { Snapshot } from './snapshot.js';
 
@@ -73,30 +74,65 @@ export class SerialCoordinator {
   /** Runs a client's operation here, or forwards it. Calls `done` exactly once. */
   execute(namespace: Namespace, operation: SerialOperation, done: Done): void {
     const address = addressOf(namespace.id, operation.request.key);
-    let route: Forwarding | undefined;
-    try {
-      const { request, isForwarded = false } = operation;
-      // Passing on a forwarded request could make it circle.
-      const avoidsSelf = !isForwarded && this.#parts.hlc.isCeilingLate();
-      route = forwardingOf(this.#parts, namespace, { address, request, avoidsSelf });
-    } catch (error) {
-      done(expected(error));
+    const route = this.#routeOf(namespace, address, operation);
+    if (route instanceof KvError) {
+      done(route);
       return;
     }
     if (route === undefined) {
-      this.#coordinate(address, operation, done);
+      const reroute = (mayApply: boolean): boolean =>
+        this.#reroute(namespace, operation, { address, mayApply, done });
+      this.#coordinate(address, operation, { done, reroute });
       return;
     }
-    const forwarding = route;
     const repeatable = { ...operation, request: route.request };
     const first = (end: Done): void => {
-      this.#forward({ address, ...forwarding }, repeatable, end);
+      this.#forward({ address, ...route }, repeatable, end);
     };
     // The route avoids a silent owner.
     const again = (end: Done): void => {
       this.execute(namespace, repeatable, end);
     };
-    hedgeForward(this.#parts, { nodeId: route.nodeId, first, again }, done);
+    if (route.isNeeded) first(done);
+    else hedgeForward(this.#parts, { nodeId: route.nodeId, first, again }, done);
+  }
+
+  /** Passes a waiting operation to a rival. One that was proposed follows the rules of a retry. */
+  #reroute(
+    namespace: Namespace,
+    operation: SerialOperation,
+    {
+      address,
+      mayApply,
+      done,
+    }: { readonly address: PartitionAddress; readonly mayApply: boolean; readonly done: Done },
+  ): boolean {
+    // Without a version, it would get another id there.
+    if (mayApply && isWrite(operation.request) && operation.request.version === undefined)
+      return false;
+    const route = this.#routeOf(namespace, address, operation);
+    if (route === undefined || route instanceof KvError) return false;
+    this.#parts.context.clock.after(0, () => {
+      this.execute(namespace, { ...operation, request: route.request }, (result) => {
+        const hidesProposal = mayApply && isFailure(result) && result.outcome !== 'unknown';
+        done(hidesProposal ? withOutcome(result, true) : result);
+      });
+    });
+    return true;
+  }
+
+  #routeOf(
+    namespace: Namespace,
+    address: PartitionAddress,
+    { request, isForwarded = false }: SerialOperation,
+  ): Forwarding | KvError | undefined {
+    try {
+      // Passing on a forwarded request could make it circle.
+      const avoidsSelf = !isForwarded && this.#parts.hlc.isCeilingLate();
+      return forwardingOf(this.#parts, namespace, { address, request, avoidsSelf });
+    } catch (error) {
+      return expected(error);
+    }
   }
 
   #forward(
@@ -113,11 +149,15 @@ export class SerialCoordinator {
       // This node may succeed where that owner failed, for example because of its clock.
       this.#parts.contended.delete(address);
       if (result.outcome === 'unknown') done(result);
-      else this.#coordinate(address, operation, done);
+      else this.#coordinate(address, operation, { done });
     });
   }
 
-  #coordinate(address: PartitionAddress, operation: SerialOperation, done: Done): void {
+  #coordinate(
+    address: PartitionAddress,
+    operation: SerialOperation,
+    { done, reroute }: Pick<Submission, 'reroute'> & { readonly done: Done },
+  ): void {
     const { request, deadlineMs, trace } = operation;
     let command: Command;
     try {
@@ -130,6 +170,7 @@ export class SerialCoordinator {
       command,
       deadlineMs,
       trace,
+      reroute,
       done: (result) => {
         done(result instanceof KvError ? result : this.#resultOf(operation, result));
       },

@@ -117,12 +117,13 @@ describe('a node that lost its store', () => {
   it('serves no quorum read while it still takes the other owners for down', async () => {
     const { cluster, key } = await recovering();
     await startAll(cluster, ['n2']);
-    // A node counts as up again only after its second heartbeat.
+    // After a cut, a node counts as up again only after its second heartbeat.
     cluster.startOptions = { ...cluster.startOptions, gossipIntervalMs: 10_000 };
-    cluster.launch('n3');
-    await cluster.until(
-      () => cluster.find('n3')?.isUp() === true && cluster.sees('n3', 'n2') === 'up',
-    );
+    await cluster.start('n3');
+    cluster.network.cut('n3', 'n2');
+    await cluster.until(() => cluster.sees('n2', 'n3') === 'down');
+    cluster.network.heal('n3', 'n2');
+    expect(cluster.sees('n3', 'n2')).toBe('up');
     expect(cluster.sees('n2', 'n3')).toBe('down');
     expect((await cluster.failure(cluster.get('n3', key))).code).toBe('KV_READ_TIMEOUT');
   });
