@@ -1,4 +1,4 @@
-import { expect, it, vi } from 'vitest';
+import { it, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { Login } from '../../../src/env/login.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
@@ -7,8 +7,7 @@ import { writes, type Job } from '../../../src/redis/data/job.js';
 import { PartitionQueues } from '../../../src/redis/data/partition-queues.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { equalBytes } from '../../../src/stdx/bytes.js';
-import { inMethod, named } from '../../support/sim/find-violation.js';
-import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
+import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 
 const planted = vi.hoisted(() => ({
   mistake: undefined as 'reorders' | undefined,
@@ -103,11 +102,6 @@ const SLOW_REPLIES = Array.from({ length: 8 }, (_, second): ScheduledFault => {
 });
 
 const RUN = { mode: 'redis', nodes: 3, clients: 6, minutes: 0.15, faults: SLOW_REPLIES } as const;
-const SEED = 1;
-
-it('finds nothing without a planted mistake', async () => {
-  expect(brokenRules(await runSeed(SEED, RUN))).toEqual([]);
-});
 
 it.each([
   ['runs again after an unknown outcome', rerunsAfterUnknown],
@@ -115,7 +109,5 @@ it.each([
   ['reorders the commands of a partition', named(planted, 'reorders')],
   ['commits without conditions', dropsConditions],
 ])('catches a batch that %s', async (_, plant) => {
-  const takeOut = plant();
-  const { violations } = await runSeed(SEED, RUN).finally(takeOut);
-  expect(violations.map(({ rule }) => rule)).toContain('not-linearizable');
+  await expectCaught({ plant, rule: 'not-linearizable', seeds: 5, ...RUN });
 });

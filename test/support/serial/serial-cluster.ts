@@ -56,6 +56,8 @@ export class SerialCluster extends BootedCluster {
   readonly #history: SerialCall[] = [];
   readonly #reach = new Map<string, Reach>();
   readonly #held = new Map<string, (() => void)[]>();
+  /** The newest link of each pair, because a peer's restart replaces it while messages are held. */
+  readonly #senders = new Map<string, PeerLink['data']>();
   /** D's links, by peer. */
   readonly #links = new Map<string, PeerLink>();
 
@@ -220,12 +222,13 @@ export class SerialCluster extends BootedCluster {
       const hello = remote();
       return hello && { ...hello, wireMax: FORWARDING_SINCE - 1 };
     };
-    const data = link.data.bind(link);
+    const route = `${from} ${link.address.host}`;
+    this.#senders.set(route, link.data.bind(link));
     link.data = (request, remainingMs, done) => {
       const reach = this.#reach.get(from);
       const kind = STEERED.find((one) => one === kindOf(request));
       const send = (): void => {
-        data(request, remainingMs, done);
+        this.#senders.get(route)?.(request, remainingMs, done);
       };
       if (this.stallsMoves && kindOf(request) === 'list-heads') done(CUT_OFF);
       else if (reach === undefined || kind === undefined) send();
