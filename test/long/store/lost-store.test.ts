@@ -116,7 +116,8 @@ describe('a node that accepted data loss', () => {
     expect(cluster.at('n2').metrics.value('kv_node_recovering_ranges')).toBe(ranges - back);
 
     await cluster.start('n5');
-    await cluster.until(() => cluster.sees('n1', 'n5') === 'up');
+    // Status shares its reports for a second.
+    await cluster.scheduler.advance(1_000);
     const all = await cluster.run(cluster.at('n1').node.admin.status());
     expect(all.ranges).toMatchObject({ degraded: ranges, noQuorum: 0 });
     expect(all.alerts.map(({ code }) => code)).toEqual(['KV_RECOVERING']);

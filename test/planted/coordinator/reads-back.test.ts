@@ -19,22 +19,11 @@ vi.mock('../../../src/node/coordinator/write-back-plan.js', async (importOrigina
   return { ...original, planReadRepair };
 });
 
-const NODES = ['n1', 'n2', 'n3'];
-
-/**
- * Slows the disks and cuts power to the nodes in turn, so that failed writes reach only some
- * replicas. Each node has time to restart before the next cut.
- */
-const CRASHES: readonly ScheduledFault[] = [
-  ...NODES.map((node): ScheduledFault => ({
-    atMs: 2_000,
-    fault: { kind: 'disk-slow', node, stepMs: 120, forMs: 66_000 },
-  })),
-  ...[...NODES, ...NODES, ...NODES].map((node, i): ScheduledFault => ({
-    atMs: 4_000 + i * 7_000,
-    fault: { kind: 'crash', node, forMs: 1_500, underWay: 'lost' },
-  })),
-];
+/** A write reaches one replica long before the other two, which form a quorum without it. */
+const SLOW_DISKS = ['n2', 'n3'].map((node): ScheduledFault => ({
+  atMs: 1_000,
+  fault: { kind: 'disk-slow', node, stepMs: 400, forMs: 58_000 },
+}));
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -46,10 +35,11 @@ describe('the simulator detects non-monotonic quorum reads when', { timeout: 120
     await expectCaught({
       plant: named(planted, 'nothing is repaired'),
       rule: 'read-went-back',
-      seeds: 12,
+      seeds: 6,
       nodes: 3,
-      minutes: 1.2,
-      faults: CRASHES,
+      clients: 12,
+      minutes: 1,
+      faults: SLOW_DISKS,
     });
   });
 });

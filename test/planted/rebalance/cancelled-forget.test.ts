@@ -31,6 +31,6 @@ it(
   async () => {
     const run = { mode: 'serial', ringChanges: true, faults: 'none', minutes: 1 } as const;
     const plant = named(planted, 'cancels');
-    await expectCaught({ ...run, seeds: [20, 4, 8], plant, rule: 'not-linearizable' });
+    await expectCaught({ ...run, seeds: [12, 16, 20, 24], plant, rule: 'not-linearizable' });
   },
 );
