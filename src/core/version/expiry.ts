@@ -1,3 +1,4 @@
+import { LIMITS } from '../limits.js';
 import type { StoredRecord } from './record.js';
 import type { Stamp } from './version.js';
 
@@ -33,5 +34,7 @@ export function expiredFormerly(
   expiresAtMs: number | undefined,
   formerMs: number,
 ): boolean {
-  return expiresAtMs !== undefined && expiresAtMs <= formerMs && ms <= expiresAtMs;
+  if (expiresAtMs === undefined || expiresAtMs > formerMs) return false;
+  // After a crash, dots lead the clock by the reserve, which may be more than a TTL.
+  return ms <= Math.min(formerMs, expiresAtMs + LIMITS.hlcReserveMs);
 }

@@ -7,6 +7,9 @@ import type {
 } from '../workload/history.js';
 import { ONE_DC, type Scope } from './scopes.js';
 
+/** Random schedules set a single node back by far less. */
+const FAR_BEHIND_MS = 30 * 60_000;
+
 /** The reads and writes of one key, each in start order. */
 export interface KeyHistory {
   readonly key: string;
@@ -119,5 +122,14 @@ function expiresFromMs(operation: HistoryOperation, version: HistoryVersion | un
   const stamp = operation.stamped ?? version;
   // The coordinator chose the timestamp and the client never learned it, so the write may expire at
   // any time.
-  return stamp === undefined ? -Infinity : stamp.ms + operation.ttlMs;
+  return stamp === undefined ? -Infinity : ttlStartMs(operation, stamp.ms) + operation.ttlMs;
+}
+
+/** While the nodes' clocks are far behind a version, its TTL counts from their time. */
+export function ttlStartMs(
+  { lowestWallMs, setBackMs = 0 }: HistoryOperation,
+  stampMs: number,
+): number {
+  const nodesMs = lowestWallMs + setBackMs;
+  return stampMs - nodesMs > FAR_BEHIND_MS ? nodesMs : stampMs;
 }

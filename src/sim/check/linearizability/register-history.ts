@@ -1,6 +1,11 @@
 import { compareVersions, formatVersion } from '../../../core/version/version.js';
 import type { HistoryOperation, HistoryVersion } from '../../workload/history.js';
-import type { CompletedRead, AttemptedWrite, KeyHistory } from '../key-history.js';
+import {
+  ttlStartMs,
+  type CompletedRead,
+  type AttemptedWrite,
+  type KeyHistory,
+} from '../key-history.js';
 import { writersByVersion, type WritersByVersion } from '../writers-by-version.js';
 import type { Call, ConcurrentHistory, PossibleEffect } from './model.js';
 import { shows, type Content, type RegisterOperation } from './register-model.js';
@@ -125,12 +130,11 @@ function isRestamped({ operation: { stamped }, version }: AttemptedWrite): boole
   return stamped === undefined || version === undefined || compareVersions(stamped, version) !== 0;
 }
 
-function contentOf(
-  { operation: { kind, value, ttlMs } }: AttemptedWrite,
-  version: HistoryVersion | undefined,
-): Content {
+function contentOf({ operation }: AttemptedWrite, version: HistoryVersion | undefined): Content {
+  const { kind, value, ttlMs } = operation;
   if (kind === 'delete') return NOTHING;
-  const expiresFromMs = ttlMs === undefined ? Infinity : (version?.ms ?? -Infinity) + ttlMs;
+  const expiresFromMs =
+    ttlMs === undefined ? Infinity : ttlStartMs(operation, version?.ms ?? -Infinity) + ttlMs;
   return { value, expiresFromMs };
 }
 
