@@ -93,6 +93,8 @@ export class RetrySchedule {
     const cause = causeOf(error);
     this.#failures.set(cause, (this.#failures.get(cause) ?? 0) + 1);
     if (cause !== 'not started' && cause !== 'overload') this.#costly += 1;
+    // This coordinator did not agree with an earlier one's refusal.
+    if (cause === 'replicas' || cause === 'timeout') this.#failures.delete('one node');
     if (cause === 'replicas') this.#longDown = isLongOutage(error) ? this.#longDown + 1 : 0;
   }
 

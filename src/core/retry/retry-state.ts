@@ -58,7 +58,9 @@ export class RetryState {
   #unknown: KvError | undefined;
   /** A superseded attempt that some replica has stored or may still store. */
   #leftBehind: KvError | undefined;
-  #unavailable: KvError | undefined;
+  #lacksReplicas = false;
+  /** The latest error that says what was wrong with the replicas. */
+  #explanation: KvError | undefined;
 
   constructor(rules: RestampRules, request: ClientRequest, timeoutMs: number) {
     this.#rules = rules;
@@ -84,7 +86,7 @@ export class RetryState {
 
   /** Whether a coordinator has lacked replicas. */
   get lacksReplicas(): boolean {
-    return this.#unavailable !== undefined;
+    return this.#lacksReplicas;
   }
 
   get hasRoomForHedge(): boolean {
@@ -107,7 +109,8 @@ export class RetryState {
       return;
     }
     (this.#schedule ??= new RetrySchedule(this.#rules, this)).record(error);
-    if (error.code === 'KV_UNAVAILABLE') this.#unavailable = error;
+    if (error.code === 'KV_UNAVAILABLE') this.#lacksReplicas = true;
+    if (error.code === 'KV_UNAVAILABLE' || error.replicas.length > 0) this.#explanation = error;
     if (error.outcome !== 'unknown') return;
     this.#unknown = error;
     this.markAsRetry();
@@ -145,9 +148,9 @@ export class RetryState {
 
   /** Returns the error for the caller. Its outcome is `unknown` if any attempt may have applied. */
   verdict(error: KvError): KvError {
-    // The missing replicas say more than a last attempt at one of them.
+    // The state of the replicas says more than a last attempt at a missing one.
     const isAbsent = error.code === 'KV_UNREACHABLE' || error.code === 'KV_NOT_READY';
-    const last = (isAbsent ? this.#unavailable : undefined) ?? error;
+    const last = (isAbsent ? this.#explanation : undefined) ?? error;
     const earlier = this.#unknown ?? this.#leftBehind;
     if (earlier === undefined || last.outcome === 'unknown') return last;
     return new KvError('KV_WRITE_TIMEOUT', `${earlier.message}; then ${last.message}`, {

@@ -1,5 +1,6 @@
 import { KvError, type ErrorCode } from '../../core/errors.js';
 import { FEATURES } from '../../core/features.js';
+import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import {
   isWrite,
@@ -24,6 +25,9 @@ const REFUSALS: ReadonlySet<ErrorCode> = new Set([
   'KV_ID_REUSED',
 ]);
 
+/** How often a node that waits for a forwarded request checks on its owner. */
+const ASK_MS = LIMITS.silentReplicaMs / 2;
+
 /** A request that another owner should coordinate. */
 export interface Forwarding {
   readonly nodeId: NodeId;
@@ -43,8 +47,8 @@ interface ForwardingQuery {
 }
 
 /**
- * Routes a request to the first live owner in the home data centre, or in this one after a lost
- * ballot, so that rivals share a queue. Returns undefined if this node coordinates. @throws KvError
+ * Routes a request to the first live owner in the home data centre, or to the first of all after a
+ * lost ballot, so that rivals share a queue. Returns undefined if this node coordinates. @throws KvError
  */
 export function forwardingOf(
   { context, contended, peers }: ProposerParts,
@@ -65,7 +69,7 @@ export function forwardingOf(
   // Stopping at this node means that a request only moves up the list, so it cannot circle.
   const first = plan.replicas.find(
     ({ nodeId, dc }) =>
-      dc === (home ?? ownDc) &&
+      dc === (home ?? dc) &&
       (nodeId === router.ownId
         ? !avoidsSelf
         : !maintenance.includes(nodeId) &&
@@ -96,13 +100,15 @@ export function isFailure(result: ClientResult | KvError): result is KvError {
  * both attempts, because the other may still apply.
  */
 export function hedgeForward(
-  { context: { router, timers, clock, hedging } }: ProposerParts,
+  { context: { router, timers, clock, hedging, hlc, metadata } }: ProposerParts,
   {
     nodeId,
+    address,
     first,
     again,
   }: {
     readonly nodeId: NodeId;
+    readonly address: PartitionAddress;
     readonly first: (done: Done) => void;
     readonly again: (done: Done) => void;
   },
@@ -119,11 +125,28 @@ export function hedgeForward(
   };
   const watch = (): void => {
     const atMs = router.monitor.silentAtMs(nodeId);
-    if (pending > 0 && atMs < Infinity) timers.set(timer, atMs);
+    if (pending === 0 || atMs === Infinity) return;
+    timers.set(timer, Math.min(atMs, clock.monotonicMs() + ASK_MS));
+  };
+  // A forwarded request takes several round trips. A read shows that its owner is only busy.
+  const ask = (): void => {
+    const { namespace, partition: key } = address;
+    const epoch = metadata.current()?.metadata.epoch ?? 0;
+    const request = {
+      kind: 'read',
+      epoch,
+      namespace,
+      key,
+      mode: 'digest',
+      stamp: hlc.read(),
+    } as const;
+    if (router.monitor.pendingReads(nodeId) === 0)
+      router.send(nodeId, { request, remainingMs: LIMITS.requestMs }, () => undefined);
+    watch();
   };
   const timer = new OperationTimer({
     onTimer: () => {
-      if (router.monitor.silentAtMs(nodeId) > clock.monotonicMs()) watch();
+      if (router.monitor.silentAtMs(nodeId) > clock.monotonicMs()) ask();
       else if (hedging.take()) {
         pending += 1;
         again((result) => {

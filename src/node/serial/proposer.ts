@@ -289,9 +289,12 @@ export class Proposer {
     this.#losses += 1;
     this.#yieldToRival();
     const seniority = 1 + (nowMs - oldest.sinceMs) / SERIAL_LIMITS.seniorityMs;
-    const waitMs =
-      (random.nextFloat() * Math.min(SERIAL_LIMITS.backoffMs, roundTripMs * 2 ** this.#losses)) /
-      seniority;
+    const backoffMs =
+      Math.min(SERIAL_LIMITS.backoffMs, roundTripMs * 2 ** this.#losses) / seniority;
+    // However old both rivals are, one must pause for the two round trips of the other's ballot.
+    const ballotsMs =
+      Math.min(this.#losses - 1, 3) * 2 * Math.min(roundTripMs, SERIAL_LIMITS.backoffMs / 2);
+    const waitMs = random.nextFloat() * Math.max(backoffMs, ballotsMs);
     await pause(clock, waitMs, stopping);
     // The rival's clock kept running. Without allowing for that, the slower clock would never win.
     hlc.observe({
@@ -300,7 +303,7 @@ export class Proposer {
     });
   }
 
-  /** With slow replicas, no backoff is long enough to end a rivalry, so the commands join its queue. */
+  /** Rivals that share a queue also share their ballots. */
   #yieldToRival(): void {
     for (const waiting of this.#waiting) {
       if (waiting.submission.reroute?.(waiting.mayApply) !== true) continue;

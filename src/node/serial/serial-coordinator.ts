@@ -94,7 +94,7 @@ export class SerialCoordinator {
       this.execute(namespace, repeatable, end);
     };
     if (route.isNeeded) first(done);
-    else hedgeForward(this.#parts, { nodeId: route.nodeId, first, again }, done);
+    else hedgeForward(this.#parts, { nodeId: route.nodeId, address, first, again }, done);
   }
 
   /** Passes a waiting operation to a rival. One that was proposed follows the rules of a retry. */

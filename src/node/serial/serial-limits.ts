@@ -13,7 +13,7 @@ export const SERIAL_LIMITS = {
   /** A proposal takes no further requests once it has this many keys or bytes. */
   batchKeys: 256,
   batchBytes: 256 * 1024,
-  /** The longest wait between two ballots, and the age of a request that halves its wait. */
+  /** The longest wait between two quick ballots, and the age of a request that halves its wait. */
   backoffMs: 200,
   seniorityMs: 100,
   /** How long a node forwards a partition's operations after a lost ballot, and for how many. */

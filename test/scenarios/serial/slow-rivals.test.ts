@@ -19,8 +19,6 @@ it.each([2, 3])('%i slow coordinators of one partition do not starve each other'
   const random = new SeededRandom(1);
   const latencyMs = (): number => 20 + 80 * random.nextFloat();
   cluster.network.options = { ...cluster.network.options, latencyMs };
-  // Until the nodes have learned the new reply times, they take each other for silent.
-  for (let i = 0; i < 60; i++) await cluster.run(clients[i % alive]!.add(`other${i}`, 1, options));
   const calls: Promise<string>[] = [];
   for (let i = 0; i < 300; i++) {
     calls.push(

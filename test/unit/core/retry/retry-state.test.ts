@@ -105,3 +105,9 @@ it.each([
 it('a listener does not ask its own node twice about a full disk', () => {
   expect(failing({ hasOneRoute: true })(new KvError('KV_DISK_FULL', '')).kind).toBe('give-up');
 });
+
+it('one failed store does not end a call by being asked twice', () => {
+  const fail = failing();
+  const failed = new KvError('KV_STORE_FAILED', '');
+  expect([failed, SILENCE, failed].map((error) => fail(error).kind)).not.toContain('give-up');
+});
