@@ -197,6 +197,12 @@ export class ReplicaRouter {
     }
   }
 
+  /** Like the monitor's, but allows for a distant node whose replies it has not timed yet. */
+  silentAtMs(nodeId: NodeId): number {
+    const roundTripMs = this.#parts.peers.linkTo(nodeId)?.roundTripMs() ?? 0;
+    return this.monitor.silentAtMs(nodeId) + Math.max(0, 2 * roundTripMs - LIMITS.silentReplicaMs);
+  }
+
   isAlive(nodeId: NodeId): boolean {
     if (nodeId === this.ownId) return true;
     return this.#parts.liveness.stateOf(nodeId) !== 'down' && this.#isConnectable(nodeId);

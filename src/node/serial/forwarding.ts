@@ -74,7 +74,7 @@ export function forwardingOf(
         ? !avoidsSelf
         : !maintenance.includes(nodeId) &&
           router.livenessOf(nodeId).state === 'up' &&
-          (router.monitor.silentAtMs(nodeId) > clock.monotonicMs() || needs(nodeId))),
+          (router.silentAtMs(nodeId) > clock.monotonicMs() || needs(nodeId))),
   )?.nodeId;
   if (first === undefined || first === router.ownId) return undefined;
   // An older owner would ignore a part of the request. Any node can coordinate, only more slowly.
@@ -124,7 +124,7 @@ export function hedgeForward(
     if (pending === 0) done(isFailure(result) ? (failure ?? result) : result);
   };
   const watch = (): void => {
-    const atMs = router.monitor.silentAtMs(nodeId);
+    const atMs = router.silentAtMs(nodeId);
     if (pending === 0 || atMs === Infinity) return;
     timers.set(timer, Math.min(atMs, clock.monotonicMs() + ASK_MS));
   };
@@ -146,7 +146,7 @@ export function hedgeForward(
   };
   const timer = new OperationTimer({
     onTimer: () => {
-      if (router.monitor.silentAtMs(nodeId) > clock.monotonicMs()) ask();
+      if (router.silentAtMs(nodeId) > clock.monotonicMs()) ask();
       else if (hedging.take()) {
         pending += 1;
         again((result) => {
