@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../src/client/grpc/connect.js';
 import { KvError } from '../../src/core/errors.js';
+import { assert } from '../../src/stdx/assert.js';
 import { earlierBuild, RELEASE_0_3_0 } from '../../test/support/processes/earlier-build.js';
 import type { Mode } from './history.js';
 import { PeerProxy } from './peer-proxy.js';
@@ -109,7 +110,8 @@ export class Cluster {
   /** Cuts the links between a node and exactly these peers. */
   cut(node: Server, peers: readonly Server[]): void {
     const cuts = this.nodes.map((owner) => {
-      const proxy = this.#proxies.get(owner)!;
+      const proxy = this.#proxies.get(owner);
+      assert(proxy !== undefined, 'every node has a proxy');
       if (owner === node) return proxy.cut(peers.map(({ pid }) => pid));
       return proxy.cut(peers.includes(owner) ? [node.pid] : []);
     });

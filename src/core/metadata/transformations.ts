@@ -1,3 +1,4 @@
+import { unreachable } from '../../stdx/unreachable.js';
 import { changeSchedule } from '../backup/schedule.js';
 import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
@@ -18,7 +19,7 @@ import {
   stepPlan,
 } from '../rebalance/plan-entries.js';
 import { changeSecurity, revokeRemoved } from '../security/security-changes.js';
-import { SECURITY_KINDS } from '../security/security-json.js';
+import { isSecurityChange, SECURITY_KINDS } from '../security/security-json.js';
 import { securityOf } from '../security/security-state.js';
 import type {
   ChangeOf,
@@ -116,6 +117,7 @@ function applyChange(
   state: ClusterMetadata,
   change: Exclude<MetadataChange, { kind: 'init' | 'recover' }>,
 ): ClusterMetadata {
+  if (isSecurityChange(change)) return { ...state, security: changeSecurity(state, change) };
   switch (change.kind) {
     case 'join':
       return joinAtOnce(state, change);
@@ -177,7 +179,7 @@ function applyChange(
     case 'fail-backup':
       return { ...state, backup: changeSchedule(state.backup, change) };
     default:
-      return { ...state, security: changeSecurity(state, change) };
+      return unreachable(change);
   }
 }
 

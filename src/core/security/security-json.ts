@@ -71,3 +71,7 @@ export const SECURITY_CHANGES = {
 };
 
 export const SECURITY_KINDS = kindsOf(SECURITY_CHANGES);
+
+export function isSecurityChange(change: { readonly kind: string }): change is SecurityChange {
+  return Object.hasOwn(SECURITY_CHANGES, change.kind);
+}

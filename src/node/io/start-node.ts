@@ -235,7 +235,6 @@ function serve(parts: {
   const drain = async (): Promise<void> => {
     // A Redis command may need several operations, and its client cannot retry them elsewhere.
     node.readiness.setNotice('stopping', true);
-    await listeners.redis?.awaitBalancer();
     await listeners.redis?.drain();
     // Redirect clients and deliver their pending replies before closing their sessions.
     await Promise.all([

@@ -10,6 +10,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { describePlan, describeStep } from '../../core/rebalance/describe-plan.js';
 import { describeHealing } from '../../core/rebalance/healing.js';
+import { isSecurityChange } from '../../core/security/security-json.js';
 import type { SecurityChange } from '../../core/security/security-state.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatSize } from '../../stdx/size.js';
@@ -25,6 +26,7 @@ export function describeEntry(state: ClusterMetadata, entry: MetadataEntry): str
 
 /** Like `describeEntry`, without the epoch and the author. */
 export function describeChange(state: ClusterMetadata, { change, epoch }: MetadataEntry): string {
+  if (isSecurityChange(change)) return describeSecurity(change);
   const { nameOf, namespaceOf } = namesIn(state);
   switch (change.kind) {
     case 'init':
@@ -87,7 +89,7 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
     case 'fail-backup':
       return describeBackupChange(change, nameOf);
     default:
-      return describeSecurity(change);
+      return unreachable(change);
   }
 }
 

@@ -116,6 +116,9 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
 
 /** Commands that affect the output of others. */
 const IN_TURN: readonly Row[] = [
+  ['node safe-to-stop n3 --wait', 0, /^Safe to stop n3/],
+  ['cluster restart --dry-run', 0, /n3/],
+  ['cluster heal', 0, /^healing is off/],
   ['node drain n3', 0, /^n3 is drained/],
   ['node resume n3', 0, /^n3 is accepting clients/],
   ['node maintenance n3 on', 0, /^n3 is in maintenance/],

@@ -192,8 +192,9 @@ describe('a busy node that receives SIGTERM', () => {
     await n1.process.line(/SIGTERM: draining/);
     expect(await get(n1, '/readyz')).toMatchObject({ status: 503 });
     const refused = client.put(utf8Encode('l'), utf8Encode('w'), { timeoutMs: 300 });
+    // Once the client has followed the request to leave, it finds the port closed.
     await expect(refused).rejects.toMatchObject({
-      code: 'KV_NOT_READY',
+      code: expect.stringMatching(/^KV_(NOT_READY|UNREACHABLE)$/),
       outcome: 'not_applied',
     });
     await insist(n1);

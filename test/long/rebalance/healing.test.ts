@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { StatusView } from '../../../src/core/views/status-views.js';
 import { loseStore } from '../../../src/sim/faults/data-loss.js';
+import { assert } from '../../../src/stdx/assert.js';
 import { ChangingCluster, KEYS } from '../../support/cluster/changing-cluster.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
 
@@ -85,8 +86,9 @@ describe('healing', () => {
     await cluster.lose('n4');
     await pass(MINUTE_MS);
     const [decider] = cluster.running().filter(({ node }) => node.plan().healing !== undefined);
-    cluster.kill(decider!.machine.name);
-    await cluster.start(decider!.machine.name);
+    assert(decider !== undefined, 'one node decides');
+    cluster.kill(decider.machine.name);
+    await cluster.start(decider.machine.name);
     await pass(6.8 * MINUTE_MS);
     expectNoPlan();
     await removal('n4');
@@ -122,7 +124,10 @@ describe('healing', () => {
     await expectBlocked('staged');
     await cluster.change('n1', { action: 'discard', node: 'n4' });
     await cluster.stepped('n1', 'prepare');
-    await cluster.change('n1', { action: 'cancel', plan: cluster.view('n1').metadata.plan!.id });
+    await cluster.change('n1', {
+      action: 'cancel',
+      plan: cluster.view('n1').metadata.plan?.id ?? 0,
+    });
     await expectBlocked('cancelled');
     await cluster.start('n5');
     await pass(5_000);

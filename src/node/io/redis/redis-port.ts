@@ -117,9 +117,9 @@ export class RedisPort {
   }
 
   /** Keeps serving until a load balancer has moved the commands elsewhere, or has had time to. */
-  async awaitBalancer(): Promise<void> {
+  async #awaitBalancer(): Promise<void> {
     const { clock } = this.#parts;
-    for (let ms = 0, commands = 0; this.isChecked && ms < LIMITS.balancerNoticeMs; ms += QUIET_MS) {
+    for (let ms = 0, commands = 0; ms < LIMITS.balancerNoticeMs; ms += QUIET_MS) {
       if (this.#acceptor.connections().length === 0 || commands === this.#server.commands) return;
       ({ commands } = this.#server);
       await new Promise<void>((resolve) => clock.after(QUIET_MS, resolve));
@@ -128,6 +128,7 @@ export class RedisPort {
 
   /** Stops accepting connections, answers the commands that have arrived, and closes. */
   async drain(): Promise<void> {
+    if (this.isChecked) await this.#awaitBalancer();
     this.#state = 'closed';
     await this.gossip?.withdraw();
     this.#listening.close();
