@@ -5,7 +5,7 @@ import { systemEnv } from '../client/grpc/system-env.js';
 import type { ClientOptions } from '../client/options.js';
 import type { Endpoint } from '../client/transport.js';
 import type { OnNotice } from '../core/releases.js';
-import { COMMAND_AGENT } from '../rpc/channel-options.js';
+import { COMMAND_AGENT } from '../core/command-agent.js';
 
 /** What a client does if its endpoints belong to different clusters, or a change ends the way back. */
 export type ClusterOptions = Pick<ClientOptions, 'clusterChoice' | 'onWarning'> & {

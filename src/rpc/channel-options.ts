@@ -46,8 +46,5 @@ export const MODES_HEADER = 'kv-modes';
 /** The response header with the newest metadata format that a node reads. Release 0.2.0 omits it. */
 export const FORMAT_HEADER = 'kv-format';
 
-/** The start of the `user-agent` of `kv` commands, for which a full node keeps a few places. */
-export const COMMAND_AGENT = 'kv-command';
-
 /** The response header by which a router identifies itself. It holds the router's data centre. */
 export const ROUTER_HEADER = 'kv-router';

@@ -21,6 +21,7 @@ import {
   type PasswordHash,
   type SecurityState,
   type User,
+  type SecurityChange,
 } from './security-state.js';
 
 export const readAuthor: Read<Author> = objectOf({ user: orUndefined(text), address: text });

@@ -75,12 +75,15 @@ describe('with 1,200 members on 300 hosts, and a dead rack', () => {
     expect(served.forwarded.maxAtOnce).toBe(1);
   });
 
-  it('kv node safe-to-stop names a few of the nodes that are down', async () => {
+  it('kv node safe-to-stop names only the down nodes that it needs', async () => {
     await expectScreen('node safe-to-stop --rack r2', { code: 5, expected: /down and \d+ more/ });
   });
 
   it('a refused plan names a few of the nodes that are down', async () => {
-    await expectScreen('node remove --host db3 --dry-run', { code: 6, expected: /and 388 more/ });
+    await expectScreen('node remove --host db3 --dry-run', {
+      code: 6,
+      expected: /FAIL +(n\d+\s+){7}are\s+not\s+up,\s+and\s+would\s+receive/,
+    });
   });
 
   it('a change of the security stage checks the live nodes, or names a few that are down', async () => {

@@ -1,7 +1,7 @@
 import { KvError } from '../../../core/errors.js';
 import { clientLimitText, type ClientLimitReport } from '../../../core/views/client-limit.js';
 import type { Counter } from '../../../env/metrics.js';
-import { COMMAND_AGENT } from '../../../rpc/channel-options.js';
+import { COMMAND_AGENT } from '../../../core/command-agent.js';
 import { LinkedList, type Linked } from '../../../stdx/linked-list.js';
 import type { DataServiceEnv } from './client-env.js';
 import { failure } from './failure.js';
