@@ -13,7 +13,7 @@ it.each([2, 3])('%i slow coordinators of one partition do not starve each other'
       (node) =>
         cluster.client(`c-${node}`, { endpoints: [clientAddressOf(node)], routing: 'any' }).client,
     );
-  const options = { namespace: 'serial', timeoutMs: 2_500 };
+  const options = { namespace: 'serial' };
   await cluster.run(clients[0]!.add('n', 0, options));
   if (alive === 2) cluster.kill('n3');
   const random = new SeededRandom(1);
