@@ -194,7 +194,7 @@ describe('a busy node that receives SIGTERM', () => {
     const refused = client.put(utf8Encode('l'), utf8Encode('w'), { timeoutMs: 300 });
     // Once the client has followed the request to leave, it finds the port closed.
     await expect(refused).rejects.toMatchObject({
-      code: expect.stringMatching(/^KV_(NOT_READY|UNREACHABLE)$/),
+      code: expect.stringMatching(/^KV_(NOT_READY|UNREACHABLE)$/) as unknown,
       outcome: 'not_applied',
     });
     await insist(n1);
