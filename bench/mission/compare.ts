@@ -1,6 +1,6 @@
 import { printReport } from '../report.js';
 import type { LoadOptions } from './options.js';
-import { GOAL_P99_MS, RateSearch } from './rate-search.js';
+import { GOAL_P99_MS, RateSearch } from '../../src/cli/bench/rate-search.js';
 import type { Load, Rounds, Summary } from './rounds.js';
 
 const SEARCH_MAX_ROUNDS = 30;

@@ -17,6 +17,9 @@ export interface HistogramSnapshot {
   readonly maxMs: number;
 }
 
+/** A histogram as plain data, which can pass between processes. */
+export type HistogramData = readonly [counts: Float64Array, sum: number, min: number, max: number];
+
 /**
  * A fixed-memory histogram of latencies from 1 us to 71 minutes. Percentiles are accurate to 1%,
  * minimum and maximum to 1 us.
@@ -27,6 +30,23 @@ export class Histogram {
   #sumMicros = 0;
   #minMicros = MAX_MICROS;
   #maxMicros = 0;
+
+  static from([counts, ...micros]: HistogramData): Histogram {
+    const histogram = new Histogram();
+    histogram.#counts.set(counts);
+    histogram.#count = counts.reduce((sum, n) => sum + n, 0);
+    [histogram.#sumMicros, histogram.#minMicros, histogram.#maxMicros] = micros;
+    return histogram;
+  }
+
+  toData(): HistogramData {
+    return [this.#counts.slice(), this.#sumMicros, this.#minMicros, this.#maxMicros];
+  }
+
+  /** Counts the samples in the buckets below that of `valueMs`. */
+  countBelow(valueMs: number): number {
+    return this.#counts.subarray(0, bucketOf(toMicros(valueMs))).reduce((sum, n) => sum + n, 0);
+  }
 
   get count(): number {
     return this.#count;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { StallMeter } from '../../../bench/mission/figures.js';
-import { RateSearch } from '../../../bench/mission/rate-search.js';
+import { RateSearch } from '../../../src/cli/bench/rate-search.js';
 
 describe('the rate search', () => {
   /** Searches against a store that meets the p99 goal up to `capacity` puts per second. */

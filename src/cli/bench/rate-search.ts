@@ -26,13 +26,15 @@ const FAILURES = 2;
  * bisects, then holds the highest passing rate. Backs off if that rate fails later.
  */
 export class RateSearch {
+  readonly #goalMs: number;
   #rate: number;
   #good = 0;
   #bad = Infinity;
   #failures = 0;
   #holding = false;
 
-  constructor(firstRate = FIRST_RATE) {
+  constructor(firstRate = FIRST_RATE, goalMs = GOAL_P99_MS) {
+    this.#goalMs = goalMs;
     this.#rate = firstRate;
   }
 
@@ -52,7 +54,7 @@ export class RateSearch {
 
   /** Records a window at the current rate and returns whether it met the goal. */
   evaluate({ p99Ms, behind }: WindowShown): boolean {
-    if (!behind && p99Ms < GOAL_P99_MS) {
+    if (!behind && p99Ms < this.#goalMs) {
       this.#failures = 0;
       if (!this.#holding) this.#passed();
       return true;
