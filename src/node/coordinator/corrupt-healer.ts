@@ -1,12 +1,15 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { DataRequest } from '../../core/messages.js';
+import type { DataReply, DataRequest } from '../../core/messages.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import { compareHeads } from '../../core/version/reconcile.js';
 import type { Logger } from '../../env/log.js';
 import { assert } from '../../stdx/assert.js';
 import { toHex } from '../../stdx/bytes.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import type { CorruptCopy, OperationContext } from './operation-context.js';
-import { ReadOperation, type ReadResult } from './read.js';
+import { ReadOperation, verifyReply, type ReadResult } from './read.js';
 import type { HealingRead, SerialCoordinator } from '../serial/serial-coordinator.js';
 
 /** Delay that buggify injects before healing. */
@@ -101,7 +104,9 @@ export class CorruptHealer {
   ): void {
     const { router, clock } = this.#context;
     if (result instanceof KvError) {
-      this.#end(copy, result.message);
+      void this.#restore(copy).then((isRestored) => {
+        this.#end(copy, isRestored ? undefined : result.message);
+      });
       return;
     }
     const { record, route } = result;
@@ -119,6 +124,34 @@ export class CorruptHealer {
     router.send(copy.nodeId, envelope, (reply) => {
       this.#end(copy, reply.kind === 'written' ? undefined : `the replica replied ${reply.kind}`);
     });
+  }
+
+  /**
+   * The index keeps the version and checksum of a large value. A record that matches them is the
+   * one that was damaged, so a single replica can supply it, in any mode.
+   */
+  async #restore({ namespace: name, key, nodeId }: CorruptCopy): Promise<boolean> {
+    const { router, hlc } = this.#context;
+    const token = tokenOf(key);
+    const plans = this.#context.plans();
+    const found = plans?.namespace(name);
+    if (plans === undefined || found === undefined || found instanceof KvError) return false;
+    const plan = plans.planFor(found, token);
+    const about = { epoch: plan.epoch, namespace: plan.namespace, key };
+    const call = (to: string, request: DataRequest): Promise<DataReply> =>
+      new Promise((done) => router.send(to, { request, remainingMs: LIMITS.requestMs }, done));
+    const read = { kind: 'read', stamp: hlc.read(), ...about } as const;
+    const head = await call(nodeId, { mode: 'digest', ...read });
+    if (head.kind !== 'digest' || head.digest === undefined) return false;
+    const alive = router.aliveOf(plan);
+    for (const other of plan.replicas.filter((one, i) => alive[i]! && one.nodeId !== nodeId)) {
+      const reply = await call(other.nodeId, { mode: 'value', ...read });
+      const { record } = verifyReply(encodeDataKey({ token, ...about }), reply);
+      if (record === undefined || compareHeads(record, head.digest) !== 0) continue;
+      const write = { kind: 'write', record: record.encoded, repair: true, ...about } as const;
+      return (await call(nodeId, write)).kind === 'written';
+    }
+    return false;
   }
 
   #end(copy: CorruptCopy, failure: string | undefined): void {

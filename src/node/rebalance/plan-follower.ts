@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { leafRunsOf, leavesIn, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -17,7 +17,7 @@ import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import { namesText } from '../../stdx/wording.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import { slownessOf } from '../repair/repair-pace.js';
-import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
+import type { ClusterView, EventSink, MetadataService, PeerDirectory } from '../services.js';
 import type { GainedSlots } from './cleared-slots.js';
 import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns } from './gained-runs.js';
@@ -29,6 +29,7 @@ export interface PlanFollowerParts {
   readonly ownId: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
+  readonly events: EventSink;
   readonly metadata: MetadataService;
   readonly liveness: DriverLiveness;
   readonly peers: Pick<PeerDirectory, 'nameOf'>;
@@ -168,6 +169,7 @@ export class PlanFollower {
     const left = groups.filter((group) => !state.has(keyOf(group)));
     await this.#moveAll(view, left, state);
     state.isDone = groups.every((group) => state.has(keyOf(group))) && !state.signal.aborted;
+    if (state.isDone) state.corrupt.clear();
     state.isDriven = state.isDone && isDriver;
     if (state.isDriven) state.standsInFor = absent;
   }
@@ -193,15 +195,19 @@ export class PlanFollower {
         if (group !== undefined) {
           failed.delete(group);
           moving.add(group);
-          const why = await this.#moveGroup(view, group, state).catch(reasonOf);
+          const why = await this.#moveGroup(view, group, state).catch(expected);
           moving.delete(group);
           note(group, why);
         } else if (moving.size === 0) finished.abort();
         else await retryLater();
       }
     };
-    const note = (group: MovingGroup, why: string | undefined): void => {
+    const note = (group: MovingGroup, end: KvError | string | undefined): void => {
       if (state.signal.aborted) return;
+      const why = end instanceof KvError ? end.message : end;
+      if (end instanceof KvError && end.code === 'KV_CORRUPT')
+        state.corrupt.set(keyOf(group), end.message);
+      else state.corrupt.delete(keyOf(group));
       if (why === undefined) {
         state.finish(keyOf(group));
         state.rangesDone += group.ranges;
@@ -297,12 +303,14 @@ export class PlanFollower {
     const stream = this.#streamOf(view, { namespace, owners, runs, ranges });
     state.stream(key, stream);
     let counted = 0;
+    const corrupt = new Set<string>();
     try {
       // If only one owner remains, it has all acknowledged writes and there is nothing to compare.
       await repairs.run(group, {
         signal: state.signal,
         bytesPerSecond: LIMITS.planMaxBytesPerSecond,
         isEnough,
+        onCorrupt: (names) => corrupt.add(names),
         onStep: (step) => {
           // All owners have responded, so clear the previous wait reason.
           if (step === 'hash') state.waitsFor = '';
@@ -315,6 +323,10 @@ export class PlanFollower {
       });
     } finally {
       state.stream(key, undefined);
+    }
+    for (const names of corrupt) {
+      const message = `ranges of namespace ${stream.namespace} moved without records that are corrupt on ${names}: their keys may have lost their last write`;
+      this.#parts.events.emit({ kind: 'repair', severity: 'warn', message });
     }
     return undefined;
   }
@@ -343,11 +355,6 @@ export class PlanFollower {
 
 function keyOf({ namespace, runs }: MovingGroup): string {
   return JSON.stringify([namespace, runs]);
-}
-
-function reasonOf(error: unknown): string {
-  if (!(error instanceof KvError)) throw error;
-  return error.message;
 }
 
 function sumOf(groups: readonly MovingGroup[]): number {

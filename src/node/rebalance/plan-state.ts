@@ -20,6 +20,8 @@ export class PlanState {
   ranges: number;
   rangesDone: number;
   waitsFor = '';
+  /** Why groups wait for corrupt records. A retry takes seconds to find that out again. */
+  readonly corrupt = new Map<string, string>();
   /** Active streams, with their monotonic start times. */
   readonly #streams = new Map<string, Omit<PlanStream, 'forMs'> & { readonly sinceMs: number }>();
 
@@ -68,7 +70,8 @@ export class PlanState {
 
   /** @param slowest the node that limits the transfer rate, and why */
   report(nowMs: number, slowest: string): Omit<PlanReport, 'movedBytes'> {
-    const { plan, stepEpoch, isDone, ranges, rangesDone, waitsFor } = this;
+    const { plan, stepEpoch, isDone, ranges, rangesDone } = this;
+    const [waitsFor = this.waitsFor] = this.corrupt.values();
     const listed = [...this.#streams.values()].slice(0, LIMITS.planStreamsListed);
     const moreStreams = this.#streams.size - listed.length;
     const streams = listed.map(({ sinceMs, ...stream }): PlanStream => ({

@@ -19,7 +19,7 @@ import type {
 } from '../services.js';
 import type { PurgeWatermarks } from '../store/purge-watermarks.js';
 import { forgottenAgeMs } from './forgotten-age.js';
-import { RangeRepair, type Begun } from './range-repair.js';
+import { RangeRepair, type Begun, type RangeRepairParts } from './range-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { isCurrent, type RepairGroup } from './repair-groups.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
@@ -57,6 +57,8 @@ export interface GroupRepairOptions {
   readonly onDone?: ((soFar: RangeRepairResult) => void) | undefined;
   /** Whether these partners are sufficient. If not, the repair does not start. */
   readonly isEnough?: ((partners: readonly NodeId[]) => boolean) | undefined;
+  /** Called if a transfer goes on although these owners may have lost the last write of a key. */
+  readonly onCorrupt?: ((names: string) => void) | undefined;
 }
 
 /**
@@ -205,6 +207,7 @@ export class GroupRepairs {
             REPAIR_LIMITS.throttledRecordBytes * Math.min(1, 2 * (1 - this.#shareOf(group))),
           ),
         requireEnough: (begun) => this.#requireIntact(group, { view, queried, begun }, options),
+        skipCorrupt: group.gainers && this.#skipping(group, { view, queried }, options),
         handover: this.#handoverOf(group, { ...steps, checkpoint, pause: wait, pace: bulkPace }),
         pageBytes: () =>
           Math.max(REPAIR_LIMITS.minPageBytes, Math.ceil(bulkRate() / PAGES_PER_SECOND)),
@@ -238,6 +241,32 @@ export class GroupRepairs {
       'KV_NOT_READY',
       `an owner lost data while another is down (${this.#away(group, queried)}): bring that one back, or ${otherwise}`,
     );
+  }
+
+  /**
+   * A transfer need not wait for a corrupt record if the intact partners see every acknowledged
+   * write, or if no owner is left to wait for. The record stays, so a cancellation loses nothing,
+   * and the next owners heal it after the plan.
+   */
+  #skipping(
+    group: RepairGroup,
+    { view, queried }: Omit<BegunAttempt, 'begun'>,
+    { isEnough, onCorrupt }: GroupRepairOptions,
+  ): RangeRepairParts['skipCorrupt'] {
+    return (holders, lost) => {
+      const intact = queried.filter((_, i) => !holders.includes(i) && !lost.includes(i));
+      if (isEnough?.(intact) === true) return;
+      const names = holders.map((place) => this.#parts.peers.nameOf(queried[place]!)).join(' ');
+      const settled = group.owners.filter(
+        (nodeId) => queried.includes(nodeId) || isDeclaredDead(view.metadata, nodeId),
+      );
+      if (settled.length < group.owners.length)
+        throw new KvError(
+          'KV_CORRUPT',
+          `a record is corrupt on ${names} while another owner is down (${this.#away(group, settled)}): bring that one back, or remove it with --forget, which may undo the key's last write`,
+        );
+      onCorrupt?.(names);
+    };
   }
 
   /** The share of the maximum rate that the slowest owner allows. */

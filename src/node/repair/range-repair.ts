@@ -82,6 +82,9 @@ export interface RangeRepairParts {
   readonly sources?: SourcePace | undefined;
   /** Throws if too few of the partners that replied can vouch for their data. */
   readonly requireEnough?: ((begun: readonly Begun[]) => void) | undefined;
+  /** Set for a plan's transfer. Throws if it must wait for these partners' corrupt records. */
+  readonly skipCorrupt?:
+    ((holders: readonly number[], lost: readonly number[]) => void) | undefined;
   /** Set for a serial namespace. */
   readonly handover?: StateHandover | undefined;
   /** Throws if the repair is aborted. Called between slots. */
@@ -165,9 +168,9 @@ export class RangeRepair {
       const early = places.filter((i) => isWaiting(i) && this.#unreadable.hasNoneAt(i));
       await complete(early, 0);
     }
-    await this.#awaitHealing();
+    await this.#awaitHealing(lost);
     this.#requireNoneFull();
-    if (isWhole) {
+    if (isWhole && this.#unreadable.count() === 0) {
       this.#step('complete');
       await complete(places, watermarkMs);
     }
@@ -281,9 +284,14 @@ export class RangeRepair {
    *
    * @throws KvError
    */
-  async #awaitHealing(): Promise<void> {
+  async #awaitHealing(lost: readonly number[]): Promise<void> {
     for (let attempt = 0; this.#unreadable.count() > 0; attempt++) {
       if (attempt === REPAIR_LIMITS.healAttempts) {
+        const { skipCorrupt } = this.#parts;
+        if (skipCorrupt !== undefined) {
+          for (const holders of this.#unreadable.holders()) skipCorrupt(holders, lost);
+          return;
+        }
         const copies = this.#unreadable.count();
         const what = copies === 1 ? 'a record' : `${copies} records`;
         throw new KvError('KV_CORRUPT', `${what} cannot be read or healed from other replicas yet`);
@@ -519,6 +527,13 @@ class UnreadableCopies {
     return [...this.#slots.values()]
       .flatMap(({ copies }) => copies)
       .reduce((sum, some) => sum + some, 0);
+  }
+
+  /** Returns, for each slot, the partners with unreadable records in it. */
+  holders(): readonly (readonly number[])[] {
+    return [...this.#slots.values()].map(({ copies }) =>
+      [...copies.keys()].filter((place) => copies[place] !== 0),
+    );
   }
 
   /** Whether a partner has no unreadable records. */

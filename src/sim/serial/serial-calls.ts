@@ -41,7 +41,7 @@ export async function createNamespace(
     .at('n1')
     .node.metadata.change(
       ({ metadata }) =>
-        metadata.namespaces.some(({ name }) => name === NAMESPACE)
+        metadata.namespaces.some(({ name }) => name === namespace.name)
           ? undefined
           : { kind: 'create-namespace', namespace },
       CREATE_MS,

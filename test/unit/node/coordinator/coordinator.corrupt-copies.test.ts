@@ -141,8 +141,8 @@ describe('two corrupt replicas out of three', () => {
     const before = served('read');
     expect(failed(await cluster.run('n1', get('k'))).code).toBe('KV_CORRUPT');
     await cluster.scheduler.advance(1_000);
-    // Three reads for the client, and two to heal each of the two records.
-    expect(served('read') - before).toBeLessThanOrEqual(7);
+    // Three reads for the client, and three to heal each of the two records.
+    expect(served('read') - before).toBeLessThanOrEqual(9);
     expect(n1.log.lines.length).toBeLessThanOrEqual(4);
   });
 
@@ -161,8 +161,8 @@ describe('two corrupt replicas out of three', () => {
       await cluster.run('n1', get('k'));
       await cluster.scheduler.advance(100);
     }
-    // In 40 s: attempts at 0, 1, 3, 7, 15, 23, 31 and 39 s, for two records, with two reads each.
-    expect(served('read') - before).toBeLessThanOrEqual(3 * reads + 8 * 2 * 2);
+    // In 40 s: attempts at 0, 1, 3, 7, 15, 23, 31 and 39 s, for two records, with three reads each.
+    expect(served('read') - before).toBeLessThanOrEqual(3 * reads + 8 * 2 * 3);
     expect(n1.log.lines.length).toBeLessThanOrEqual(8 * 2 * 2);
     expect(await cluster.copyOn('n3', 'k')).toMatchObject({ tombstone: false });
   });

@@ -72,6 +72,7 @@ export class DrivenPlan {
           return 'alone';
         },
       },
+      events: { emit: () => undefined },
       clear: async () => undefined,
     });
     this.driver = new PlanDriver({
