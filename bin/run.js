@@ -3,6 +3,7 @@
 'use strict';
 
 const { launch } = require('./launch.js');
+const { runServer, serverArguments } = require('./servers.js');
 
 // In development mode, React leaks a measurement per render and oclif looks for sources to compile.
 process.env.NODE_ENV = 'production';
@@ -27,10 +28,13 @@ settleColour(process.env);
 launch(main);
 
 async function main() {
-  if (process.env.HOME === undefined) await settleHome();
+  if (process.env.HOME === undefined) settleHome();
 
+  const server = serverArguments(args);
   if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {
     printVersion();
+  } else if (server !== undefined) {
+    await runServer(server);
   } else {
     const { isKeyCommand, runKeyCommand } = await import('./key-commands.mjs');
     await (isKeyCommand(flags) ? runKeyCommand(args) : dispatch());
@@ -90,8 +94,8 @@ function settleColour(env) {
 }
 
 /** A container's user may have no home directory, and a dependency asks for it while it loads. */
-async function settleHome() {
-  const { homedir } = await import('node:os');
+function settleHome() {
+  const { homedir } = require('node:os');
   try {
     homedir();
   } catch {

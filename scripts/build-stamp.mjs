@@ -11,6 +11,7 @@ const STAMP = '.stamp.json';
 const MANIFEST = 'oclif.manifest.json';
 const BUILDERS = [
   'bin/key-commands.mjs',
+  'bin/servers.js',
   'scripts/build.mjs',
   'scripts/build-stamp.mjs',
   'scripts/build-tui.mjs',

@@ -1,30 +1,45 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import v8 from 'node:v8';
 import { build } from 'esbuild';
 import { BUNDLE, checksum, CODE_CACHE, compile, KEY_COMMANDS } from '../bin/key-commands.mjs';
+import servers from '../bin/servers.js';
 import { writeLicences } from './bundle-licences.mjs';
 
 /**
- * Bundles the commands that scripts call in a loop, together with oclif and gRPC, and compiles the
- * bundle, in the given dist/ folder. Node.js takes longer to find and compile their modules than to
- * run them.
+ * Writes two bundles with oclif and gRPC into the given dist/ folder: the commands that scripts call
+ * in a loop, and the servers. Node.js takes longer to find and compile their modules than to run
+ * them, and every full garbage collection of a server would visit the modules and the manifest.
  *
- * The bundle has its own copy of every class, and cannot find files through `import.meta.url`.
+ * A bundle has its own copy of every class.
  */
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = resolve(root, process.argv[2] ?? 'dist');
 const file = resolve(dist, BUNDLE);
+const { version } = JSON.parse(readFileSync(resolve(root, 'package.json'), 'utf8'));
 
-const entry = `
+const entryOf = (ids) => `
 import { runAlone } from './src/cli/run-alone.ts';
 const COMMANDS = {
-  ${KEY_COMMANDS.map((name) => `${name}: () => import('./src/commands/${name}.ts')`).join()}
+  ${ids.map((id) => `'${id}': () => import('./src/commands/${id.replace(':', '/')}.ts')`).join()}
 };
 export async function run(args, root) {
-  await runAlone((await COMMANDS[args[0]]()).default, args, root);
+  await runAlone((await COMMANDS[args[0]]()).default, args, { root, version: '${version}' });
 }`;
+
+/** Gives each module the `import.meta.url` that it has outside the bundle. */
+const moduleUrls = {
+  name: 'module-urls',
+  setup({ onLoad }) {
+    onLoad({ filter: /\.ts$/ }, ({ path }) => {
+      const built = JSON.stringify(relative(resolve(root, 'src'), path).replace(/ts$/, 'js'));
+      const url = `require('node:url').pathToFileURL(__dirname + '/' + ${built}).href`;
+      const contents = readFileSync(path, 'utf8').replaceAll('import.meta.url', url);
+      return { contents, loader: 'ts' };
+    });
+  },
+};
 
 /** Loads string-width on its first call. Text in ASCII never needs it, and it is slow to load. */
 const lazyStringWidth = {
@@ -41,33 +56,42 @@ const lazyStringWidth = {
   },
 };
 
-const { metafile } = await build({
-  absWorkingDir: root,
-  stdin: { contents: entry, resolveDir: root },
-  outfile: file,
-  bundle: true,
-  // gRPC and oclif load these only for features that a key command does not use.
-  external: ['@grpc/proto-loader', 'typescript', 'ts-node', 'tsx'],
-  // Our own range of Node.js versions is narrower than the one that oclif would check.
-  define: { 'process.env.OCLIF_DISABLE_ENGINE_WARNING': '"1"' },
-  // Less source parses faster. Names stay, so stack traces remain readable.
-  minifyWhitespace: true,
-  lineLimit: 200,
-  format: 'cjs',
-  platform: 'node',
-  target: 'node20.19',
-  // V8 checks a regular expression literal while parsing, and the one for emoji is large.
-  supported: { 'import-meta': false, 'dynamic-import': false, 'regexp-set-notation': false },
-  plugins: [lazyStringWidth],
-  logOverride: { 'empty-import-meta': 'error' },
-  logLevel: 'warning',
-  metafile: true,
-});
-writeLicences(file, metafile);
+async function bundle(outfile, ids, options) {
+  const { metafile } = await build({
+    absWorkingDir: root,
+    stdin: { contents: entryOf(ids), resolveDir: root },
+    outfile,
+    bundle: true,
+    external: [
+      // gRPC and oclif load these only for features that kv does not use.
+      ...['@grpc/proto-loader', 'typescript', 'ts-node', 'tsx'],
+      // These find their addons beside themselves.
+      ...['@node-rs/crc32', 'classic-level', 'snappy'],
+    ],
+    // Our own range of Node.js versions is narrower than the one that oclif would check.
+    define: { 'process.env.OCLIF_DISABLE_ENGINE_WARNING': '"1"' },
+    format: 'cjs',
+    platform: 'node',
+    target: 'node20.19',
+    // V8 checks a regular expression literal while parsing, and the one for emoji is large.
+    supported: { 'import-meta': false, 'dynamic-import': false, 'regexp-set-notation': false },
+    plugins: [lazyStringWidth],
+    logOverride: { 'empty-import-meta': 'error' },
+    logLevel: 'warning',
+    metafile: true,
+    ...options,
+  });
+  writeLicences(outfile, metafile);
+  // esbuild escapes strings and names, but not regular expressions and comments.
+  const escape = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  writeFileSync(outfile, readFileSync(outfile, 'utf8').replace(/[\u0080-\uffff]/g, escape));
+}
 
-// esbuild escapes strings and names, but not regular expressions and licence comments.
-const escape = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
-writeFileSync(file, readFileSync(file, 'utf8').replace(/[\u0080-\uffff]/g, escape));
+await Promise.all([
+  // Less source parses faster. Names stay, so stack traces remain readable.
+  bundle(file, KEY_COMMANDS, { minifyWhitespace: true, lineLimit: 200 }),
+  bundle(resolve(dist, servers.BUNDLE), servers.COMMANDS, { plugins: [lazyStringWidth, moduleUrls] }),
+]);
 
 // The caches of other Node.js releases belong to the previous bundle.
 for (const name of readdirSync(dist)) if (name.endsWith('.cache')) rmSync(resolve(dist, name));

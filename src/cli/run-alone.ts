@@ -21,14 +21,14 @@ interface Manifest {
 export async function runAlone(
   command: CommandClass,
   args: readonly string[],
-  root: string,
+  { root, version }: Pick<Config, 'root' | 'version'>,
 ): Promise<void> {
   settings.enableAutoTranspile = false;
   const [id = '', ...rest] = args;
   command.id = id;
   try {
     // oclif finds no manifest in dist/, and this package description names no commands.
-    const pjson = { name: 'kv', version: '', oclif: {} };
+    const pjson = { name: 'kv', version, oclif: {} };
     const config = await Config.load({ root: join(root, 'dist'), pjson, userPlugins: false });
     let known: readonly KnownCommand[] | undefined;
     await new command(rest, config).runKnowing(() => (known ??= commandsOf(root)));

@@ -15,4 +15,8 @@ export function tuneHeap(): void {
   // From one backlog V8 concludes that requests live long. It then allocates all later ones in the
   // old generation, where they also keep their buffers alive.
   v8.setFlagsFromString('--no-allocation-site-pretenuring');
+  // The collections that shrink an idle heap also discard the request path's compiled code.
+  // bin/servers.js holds them back on Node.js 20, which lacks this flag.
+  if (parseInt(process.versions.node) >= 22) v8.setFlagsFromString('--memory-reducer-gc-count=0');
+  v8.setFlagsFromString('--no-flush-bytecode');
 }
