@@ -90,7 +90,9 @@ async function bundle(outfile, ids, options) {
 await Promise.all([
   // Less source parses faster. Names stay, so stack traces remain readable.
   bundle(file, KEY_COMMANDS, { minifyWhitespace: true, lineLimit: 200 }),
-  bundle(resolve(dist, servers.BUNDLE), servers.COMMANDS, { plugins: [lazyStringWidth, moduleUrls] }),
+  bundle(resolve(dist, servers.BUNDLE), servers.COMMANDS, {
+    plugins: [lazyStringWidth, moduleUrls],
+  }),
 ]);
 
 // The caches of other Node.js releases belong to the previous bundle.

@@ -4,3 +4,13 @@ export function filled<T>(length: number, value: T): T[] {
   for (let i = 0; i < length; i++) items[i] = value;
   return items;
 }
+
+/**
+ * Like `items.map`, which returns another kind of array once V8 has compiled its caller. All compiled
+ * code that uses the result then bails out.
+ */
+export function mapped<T, R>(items: readonly T[], convert: (item: T) => R): R[] {
+  const results: R[] = [];
+  for (const item of items) results.push(convert(item));
+  return results;
+}

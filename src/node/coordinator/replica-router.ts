@@ -2,6 +2,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
+import { mapped } from '../../stdx/filled.js';
 import type {
   HlcService,
   LivenessService,
@@ -83,7 +84,7 @@ export class ReplicaRouter {
 
   /** Whether each replica is alive, indexed by plan position. The local node always is. */
   aliveOf(plan: ReplicaPlan): readonly boolean[] {
-    return plan.replicas.map(({ nodeId }) => this.isAlive(nodeId));
+    return mapped(plan.replicas, ({ nodeId }) => this.isAlive(nodeId));
   }
 
   /**

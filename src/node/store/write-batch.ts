@@ -7,6 +7,7 @@ import { compareVersions } from '../../core/version/version.js';
 import type { BatchOperation, ValueHead } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import { byteText } from '../../stdx/byte-text.js';
+import { mapped } from '../../stdx/filled.js';
 import type { BatchLoad } from './mutation-queue.js';
 import type {
   ApplyOutcome,
@@ -238,7 +239,7 @@ export class WriteBatch implements BatchLoad {
    * applied.
    */
   operations(): BatchOperation[] {
-    const operations = this.changes().map(operationOf);
+    const operations = mapped(this.changes(), operationOf);
     for (const operation of this.#system) operations.push(operation);
     return operations;
   }

@@ -19,4 +19,6 @@ export function tuneHeap(): void {
   // bin/servers.js holds them back on Node.js 20, which lacks this flag.
   if (parseInt(process.versions.node) >= 22) v8.setFlagsFromString('--memory-reducer-gc-count=0');
   v8.setFlagsFromString('--no-flush-bytecode');
+  // Little survives a scavenge, and on busy cores it would wait for its helper threads.
+  v8.setFlagsFromString('--no-parallel-scavenge');
 }

@@ -22,6 +22,7 @@ import { asError } from '../../../stdx/as-error.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import { eachOfPages } from '../../../stdx/each-of-pages.js';
 import { whenReady, type Eventually } from '../../../stdx/eventually.js';
+import { mapped } from '../../../stdx/filled.js';
 import { sizeOf } from '../store-writer.js';
 import { seal, sealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
@@ -205,7 +206,7 @@ export class LogStorage implements Storage, LogUpkeep {
 
   /** Resolves when the write is durable, regardless of `sync`. */
   write(operations: readonly BatchOperation[]): Promise<void> {
-    const written = this.#enqueue({ moves: [], operations: operations.map(frameOperation) });
+    const written = this.#enqueue({ moves: [], operations: mapped(operations, frameOperation) });
     const throttled = this.#collector.admit(sizeOf(operations));
     return throttled === undefined
       ? written
