@@ -33,6 +33,8 @@ export interface ClientConnection extends AdminCalls {
   readonly endsSilence?: boolean;
   /** Returns the number of operations that are about to leave in one message. */
   gathered?(): number;
+  /** Returns the part of its usual operations that the node wants. It is below 1 soon after a start. */
+  warmth?(): number;
   /** Returns when the node last sent anything in the session, such as part of a large value. */
   heardMs?(): number;
   /** Returns the data centre of the router at the other end. Undefined for a node, or before dialling. */

@@ -176,6 +176,8 @@ export const LIMITS = {
   silentNodeProbeMs: 1_000,
   /** After a stall, a client prefers other nodes for as long again, up to this limit. */
   catchUpMaxMs: 1_000,
+  /** A new process runs uncompiled code, so clients raise its share of operations over this time. */
+  warmUpMs: 60_000,
   /** The largest value or transaction that a client hedges. */
   hedgeBytesMax: 64 * 1024,
   /** Hedges that a client may send at once, before successes have to pay for more. */

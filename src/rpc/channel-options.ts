@@ -46,5 +46,8 @@ export const MODES_HEADER = 'kv-modes';
 /** The response header with the newest metadata format that a node reads. Release 0.2.0 omits it. */
 export const FORMAT_HEADER = 'kv-format';
 
+/** The response header with the milliseconds until a new process wants its full share of operations. */
+export const WARM_UP_HEADER = 'kv-warm-up-ms';
+
 /** The response header by which a router identifies itself. It holds the router's data centre. */
 export const ROUTER_HEADER = 'kv-router';

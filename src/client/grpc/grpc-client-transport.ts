@@ -154,6 +154,10 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     return this.#session.gathered();
   }
 
+  warmth(): number {
+    return this.#session.warmth();
+  }
+
   heardMs(): number {
     return this.#session.lastFrameMs;
   }

@@ -14,6 +14,7 @@ import {
   FORMAT_HEADER,
   MODES_HEADER,
   ROUTER_HEADER,
+  WARM_UP_HEADER,
 } from '../../rpc/channel-options.js';
 import type { Connection } from '../../rpc/connection.js';
 import { FrameSender } from '../../rpc/frame-sender.js';
@@ -26,8 +27,10 @@ import {
 } from '../../rpc/stream-link.js';
 import { ChunkAssembly } from '../../rpc/wire/chunk.js';
 import { clientOpBytes, SESSION_CHUNK_FIELD, writeClientOp } from '../../rpc/wire/client-frame.js';
-import type { ProtoWriter } from '../../rpc/wire/proto-writer.js';
+import { ProtoReader } from '../../rpc/wire/proto-reader.js';
+import { ProtoWriter } from '../../rpc/wire/proto-writer.js';
 import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js';
+import { keepShapes } from '../../stdx/keep-shapes.js';
 import { QueueFull, type AdmitsCluster } from '../transport.js';
 import { Linger } from './linger.js';
 import { ScavengePacer } from './scavenge-pacer.js';
@@ -52,7 +55,7 @@ class Operation implements Awaited {
    * it.
    */
   carriedBytes = 0;
-  sentMs = 0;
+  sentMs = NaN;
   readonly request: ClientRequest;
   readonly bytes: number;
   readonly #stream: { readonly lastFrameMs: number };
@@ -119,6 +122,17 @@ class Operation implements Awaited {
   }
 }
 
+const NO_BYTES = new Uint8Array(0);
+keepShapes(
+  new ProtoReader(NO_BYTES),
+  new ProtoWriter(0),
+  new Operation(
+    { kind: 'get', key: NO_BYTES, namespace: '', level: '', trace: false },
+    { stream: { lastFrameMs: NaN }, beganMs: NaN, remainingMs: NaN },
+    () => undefined,
+  ),
+);
+
 /**
  * A session with one node. Operations from one event-loop turn are batched, and replies are matched
  * by id.
@@ -138,6 +152,7 @@ export class SessionStream {
   /** False for older nodes, which ignore a context and close the session on a transaction. */
   #knowsModes = false;
   #format = 0;
+  #warmAtMs: number | undefined;
   #pendingBytes = 0;
   readonly #linger = new Linger();
   readonly #group: SessionGroup;
@@ -193,6 +208,14 @@ export class SessionStream {
 
   gathered(): number {
     return this.#sender.gathered();
+  }
+
+  /** See ClientConnection.warmth. */
+  warmth(): number {
+    if (this.#warmAtMs === undefined) return 1;
+    const leftMs = this.#warmAtMs - this.#clock.monotonicMs();
+    if (leftMs <= 0) this.#warmAtMs = undefined;
+    return 1 - leftMs / LIMITS.warmUpMs;
   }
 
   /** See ClientConnection.routerDc. */
@@ -306,6 +329,8 @@ export class SessionStream {
         this.#repliesToAll = clusterId !== undefined;
         this.#knowsModes = headers.get(MODES_HEADER).length > 0;
         this.#format = Number(headers.get(FORMAT_HEADER)[0] ?? 0);
+        const warmUpMs = Math.min(LIMITS.warmUpMs, Number(headers.get(WARM_UP_HEADER)[0]) || 0);
+        this.#warmAtMs = this.#clock.monotonicMs() + warmUpMs;
         this.#routerDc = headers.get(ROUTER_HEADER)[0]?.toString() || undefined;
         const refusal = this.#admits?.(String(clusterId ?? ''));
         if (refusal !== undefined) {

@@ -48,9 +48,24 @@ export function isLocal(level: string): boolean {
  * - then a configured endpoint, which may lead to a node whose advertised address is unreachable.
  *
  * `start` rotates the choice to spread load. An operation waits for a connection only if there is
- * no candidate.
+ * no candidate. A node that has just started leaves some of its turns to a warm one.
  */
 export function firstRoute(
+  place: RoutedKey,
+  sources: RouteSources,
+  start: number,
+): ClientConnection | undefined {
+  const route = routeInTurn(place, sources, start);
+  const warmth = route?.warmth?.() ?? 1;
+  if (warmth >= 1 || (start * GOLDEN_RATIO) % 1 < warmth) return route;
+  const next = routeInTurn(place, sources, start + 1);
+  return (next?.warmth?.() ?? 0) >= 1 ? next : route;
+}
+
+/** The fractions of its multiples are evenly spread, also for every third one. */
+const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
+
+function routeInTurn(
   place: RoutedKey,
   sources: RouteSources,
   start: number,

@@ -1,11 +1,17 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { LAUNCHER } from '../../../src/cli/dev/launcher.js';
 import { KvClient } from '../../../src/client/client.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { startNode, type RealNode } from '../../support/processes/real-node.js';
+import {
+  nodeArguments,
+  startNode,
+  whenReady,
+  type RealNode,
+} from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
 
 const PACKAGE_ENTRY = new URL('../../../dist/client/package-entry.js', import.meta.url).href;
@@ -89,4 +95,39 @@ it('a program that reads 10 KB values frees them before they start a full collec
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program]);
   // Left alone, V8 lets 32 MiB pile up.
   expect(Number(stdout)).toBeLessThan(16 * 1024 * 1024);
+});
+
+it('V8 does not start to shrink the heap of a node, as it does for other programs', async () => {
+  const trace = process.version.startsWith('v20.') ? 'gc-verbose' : 'memory-reducer';
+  const traced = [process.execPath, `--trace-${trace}`, '--gc-memory-reducer-start-delay-ms=1'];
+  const other = stage.run([...traced, LAUNCHER, 'status', '-e', node.ready.listen]);
+  await other.ended;
+  expect(other.stdout).toContain('Memory reducer');
+  const started = stage.run([...traced, LAUNCHER, ...nodeArguments(stage, 'n2', ['--init'])]);
+  await whenReady(stage, 'n2', started);
+  started.signal('SIGTERM');
+  await started.ended;
+  expect(started.stdout).not.toContain('Memory reducer');
+});
+
+it('an idle program keeps the compiled code of the library', async () => {
+  const program = `
+    const { connect } = await import(${JSON.stringify(PACKAGE_ENTRY)});
+    const kv = await connect('${node.ready.listen}');
+    async function use(_, lane) {
+      for (let i = 0; i < 300; i++) await (i % 5 ? kv.get('i' + lane) : kv.put('i' + lane, 'v'));
+    }
+    await Promise.all(Array.from({ length: 32 }, use));
+    await new Promise(setImmediate);
+    gc();
+    await kv.close();`;
+  // Like the collections that shrink an idle heap, this one spares no unused shape.
+  const flags = ['--expose-gc', '--retain-maps-for-n-gc=0', '--trace-opt', '--trace-deopt'];
+  const args = [...flags, '--input-type=module', '-e', program];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { maxBuffer: Infinity });
+  const lines = stdout
+    .split('\n')
+    .filter((line) => /writeClientOp|readResult|FoundValue/.test(line));
+  expect(lines.join()).toContain('completed');
+  expect(lines.filter((line) => line.includes('weak objects'))).toEqual([]);
 });

@@ -11,6 +11,7 @@ import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
+import { DESCRIBE } from '../../support/views/every-field.js';
 
 /** A request and the node that received it. */
 export interface ReceivedRequest {
@@ -42,6 +43,7 @@ export interface ScriptedOptions extends Partial<
   readonly responseMs?: (request: ReceivedRequest) => number | undefined;
   /** When a node last sent part of a response. */
   readonly lastFrameMs?: () => number;
+  readonly warmth?: (node: string) => number;
   /** If set, the requests sent to a node at one moment count as one message. */
   readonly gathers?: boolean;
 }
@@ -59,7 +61,7 @@ export class ScriptedNodes {
   readonly #serveMs: number | undefined;
   readonly #state: NonNullable<ScriptedOptions['state']>;
   readonly #gathered: Map<string, number> | undefined;
-  readonly #timing: Pick<ScriptedOptions, 'responseMs' | 'lastFrameMs'>;
+  readonly #timing: Pick<ScriptedOptions, 'responseMs' | 'lastFrameMs' | 'warmth'>;
   #servedMs = 0;
 
   constructor(
@@ -106,6 +108,7 @@ export class ScriptedNodes {
         state: () => this.#state(endpoint.host),
         gathered: () => this.#gathered?.get(`${endpoint.host} ${this.scheduler.nowMs()}`) ?? 0,
         heardMs: () => this.#timing.lastFrameMs?.() ?? -Infinity,
+        warmth: () => this.#timing.warmth?.(endpoint.host) ?? 1,
         close: () => undefined,
         operate: (request, remainingMs, done) => {
           this.#operate(endpoint, { request, remainingMs, done });
@@ -146,6 +149,29 @@ export class ScriptedNodes {
     this.#servedMs = Math.max(nowMs, this.#servedMs) + this.#serveMs;
     return this.#servedMs - nowMs;
   }
+}
+
+/** A ring in which every node has every key. A node's data centre is the first letter of its name. */
+export function viewOf(nodeId: string, names: readonly string[]): DescribeView {
+  const nodes = names.map((name, i) => ({
+    ...DESCRIBE.nodes[0]!,
+    nodeId: name,
+    name,
+    host: name,
+    dc: name[0]!,
+    addressHost: name,
+    clientPort: 1,
+    tokens: [4096 * (i + 1)],
+  }));
+  const copies = Object.fromEntries(
+    nodes.map(({ dc }) => [dc, nodes.filter((node) => node.dc === dc).length]),
+  );
+  const namespaces = [
+    { name: 'default', copies },
+    { name: 'serial', copies, mode: 'serial' },
+    { name: 'siblings', copies, mode: 'siblings' },
+  ];
+  return { ...DESCRIBE, nodeId, nodes, namespaces };
 }
 
 /** The connection's error for a write that got no response. */

@@ -114,7 +114,7 @@ export class GrpcClientServer {
    * and learn the cluster id.
    */
   entered(): void {
-    this.#sessions.endEarly();
+    this.#sessions.entered();
   }
 
   /** Call when the metadata changes. Disconnects the callers who are no longer accepted. */

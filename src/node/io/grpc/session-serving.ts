@@ -8,6 +8,7 @@ import {
   FORMAT_HEADER,
   MODES_HEADER,
   ROUTER_HEADER,
+  WARM_UP_HEADER,
 } from '../../../rpc/channel-options.js';
 import type { FrameFormat } from '../../../rpc/frame-sender.js';
 import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
@@ -62,7 +63,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   constructor(
     call: FrameServerCall,
     env: DataServiceEnv,
-    { ended, used }: Record<'ended' | 'used', () => void>,
+    { ended, used, warmUpMs }: Record<'ended' | 'used', () => void> & { warmUpMs: number },
   ) {
     this.#used = used;
     this.#env = env;
@@ -78,6 +79,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     headers.set(CLUSTER_HEADER, this.#clusterId);
     headers.set(MODES_HEADER, NAMESPACE_MODES.join(' '));
     headers.set(FORMAT_HEADER, String(METADATA_FORMAT));
+    if (warmUpMs > 0) headers.set(WARM_UP_HEADER, warmUpMs.toFixed(0));
     if (env.facade.router !== undefined) headers.set(ROUTER_HEADER, env.facade.router.dc());
     call.sendMetadata(headers);
     this.#stream.start();

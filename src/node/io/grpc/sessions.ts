@@ -1,4 +1,5 @@
 import { KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
 import { clientLimitText, type ClientLimitReport } from '../../../core/views/client-limit.js';
 import type { Counter } from '../../../env/metrics.js';
 import { COMMAND_AGENT } from '../../../core/command-agent.js';
@@ -39,6 +40,7 @@ export class Sessions {
   readonly #counts: Readonly<Record<'dismissed' | 'refused', Counter>>;
   readonly #warnedMs = new Map<boolean, number>();
   #refusedMs = -Infinity;
+  #warmAtMs: number | undefined;
 
   constructor(env: DataServiceEnv & ListenerEnv, limit: number) {
     this.#env = env;
@@ -95,8 +97,9 @@ export class Sessions {
     for (const serving of this.#all) serving.end();
   }
 
-  /** Closes the sessions from before the node had a cluster, so that their clients learn its id. */
-  endEarly(): void {
+  /** Starts the warm-up, and closes earlier sessions, so that their clients learn the cluster's id. */
+  entered(): void {
+    this.#warmAtMs ??= this.#env.clock.monotonicMs() + LIMITS.warmUpMs;
     for (const serving of this.#all) if (serving.isBeforeCluster()) serving.end();
   }
 
@@ -123,6 +126,7 @@ export class Sessions {
 
   #open(call: FrameServerCall, nowMs: number): void {
     const serving: SessionServing = new SessionServing(call, this.#env, {
+      warmUpMs: (this.#warmAtMs ?? nowMs) - nowMs,
       used: () => {
         if (this.#dismissed.has(serving)) return;
         place.usedMs = this.#env.clock.monotonicMs();

@@ -75,7 +75,7 @@ export class RouterServer {
     const { router } = this.#parts;
     this.#setServing(router.unready() === undefined);
     // Sessions from before the router knew its cluster have told their clients nothing about it.
-    if (router.clusterId !== '') this.#sessions.endEarly();
+    if (router.clusterId !== '') this.#sessions.entered();
   }
 
   /** Accepts no more connections, and asks every client to move. */

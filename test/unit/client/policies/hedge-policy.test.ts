@@ -4,14 +4,13 @@ import { ReplyTime } from '../../../../src/client/reply-times.js';
 import { KvError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { isWrite, type ClientResult } from '../../../../src/core/operations.js';
-import type { DescribeView } from '../../../../src/core/views/describe-views.js';
-import { DESCRIBE } from '../../../support/views/every-field.js';
 import {
   acknowledged,
   responseAsStore,
   ScriptedNodes,
   supersededBy,
   versionOf,
+  viewOf,
   type ReceivedRequest,
   type ScriptedOptions,
 } from '../scripted-nodes.js';
@@ -82,28 +81,6 @@ class HedgingClient {
     for (let i = 0; i < 6; i++) for (const { node } of (await this.run(put)).asked) names.add(node);
     return [...names].toSorted();
   }
-}
-
-function viewOf(nodeId: string, names: readonly string[]): DescribeView {
-  const nodes = names.map((name, i) => ({
-    ...DESCRIBE.nodes[0]!,
-    nodeId: name,
-    name,
-    host: name,
-    dc: name[0]!,
-    addressHost: name,
-    clientPort: 1,
-    tokens: [4096 * (i + 1)],
-  }));
-  const copies = Object.fromEntries(
-    nodes.map(({ dc }) => [dc, nodes.filter((node) => node.dc === dc).length]),
-  );
-  const namespaces = [
-    { name: 'default', copies },
-    { name: 'serial', copies, mode: 'serial' },
-    { name: 'siblings', copies, mode: 'siblings' },
-  ];
-  return { ...DESCRIBE, nodeId, nodes, namespaces };
 }
 
 const slow =
