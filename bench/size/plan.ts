@@ -5,7 +5,6 @@ import {
   encodeEntry,
   encodeSnapshot,
 } from '../../src/core/metadata/metadata-codec.js';
-import { movingRanges } from '../../src/core/rebalance/owner-ranges.js';
 import type { EndpointState } from '../../src/node/membership/endpoint-state.js';
 import { EndpointTable } from '../../src/node/membership/endpoint-table.js';
 import {
@@ -16,11 +15,7 @@ import {
 } from '../../src/node/membership/gossip.js';
 import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
 import { chooseTokens } from '../../src/node/metadata/token-choice.js';
-import { gainedRuns } from '../../src/node/rebalance/gained-runs.js';
-import { checksOf } from '../../src/node/rebalance/plan-checks.js';
-import { previewOf } from '../../src/node/rebalance/plan-preview.js';
-import { isCurrent, repairGroups } from '../../src/node/repair/repair-groups.js';
-import type { ClusterView } from '../../src/node/services.js';
+import { repairGroups } from '../../src/node/repair/repair-groups.js';
 import { controlCodec } from '../../src/rpc/wire/control-codec.js';
 import { decodePeerFrame } from '../../src/rpc/wire/peer-frame.js';
 import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
@@ -28,6 +23,8 @@ import { idOf } from '../../src/sim/gossip/gossip-members.js';
 import { steadyEndpoint } from '../../src/sim/gossip/steady-endpoint.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
 import { assert } from '../../src/stdx/assert.js';
+import { allSteps } from '../../src/stdx/steps.js';
+import { coldTurns } from './cold-turns.js';
 import { applied, descriptorOf, largeCluster, VNODES } from './large-cluster.js';
 import type { SizeRow } from './size-row.js';
 
@@ -38,16 +35,21 @@ type Costs = SizeRow['costs'];
  * 1,200 with four nodes on each machine.
  */
 export async function measurePlan(scale: number): Promise<SizeRow[]> {
+  const turns = [30 * scale, 120 * scale].flatMap((members) =>
+    [1, 2].flatMap((dcs) => coldTurns({ members, dcs })),
+  );
+  return [...turns, ...measurePlanSizes(scale)];
+}
+
+export function measurePlanSizes(scale: number): SizeRow[] {
   return [30 * scale, 120 * scale].flatMap((members) => {
     const state = largeCluster(members);
     const size = `${members.toLocaleString('en')} members`;
-    const { join, costs: allocation } = allocate(state);
+    const join = allocate(state);
     const begun = applied(state, join, { kind: 'begin-plan' });
     const moving = applied(begun, { kind: 'step-plan', plan: begun.epoch, to: 'write-both' });
     return [
-      { operation: 'token allocation', size, costs: allocation },
-      { operation: 'plan', size, costs: plan(state, begun) },
-      { operation: 'ring change', size, costs: ringChange(state, moving) },
+      { operation: 'repair groups', size, costs: ownGroups(moving) },
       { operation: 'gossip exchange', size, costs: gossip(members) },
       { operation: 'metadata', size, costs: metadata(moving, join) },
     ];
@@ -60,49 +62,19 @@ function timed<T>(work: () => T): { readonly result: T; readonly ms: number } {
   return { result, ms: Math.round((performance.now() - startMs) * 10) / 10 };
 }
 
-function allocate(state: ClusterMetadata): { join: MetadataChange; costs: Costs } {
+function allocate(state: ClusterMetadata): MetadataChange {
   const member = descriptorOf(state.members.length);
   const joiner = { state, settings: state.settings, member, vnodes: VNODES };
-  const { result: tokens, ms } = timed(() => chooseTokens(joiner, new SeededRandom(1)));
-  return { join: { kind: 'stage-join', member, tokens, replaces: undefined }, costs: { ms } };
+  const tokens = allSteps(chooseTokens(joiner, new SeededRandom(1)));
+  return { kind: 'stage-join', member, tokens, replaces: undefined };
 }
 
-/** Returns the view of a node that has been serving requests. */
-function servingView(state: ClusterMetadata): ClusterView {
+function ownGroups(state: ClusterMetadata): Costs {
   const view = clusterViewOf(state);
-  for (const namespace of state.namespaces) view.ownersOf(namespace, 0);
-  return view;
-}
-
-/** Previews and checks a join, and finds the nodes that gain ranges. */
-function plan(state: ClusterMetadata, begun: ClusterMetadata): Costs {
-  const before = servingView(state);
-  const inputs = { reports: new Map(), stateOf: () => 'up' as const };
-  const { result, ms } = timed(() => {
-    const view = clusterViewOf(begun, before);
-    checksOf({ view, changes: begun.plan?.changes ?? [], running: undefined }, inputs);
-    for (const { nodeId } of begun.members)
-      for (const namespace of begun.namespaces) gainedRuns(view, namespace, nodeId);
-    return previewOf(view, inputs);
-  });
-  return { 'moving ranges': result.movingRanges, ms };
-}
-
-/** Applies an epoch with a new ring, regroups a node's ranges, and checks one group. */
-function ringChange(state: ClusterMetadata, moving: ClusterMetadata): Costs {
-  const before = servingView(state);
-  const { result: groups, ms } = timed(() => {
-    const view = clusterViewOf(moving, before);
-    const own = moving.namespaces.flatMap((namespace) => {
-      movingRanges(view, namespace);
-      return repairGroups(view, namespace, { owner: idOf(0) });
-    });
-    assert(isCurrent(view, own[0]!), 'a new group is current');
-    return own;
-  });
+  const groups = state.namespaces.flatMap((one) => repairGroups(view, one, { owner: idOf(0) }));
   // Namespaces that share their ranges also share the lists of runs.
   const built = new Set(groups.map(({ runs }) => runs)).size;
-  return { groups: groups.length, 'groups built': built, ms };
+  return { groups: groups.length, 'groups built': built };
 }
 
 function metadata(state: ClusterMetadata, change: MetadataChange): Costs {

@@ -2,6 +2,7 @@ import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { Clock } from '../env/clock.js';
+import { inTurns } from '../env/incremental.js';
 import type { Persistence } from './persistence.js';
 import { TokenMap } from './token-map.js';
 import type { ClientConnection, Endpoint } from './transport.js';
@@ -46,6 +47,7 @@ export class RingCopy {
   readonly #dcs = new WeakMap<Endpoint, string>();
   #dc: string | undefined;
   #map: TokenMap | undefined;
+  #latest: TokenMap | undefined;
   #fetchedMs = Number.NEGATIVE_INFINITY;
   #fetching: Promise<void> = Promise.resolve();
   #confirmations = 0;
@@ -127,7 +129,11 @@ export class RingCopy {
     if (best === undefined)
       throw new KvError('KV_UNREACHABLE', 'the nodes returned only outdated rings');
     if (this.#map?.isOf(best) === true) return;
-    this.#map = new TokenMap(best, this.#map);
+    // Operations use the old map meanwhile. Concurrent refreshes share the work on an equal ring.
+    const map = (this.#latest = new TokenMap(best, this.#latest));
+    await inTurns(this.#parts.clock, map.place());
+    if (this.#isOlder(best)) return;
+    this.#map = map;
     this.#parts.taken(this.#map);
   }
 

@@ -1,5 +1,5 @@
 import { Placement } from '../core/ring/placement.js';
-import { Ring } from '../core/ring/ring.js';
+import { Ring, type LazyRing } from '../core/ring/ring.js';
 import { tokenOf } from '../core/ring/token.js';
 import {
   hasSameGossip,
@@ -7,6 +7,7 @@ import {
   type DescribeView,
 } from '../core/views/describe-views.js';
 import { formatAddress } from '../stdx/address.js';
+import type { Steps } from '../stdx/steps.js';
 import type { Endpoint } from './transport.js';
 
 /** The nodes that share the reads of a hot key. */
@@ -39,7 +40,7 @@ export class TokenMap {
   readonly #modes: ReadonlyMap<string, string>;
   readonly #byId: ReadonlyMap<string, RoutedNode>;
   readonly #dcByAddress: ReadonlyMap<string, string>;
-  readonly #ring: Ring | undefined;
+  readonly #ring: LazyRing | undefined;
   readonly #copies: ReadonlyMap<string, Readonly<Record<string, number>>>;
   /** Replica counts for namespaces that this map does not know. */
   readonly #defaultCopies: Readonly<Record<string, number>>;
@@ -80,7 +81,14 @@ export class TokenMap {
     this.#defaultCopies = Object.fromEntries(
       owners.map((node) => [node.dc, view.replicationFactor]),
     );
-    if (owners.length > 0) this.#ring = Ring.of(owners, [before && before.#ring]);
+    if (owners.length > 0) this.#ring = Ring.lazy(owners, [before && before.#ring]);
+  }
+
+  /** Builds the ring and its placements, which the first lookup would otherwise do at once. */
+  *place(): Steps<void> {
+    if (this.#ring === undefined) return;
+    const ring = yield* this.#ring.built.steps();
+    for (const copies of this.#copies.values()) yield* Placement.lazy(ring, copies).steps();
   }
 
   /** Whether a map of this view would be the same. */
@@ -127,7 +135,7 @@ export class TokenMap {
     { key, namespace }: { readonly key: Uint8Array; readonly namespace: string },
     dc: string,
   ): readonly RoutedNode[] {
-    const ring = this.#ring;
+    const ring = this.#ring?.built.get();
     if (ring === undefined) return [];
     const replicas = this.replicasOf(key, namespace).filter((node) => node.dc === dc);
     const others = ring.members.filter((member) => member.dc === dc).length - replicas.length;
@@ -149,7 +157,7 @@ export class TokenMap {
     const name = copies === undefined ? '' : namespace;
     let placement = this.#placements.get(name);
     if (placement === undefined) {
-      placement = Placement.of(this.#ring, copies ?? this.#defaultCopies);
+      placement = Placement.of(this.#ring.built.get(), copies ?? this.#defaultCopies);
       this.#placements.set(name, placement);
     }
     return placement;

@@ -1,50 +1,41 @@
-import type { Steps } from '../stdx/steps.js';
+import { perObject } from '../stdx/per-object.js';
+import { eachStep, Lazy, type Steps } from '../stdx/steps.js';
 import type { Clock } from './clock.js';
 
 /** Resolves in a later turn of the event loop, so that waiting requests run first. */
 export function nextTurn(clock: Clock): Promise<void> {
   return new Promise((resolve) => {
-    clock.after(0, resolve);
+    // Node.js reads no socket while timers are due, so two callers could otherwise starve all I/O.
+    clock.after(0, () => (clock.afterReads ? clock.afterReads(resolve) : resolve()));
   });
 }
 
 /** A result that is computed once, and that callers can wait for without blocking the event loop. */
-export class Incremental<T> {
-  readonly #steps: Steps<T>;
-  #result: { readonly value: T } | undefined;
-  #running: Promise<void> | undefined;
-
-  constructor(steps: Steps<T>) {
-    this.#steps = steps;
-  }
-
-  /** Returns the result, after doing any remaining work at once. */
-  get(): T {
-    while (this.#result === undefined) this.#step();
-    return this.#result.value;
-  }
-
-  /** Does the remaining work as part of another computation. */
-  *steps(): Steps<T> {
-    while (!this.#step()) yield;
-    return this.get();
-  }
+export class Incremental<T> extends Lazy<T> {
+  #running: Promise<unknown> | undefined;
 
   /** Does the remaining work, one batch in each turn of the event loop. */
-  prepare(clock: Clock): Promise<void> {
-    return (this.#running ??= this.#run(clock));
+  prepare(clock: Clock): Promise<unknown> {
+    return (this.#running ??= eachStep(this.steps(), () => nextTurn(clock)));
   }
+}
 
-  async #run(clock: Clock): Promise<void> {
-    while (!this.#step()) await nextTurn(clock);
-  }
+/** A turn ends at either limit. Only the second applies in the simulator, where work takes no time. */
+const TURN = { ms: 2, steps: 64 };
+/** Concurrent computations queue for turns, so that their batches do not add up. */
+const queueOf = perObject((_: Clock) => ({ last: Promise.resolve() }));
 
-  /** Runs one batch, and returns whether the result is known. */
-  #step(): boolean {
-    if (this.#result !== undefined) return true;
-    const next = this.#steps.next();
-    if (next.done === true) this.#result = { value: next.value };
-    return next.done === true;
+/** Runs short steps, as many in each turn as fit. Cold code thus gets fewer than compiled code. */
+export async function inTurns<T>(clock: Clock, steps: Steps<T>): Promise<T> {
+  const queue = queueOf(clock);
+  for (;;) {
+    const endMs = clock.monotonicMs() + TURN.ms;
+    for (let left = TURN.steps; left > 0; left--) {
+      const step = steps.next();
+      if (step.done === true) return step.value;
+      if (clock.monotonicMs() >= endMs) break;
+    }
+    await (queue.last = queue.last.then(() => nextTurn(clock)));
   }
 }
 

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import type { MethodDefinition } from '@grpc/grpc-js';
 import type { AdminCalls, ServedAdminCalls } from '../core/admin-calls.js';
 import { hideKeys } from '../core/hot/hot-views.js';
@@ -5,6 +6,7 @@ import { LIMITS } from '../core/limits.js';
 import { authorize } from '../core/security/authorize.js';
 import type { AdmittedCaller } from '../core/security/requester.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
+import { eachStep } from '../stdx/steps.js';
 import { operating, reading, VIEW, type Rule } from './access-rule.js';
 import { withoutKnownParts } from './known-description.js';
 import { backupResultFromMessage, backupCallFromMessage } from './wire/backup-message.js';
@@ -97,7 +99,7 @@ const ROWS: Rows = {
   describe: {
     access: 'describe',
     serve: async (request, { admin, ms }) =>
-      withoutKnownParts(await admin.describe(ms, request), request),
+      await eachStep(withoutKnownParts(await admin.describe(ms, request), request), setImmediate),
   },
   tick: {
     access: 'view-cluster',

@@ -5,6 +5,7 @@ import type { DescribeRequest, DescribeResponse } from '../generated/kv/v1/admin
 import { equalBytes, utf8Encode } from '../stdx/bytes.js';
 import { hash64 } from '../stdx/hash64.js';
 import { perObject } from '../stdx/per-object.js';
+import { eachIndex, Lazy, type Steps } from '../stdx/steps.js';
 
 // Every client polls the description, which has 850 KB at 1,200 members. So it is cut into parts: the
 // namespaces, and then pages of members. A node leaves out the parts whose digests the caller sends.
@@ -49,15 +50,15 @@ export class KnownDescription {
 }
 
 /** Leaves out what the caller already has. Releases up to 0.3.0 can restore only the tokens. */
-export function withoutKnownParts(
+export function* withoutKnownParts(
   view: DescribeView,
   { knownClusterId, knownEpoch, knownDigests }: DescribeRequest,
-): DescribeResponse {
+): Steps<DescribeResponse> {
   if (knownDigests === undefined)
     return knownClusterId === view.clusterId && knownEpoch === view.epoch
       ? { ...view, nodes: withoutTokens(view.nodes), tokensOmitted: true }
       : view;
-  const { pages, pageDigests, liveness } = pagesOf(view.nodes);
+  const { pages, pageDigests, liveness } = yield* pagesOf(view.nodes).steps();
   const digests = Buffer.concat([digestOf(view.namespaces), pageDigests]);
   const isKnown = knownIn(digests, knownDigests);
   const changed = pages.filter((_, page) => !isKnown(1 + page));
@@ -70,12 +71,18 @@ export function withoutKnownParts(
   };
 }
 
-const pagesOf = perObject((nodes: readonly DescribedNode[]) => {
+const pagesOf = perObject((nodes: readonly DescribedNode[]) => new Lazy(hashPages(nodes)));
+
+function* hashPages(nodes: readonly DescribedNode[]) {
   const length = Math.ceil(nodes.length / PAGE_MEMBERS);
   const pages = Array.from({ length }, (_, page) => pageOf(nodes, page));
-  const pageDigests = Buffer.concat(pages.map((page) => digestOf(page.map(contentOf))));
+  const contents: unknown[] = [];
+  const digests: Buffer[] = [];
+  yield* eachIndex(nodes.length, (at) => contents.push(contentOf(nodes[at]!)), 16);
+  yield* eachIndex(length, (page) => digests.push(digestOf(pageOf(contents, page))), 1);
+  const pageDigests = Buffer.concat(digests);
   return { pages, pageDigests, liveness: packLiveness(nodes.map((node) => node.liveness)) };
-});
+}
 
 /** Epochs share unchanged lists of tokens, so each is hashed only once. */
 function contentOf(node: DescribedNode): unknown[] {

@@ -22,6 +22,7 @@ export function awakeClock(): Clock {
     wallMs: () => Date.now(),
     monotonicMs: () => time.nowMs(),
     after: (delayMs, run) => time.after(delayMs, run),
+    afterReads: (run) => setImmediate(run),
   };
 }
 

@@ -1,4 +1,6 @@
-import { utf8Encode } from '../../stdx/bytes.js';
+import { concatBytes, utf8Encode } from '../../stdx/bytes.js';
+import { perObject } from '../../stdx/per-object.js';
+import { each, Lazy, type Steps } from '../../stdx/steps.js';
 import { BACKUP_CHANGES, readScheduleState } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
 import type { AcceptorState } from '../paxos/acceptor.js';
@@ -54,7 +56,21 @@ export function decodeEntry(bytes: Uint8Array): MetadataEntry {
 
 /** Encodes the full metadata state. */
 export function encodeSnapshot(state: ClusterMetadata): Uint8Array {
-  return utf8Encode(canonicalJson({ format: state.minFormat, snapshot: state }));
+  return snapshotOf(state).get();
+}
+
+/** A node stores the base of its log, and sends the same bytes to each peer that needs them. */
+export const snapshotOf = perObject((state: ClusterMetadata) => new Lazy(snapshotBytes(state)));
+
+function* snapshotBytes(state: ClusterMetadata): Steps<Uint8Array> {
+  const rest = canonicalJson({ format: state.minFormat, snapshot: { ...state, members: [] } });
+  // Keys are sorted, so this is the end of `members`.
+  const end = rest.indexOf('],"minFormat":');
+  const parts = [utf8Encode(rest.slice(0, end))];
+  yield* each(state.members, (one, at) =>
+    parts.push(utf8Encode((at > 0 ? ',' : '') + canonicalJson(one))),
+  );
+  return concatBytes(...parts, utf8Encode(rest.slice(end)));
 }
 
 /** @throws KvError KV_FORMAT_UNKNOWN */

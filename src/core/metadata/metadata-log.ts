@@ -1,4 +1,5 @@
 import { assert } from '../../stdx/assert.js';
+import type { Steps } from '../../stdx/steps.js';
 import type { ClusterMetadata, MetadataEntry } from './cluster-metadata.js';
 import { applyEntry } from './transformations.js';
 
@@ -53,12 +54,14 @@ export function entryAt(log: MetadataLog, epoch: number): MetadataEntry | undefi
  * Trims a log that exceeds `maxKept` entries by folding the older half into the base. Folding half
  * at a time keeps snapshot writes rare.
  */
-export function trimLog(log: MetadataLog, maxKept: number): MetadataLog {
+export function* trimLog(log: MetadataLog, maxKept: number): Steps<MetadataLog> {
   if (log.entries.length <= maxKept) return log;
   const folded = log.entries.length - Math.floor(maxKept / 2);
-  const base = log.entries
-    .slice(0, folded)
-    .reduce<ClusterMetadata | undefined>(applyEntry, log.base);
+  let { base } = log;
+  for (const entry of log.entries.slice(0, folded)) {
+    base = applyEntry(base, entry);
+    yield;
+  }
   return { base, entries: log.entries.slice(folded), state: log.state };
 }
 

@@ -1,3 +1,4 @@
+import { perObject } from '../../stdx/per-object.js';
 import type { ClusterSettings } from '../settings.js';
 import type { Member, Namespace } from './cluster-metadata.js';
 
@@ -14,6 +15,12 @@ interface ReplicatedState {
   readonly settings: Pick<ClusterSettings, 'defaultReplicationFactor'>;
 }
 
+const nodesByDc = perObject((members: ReplicatedState['members']) => {
+  const nodes = new Map<string, number>();
+  for (const { dc } of ringMembers({ members })) nodes.set(dc, (nodes.get(dc) ?? 0) + 1);
+  return nodes;
+});
+
 /**
  * Returns a namespace's actual replica count in each data centre that has nodes: min(factor,
  * eligible nodes).
@@ -22,8 +29,7 @@ export function effectiveReplication(
   state: ReplicatedState,
   namespace: Pick<Namespace, 'replication'>,
 ): Readonly<Record<string, number>> {
-  const nodes = new Map<string, number>();
-  for (const { dc } of ringMembers(state)) nodes.set(dc, (nodes.get(dc) ?? 0) + 1);
+  const nodes = nodesByDc(state.members);
   const wanted = (dc: string): number =>
     namespace.replication === undefined
       ? state.settings.defaultReplicationFactor

@@ -1,3 +1,5 @@
+import { perObject } from '../../stdx/per-object.js';
+import { each, eachIndex, Lazy, type Steps } from '../../stdx/steps.js';
 import type { Namespace, NodeId } from '../metadata/cluster-metadata.js';
 import { changedPieces, RingPieces, type RingPiece } from '../ring/ring-pieces.js';
 import type { Ring } from '../ring/ring.js';
@@ -15,7 +17,6 @@ export interface RangeView {
 }
 
 const allRanges = new WeakMap<OwnerMap, readonly OwnedRange[]>();
-const allMoving = new WeakMap<OwnerMap, readonly OwnedRange[]>();
 
 /**
  * Splits the ring at the current and planned tokens. Ranges are sorted by start, here and below.
@@ -50,13 +51,19 @@ export function rangesOfOwner(
 }
 
 /** Returns the ranges that are moving. There are none during `prepare`. */
-export function movingRanges(view: RangeView, namespace: Namespace): readonly OwnedRange[] {
-  const map = view.ownerMapOf(namespace);
+export function movingRanges(view: RangeView, namespace: Namespace): Lazy<readonly OwnedRange[]> {
+  return allMoving(view.ownerMapOf(namespace));
+}
+
+const allMoving = perObject((map: OwnerMap) => new Lazy(findMoving(map)));
+
+function* findMoving(map: OwnerMap): Steps<readonly OwnedRange[]> {
   const { now, planned } = map;
-  if (planned === undefined) return [];
-  if (planned.movesHome === true) return ownedRanges(view, namespace);
-  const ranges = allMoving.get(map) ?? withOwners(map, changedPieces(now, planned.placement));
-  allMoving.set(map, ranges);
+  const ranges: OwnedRange[] = [];
+  const add = (piece: RingPiece): number => ranges.push(...withOwners(map, [piece]));
+  if (planned?.movesHome === true)
+    yield* eachIndex(map.pieces().size, (at) => add(map.pieces().at(at)), 32);
+  else if (planned) yield* each(yield* changedPieces(now, planned.placement).steps(), add);
   return ranges;
 }
 

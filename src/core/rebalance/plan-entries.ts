@@ -13,7 +13,7 @@ import type {
 import { checkTokens } from '../metadata/member-rules.js';
 import { checkHome, checkReplication } from '../metadata/namespaces.js';
 import { ringMembers } from '../metadata/replication.js';
-import { afterMoves } from '../ring/rebalance.js';
+import { afterMoves, tokensAfter } from '../ring/rebalance.js';
 import { describePlanned } from './describe-plan.js';
 import { forgottenBy } from './forgotten.js';
 import { adaptChanges, afterStaged, lackOfReplicas } from './later-changes.js';
@@ -135,11 +135,10 @@ export function stageRebalance(
   if (state.staged !== undefined)
     throw refused('cannot rebalance while another change is staged; commit or discard it first');
   const normal = state.members.filter(({ state: is }) => is === 'normal');
-  for (const { token, to } of moves) {
-    const from = normal.find(({ tokens }) => tokens.includes(token));
-    if (from === undefined || from.nodeId === to || normal.every(({ nodeId }) => nodeId !== to))
-      throw refused('the ring has changed since these vnodes were chosen');
-  }
+  const ids = new Set(normal.map(({ nodeId }) => nodeId));
+  const lost = new Set(normal.flatMap((member) => tokensAfter(moves)(member).lost));
+  if (moves.some(({ token, to }) => !lost.has(token) || !ids.has(to)))
+    throw refused('the ring has changed since these vnodes were chosen');
   if (moves.length === 0 || new Set(moves.map(({ token }) => token)).size < moves.length)
     throw refused('a rebalance must move at least one vnode, and each only once');
   const bare = afterMoves(normal, moves).find(({ tokens }) => tokens.length === 0);

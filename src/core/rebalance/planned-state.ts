@@ -14,31 +14,31 @@ interface Planned {
  * nodes are removed.
  */
 export function stateAfter<S extends Planned>(state: S, changes: readonly PlannedChange[]): S {
-  return changes.reduce(afterChange, state);
-}
-
-function afterChange<S extends Planned>(state: S, change: PlannedChange): S {
-  if (change.kind === 'replication') {
-    const { namespace, replication, home, isDerived } = change;
-    const namespaces = state.namespaces.map((one) => {
-      if (one.id !== namespace) return one;
-      const { isDerived: _, ...rest } = one;
-      return { ...rest, replication, ...(home && { home }), ...(isDerived && { isDerived }) };
-    });
-    return { ...state, namespaces };
-  }
-  if (change.kind === 'rebalance')
-    return { ...state, members: afterMoves(state.members, change.moves) };
-  const members = state.members.map((member): PlannedMember => {
-    if (member.nodeId !== change.nodeId) {
-      const isReplaced = change.kind === 'join' && change.replaces === member.nodeId;
-      return isReplaced ? { ...member, state: 'removed', tokens: [] } : member;
+  let { namespaces } = state;
+  const members = new Map(state.members.map((one) => [one.nodeId, one]));
+  const set = (nodeId: string | undefined, to: Omit<PlannedMember, 'nodeId'>): void => {
+    const member = members.get(nodeId ?? '');
+    if (member !== undefined) members.set(member.nodeId, { ...member, ...to });
+  };
+  for (const change of changes)
+    if (change.kind === 'replication') {
+      const { namespace, replication, home, isDerived } = change;
+      namespaces = namespaces.map((one) => {
+        if (one.id !== namespace) return one;
+        const { isDerived: _, ...rest } = one;
+        return { ...rest, replication, ...(home && { home }), ...(isDerived && { isDerived }) };
+      });
+    } else if (change.kind === 'rebalance')
+      for (const one of afterMoves([...members.values()], change.moves))
+        members.set(one.nodeId, one);
+    else {
+      set(change.kind === 'join' ? change.replaces : change.nodeId, {
+        state: 'removed',
+        tokens: [],
+      });
+      if (change.kind === 'join') set(change.nodeId, { state: 'normal', tokens: change.tokens });
     }
-    return change.kind === 'join'
-      ? { ...member, state: 'normal', tokens: change.tokens }
-      : { ...member, state: 'removed', tokens: [] };
-  });
-  return { ...state, members };
+  return changes.length === 0 ? state : { ...state, namespaces, members: [...members.values()] };
 }
 
 /** Returns a namespace's home data centre after the running plan. */

@@ -1,3 +1,4 @@
+import type { Steps } from '../../stdx/steps.js';
 import { ReplicaWalk } from './replica-walk.js';
 import type { TokenChain } from './token-chain.js';
 import type { DataCentre } from './topology.js';
@@ -35,6 +36,7 @@ export class JoinShares {
   /** Per node, the value of `#examined` when it was last seen as a replica. */
   readonly #seenIn: Float64Array;
   #examined = 0;
+  #batch = 0;
 
   /** `dc` includes the new node as its last member. */
   constructor(dc: DataCentre, chain: TokenChain, replicationFactor: number) {
@@ -47,7 +49,6 @@ export class JoinShares {
     this.#change = new Float64Array(count);
     this.#touched = new Uint16Array(count);
     this.#seenIn = new Float64Array(count);
-    this.#countSettled();
   }
 
   /** Whether the work limit is reached. The shares and changes are wrong from then on. */
@@ -59,49 +60,61 @@ export class JoinShares {
    * Returns the change in imbalance (a weighted sum of squared shares) if a token were placed at a
    * free slot.
    */
-  changeWith(token: number, slot: number): number {
+  *changeWith(token: number, slot: number): Steps<number> {
     const entry = this.#chain.settled + token;
     this.#chain.put(entry, slot);
-    const change = this.#measure(entry);
+    const change = yield* this.#measure(entry);
     this.#forgetChange();
     this.#chain.take(entry);
     return change;
   }
 
   /** Places the new node's token with this index at a free slot. */
-  put(token: number, slot: number): void {
+  *put(token: number, slot: number): Steps<void> {
     const entry = this.#chain.settled + token;
     this.#chain.put(entry, slot);
-    this.#measure(entry);
+    yield* this.#measure(entry);
     this.#apply(entry, 1);
   }
 
   /** Removes the token with this index. */
-  take(token: number): void {
+  *take(token: number): Steps<void> {
     const entry = this.#chain.settled + token;
-    this.#measure(entry);
+    yield* this.#measure(entry);
     this.#apply(entry, -1);
     this.#chain.take(entry);
   }
 
-  #countSettled(): void {
+  /** Counts the shares of the existing tokens. Run it first. */
+  *settle(): Steps<this> {
+    yield* this.#chain.settle();
     for (let entry = 0; entry < this.#chain.settled && !this.isSpent(); entry++) {
       const length = this.#chain.lengthOf(entry);
       this.#walk.from(entry);
       for (let i = 0; i < this.#walk.count; i++) this.#held[this.#walk.nodes[i]!]! += length;
       this.#primary[this.#chain.owners[entry]!]! += length;
+      if (this.#endsBatch()) yield;
     }
+    return this;
+  }
+
+  /** Batches count visited entries, because a walk may take three of them or a whole lap. */
+  #endsBatch(): boolean {
+    const before = this.#batch;
+    this.#batch = this.#walk.steps >> 11;
+    return this.#batch > before;
   }
 
   /**
    * Stores an entry's effect in `#change` and returns the change in imbalance. The entry must be in
    * the chain.
    */
-  #measure(entry: number): number {
+  *#measure(entry: number): Steps<number> {
     let range = entry;
     do {
       if (this.isSpent() || !this.#measureRange(range, entry)) break;
       range = this.#chain.previous(range);
+      if (this.#endsBatch()) yield;
     } while (range !== entry);
     let imbalance = this.#primaryChange(entry);
     for (let i = 0; i < this.#touchedCount; i++) {

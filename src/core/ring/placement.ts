@@ -1,4 +1,5 @@
-import { replicaTableOf } from './replica-table.js';
+import { eachIndex, Lazy, type Steps } from '../../stdx/steps.js';
+import { replicaTableOf, type ReplicaTable } from './replica-table.js';
 import type { Ring, TokenRange } from './ring.js';
 import { distanceBetween, RING_SIZE, type Token } from './token.js';
 
@@ -11,7 +12,7 @@ export interface PlacedShares {
   readonly holds: ReadonlyMap<string, number>;
 }
 
-const byRing = new WeakMap<Ring, Map<string, Placement>>();
+const byRing = new WeakMap<Ring, Map<string, Lazy<Placement>>>();
 
 /**
  * Maps tokens to replicas, for one ring and one replication setting.
@@ -37,11 +38,12 @@ export class Placement {
   readonly #cells: Uint16Array;
   // A large ring has as many sets as ranges, so each is built when it is first needed.
   readonly #byRange: (readonly string[] | undefined)[];
-  readonly #interned = new Map<string, readonly string[]>();
-  #shares: PlacedShares | undefined;
+  /** By first replica, because a single large map stalls when it grows. */
+  readonly #interned: (Map<string, readonly string[]> | undefined)[];
+  readonly summed = new Lazy(this.#sumShares());
 
-  private constructor(ring: Ring, replication: Replication) {
-    const { width, cells } = replicaTableOf(ring, (dc) => replication[dc] ?? 0);
+  private constructor(ring: Ring, { width, cells }: ReplicaTable) {
+    this.#interned = ring.members.map(() => undefined);
     this.ring = ring;
     this.width = width;
     this.#cells = cells;
@@ -50,9 +52,17 @@ export class Placement {
 
   /** Returns the same object for the same ring and equal replication. */
   static of(ring: Ring, replication: Replication): Placement {
-    const known = byRing.get(ring) ?? new Map<string, Placement>();
+    return Placement.lazy(ring, replication).get();
+  }
+
+  static *#place(ring: Ring, replication: Replication): Steps<Placement> {
+    return new Placement(ring, yield* replicaTableOf(ring, (dc) => replication[dc] ?? 0));
+  }
+
+  static lazy(ring: Ring, replication: Replication): Lazy<Placement> {
+    const known = byRing.get(ring) ?? new Map<string, Lazy<Placement>>();
     const key = JSON.stringify(replication, Object.keys(replication).sort());
-    const placement = known.get(key) ?? new Placement(ring, replication);
+    const placement = known.get(key) ?? new Lazy(Placement.#place(ring, replication));
     byRing.set(ring, known.set(key, placement));
     return placement;
   }
@@ -90,18 +100,22 @@ export class Placement {
 
   /** Each node's share of the ring. A node without a share has no entry. */
   shares(): PlacedShares {
-    this.#shares ??= { primary: this.#sum(Math.min(1, this.width)), holds: this.#sum(this.width) };
-    return this.#shares;
+    return this.summed.get();
+  }
+
+  *#sumShares(): Steps<PlacedShares> {
+    const primary = yield* this.#sum(Math.min(1, this.width));
+    return { primary, holds: yield* this.#sum(this.width) };
   }
 
   /** Adds each range's share to its first `replicas` replicas. */
-  #sum(replicas: number): ReadonlyMap<string, number> {
+  *#sum(replicas: number): Steps<ReadonlyMap<string, number>> {
     const { ring } = this;
     const sums = new Float64Array(ring.members.length);
-    for (let range = 0; range < ring.size; range++) {
+    yield* eachIndex(ring.size, (range) => {
       const tokens = distanceBetween(ring.tokenAt(range), ring.tokenAt((range + 1) % ring.size));
       for (let i = 0; i < replicas; i++) sums[this.memberAt(range, i)]! += tokens;
-    }
+    });
     const shares = ring.members.map(({ nodeId }, i) => [nodeId, sums[i]! / RING_SIZE] as const);
     return new Map(shares.filter(([, share]) => share > 0));
   }
@@ -109,13 +123,14 @@ export class Placement {
   #intern(rangeIndex: number): readonly string[] {
     let key = '';
     for (let i = 0; i < this.width; i++) key += String.fromCharCode(this.memberAt(rangeIndex, i));
-    let set = this.#interned.get(key);
+    const sets = (this.#interned[key.charCodeAt(0) || 0] ??= new Map<string, readonly string[]>());
+    let set = sets.get(key);
     if (set === undefined) {
       const nodeIds = new Array<string>(this.width);
       for (let i = 0; i < this.width; i++)
         nodeIds[i] = this.ring.members[this.memberAt(rangeIndex, i)]!.nodeId;
       set = Object.freeze(nodeIds);
-      this.#interned.set(key, set);
+      sets.set(key, set);
     }
     return set;
   }

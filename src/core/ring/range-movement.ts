@@ -20,7 +20,7 @@ export function movementBetween(before: Ring, after: Ring, replication: Replicat
   const old = Placement.of(before, replication);
   const now = Placement.of(after, replication);
   let moved = 0;
-  for (const { start, end } of changedPieces(old, now)) {
+  for (const { start, end } of changedPieces(old, now).get()) {
     const had = old.replicaSetOf(start);
     const gained = now.replicaSetOf(start).filter((nodeId) => !had.includes(nodeId));
     moved += (distanceBetween(start, end) / RING_SIZE) * gained.length;

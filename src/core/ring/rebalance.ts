@@ -1,3 +1,4 @@
+import { perObject } from '../../stdx/per-object.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import { imbalanceOf, ownershipOf, type NodeOwnership } from './ownership.js';
 import type { Replication } from './placement.js';
@@ -72,18 +73,25 @@ export function afterMoves<M extends Pick<RingMember, 'nodeId' | 'tokens'>>(
   members: readonly M[],
   moves: readonly TokenMove[],
 ): readonly M[] {
-  const to = new Map(moves.map((move) => [move.token, move.to]));
   return members.map((member) => {
-    const kept = member.tokens.filter(
-      (token) => (to.get(token) ?? member.nodeId) === member.nodeId,
-    );
-    const given = moves.flatMap((move) =>
-      move.to === member.nodeId && !member.tokens.includes(move.token) ? [move.token] : [],
-    );
-    if (given.length === 0 && kept.length === member.tokens.length) return member;
-    return { ...member, tokens: [...kept, ...given].sort((a, b) => a - b) };
+    const { tokens } = tokensAfter(moves)(member);
+    return tokens === member.tokens ? member : { ...member, tokens };
   });
 }
+
+/** A member's tokens after the moves, and those it loses. Each epoch of a plan needs them. */
+export const tokensAfter = perObject((moves: readonly TokenMove[]) => {
+  const to = new Map(moves.map((move) => [move.token, move.to]));
+  const gains = new Map<string, Token[]>(moves.map((move) => [move.to, []]));
+  for (const move of moves) gains.get(move.to)?.push(move.token);
+  return perObject(({ nodeId, tokens }: Pick<RingMember, 'nodeId' | 'tokens'>) => {
+    const lost = tokens.filter((token) => (to.get(token) ?? nodeId) !== nodeId);
+    const given = gains.get(nodeId)?.filter((token) => !tokens.includes(token)) ?? [];
+    if (given.length === 0 && lost.length === 0) return { tokens, lost };
+    const kept = tokens.filter((token) => !lost.includes(token));
+    return { tokens: [...kept, ...given].sort((a, b) => a - b), lost };
+  });
+});
 
 interface UnevenRack {
   readonly key: string;

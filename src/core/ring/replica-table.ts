@@ -1,3 +1,4 @@
+import { each, eachIndex, type Steps } from '../../stdx/steps.js';
 import type { Ring } from './ring.js';
 import { type DataCentre, dataCentresOf } from './topology.js';
 
@@ -12,7 +13,7 @@ export interface ReplicaTable {
  * monotone, so a range's replicas are among its owner and the replicas of the next range. A row
  * therefore costs the same however far a walk would have to go to find a small rack.
  */
-export function replicaTableOf(ring: Ring, factorOf: (dc: string) => number): ReplicaTable {
+export function* replicaTableOf(ring: Ring, factorOf: (dc: string) => number): Steps<ReplicaTable> {
   const { centres, centreOf, numberOf } = centresOf(ring, factorOf);
   const width = centres.reduce((sum, { factor }) => sum + factor, 0);
   const cells = new Uint16Array(width * ring.size);
@@ -23,12 +24,17 @@ export function replicaTableOf(ring: Ring, factorOf: (dc: string) => number): Re
     if (centres[0] !== centre) centres.unshift(...centres.splice(centres.indexOf(centre), 1));
   };
   // The last range continues with the first one.
-  for (const member of inRingOrder(ring).reverse()) meet(member);
-  for (let range = ring.size - 1; range >= 0; range--) {
+  const met = new Set<number>();
+  yield* eachIndex(ring.size, (range) => {
+    if (met.size < ring.members.length) met.add(ring.ownerOfRange(range));
+  });
+  yield* each([...met].reverse(), meet);
+  yield* eachIndex(ring.size, (done) => {
+    const range = ring.size - 1 - done;
     meet(ring.ownerOfRange(range));
     let at = range * width;
     for (const centre of centres) at = centre.write(cells, at);
-  }
+  });
   return { width, cells };
 }
 
@@ -56,14 +62,6 @@ function centresOf({ members }: Ring, factorOf: (dc: string) => number): Centres
       return centre;
     });
   return { centres, centreOf, numberOf };
-}
-
-/** Returns the members in the order in which a walk from the first range meets them. */
-function inRingOrder(ring: Ring): number[] {
-  const met = new Set<number>();
-  for (let range = 0; range < ring.size && met.size < ring.members.length; range++)
-    met.add(ring.ownerOfRange(range));
-  return [...met];
 }
 
 /** The walks that can select a node, in order. */

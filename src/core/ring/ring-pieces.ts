@@ -1,4 +1,5 @@
-import { perPair } from '../../stdx/per-pair.js';
+import { lazyPerPair } from '../../stdx/per-pair.js';
+import { eachIndex } from '../../stdx/steps.js';
 import { upperBound } from '../../stdx/upper-bound.js';
 import type { Placement } from './placement.js';
 import type { Ring } from './ring.js';
@@ -16,22 +17,25 @@ export class RingPieces {
 
   /** The result is cached. Without `other`, the pieces are the ring's ranges. */
   static of(ring: Ring, other: Ring = ring): RingPieces {
-    return RingPieces.#of(ring, other);
+    return RingPieces.lazy(ring, other).get();
   }
 
-  static readonly #of = perPair((ring: Ring, other: Ring) => new RingPieces(ring, other));
-
-  private constructor(ring: Ring, other: Ring) {
+  static readonly lazy = lazyPerPair(function* (ring: Ring, other: Ring) {
     const starts = new Uint32Array(ring.size + other.size);
-    let count = 0;
-    for (let i = 0, j = 0; i < ring.size || j < other.size; count++) {
+    let [i, j, count] = [0, 0, 0];
+    yield* eachIndex(starts.length, () => {
+      if (i === ring.size && j === other.size) return;
       const one = i < ring.size ? ring.tokenAt(i) : Infinity;
       const two = j < other.size ? other.tokenAt(j) : Infinity;
-      starts[count] = Math.min(one, two);
+      starts[count++] = Math.min(one, two);
       if (one <= two) i += 1;
       if (two <= one) j += 1;
-    }
-    this.#starts = starts.slice(0, count);
+    });
+    return new RingPieces(starts.slice(0, count));
+  });
+
+  private constructor(starts: Uint32Array) {
+    this.#starts = starts;
   }
 
   get size(): number {
@@ -80,15 +84,15 @@ export class RingPieces {
  * Returns the pieces whose set of replicas differs between two placements, sorted by start. The
  * result is cached.
  */
-export const changedPieces = perPair((now: Placement, next: Placement): readonly RingPiece[] => {
+export const changedPieces = lazyPerPair(function* (now: Placement, next: Placement) {
   if (now === next) return [];
-  const pieces = RingPieces.of(now.ring, next.ring);
+  const pieces = yield* RingPieces.lazy(now.ring, next.ring).steps();
   const renumbered = Int32Array.from(now.ring.members, ({ nodeId }) => next.ring.indexOf(nodeId));
   const changed: RingPiece[] = [];
   // The first pieces may lie in the wrapping range of a ring.
   let before = -1;
   let after = -1;
-  for (let index = 0; index < pieces.size; index++) {
+  yield* eachIndex(pieces.size, (index) => {
     const start = pieces.startAt(index);
     if (before + 1 < now.ring.size && now.ring.tokenAt(before + 1) === start) before += 1;
     if (after + 1 < next.ring.size && next.ring.tokenAt(after + 1) === start) after += 1;
@@ -98,6 +102,6 @@ export const changedPieces = perPair((now: Placement, next: Placement): readonly
     for (let i = 0; isSame && i < now.width; i++)
       isSame = next.holds(planned, renumbered[now.memberAt(old, i)]!);
     if (!isSame) changed.push(pieces.at(index));
-  }
+  });
   return changed;
 });

@@ -2,8 +2,9 @@ import { assert } from '../../stdx/assert.js';
 import { hex32, utf8Encode, writeU32be } from '../../stdx/bytes.js';
 import { compareText } from '../../stdx/compare-names.js';
 import { crc32c } from '../../stdx/crc32c.js';
+import { each, eachIndex, Lazy, type Steps } from '../../stdx/steps.js';
 import { upperBound } from '../../stdx/upper-bound.js';
-import { SLOT_SIZE, type Token } from './token.js';
+import { RING_SIZE, SLOT_SIZE, type Token } from './token.js';
 
 /** A node's location and sorted tokens. */
 export interface RingMember {
@@ -21,6 +22,9 @@ export interface TokenRange {
   readonly end: Token;
 }
 
+/** A ring whose tokens may not be sorted yet. */
+export type LazyRing = Pick<Ring, 'members' | 'built'>;
+
 /**
  * Range ownership at one epoch. Immutable, and independent of member order. A token belongs to the
  * node with the first strictly greater token, wrapping around the ring.
@@ -28,10 +32,11 @@ export interface TokenRange {
 export class Ring {
   /** Sorted by node id. */
   readonly members: readonly RingMember[];
+  readonly built: Lazy<Ring> = new Lazy(this.#fill());
+  readonly hashed: Lazy<string>;
   readonly #tokens: Uint32Array;
   readonly #owners: Uint16Array;
   #indexes: ReadonlyMap<string, number> | undefined;
-  #hash: string | undefined;
   #ranges: readonly TokenRange[] | undefined;
 
   private constructor(members: readonly RingMember[]) {
@@ -39,16 +44,20 @@ export class Ring {
     const count = members.reduce((sum, member) => sum + member.tokens.length, 0);
     this.#tokens = new Uint32Array(count);
     this.#owners = new Uint16Array(count);
-    this.#fill();
+    this.hashed = new Lazy(hashOf(members));
   }
 
   /**
    * Builds a ring. Node ids and tokens must be distinct, and tokens must be multiples of the slot
    * size. Returns one of `known` if it is equal, because placements are cached by ring.
    */
-  static of(members: readonly RingMember[], known: readonly (Ring | undefined)[] = []): Ring {
+  static of(members: readonly RingMember[], known: readonly (LazyRing | undefined)[] = []): Ring {
+    return Ring.lazy(members, known).built.get();
+  }
+
+  static lazy(members: readonly RingMember[], known: readonly (LazyRing | undefined)[]): LazyRing {
     const sorted = members.toSorted((a, b) => compareText(a.nodeId, b.nodeId));
-    const isEqual = (ring: Ring | undefined): boolean =>
+    const isEqual = (ring: LazyRing | undefined): boolean =>
       ring?.members.length === sorted.length &&
       ring.members.every((member, i) => isSameMember(member, sorted[i]!));
     return known.find(isEqual) ?? new Ring(sorted);
@@ -64,8 +73,7 @@ export class Ring {
    * collide.
    */
   get hash(): string {
-    this.#hash ??= hashOf(this.members);
-    return this.#hash;
+    return this.hashed.get();
   }
 
   /** All ranges, sorted by start. The last one wraps. */
@@ -126,28 +134,31 @@ export class Ring {
     return this.#tokens[(rangeIndex + 1) % this.size]!;
   }
 
-  #fill(): void {
+  *#fill(): Steps<Ring> {
     assert(this.members.length < 0x1_0000, 'owner indexes fit in 16 bits');
     // Packing token and owner into one number sorts several times faster than using a comparator on
-    // pairs.
-    const keyed = new Float64Array(this.size);
-    let at = 0;
-    for (const [owner, member] of this.members.entries()) {
+    // pairs. Each part of a large ring is sorted separately.
+    const parts = Array.from({ length: Math.ceil(this.size / 512) }, (): number[] => []);
+    yield* each(this.members, (member, owner) => {
       assert(
         owner === 0 || member.nodeId !== this.members[owner - 1]!.nodeId,
         'a member occurs once',
       );
       for (const token of member.tokens) {
         assert(token % SLOT_SIZE === 0, 'node tokens are multiples of the slot size');
-        keyed[at++] = token * 0x1_0000 + owner;
+        parts[Math.floor((token / RING_SIZE) * parts.length)]!.push(token * 0x1_0000 + owner);
       }
-    }
-    keyed.sort();
-    for (let i = 0; i < keyed.length; i++) {
-      this.#tokens[i] = Math.floor(keyed[i]! / 0x1_0000);
-      this.#owners[i] = keyed[i]! % 0x1_0000;
-      assert(i === 0 || this.#tokens[i] !== this.#tokens[i - 1], 'a token has one owner');
-    }
+    });
+    let at = 0;
+    const sort = (part: number): void => {
+      for (const keyed of new Float64Array(parts[part]!).sort()) {
+        this.#tokens[at] = Math.floor(keyed / 0x1_0000);
+        assert(at === 0 || this.#tokens[at] !== this.#tokens[at - 1], 'a token has one owner');
+        this.#owners[at++] = keyed & 0xffff;
+      }
+    };
+    yield* eachIndex(parts.length, sort, 1);
+    return this;
   }
 }
 
@@ -158,14 +169,14 @@ function isSameMember(a: RingMember, b: RingMember): boolean {
   return a.tokens.length === b.tokens.length && a.tokens.every((one, i) => one === b.tokens[i]);
 }
 
-function hashOf(members: readonly RingMember[]): string {
+function* hashOf(members: readonly RingMember[]): Steps<string> {
   let hash = 0;
-  for (const { nodeId, host, rack, dc, tokens } of members) {
+  yield* each(members, ({ nodeId, host, rack, dc, tokens }) => {
     // JSON delimits the four strings unambiguously.
     hash = crc32c(utf8Encode(JSON.stringify([nodeId, host, rack, dc, tokens.length])), hash);
     const bytes = new Uint8Array(4 * tokens.length);
     tokens.forEach((token, i) => writeU32be(bytes, 4 * i, token));
     hash = crc32c(bytes, hash);
-  }
+  });
   return hex32(hash);
 }

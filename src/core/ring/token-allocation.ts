@@ -1,4 +1,5 @@
 import { assert } from '../../stdx/assert.js';
+import { allSteps, each, eachIndex, type Steps } from '../../stdx/steps.js';
 import { LIMITS } from '../limits.js';
 import { JoinShares } from './join-shares.js';
 import type { Replication } from './placement.js';
@@ -11,7 +12,7 @@ import { dataCentreOf, type Place } from './topology.js';
 export interface Allocation {
   readonly ring: Ring;
   /** Additional tokens to avoid. */
-  readonly taken?: readonly Token[];
+  readonly taken?: readonly (readonly Token[])[];
   readonly joiner: Place;
   readonly count: number;
   readonly replication: Replication;
@@ -40,41 +41,47 @@ const TRIALS_PER_PASS = 2048;
  * the next node can get a fair share.
  */
 export function allocateTokens(allocation: Allocation): readonly Token[] {
-  const { ring, count, joiner } = allocation;
+  return allSteps(allocationSteps(allocation));
+}
+
+export function* allocationSteps(allocation: Allocation): Steps<readonly Token[]> {
+  const { ring, count, joiner, taken = [] } = allocation;
   assert(
     count > 0 && ring.size + count <= LIMITS.ringTokens,
     'there are free slots for the tokens',
   );
-  const free = new FreeSlots(allocation);
+  const free = new FreeSlots(allocation.random);
+  yield* each(taken, (tokens) => tokens.forEach((token) => free.occupy(slotOf(token))));
+  yield* eachIndex(ring.size, (i) => free.occupy(slotOf(ring.tokenAt(i))));
   const slots = drawSlots(count, free);
   const peers = [...ring.members.keys()].filter((i) => {
     const member = ring.members[i]!;
     return member.dc === joiner.dc && member.tokens.length > 0;
   });
-  if (peers.length > 0) improve(slots, free, sharesWith(allocation, peers));
+  if (peers.length > 0) yield* improve(slots, free, yield* sharesWith(allocation, peers));
   return [...slots].sort((a, b) => a - b).map((slot) => slot * SLOT_SIZE);
 }
 
 /** Returns the shares in the new node's data centre before it has any tokens. */
-function sharesWith(allocation: Allocation, peers: readonly number[]): JoinShares {
+function* sharesWith(allocation: Allocation, peers: readonly number[]): Steps<JoinShares> {
   const { ring, joiner, count, replication } = allocation;
   const places = [...peers.map((i) => ring.members[i]!), joiner];
-  const chain = new TokenChain(settledSlots(ring, peers), peers.length, count);
+  const chain = new TokenChain(yield* settledSlots(ring, peers), peers.length, count);
   const copies = Math.max(1, Math.min(replication[joiner.dc] ?? 0, peers.length));
-  return new JoinShares(dataCentreOf(joiner.dc, places), chain, copies);
+  return yield* new JoinShares(dataCentreOf(joiner.dc, places), chain, copies).settle();
 }
 
-function settledSlots(ring: Ring, peers: readonly number[]): SettledSlots {
+function* settledSlots(ring: Ring, peers: readonly number[]): Steps<SettledSlots> {
   const numberOf = new Map(peers.map((member, number) => [member, number]));
-  const slots: number[] = [];
-  const nodes: number[] = [];
-  for (let i = 0; i < ring.size; i++) {
+  const [slots, nodes] = [new Int32Array(ring.size), new Uint16Array(ring.size)];
+  let count = 0;
+  yield* eachIndex(ring.size, (i) => {
     const node = numberOf.get(ring.ownerAt(i));
-    if (node === undefined) continue;
-    slots.push(slotOf(ring.tokenAt(i)));
-    nodes.push(node);
-  }
-  return { slots: Int32Array.from(slots), nodes: Uint16Array.from(nodes) };
+    if (node === undefined) return;
+    slots[count] = slotOf(ring.tokenAt(i));
+    nodes[count++] = node;
+  });
+  return { slots: slots.subarray(0, count), nodes: nodes.subarray(0, count) };
 }
 
 /** Draws and occupies one free slot in each of `count` equal parts of the ring. */
@@ -91,17 +98,17 @@ function drawSlots(count: number, free: FreeSlots): Int32Array {
  * Moves each token to its best candidate slot, until a pass changes nothing, or the passes or the
  * work limit run out.
  */
-function improve(slots: Int32Array, free: FreeSlots, shares: JoinShares): void {
+function* improve(slots: Int32Array, free: FreeSlots, shares: JoinShares): Steps<void> {
   const trials = Math.max(1, Math.ceil(TRIALS_PER_PASS / slots.length));
-  for (const [token, slot] of slots.entries()) shares.put(token, slot);
+  for (const [token, slot] of slots.entries()) yield* shares.put(token, slot);
   for (let pass = 0; pass < PASSES; pass++) {
     let moved = false;
     for (let token = 0; token < slots.length; token++) {
       const before = slots[token]!;
-      shares.take(token);
-      const best = bestSlot(token, before, { free, shares, trials });
+      yield* shares.take(token);
+      const best = yield* bestSlot(token, before, { free, shares, trials });
       if (shares.isSpent()) return;
-      shares.put(token, best);
+      yield* shares.put(token, best);
       free.release(before);
       free.occupy(best);
       slots[token] = best;
@@ -117,12 +124,16 @@ interface Search {
   readonly trials: number;
 }
 
-function bestSlot(token: number, current: number, { free, shares, trials }: Search): number {
+function* bestSlot(
+  token: number,
+  current: number,
+  { free, shares, trials }: Search,
+): Steps<number> {
   let best = current;
-  let min = shares.changeWith(token, current);
+  let min = yield* shares.changeWith(token, current);
   for (let trial = 0; trial < trials; trial++) {
     const slot = free.drawBetween(0, SLOT_COUNT);
-    const change = shares.changeWith(token, slot);
+    const change = yield* shares.changeWith(token, slot);
     if (change < min) {
       min = change;
       best = slot;
@@ -136,10 +147,8 @@ class FreeSlots {
   readonly #taken = new Uint8Array(SLOT_COUNT);
   readonly #random: () => number;
 
-  constructor({ ring, taken = [], random }: Allocation) {
+  constructor(random: () => number) {
     this.#random = random;
-    for (const token of taken) this.occupy(slotOf(token));
-    for (let i = 0; i < ring.size; i++) this.occupy(slotOf(ring.tokenAt(i)));
   }
 
   occupy(slot: number): void {

@@ -1,4 +1,5 @@
 import { assert } from '../../stdx/assert.js';
+import { eachIndex, type Steps } from '../../stdx/steps.js';
 import { upperBound } from '../../stdx/upper-bound.js';
 import type { TokenCircle } from './replica-walk.js';
 import { SLOT_COUNT } from './token.js';
@@ -32,10 +33,15 @@ export class TokenChain implements TokenCircle {
     this.#slots.set(settled.slots);
     this.next = new Int32Array(count + room);
     this.#previous = new Int32Array(count + room);
-    for (let entry = 0; entry < count; entry++) {
+  }
+
+  /** Links the settled entries. Run it first. */
+  settle(): Steps<void> {
+    const count = this.settled;
+    return eachIndex(count, (entry) => {
       this.next[entry] = (entry + 1) % count;
       this.#previous[entry] = (entry + count - 1) % count;
-    }
+    });
   }
 
   previous(entry: number): number {

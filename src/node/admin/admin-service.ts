@@ -287,10 +287,10 @@ export class AdminService {
 
   async #status(context: ViewContext): Promise<StatusView> {
     const { clock } = this.#parts;
+    await prepareShares(context.view, clock);
     const progress =
       context.view.metadata.plan && this.topology.progress(reportsIn(context.results));
     const ranges = rangesView(context);
-    await prepareShares(context.view, clock);
     await ranges.prepare(clock);
     return withProgress(await inBatches(clock, statusView(context, ranges.get())), progress);
   }

@@ -6,8 +6,9 @@ import { RING_SIZE } from '../../core/ring/token.js';
 import type { RingView } from '../../core/views/ring-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
-import { Incremental } from '../../env/incremental.js';
+import { Incremental, inTurns } from '../../env/incremental.js';
 import type { Steps } from '../../stdx/steps.js';
+import { movesOf } from '../rebalance/plan-preview.js';
 import type { ClusterView, PlannedView } from '../services.js';
 
 /** Width of the ring diagram in cells, chosen to fit an 80-column table. */
@@ -31,24 +32,16 @@ export function sharesOf(view: ClusterView): Shares {
   return sharesIn(view, defaultNamespace(view)).get();
 }
 
-/** Returns the share of the ring for which each node has all data of a namespace. */
-export function readShares(view: ClusterView, namespace: Namespace): Shares['holds'] {
-  return sharesIn(readRing(view), namespace).get().holds;
-}
-
-/** Computes what `sharesOf` and `readShares` return, without blocking the event loop. */
+/** Computes the shares and moves that views read, without blocking the event loop. */
 export async function prepareShares(view: ClusterView, clock: Clock): Promise<void> {
-  await sharesIn(view, defaultNamespace(view)).prepare(clock);
+  await inTurns(clock, movesOf(view));
   for (const namespace of view.metadata.namespaces)
-    await sharesIn(readRing(view), namespace).prepare(clock);
+    await inTurns(clock, view.placementOf(namespace).summed.steps());
+  await sharesIn(view, defaultNamespace(view)).prepare(clock);
 }
 
 export function defaultNamespace({ metadata }: ClusterView): Namespace {
   return namespaceNamed(metadata.namespaces, DEFAULT_NAMESPACE.name);
-}
-
-function readRing(view: ClusterView): PlannedView {
-  return (view.metadata.plan?.step === 'read-new' ? view.planned : undefined) ?? view;
 }
 
 function sharesIn(view: PlannedView, namespace: Namespace): Incremental<Shares> {

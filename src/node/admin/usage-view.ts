@@ -1,10 +1,10 @@
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { UsageView } from '../../core/views/usage-views.js';
 import type { Metrics } from '../../env/metrics.js';
 import { safeSum } from '../../stdx/size.js';
 import type { ClusterView } from '../services.js';
 import type { KeyCounts } from '../store/key-counts.js';
-import { readShares } from './shares.js';
 
 /** Returns what this node stores of each namespace, or undefined if it has counted none. */
 export function localUsage(
@@ -67,4 +67,10 @@ export function clusterUsage(
       bytes: Math.round(bytes / rings),
     }));
   return namespaces.length === 0 ? undefined : { namespaces };
+}
+
+/** Returns the share of the ring for which each node has all data of a namespace. */
+function readShares(view: ClusterView, namespace: Namespace): ReadonlyMap<string, number> {
+  const read = (view.metadata.plan?.step === 'read-new' ? view.planned : undefined) ?? view;
+  return read.placementOf(namespace).shares().holds;
 }

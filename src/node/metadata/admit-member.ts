@@ -1,20 +1,23 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { MetaReply, MetaRequest } from '../../core/messages.js';
-import type { ClusterMetadata, MetadataChange } from '../../core/metadata/cluster-metadata.js';
+import type { MetadataChange } from '../../core/metadata/cluster-metadata.js';
 import { checkAdmission } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { checkDescriptor } from '../../core/metadata/member-rules.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
 import { afterStaged } from '../../core/rebalance/later-changes.js';
 import { duringPlanOf } from '../../core/rebalance/plan-entries.js';
+import type { Clock } from '../../env/clock.js';
+import { inTurns } from '../../env/incremental.js';
 import type { Random } from '../../env/random.js';
-import type { ChangeDriver } from './change-driver.js';
+import type { ChangeDriver, Decide } from './change-driver.js';
 import type { NameClaims } from './name-claims.js';
 import { chooseTokens } from './token-choice.js';
 
 interface AdmitParts {
   readonly driver: Pick<ChangeDriver, 'change'>;
+  readonly clock: Clock;
   readonly random: Random;
   /** Present if the node asks for the name of a member that does not respond. */
   readonly claims?: NameClaims | undefined;
@@ -26,17 +29,14 @@ interface AdmitParts {
  * must wait, or any error from `ChangeDriver.change`
  */
 export async function admitMember(
-  { driver, random, claims }: AdmitParts,
+  { driver, clock, random, claims }: AdmitParts,
   { member, vnodes, authenticate }: Omit<Extract<MetaRequest, { kind: 'join' }>, 'kind'>,
   remainingMs: number,
 ): Promise<MetaReply> {
   checkDescriptor(member);
   checkVnodes(vnodes);
-  const decide = ({
-    metadata,
-  }: {
-    readonly metadata: ClusterMetadata;
-  }): MetadataChange | undefined => {
+  const decide: Decide = (view) => {
+    const { metadata } = view;
     const known = memberOf(metadata, member.nodeId);
     if (known !== undefined && known.state !== 'removed') return undefined;
     const holder = known === undefined ? holderOf(metadata, member.name) : undefined;
@@ -45,11 +45,12 @@ export async function admitMember(
     // Staged nodes already have tokens, so place the new tokens between theirs.
     const state = afterStaged(metadata);
     // A staged leave can be cancelled, so the leaving node's tokens stay reserved.
-    const taken = metadata.members.flatMap((one) => one.tokens);
-    const joiner = { state, taken, settings: metadata.settings, member, vnodes };
-    const tokens = chooseTokens(joiner, random);
-    if (!metadata.opened) return { kind: 'join', member, tokens };
-    return { kind: 'stage-join', member, tokens, replaces: undefined, ...duringPlanOf(metadata) };
+    const taken = metadata.members.map((one) => one.tokens);
+    const joiner = { state, known: view.ring, taken, settings: metadata.settings, member, vnodes };
+    return inTurns(clock, chooseTokens(joiner, random)).then((tokens): MetadataChange => {
+      if (!metadata.opened) return { kind: 'join', member, tokens };
+      return { kind: 'stage-join', member, tokens, replaces: undefined, ...duringPlanOf(metadata) };
+    });
   };
   const by = authenticate && { refusalAt: authenticate };
   const { metadata } = await driver.change(decide, remainingMs, by);

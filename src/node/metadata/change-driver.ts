@@ -43,7 +43,7 @@ export interface ChangeDriverOptions {
 }
 
 /** Computes a change from the latest state, or returns undefined if none is needed. */
-export type Decide = (view: ClusterView) => MetadataChange | undefined;
+export type Decide = (view: ClusterView) => MetadataChange | undefined | Promise<MetadataChange>;
 
 /** The state of one `change` call. */
 interface Attempt {
@@ -139,7 +139,7 @@ export class ChangeDriver {
       const failure = logReplica.failure();
       if (failure !== undefined) throw failure;
       if (logReplica.hasApplied(attempt.ids)) return view;
-      const entry = this.#entryFor(attempt, view);
+      const entry = await this.#entryFor(attempt, view);
       if (entry === undefined) return view;
       // An entry that voters may have accepted cannot be withdrawn.
       if (!attempt.exposed) await this.#admitFormat(attempt, view, entry);
@@ -151,11 +151,13 @@ export class ChangeDriver {
    * Returns the entry to propose for this state. An invalid entry throws here, before any voter
    * sees it.
    */
-  #entryFor(attempt: Attempt, view: ClusterView): MetadataEntry | undefined {
+  async #entryFor(attempt: Attempt, view: ClusterView): Promise<MetadataEntry | undefined> {
     const epoch = view.metadata.epoch + 1;
     if (attempt.entry?.epoch === epoch) return attempt.entry;
     const { by, decide } = attempt;
-    const entry = newEntry(this.#options, view.metadata, { by, decide: () => decide(view) });
+    // If another entry takes the epoch meanwhile, the ballot finds that out.
+    const change = by?.refusalAt(view.metadata) === undefined ? await decide(view) : undefined;
+    const entry = newEntry(this.#options, view.metadata, { by, decide: () => change });
     if (entry === undefined) return undefined;
     attempt.ids.add(entry.id);
     attempt.entry = entry;

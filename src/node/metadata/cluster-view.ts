@@ -3,33 +3,82 @@ import { effectiveReplication, ringMembers } from '../../core/metadata/replicati
 import { OwnerMap } from '../../core/rebalance/owners.js';
 import { homeAfter, stateAfter } from '../../core/rebalance/planned-state.js';
 import { Placement } from '../../core/ring/placement.js';
-import { Ring } from '../../core/ring/ring.js';
+import { RingPieces } from '../../core/ring/ring-pieces.js';
+import { Ring, type LazyRing } from '../../core/ring/ring.js';
+import { each, type Lazy, type Steps } from '../../stdx/steps.js';
 import type { ClusterView, PlannedView } from '../services.js';
 
+/** A ring and its placements, each built when it is first needed. */
+interface Layout {
+  readonly ring: LazyRing;
+  readonly placed: (namespace: Namespace) => Lazy<Placement>;
+}
+
+/** The current layout of each view, and then the planned one. */
+const layouts = new WeakMap<ClusterView, readonly Layout[]>();
+
 /**
- * Builds the immutable view of a metadata state. It reuses the rings of `before` that are still
- * right, and with them their placements. An epoch that moves no token is therefore cheap.
+ * Builds the immutable view of a metadata state. It reuses the rings of earlier views that are still
+ * right, and with them their placements. A lookup finishes whatever `placeRings` has not built yet.
  */
-export function clusterViewOf(metadata: ClusterMetadata, before?: ClusterView): ClusterView {
-  const known = [before?.ring, before?.planned?.ring];
-  const ring = Ring.of(ringMembers(metadata), known);
-  const placementOf = placementsOf(metadata, ring);
-  const planned = plannedOf(metadata, [ring, ...known]);
+export function clusterViewOf(
+  metadata: ClusterMetadata,
+  ...before: (ClusterView | undefined)[]
+): ClusterView {
+  const { plan } = metadata;
+  const known = before.flatMap((view) => (view && layouts.get(view)) ?? []).map(({ ring }) => ring);
+  const now = layoutOf(metadata, known);
+  const after = plan && stateAfter(metadata, plan.changes);
+  const next = after && layoutOf(after, [now.ring, ...known], after.namespaces);
   const ownerMapOf = perNamespace((namespace) => {
-    const { plan } = metadata;
-    const after = planned?.placementOf(namespace);
+    const current = now.placed(namespace).get();
+    if (next === undefined || plan === undefined || plan.step === 'prepare')
+      return OwnerMap.of(current, undefined);
+    const placement = next.placed(namespace).get();
     const movesHome = homeAfter(plan, namespace) !== namespace.home;
-    const next = after && plan ? { placement: after, step: plan.step, movesHome } : undefined;
-    return OwnerMap.of(placementOf(namespace), next);
+    return OwnerMap.of(current, { placement, step: plan.step, movesHome });
   });
-  return Object.freeze({
+  const view: ClusterView = Object.assign(new LayoutView(now), {
     metadata: deepFreeze(metadata),
-    ring,
-    placementOf,
-    planned,
+    planned: next && Object.freeze(new LayoutView(next)),
     ownerMapOf,
-    ownersOf: (namespace, token) => ownerMapOf(namespace).ownersOf(token),
-  } satisfies ClusterView);
+    ownersOf: (namespace: Namespace, token: number) => ownerMapOf(namespace).ownersOf(token),
+  });
+  layouts.set(view, next ? [now, next] : [now]);
+  return Object.freeze(view);
+}
+
+/** Builds a view with all that requests need. In `prepare`, they do not need the planned ring. */
+export function* servingView(metadata: ClusterMetadata, before?: ClusterView): Steps<ClusterView> {
+  yield* each(metadata.members, deepFreeze);
+  const view = clusterViewOf(metadata, before);
+  yield* placeRings(view, metadata.plan?.step === 'prepare' ? 1 : 2);
+  return view;
+}
+
+/** Builds the current and the planned ring of a view, with their hashes, pieces and placements. */
+export function* placeRings(view: ClusterView, count = 2): Steps<void> {
+  for (const layout of layouts.get(view)?.slice(0, count) ?? []) {
+    const ring = yield* layout.ring.built.steps();
+    yield* ring.hashed.steps();
+    for (const other of [ring, view.ring]) yield* RingPieces.lazy(other, ring).steps();
+    for (const namespace of view.metadata.namespaces) yield* layout.placed(namespace).steps();
+  }
+}
+
+/** A class, so that the views of all epochs have one shape despite the getter. */
+class LayoutView implements PlannedView {
+  readonly #ring: LazyRing;
+  readonly placementOf: PlannedView['placementOf'];
+
+  constructor({ ring, placed }: Layout) {
+    this.#ring = ring;
+    this.placementOf = (namespace) => placed(namespace).get();
+  }
+
+  get ring(): Ring {
+    return this.#ring.built.get();
+  }
 }
 
 /** Every request needs these lookups, so they are keyed by the namespace object. */
@@ -45,24 +94,14 @@ function perNamespace<T>(make: (namespace: Namespace) => T): (namespace: Namespa
   };
 }
 
-function placementsOf(metadata: ClusterMetadata, ring: Ring): ClusterView['placementOf'] {
-  return perNamespace((namespace) => Placement.of(ring, effectiveReplication(metadata, namespace)));
-}
-
-function plannedOf(
-  metadata: ClusterMetadata,
-  known: readonly (Ring | undefined)[],
-): PlannedView | undefined {
-  if (metadata.plan === undefined) return undefined;
-  const after = stateAfter(metadata, metadata.plan.changes);
-  const ring = Ring.of(ringMembers(after), known);
-  const placementOf = placementsOf(after, ring);
-  return Object.freeze({
-    ring,
+function layoutOf(state: ClusterMetadata, known: LazyRing[], next?: readonly Namespace[]): Layout {
+  const ring = Ring.lazy(ringMembers(state), known);
+  const placed = perNamespace((namespace) => {
     // Callers pass the current namespace, but the plan may change its replication.
-    placementOf: (namespace: Namespace) =>
-      placementOf(after.namespaces.find(({ id }) => id === namespace.id) ?? namespace),
+    const planned = next?.find(({ id }) => id === namespace.id) ?? namespace;
+    return Placement.lazy(ring.built.get(), effectiveReplication(state, planned));
   });
+  return { ring, placed };
 }
 
 /**

@@ -4,6 +4,7 @@ import type { SecurityStage } from '../../core/security/security-state.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
 import { toHex } from '../../stdx/bytes.js';
+import { allSteps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
 import { checkVnodes } from './admit-member.js';
 import type { LogService } from './metadata-service.js';
@@ -43,7 +44,9 @@ export async function initCluster(
       clusterName,
       settings,
       member: descriptor,
-      tokens: chooseTokens({ state: undefined, settings, member: descriptor, vnodes }, random),
+      tokens: allSteps(
+        chooseTokens({ state: undefined, settings, member: descriptor, vnodes }, random),
+      ),
       ...(initialNodes === 1 ? {} : { initialNodes }),
       ...(stage === undefined ? {} : { stage }),
     },

@@ -7,6 +7,7 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import { missingNodes } from '../../core/metadata/initial-nodes.js';
+import { snapshotOf } from '../../core/metadata/metadata-codec.js';
 import {
   entryAt,
   epochOf,
@@ -18,15 +19,18 @@ import {
 import { historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
 import { learn, vote, type VoteRequest, type VoterState } from '../../core/metadata/voter.js';
 import { FRESH_ACCEPTOR } from '../../core/paxos/acceptor.js';
+import { tokensAfter } from '../../core/ring/rebalance.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
+import { inTurns } from '../../env/incremental.js';
 import type { Metrics } from '../../env/metrics.js';
 import type { Storage } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
+import { each, type Steps } from '../../stdx/steps.js';
 import type { ClusterView, EventSink } from '../services.js';
-import { clusterViewOf } from './cluster-view.js';
+import { clusterViewOf, placeRings, servingView } from './cluster-view.js';
 import { describeChange, describeEntry } from './describe-entry.js';
 import { MetadataJournal, type JournalStep } from './metadata-journal.js';
 
@@ -47,6 +51,9 @@ export interface LogReplicaOptions {
   readonly onFatal: (error: KvError) => void;
 }
 
+/** Computes the next state, and a message for each epoch. */
+type Advance = Steps<JournalStep<readonly string[]>>;
+
 /**
  * This node's replica of the metadata log. It votes, applies committed entries in order and
  * publishes each new state, always persisting first.
@@ -57,6 +64,8 @@ export class LogReplica {
   readonly #waiters: EpochWaiters;
   readonly #listeners = new Set<(view: ClusterView) => void>();
   #view: ClusterView | undefined;
+  /** Replaces `#view` once its epoch is durable. */
+  #next: ClusterView | undefined;
   /** The node votes only in unanimous ballots until it has applied this epoch. */
   #abstainsUntil: number;
 
@@ -102,14 +111,10 @@ export class LogReplica {
     return state && historyOf(state);
   }
 
-  /**
-   * Returns the current view. It is built lazily, so a long catch-up builds one ring instead of
-   * hundreds.
-   */
   view(): ClusterView | undefined {
     const state = this.state();
     if (state !== undefined && this.#view?.metadata.epoch !== state.epoch)
-      this.#view = clusterViewOf(state, this.#view);
+      this.#view = this.#next?.metadata === state ? this.#next : clusterViewOf(state, this.#view);
     return this.#view;
   }
 
@@ -167,18 +172,22 @@ export class LogReplica {
    */
   async learn(entries: readonly MetadataEntry[]): Promise<void> {
     const audited: (readonly [MetadataEntry, string])[] = [];
-    await this.#advance((before) => {
+    await this.#advance(function* (before) {
       let state = before;
       const applied: string[] = [];
       for (const entry of entries) {
         checkSame(entry, state);
         if (entry.epoch !== epochOf(state.log) + 1) continue;
+        if (applied.length > 0) yield;
+        if (entry.change.kind === 'stage-rebalance')
+          yield* each(state.log.state?.members ?? [], tokensAfter(entry.change.moves));
         state = learn(state, entry);
         assert(state.log.state !== undefined, 'a log with an entry has a state');
         applied.push(describeEntry(state.log.state, entry));
         audited.push([entry, describeChange(state.log.state, entry)]);
       }
-      const log = trimLog(state.log, LIMITS.metadataEntriesKept);
+      const log = yield* trimLog(state.log, LIMITS.metadataEntriesKept);
+      if (log !== state.log && log.base !== undefined) yield* snapshotOf(log.base).steps();
       return { state: log === state.log ? state : { ...state, log }, result: applied };
     });
     for (const [entry, description] of audited) this.#options.audit?.applied(entry, description);
@@ -189,11 +198,12 @@ export class LogReplica {
    * @throws KvError KV_CLUSTER_MISMATCH, KV_STORE_FAILED
    */
   async install(snapshot: ClusterMetadata): Promise<void> {
-    await this.#advance((before) => {
+    await this.#advance(function* (before) {
       if (snapshot.epoch <= epochOf(before.log)) return { state: before, result: [] };
       const clusterId = before.log.state?.clusterId ?? snapshot.clusterId;
       if (clusterId !== snapshot.clusterId)
         throw new KvError('KV_CLUSTER_MISMATCH', 'received a snapshot of another cluster');
+      yield* snapshotOf(snapshot).steps();
       const note = `epoch ${snapshot.epoch}: installed from a snapshot`;
       return {
         state: { log: logFromSnapshot(snapshot), acceptor: FRESH_ACCEPTOR },
@@ -231,10 +241,21 @@ export class LogReplica {
     this.#waiters.stop();
   }
 
-  async #advance(change: (state: VoterState) => JournalStep<readonly string[]>): Promise<void> {
+  /** Runs in the journal's turn, so epochs cannot overtake each other. Requests use the old view. */
+  *#withView(change: Advance): Advance {
+    const step = yield* change;
+    const { state } = step.state.log;
+    if (state !== undefined && state !== this.state())
+      this.#next = yield* servingView(state, this.view());
+    return step;
+  }
+
+  async #advance(change: (state: VoterState) => Advance): Promise<void> {
     let applied: readonly string[];
     try {
-      applied = await this.#journal.update(change);
+      applied = await this.#journal.update((state) =>
+        inTurns(this.#options.clock, this.#withView(change(state))),
+      );
     } catch (error) {
       // A node that cannot apply a committed entry must not keep running in the cluster.
       if (error instanceof KvError && !isOfTheDisk(error)) this.#options.onFatal(error);
@@ -250,6 +271,7 @@ export class LogReplica {
     const view = this.view();
     assert(view !== undefined, 'an applied epoch has a view');
     for (const listener of this.#listeners) listener(view);
+    void inTurns(this.#options.clock, placeRings(view));
   }
 }
 

@@ -56,11 +56,13 @@ export class MetadataJournal {
    * Applies `change` to the state and resolves when the result is durable.
    * @throws KvError KV_STORE_FAILED, which is permanent, KV_OVERLOADED, or any error from `change`
    */
-  async update<T>(change: (state: VoterState) => JournalStep<T>): Promise<T> {
+  async update<T>(
+    change: (state: VoterState) => JournalStep<T> | Promise<JournalStep<T>>,
+  ): Promise<T> {
     await this.#takeTurn();
     try {
       if (this.#failed !== undefined) throw this.#failed;
-      const { state, result } = change(this.#state);
+      const { state, result } = await change(this.#state);
       await this.#persist(state);
       this.#state = state;
       return result;

@@ -3,16 +3,17 @@ import { FEATURES } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Hello, MetaReply, MetaRequest } from '../../core/messages.js';
 import type {
-  MetadataChange,
   MetadataEntry,
   NodeDescriptor,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import { snapshotOf } from '../../core/metadata/metadata-codec.js';
 import { refuseRequest } from '../../core/metadata/peer-rights.js';
 import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { NodeEnv } from '../../env/env.js';
+import { inTurns } from '../../env/incremental.js';
 import type { Storage } from '../../env/storage.js';
 import type { PeerLink } from '../../env/transport.js';
 import { unreachable } from '../../stdx/unreachable.js';
@@ -148,11 +149,7 @@ export class LogService implements MetadataService {
     return await this.#logReplica.reached(epoch, remainingMs);
   }
 
-  async change(
-    decide: (view: ClusterView) => MetadataChange | undefined,
-    remainingMs: number,
-    by?: Requester,
-  ): Promise<ClusterView> {
+  async change(decide: Decide, remainingMs: number, by?: Requester): Promise<ClusterView> {
     return await this.#driver.change(decide, remainingMs, by);
   }
 
@@ -186,8 +183,12 @@ export class LogService implements MetadataService {
         return await this.#vote(from, request);
       case 'learn':
         return await this.#learn(from, request.entry);
-      case 'pull':
-        return { kind: 'log', ...this.#logReplica.after(request.after) };
+      case 'pull': {
+        const part = this.#logReplica.after(request.after);
+        if (part.snapshot)
+          await inTurns(this.#options.env.clock, snapshotOf(part.snapshot).steps());
+        return { kind: 'log', ...part };
+      }
       case 'join':
         return await this.#admit(from, request, remainingMs);
       default:
@@ -235,7 +236,7 @@ export class LogService implements MetadataService {
       from.format >= FEATURES.inPlace.format &&
       !(await this.claims.responds(holder));
     const claims = mayClaim ? this.claims : undefined;
-    const parts = { driver: this.#driver, random: env.random, claims };
+    const parts = { driver: this.#driver, clock: env.clock, random: env.random, claims };
     try {
       return await admitMember(parts, request, remainingMs);
     } catch (error) {
@@ -256,7 +257,7 @@ export class LogService implements MetadataService {
   async #openOnce(): Promise<ClusterView> {
     try {
       // This node's own setting must be in the log before it opens the cluster.
-      const wait: Decide = ({ metadata }) => this.#upkeep.waitChange(metadata);
+      const wait = ({ metadata }: ClusterView) => this.#upkeep.waitChange(metadata);
       const view = this.#logReplica.view();
       if (view && wait(view)) await this.#driver.change(wait, LIMITS.requestMs);
       return await this.#driver.change(

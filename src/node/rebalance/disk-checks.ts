@@ -4,9 +4,10 @@ import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import { formatSize } from '../../stdx/size.js';
+import { each, type Steps } from '../../stdx/steps.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
-import { gainedShares, type Move } from './plan-preview.js';
+import type { Move } from './plan-preview.js';
 
 type DiskReports = ReadonlyMap<
   NodeId,
@@ -26,19 +27,22 @@ const WARNS = 'nodes';
  * their size per namespace, so the check assumes that all data is in `default`. If a disk would
  * overflow only when another namespace holds the data, it warns without blocking the plan.
  */
-export function diskChecks(
+export function* diskChecks(
   view: ClusterView,
   moves: readonly Move[],
   reports: DiskReports,
-): readonly PlanCheck[] {
+): Steps<readonly PlanCheck[]> {
   const { metadata } = view;
   // An unopened cluster has no data to move, only store overhead.
   const gains = metadata.opened ? gainsOf(view, moves, reports) : [];
+  const byNode = new Map<NodeId, Gain[]>();
+  yield* each(gains, (gain) => byNode.set(gain.nodeId, [...(byNode.get(gain.nodeId) ?? []), gain]));
   const gainers = metadata.members.flatMap(({ nodeId, name, host }) => {
-    const own = gains.filter((gain) => gain.nodeId === nodeId);
+    const own = byNode.get(nodeId) ?? [];
     const { diskFreeBytes: free, diskReserveBytes: reserve = 0 } = reports.get(nodeId) ?? {};
     return own.length === 0 ? [] : [{ name, host, own, free, reserve }];
   });
+  yield;
   const short = gainers.flatMap(({ name, own, free, reserve }): PlanCheck[] => {
     if (free === undefined) return [];
     const roomBytes = Math.min(free * (1 - FREE_SHARE), free - reserve);
@@ -122,11 +126,10 @@ interface Gain {
  * data. Sorted largest first.
  */
 function gainsOf(view: ClusterView, moves: readonly Move[], reports: DiskReports): readonly Gain[] {
-  const gained = moves.flatMap(({ namespaces, pieces }) => {
+  const gained = moves.flatMap(({ namespaces, gains }) => {
     // The others have equal gains. `default` comes first if it is among them.
     const namespace = namespaces[0]!;
     const { holds } = view.placementOf(namespace).shares();
-    const gains = gainedShares(pieces);
     const kept = [...reports].map(([nodeId, { loadBytes, diskBytes }]) => ({
       holds: holds.get(nodeId) ?? 0,
       loadBytes: diskBytes ?? loadBytes,

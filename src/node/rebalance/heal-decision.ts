@@ -9,13 +9,15 @@ import { healingPlan, jobOf } from '../../core/rebalance/topology-plan.js';
 import { hostsOf } from '../../core/views/locations.js';
 import type { NodeReport, PeerLivenessView } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
+import { perObject } from '../../stdx/per-object.js';
 import { perPair } from '../../stdx/per-pair.js';
+import { each, Lazy, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import { claimantsIn } from '../metadata/name-claims.js';
 import type { ClusterView } from '../services.js';
 import { checksOf, nodesThatSee } from './plan-checks.js';
-import { movesOf, type PlanInputs } from './plan-preview.js';
+import { countRanges, movesOf, type PlanInputs } from './plan-preview.js';
 
 /** What the deciding node knows. All durations come from monotonic clocks. */
 export interface HealFacts {
@@ -68,10 +70,7 @@ export function decideHealing(facts: HealFacts): HealDecision {
   const entry = back.length > 0 ? ({ kind: 'end-healing', nodeIds: back } as const) : undefined;
   if (idle === undefined || down.length === 0) return { shown: idle, entry };
   const { afterMs } = idle;
-  const obstacle =
-    outageObstacle(facts) ??
-    operatorObstacle(facts) ??
-    (reports && (peerObstacle(facts, reports) ?? planObstacle(facts, reports)));
+  const obstacle = obstacleOf(facts).get();
   if (obstacle !== undefined) {
     const [reason, text] = obstacle;
     const message = `will not remove ${namesOf(down)}: ${text}`;
@@ -90,6 +89,16 @@ export function decideHealing(facts: HealFacts): HealDecision {
   };
 }
 
+/** The costly part of `decideHealing`, which its caller can run in steps first. */
+export const obstacleOf = perObject((facts: HealFacts) => new Lazy(findObstacle(facts)));
+
+function* findObstacle(facts: HealFacts): Steps<Obstacle | undefined> {
+  const { reports } = facts;
+  const plain = outageObstacle(facts) ?? operatorObstacle(facts);
+  if (plain !== undefined || reports === undefined) return plain;
+  return (yield* peerObstacle(facts, reports)) ?? (yield* planObstacle(facts, reports));
+}
+
 /** Returns for how long a peer has been down without a single heartbeat. */
 export function downMsOf(peer: PeerLivenessView | undefined): number {
   return peer?.liveness === 'down' ? Math.min(peer.forMs, peer.heartbeatAgeMs) : 0;
@@ -101,8 +110,8 @@ export function downMsOf(peer: PeerLivenessView | undefined): number {
  */
 function agreedDownMs({ down }: HealFacts, reports: PlanInputs['reports']): number {
   const seen = [...reports.values()].map(({ sightings, uptimeMs }) => {
-    const each = down.map(({ nodeId }) => downMsOf(sightings.find((one) => one.nodeId === nodeId)));
-    return { ms: Math.min(...each), uptimeMs };
+    const all = down.map(({ nodeId }) => downMsOf(sightings.find((one) => one.nodeId === nodeId)));
+    return { ms: Math.min(...all), uptimeMs };
   });
   const witnessedMs = seen.toSorted((a, b) => b.ms - a.ms)[majority(seen.length) - 1]?.ms ?? 0;
   const sawItAlive = seen.filter(({ ms, uptimeMs }) => uptimeMs - ms > STARTING_MS);
@@ -151,10 +160,10 @@ function operatorObstacle({ view, down, wallMs }: HealFacts): Obstacle | undefin
 }
 
 /** Finds a node that disagrees, or that may lack data which the dead machine has. */
-function peerObstacle(
+function* peerObstacle(
   { view, down }: HealFacts,
   reports: PlanInputs['reports'],
-): Obstacle | undefined {
+): Steps<Obstacle | undefined> {
   const { metadata } = view;
   const seenBy = new Set(down.flatMap(({ nodeId }) => nodesThatSee(nodeId, reports)));
   if (seenBy.size > 0) return ['alive', `not down according to ${namesText([...seenBy])}`];
@@ -163,8 +172,10 @@ function peerObstacle(
   const left = ringMembers(metadata).filter((one) => !down.includes(one));
   const silent = left.filter(({ nodeId }) => reports.get(nodeId)?.ready !== true);
   if (silent.length > 0) return ['up', `${namesOf(silent)} must respond and be ready first`];
-  const pieces = movesOf(viewWithout(view, down[0]!)).flatMap((move) => move.pieces);
-  const owners = new Set(pieces.flatMap(({ old }) => old));
+  yield;
+  const owners = new Set<NodeId>();
+  for (const { pieces } of yield* movesOf(viewWithout(view, down[0]!)))
+    yield* each(pieces, ({ old }) => old.forEach((nodeId) => owners.add(nodeId)));
   const damaged = [...reports.values()].filter((one) => owners.has(one.nodeId) && lacksData(one));
   if (damaged.length === 0) return undefined;
   return ['recovering', `it may have the last copy of data that ${namesOf(damaged)} lost`];
@@ -184,21 +195,26 @@ const viewWithout = perPair((view: ClusterView, { dc, host }: Member) => {
  * Runs the checks of an operator's removal. Nobody reads a warning, so each one blocks. Releases may
  * be mixed, because an upgrade cannot finish while the machine is down.
  */
-function planObstacle(facts: HealFacts, reports: PlanInputs['reports']): Obstacle | undefined {
+function* planObstacle(
+  facts: HealFacts,
+  reports: PlanInputs['reports'],
+): Steps<Obstacle | undefined> {
   const first = facts.down[0]!;
   const view = viewWithout(facts.view, first);
   const { members, plan } = view.metadata;
-  const failed = checksOf(
+  const checks = yield* checksOf(
     { view, changes: plan?.changes ?? [], running: undefined },
     { reports, stateOf: (nodeId) => (reports.has(nodeId) ? 'up' : 'down') },
-  ).find(({ name, passed }) => !passed && name !== 'release');
+  );
+  const failed = checks.find(({ name, passed }) => !passed && name !== 'release');
   if (failed?.name === 'quorum')
     return ['quorum', 'it may have the only copy of some data, as with one replica'];
   if (failed !== undefined) return [failed.name, failed.message];
   const racks = new Map(members.map(({ nodeId, dc, rack }) => [nodeId, `${dc}/${rack}`]));
   const spread = (ids: readonly NodeId[]): number => new Set(ids.map((id) => racks.get(id))).size;
-  const pieces = movesOf(view).flatMap((move) => move.pieces);
-  if (pieces.every(({ old, next }) => spread(next) >= spread(old))) return undefined;
+  const moves = yield* movesOf(view);
+  if ((yield* countRanges(moves, ({ old, next }) => spread(next) < spread(old))) === 0)
+    return undefined;
   return ['rack', `it is all of rack ${first.rack}, and the replicas would span fewer racks`];
 }
 

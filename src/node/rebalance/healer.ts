@@ -6,11 +6,12 @@ import type { HealingView } from '../../core/rebalance/healing-view.js';
 import { healingPlan } from '../../core/rebalance/topology-plan.js';
 import { isRefusal } from '../../core/views/link-failures.js';
 import type { NodeEnv } from '../../env/env.js';
+import { inTurns } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import { reportsIn, type ClusterReports } from '../admin/cluster-reports.js';
 import type { EventSink, LivenessService, MetadataService } from '../services.js';
 import { driverOf } from './driver-choice.js';
-import { decideHealing, downMsOf, type HealFacts } from './heal-decision.js';
+import { decideHealing, downMsOf, obstacleOf, type HealFacts } from './heal-decision.js';
 
 export interface HealerParts extends Pick<NodeEnv, 'clock' | 'log'> {
   readonly ownId: NodeId;
@@ -71,10 +72,9 @@ export class Healer {
       if (clock.monotonicMs() - outage.checkedMs < ids.length * LIMITS.healCheckMsPerNode) return;
       outage.checkedMs = clock.monotonicMs();
       const about = facts.down.map(({ nodeId }) => nodeId);
-      decision = decideHealing({
-        ...facts,
-        reports: reportsIn(await reports.fetch(ids, { about })),
-      });
+      const reported = { ...facts, reports: reportsIn(await reports.fetch(ids, { about })) };
+      await inTurns(clock, obstacleOf(reported).steps());
+      decision = decideHealing(reported);
       outage.checked = decision.shown;
     }
     const { shown, entry } = decision;

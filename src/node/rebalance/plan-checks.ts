@@ -9,13 +9,13 @@ import { stateAfter } from '../../core/rebalance/planned-state.js';
 import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { livenessIn } from '../../core/views/node-views.js';
+import type { Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';
 import {
   countRanges,
-  gainedShares,
   movesOf,
   type Move,
   type MovedPiece,
@@ -37,21 +37,21 @@ export interface CheckedPlan {
 /**
  * Runs every check on a plan and returns all results, so the operator sees all problems together.
  */
-export function checksOf(plan: CheckedPlan, inputs: PlanInputs): readonly PlanCheck[] {
-  const moves = movesOf(plan.view);
+export function* checksOf(plan: CheckedPlan, inputs: PlanInputs): Steps<readonly PlanCheck[]> {
+  const moves = yield* movesOf(plan.view);
   return [
     runningCheck(plan),
     ...deadChecks(plan, inputs),
     ...leaverChecks(plan, inputs),
     ...maintenanceChecks(plan),
-    quorumCheck(plan, moves, inputs),
-    upCheck(plan, inputs),
+    yield* quorumCheck(plan, moves, inputs),
+    yield* upCheck(plan, inputs),
     copiesCheck(plan),
     ...resumeChecks(plan),
-    ...hostChecks(plan.view, moves),
-    ...removalAdvice(plan.view, moves),
+    ...(yield* hostChecks(plan.view, moves)),
+    ...(yield* removalAdvice(plan.view, moves)),
     ...nodesChecks(plan),
-    ...diskChecks(plan.view, moves, inputs.reports),
+    ...(yield* diskChecks(plan.view, moves, inputs.reports)),
     releaseCheck(plan, inputs),
   ];
 }
@@ -170,11 +170,11 @@ export function nodesThatSee(nodeId: NodeId, reports: PlanInputs['reports']): re
 }
 
 /** Checks that every moving range has enough live owners to cover all acknowledged writes. */
-function quorumCheck(
+function* quorumCheck(
   { view, changes }: CheckedPlan,
   moves: readonly Move[],
   { stateOf }: PlanInputs,
-): PlanCheck {
+): Steps<PlanCheck> {
   const dcs = new Map(view.metadata.members.map(({ nodeId, dc }) => [nodeId, dc]));
   const forgotten = forgottenBy(view.metadata, changes);
   const up = new Set([...dcs.keys()].filter((nodeId) => stateOf(nodeId) === 'up'));
@@ -185,13 +185,16 @@ function quorumCheck(
   };
   const isShort = ({ old, next }: Pick<MovedPiece, 'old' | 'next'>, given: typeof facts): boolean =>
     !isCovered({ old, next, write: old, read: old }, given);
-  const lacking = (given: typeof facts): number => countRanges(moves, (one) => isShort(one, given));
-  const short = lacking(facts);
+  const owners = new Set<NodeId>();
+  const short = yield* countRanges(moves, (one) => {
+    if (!isShort(one, facts)) return false;
+    for (const nodeId of [...one.old, ...one.next]) owners.add(nodeId);
+    return true;
+  });
   if (short > 0) {
-    const pieces = moves.flatMap((move) => move.pieces).filter((one) => isShort(one, facts));
-    const owners = new Set(pieces.flatMap(({ old, next }) => [...old, ...next]));
     // If only receivers are missing, no data has to be given up.
-    const hasSources = pieces.every(({ old }) => !isShort({ old, next: old }, facts));
+    const hasSources =
+      (yield* countRanges(moves, ({ old }) => isShort({ old, next: old }, facts))) === 0;
     const spared = hasSources ? departingIn(changes) : forgotten;
     const dead = view.metadata.members.filter(
       ({ nodeId }) => owners.has(nodeId) && stateOf(nodeId) === 'down' && !spared.has(nodeId),
@@ -200,14 +203,15 @@ function quorumCheck(
     const flags = hasSources ? '--stage' : '--forget --stage';
     const remedy =
       dead.length === 0 ? '' : `: start ${names}, or remove them with ${flags} if permanently lost`;
-    const message = `${short} of ${countRanges(moves)} moving ranges have too few live owners${remedy}`;
+    const message = `${short} of ${yield* countRanges(moves)} moving ranges have too few live owners${remedy}`;
     return { name: 'quorum', passed: false, message };
   }
-  const given = forgotten.size === 0 ? 0 : lacking({ ...facts, isForgotten: () => false });
+  const strict = { ...facts, isForgotten: () => false };
+  const given = forgotten.size === 0 ? 0 : yield* countRanges(moves, (one) => isShort(one, strict));
   const message =
     given === 0
       ? `every moving range has enough live owners`
-      : `${given} of ${countRanges(moves)} moving ranges have too few owners left: data held only by forgotten nodes is lost`;
+      : `${given} of ${yield* countRanges(moves)} moving ranges have too few owners left: data held only by forgotten nodes is lost`;
   return { name: 'quorum', passed: true, message };
 }
 
@@ -299,20 +303,21 @@ function nameIn(view: ClusterView, nodeId: NodeId): string {
  * Warns if a plan puts more replicas of a range on one machine than it had there before. Placement
  * does that only when there are fewer machines than replicas.
  */
-function hostChecks(
+function* hostChecks(
   { metadata: { members } }: ClusterView,
   moves: readonly Move[],
-): readonly PlanCheck[] {
+): Steps<readonly PlanCheck[]> {
   const hosts = new Map(members.map(({ nodeId, dc, host }) => [nodeId, `${dc}/${host}`]));
   const shared = (owners: readonly NodeId[]): number =>
     owners.length - new Set(owners.map((nodeId) => hosts.get(nodeId))).size;
   // On a single machine, every replica shares it, and the operator knows that.
   if (new Set(hosts.values()).size === 1) return [];
   const isCrowded = (one: MovedPiece): boolean => shared(one.next) > shared(one.old);
-  const crowded = moves.filter(({ pieces }) => pieces.some(isCrowded));
+  const crowded: Move[] = [];
+  for (const move of moves) if ((yield* countRanges([move], isCrowded)) > 0) crowded.push(move);
   if (crowded.length === 0) return [];
   const names = crowded.flatMap(({ namespaces }) => namespaces.map(({ name }) => name)).join(' ');
-  const message = `${countRanges(crowded, isCrowded)} ranges of ${names} will have several replicas on one host: add a host, or its failure takes them all`;
+  const message = `${yield* countRanges(crowded, isCrowded)} ranges of ${names} will have several replicas on one host: add a host, or its failure takes them all`;
   return [{ name: 'nodes', passed: false, message }];
 }
 
@@ -323,7 +328,8 @@ const MIN_SPEED_UP = 2;
  * Advises removing dead nodes instead of replacing them, if that restores their replicas sooner.
  * Nodes receive in parallel, so a plan takes as long as its largest gain.
  */
-function removalAdvice({ metadata }: ClusterView, moves: readonly Move[]): readonly PlanCheck[] {
+function* removalAdvice(view: ClusterView, moves: readonly Move[]): Steps<readonly PlanCheck[]> {
+  const { metadata } = view;
   const { plan, namespaces } = metadata;
   const dead = plan?.changes.flatMap((one) => (one.kind === 'join' ? (one.replaces ?? []) : []));
   if (plan === undefined || dead === undefined || dead.length === 0) return [];
@@ -339,7 +345,9 @@ function removalAdvice({ metadata }: ClusterView, moves: readonly Move[]): reado
     return now.every(([dc, count]) => (left[dc] ?? 0) >= count);
   });
   if (!keepsReplicas) return [];
-  const removal = gainsOf(movesOf(clusterViewOf({ ...metadata, plan: { ...plan, changes } })));
+  const removal = gainsOf(
+    yield* movesOf(clusterViewOf({ ...metadata, plan: { ...plan, changes } }, view)),
+  );
   const times = Math.max(...gainsOf(moves)) / Math.max(...removal);
   if (removal.length === 0 || times < MIN_SPEED_UP) return [];
   const names = namesText(dead.map((nodeId) => memberOf(metadata, nodeId)?.name ?? nodeId));
@@ -350,8 +358,8 @@ function removalAdvice({ metadata }: ClusterView, moves: readonly Move[]): reado
 /** Returns the share of the ring that each gaining node receives, summed over the namespaces. */
 function gainsOf(moves: readonly Move[]): readonly number[] {
   const gains = new Map<NodeId, number>();
-  for (const { namespaces, pieces } of moves)
-    for (const [nodeId, share] of gainedShares(pieces))
+  for (const { namespaces, gains: shares } of moves)
+    for (const [nodeId, share] of shares)
       gains.set(nodeId, (gains.get(nodeId) ?? 0) + share * namespaces.length);
   return [...gains.values()];
 }

@@ -1,11 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type {
-  ChangeOf,
-  MetadataChange,
-  Namespace,
-  NodeId,
-} from '../../core/metadata/cluster-metadata.js';
+import type { ChangeOf, MetadataChange, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isFenced } from '../../core/rebalance/fencing.js';
 import { forgottenBy, forgottenMembers } from '../../core/rebalance/forgotten.js';
 import { movingRanges } from '../../core/rebalance/owner-ranges.js';
@@ -13,11 +8,13 @@ import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { Clock, Timer } from '../../env/clock.js';
+import { inTurns } from '../../env/incremental.js';
 import type { Logger } from '../../env/log.js';
+import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
-import { gainedRuns } from './gained-runs.js';
+import { gainedRuns, type RunsByNode } from './gained-runs.js';
 import { revisedRuns, revisionOf } from './plan-revision.js';
 import { ProgressPoll } from './progress-poll.js';
 
@@ -82,7 +79,6 @@ export class PlanDriver {
   /** Each node's last reported progress in the step, and when any node last advanced. */
   #progress = { of: '', done: NOTHING, sinceMs: 0 };
   #notice: { readonly epoch: number; readonly untilMs: number } | undefined;
-  #gainers: { readonly of: ClusterView; readonly nodeIds: readonly NodeId[] } | undefined;
 
   constructor(parts: PlanDriverParts) {
     this.#parts = parts;
@@ -215,7 +211,7 @@ export class PlanDriver {
     const lacking = await this.#unfinishedWork(view, plan);
     if (lacking.length === 0) {
       if (plan.step === 'prepare') return this.#turnWrites(view, plan);
-      return revisionOf(view)?.entry ?? this.#turnReads(view, plan);
+      return revisionOf(view)?.entry ?? (await this.#turnReads(view, plan));
     }
     // Working nodes are shown by their progress instead.
     this.#waitsFor = lacking.filter((what) => what !== AT_WORK).join('; ');
@@ -237,12 +233,10 @@ export class PlanDriver {
    * Advances to `read-new` only if the owners needed to finish the plan are available. From that
    * step on, the plan cannot be cancelled.
    */
-  #turnReads(view: ClusterView, plan: TopologyPlan): NextStep | undefined {
+  async #turnReads(view: ClusterView, plan: TopologyPlan): Promise<NextStep | undefined> {
     const { liveness, peers } = this.#parts;
-    const away = unfencedOwners(
-      view,
-      (nodeId) => liveness.stateOf(nodeId) !== 'down' && !liveness.hasFailedLog(nodeId),
-    );
+    const serves = (id: NodeId) => liveness.stateOf(id) !== 'down' && !liveness.hasFailedLog(id);
+    const away = await inTurns(this.#parts.clock, unfencedOwners(view, serves));
     if (away.length === 0) return stepTo(plan, 'read-new');
     const names = namesText(away.map((nodeId) => peers.nameOf(nodeId)));
     const why = plan.isFinal === true ? '' : ', and cancelling drops the new replicas';
@@ -254,7 +248,8 @@ export class PlanDriver {
   async #unfinishedWork(view: ClusterView, plan: TopologyPlan): Promise<readonly string[]> {
     const { ownId, fetch, peers } = this.#parts;
     const sharers = sharersOf(view.metadata).filter((id) => !this.#parts.hasDriven(plan, id));
-    const queried = [...new Set([ownId, ...this.#gainersOf(view), ...sharers])];
+    const gainers = await inTurns(this.#parts.clock, gainersOf(view));
+    const queried = [...new Set([ownId, ...gainers, ...sharers])];
     const reports = await this.#poll.reports(plan, queried, fetch);
     this.#recordProgress(`${plan.id} ${plan.stepEpoch}`, reports);
     /** Node names grouped by wait reason, because most nodes wait for the same peer. */
@@ -278,29 +273,13 @@ export class PlanDriver {
   }
 
   /**
-   * Returns the nodes that gain ranges, now or through the next revision. The result is cached per
-   * view, because it scans the whole ring and is needed every second.
-   */
-  #gainersOf(view: ClusterView): readonly NodeId[] {
-    if (this.#gainers?.of === view) return this.#gainers.nodeIds;
-    const { members, namespaces } = view.metadata;
-    const nodeIds = members.flatMap(({ nodeId, state, isForgotten = false }) => {
-      const gains = (namespace: Namespace): boolean =>
-        gainedRuns(view, namespace, nodeId).length + revisedRuns(view, namespace, nodeId).length >
-        0;
-      return state !== 'removed' && !isForgotten && namespaces.some(gains) ? [nodeId] : [];
-    });
-    this.#gainers = { of: view, nodeIds };
-    return nodeIds;
-  }
-
-  /**
    * Decides whether the plan can finish. Reads from the old owners must be fenced before writes go
    * only to the new owners.
    */
   async #canFinish(view: ClusterView, { stepEpoch }: TopologyPlan): Promise<boolean> {
     const { epochOf } = this.#parts;
-    if (unfencedOwners(view, (nodeId) => epochOf(nodeId) >= stepEpoch).length > 0) {
+    const behind = unfencedOwners(view, (nodeId) => epochOf(nodeId) >= stepEpoch);
+    if ((await inTurns(this.#parts.clock, behind)).length > 0) {
       this.#waitsFor = 'the owners to apply the step';
       return false;
     }
@@ -342,6 +321,17 @@ export class PlanDriver {
   }
 }
 
+/** Returns the nodes that gain ranges, now or through the next revision. */
+function* gainersOf(view: ClusterView): Steps<readonly NodeId[]> {
+  const all = new Set<RunsByNode>();
+  for (const namespace of view.metadata.namespaces)
+    all.add(yield* gainedRuns(view, namespace)).add(yield* revisedRuns(view, namespace));
+  const gainers = new Set([...all].flatMap((runs) => [...runs.keys()]));
+  return view.metadata.members
+    .filter((one) => gainers.has(one.nodeId) && one.state !== 'removed' && one.isForgotten !== true)
+    .map(({ nodeId }) => nodeId);
+}
+
 function stepTo({ id }: TopologyPlan, to: ChangeOf<'step-plan'>['to']): NextStep {
   return { kind: 'step-plan', plan: id, to };
 }
@@ -369,16 +359,21 @@ function keepsNoHints(report: DriverReport | undefined): boolean {
  * Returns the owners that fail `does` and so prevent a moving range from being fenced. Empty if
  * every range is fenced.
  */
-function unfencedOwners(view: ClusterView, does: (nodeId: NodeId) => boolean): readonly NodeId[] {
+function* unfencedOwners(
+  view: ClusterView,
+  does: (nodeId: NodeId) => boolean,
+): Steps<readonly NodeId[]> {
   const { members, namespaces } = view.metadata;
   const dcs = new Map(members.map(({ nodeId, dc }) => [nodeId, dc]));
   const forgotten = forgottenMembers(view.metadata);
   const isForgotten = (nodeId: NodeId): boolean => forgotten.has(nodeId);
   const facts = { does, isForgotten, dcOf: (nodeId: NodeId): string => dcs.get(nodeId) ?? '' };
+  const lacking = new Set<NodeId>();
   // Namespaces with equal replication share their ranges.
-  const lacking = [...new Set(namespaces.map((namespace) => movingRanges(view, namespace)))]
-    .flat()
-    .filter(({ owners }) => !isFenced(owners, facts))
-    .flatMap(({ owners }) => owners.write.filter((id) => !does(id) && !isForgotten(id)));
-  return [...new Set(lacking)];
+  for (const ranges of new Set(namespaces.map((namespace) => movingRanges(view, namespace))))
+    yield* each(yield* ranges.steps(), ({ owners }) => {
+      if (isFenced(owners, facts)) return;
+      for (const id of owners.write) if (!does(id) && !isForgotten(id)) lacking.add(id);
+    });
+  return [...lacking];
 }

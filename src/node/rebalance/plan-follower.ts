@@ -2,6 +2,7 @@ import { expected, KvError } from '../../core/errors.js';
 import { leafRunsOf, leavesIn, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import { isCovered, isFenced } from '../../core/rebalance/fencing.js';
 import { forgottenMembers } from '../../core/rebalance/forgotten.js';
 import { movingRanges, type OwnedRange } from '../../core/rebalance/owner-ranges.js';
@@ -9,11 +10,13 @@ import type { Owners } from '../../core/rebalance/owners.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { Clock, Timer } from '../../env/clock.js';
+import { inTurns, nextTurn } from '../../env/incremental.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
+import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import { slownessOf } from '../repair/repair-pace.js';
@@ -148,13 +151,15 @@ export class PlanFollower {
     if (state.hasRoom) return;
     const { plan } = view.metadata;
     const origin = plan?.step === 'prepare' ? (plan.origin ?? plan.id) : undefined;
+    const hasEnded = (): boolean => state.signal.aborted;
     const runsOf = origin === undefined ? revisedRuns : gainedRuns;
     for (const namespace of view.metadata.namespaces) {
-      const runs = runsOf(view, namespace, ownId);
+      const runs = (await inTurns(this.#parts.clock, runsOf(view, namespace))).get(ownId) ?? [];
+      if (hasEnded()) return;
       if (leavesIn(runs) === 0) continue;
       state.waitsFor = `${this.#namesOf([ownId])} to clear stale data from its new ranges`;
       await clear({ namespace: namespace.id, runs, origin }, state.signal);
-      if (state.signal.aborted) return;
+      if (hasEnded()) return;
     }
     state.waitsFor = '';
     state.hasRoom = true;
@@ -163,12 +168,12 @@ export class PlanFollower {
   async #move(view: ClusterView, state: PlanState): Promise<void> {
     const isDriver = this.#isDriver(view);
     const absent = new Set(isDriver ? this.#absent(view) : []);
-    const groups = this.#ownGroups(view, isDriver, absent);
+    const groups = await inTurns(this.#parts.clock, this.#ownGroups(view, isDriver, absent));
     state.ranges = sumOf(groups);
-    state.rangesDone = sumOf(groups.filter((group) => state.has(keyOf(group))));
-    const left = groups.filter((group) => !state.has(keyOf(group)));
+    state.rangesDone = sumOf(groups.filter((group) => state.has(group.key)));
+    const left = groups.filter((group) => !state.has(group.key));
     await this.#moveAll(view, left, state);
-    state.isDone = groups.every((group) => state.has(keyOf(group))) && !state.signal.aborted;
+    state.isDone = groups.every((group) => state.has(group.key)) && !state.signal.aborted;
     if (state.isDone) state.corrupt.clear();
     state.isDriven = state.isDone && isDriver;
     if (state.isDriven) state.standsInFor = absent;
@@ -198,6 +203,8 @@ export class PlanFollower {
           const why = await this.#moveGroup(view, group, state).catch(expected);
           moving.delete(group);
           note(group, why);
+          // Until the owners have applied the step, thousands of groups fail without any I/O.
+          if (why !== undefined && groups.length > 256) await nextTurn(this.#parts.clock);
         } else if (moving.size === 0) finished.abort();
         else await retryLater();
       }
@@ -206,10 +213,10 @@ export class PlanFollower {
       if (state.signal.aborted) return;
       const why = end instanceof KvError ? end.message : end;
       if (end instanceof KvError && end.code === 'KV_CORRUPT')
-        state.corrupt.set(keyOf(group), end.message);
-      else state.corrupt.delete(keyOf(group));
+        state.corrupt.set(group.key, end.message);
+      else state.corrupt.delete(group.key);
       if (why === undefined) {
-        state.finish(keyOf(group));
+        state.finish(group.key);
         state.rangesDone += group.ranges;
       } else failed.set(group, why);
       state.waitsFor = why ?? failed.values().next().value ?? '';
@@ -241,15 +248,15 @@ export class PlanFollower {
    * Returns the groups that this node moves: its share of those it gains, and of those that no node
    * gains. The driver takes the latter unless the plan shares them with a node that is present.
    */
-  #ownGroups(
+  *#ownGroups(
     view: ClusterView,
     isDriver: boolean,
     absent: ReadonlySet<NodeId>,
-  ): readonly MovingGroup[] {
+  ): Steps<readonly MovingGroup[]> {
     const { ownId } = this.#parts;
     const forgotten = forgottenMembers(view.metadata);
     const sharers = new Set(sharersOf(view.metadata));
-    const isOwn = (group: MovingGroup): boolean => {
+    const isOwn = (group: MovingRuns): boolean => {
       const gainer = moverOf(
         group,
         gainersOf(group.owners).filter((id) => !forgotten.has(id)),
@@ -262,26 +269,30 @@ export class PlanFollower {
       return sharer === ownId || (isDriver && (sharer === undefined || absent.has(sharer)));
     };
     // Namespaces with equal replication share their ranges, and therefore their groups.
-    const known = new Map<readonly OwnedRange[], readonly MovingGroup[]>();
-    return view.metadata.namespaces.flatMap((namespace) => {
-      const ranges = movingRanges(view, namespace);
-      const own = known.get(ranges) ?? movingGroups(namespace.id, ranges).filter(isOwn);
+    const known = new Map<readonly OwnedRange[], readonly MovingRuns[]>();
+    const groups: MovingGroup[] = [];
+    for (const namespace of view.metadata.namespaces) {
+      const { id } = namespace;
+      const ranges = yield* movingRanges(view, namespace).steps();
+      const own = known.get(ranges) ?? (yield* movingGroups(ranges, isOwn));
       known.set(ranges, own);
-      return own.map((group) => ({ ...group, namespace: namespace.id }));
-    });
+      yield* each(own, (one) =>
+        groups.push({ namespace: id, key: JSON.stringify([id, one.runs]), ...one }),
+      );
+    }
+    return groups;
   }
 
   /** Moves one group. Returns undefined on success, or the reason that it is blocked. */
   async #moveGroup(
     view: ClusterView,
-    { namespace, owners, runs, ranges }: MovingGroup,
+    { key, namespace, owners, runs, ranges }: MovingGroup,
     state: PlanState,
   ): Promise<string | undefined> {
     const { repairs, epochOf } = this.#parts;
-    const dcs = new Map(view.metadata.members.map(({ nodeId, dc }) => [nodeId, dc]));
-    const dcOf = (nodeId: NodeId): string => dcs.get(nodeId) ?? '';
-    const forgotten = forgottenMembers(view.metadata);
-    const isForgotten = (nodeId: NodeId): boolean => forgotten.has(nodeId);
+    const dcOf = (nodeId: NodeId): string => memberOf(view.metadata, nodeId)?.dc ?? '';
+    const isForgotten = (nodeId: NodeId): boolean =>
+      memberOf(view.metadata, nodeId)?.isForgotten === true;
     const has = (nodeId: NodeId): boolean => epochOf(nodeId) >= state.stepEpoch;
     // Without the fence, nodes unaware of this step could still acknowledge a write routed under an
     // older epoch, and the move would miss it.
@@ -299,8 +310,7 @@ export class PlanFollower {
       isMoving: true,
       gainers,
     };
-    const key = keyOf({ namespace, owners, runs, ranges });
-    const stream = this.#streamOf(view, { namespace, owners, runs, ranges });
+    const stream = this.#streamOf(view, { key, namespace, owners, runs, ranges });
     state.stream(key, stream);
     let counted = 0;
     const corrupt = new Set<string>();
@@ -353,17 +363,17 @@ export class PlanFollower {
   }
 }
 
-function keyOf({ namespace, runs }: MovingGroup): string {
-  return JSON.stringify([namespace, runs]);
-}
-
 function sumOf(groups: readonly MovingGroup[]): number {
   return groups.reduce((sum, { ranges }) => sum + ranges, 0);
 }
 
 /** Slots of one namespace that have the same old owners and the same new owners. */
-interface MovingGroup {
+interface MovingGroup extends MovingRuns {
+  readonly key: string;
   readonly namespace: number;
+}
+
+interface MovingRuns {
   readonly owners: Owners;
   readonly runs: readonly LeafRun[];
   /** Number of ring ranges in the group. */
@@ -374,11 +384,11 @@ interface MovingGroup {
 const MAX_RUNS = 64;
 
 /** Groups a namespace's moving ranges, in ring order. */
-function movingGroups(namespace: number, ranges: Iterable<OwnedRange>): readonly MovingGroup[] {
+function* movingGroups(ranges: readonly OwnedRange[], isOwn: (group: MovingRuns) => boolean) {
   const open = new Map<Owners, { runs: LeafRun[]; ranges: number }>();
   const groups: { owners: Owners; runs: LeafRun[]; ranges: number }[] = [];
-  for (const { start, end, owners } of ranges) {
-    if (owners.old === owners.next) continue;
+  yield* each(ranges, ({ start, end, owners }) => {
+    if (owners.old === owners.next) return;
     let group = open.get(owners);
     if (group === undefined || group.runs.length >= MAX_RUNS) {
       const fresh = { owners, runs: [], ranges: 0 };
@@ -388,8 +398,10 @@ function movingGroups(namespace: number, ranges: Iterable<OwnedRange>): readonly
     }
     group.runs.push(...leafRunsOf(start, end));
     group.ranges += 1;
-  }
-  return groups.map((group) => ({ namespace, ...group }));
+  });
+  const own: MovingRuns[] = [];
+  yield* each(groups, (group) => isOwn(group) && own.push(group));
+  return own;
 }
 
 /** Returns the new owners that were not owners before the plan. */
@@ -401,7 +413,7 @@ function gainersOf({ old, next }: Owners): readonly NodeId[] {
  * Picks the same one of the candidates on every node. A gaining node moves a group if there is one,
  * so that most data crosses the network only once.
  */
-function moverOf({ runs }: MovingGroup, candidates: readonly NodeId[]): NodeId | undefined {
+function moverOf({ runs }: MovingRuns, candidates: readonly NodeId[]): NodeId | undefined {
   if (candidates.length === 0) return undefined;
   const sorted = candidates.toSorted();
   const hash = murmur3_x86_32(utf8Encode(`${sorted.join()} ${runs[0]?.from ?? 0}`), 0);

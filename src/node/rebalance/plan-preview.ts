@@ -1,3 +1,4 @@
+import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import type { PlanNodeView, PlanPreview } from '../../core/rebalance/topology-views.js';
@@ -6,9 +7,11 @@ import type { Placement } from '../../core/ring/placement.js';
 import { changedPieces } from '../../core/ring/ring-pieces.js';
 import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
 import type { LivenessState, NodeReport } from '../../core/views/node-views.js';
-import { perPair } from '../../stdx/per-pair.js';
+import { lazyPerPair } from '../../stdx/per-pair.js';
 import { safeSum } from '../../stdx/size.js';
+import { each, type Steps } from '../../stdx/steps.js';
 import { clusterUsage } from '../admin/usage-view.js';
+import { placeRings } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { streamRateOf } from './planned-views.js';
 
@@ -16,8 +19,6 @@ import { streamRateOf } from './planned-views.js';
 export interface MovedPiece {
   /** The index of its range in the current ring. */
   readonly range: number;
-  /** Share of the ring, 0..1. */
-  readonly share: number;
   readonly old: readonly NodeId[];
   readonly next: readonly NodeId[];
 }
@@ -26,39 +27,54 @@ export interface MovedPiece {
 export interface Move {
   readonly namespaces: readonly Namespace[];
   readonly pieces: readonly MovedPiece[];
+  /** The share of the ring that each node gains, in one namespace. */
+  readonly gains: ReadonlyMap<NodeId, number>;
 }
 
-const piecesBetween = perPair((now: Placement, next: Placement): readonly MovedPiece[] =>
-  changedPieces(now, next).map(({ start, end }) => ({
-    range: now.ring.rangeIndexOf(start),
-    share: distanceBetween(start, end) / RING_SIZE,
-    old: now.replicaSetOf(start),
-    next: next.replicaSetOf(start),
-  })),
-);
+const moveBetween = lazyPerPair(function* (now: Placement, after: Placement) {
+  const pieces: MovedPiece[] = [];
+  const gains = new Map<NodeId, number>();
+  yield* each(yield* changedPieces(now, after).steps(), ({ start, end }) => {
+    const [old, next] = [now.replicaSetOf(start), after.replicaSetOf(start)];
+    const share = distanceBetween(start, end) / RING_SIZE;
+    pieces.push({ range: now.ring.rangeIndexOf(start), old, next });
+    for (const id of next) if (!old.includes(id)) gains.set(id, (gains.get(id) ?? 0) + share);
+  });
+  // Whoever reads a move also reads the shares.
+  for (const placement of [now, after]) yield* placement.summed.steps();
+  return { pieces, gains };
+});
 
 /**
  * Returns what the view's plan moves, in any step. A plan for a data centre moves every range, so
  * namespaces with equal replication share the work of examining them.
  */
-export function movesOf(view: ClusterView): readonly Move[] {
+export function* movesOf(view: ClusterView): Steps<readonly Move[]> {
   const { planned } = view;
   if (planned === undefined) return [];
-  const moves = new Map<readonly MovedPiece[], readonly Namespace[]>();
-  for (const namespace of view.metadata.namespaces) {
-    const pieces = piecesBetween(view.placementOf(namespace), planned.placementOf(namespace));
-    moves.set(pieces, [...(moves.get(pieces) ?? []), namespace]);
+  yield* placeRings(view);
+  const moves = new Map<Omit<Move, 'namespaces'>, readonly Namespace[]>();
+  for (const one of view.metadata.namespaces) {
+    const move = yield* moveBetween(view.placementOf(one), planned.placementOf(one)).steps();
+    moves.set(move, [...(moves.get(move) ?? []), one]);
   }
-  return [...moves].map(([pieces, namespaces]) => ({ pieces, namespaces }));
+  return [...moves].map(([move, namespaces]) => ({ namespaces, ...move }));
 }
 
 /** Counts the ranges that have a matching piece in any namespace. */
-export function countRanges(
+export function* countRanges(
   moves: readonly Move[],
   matches: (piece: MovedPiece) => boolean = () => true,
-): number {
-  return new Set(moves.flatMap(({ pieces }) => pieces.filter(matches).map(({ range }) => range)))
-    .size;
+): Steps<number> {
+  const seen = new Uint8Array(LIMITS.ringTokens);
+  let count = 0;
+  for (const { pieces } of moves)
+    yield* each(pieces, (piece) => {
+      if (!matches(piece) || seen[piece.range] === 1) return;
+      seen[piece.range] = 1;
+      count += 1;
+    });
+  return count;
 }
 
 /** Whether a range gains an owner, so that its data must be copied. */
@@ -75,25 +91,24 @@ export interface PlanInputs {
 }
 
 /** Estimates how much data the view's plan moves. Does not run the checks. */
-export function previewOf(
+export function* previewOf(
   view: ClusterView,
   { reports, stateOf }: PlanInputs,
-): Omit<PlanPreview, 'checks'> {
-  const moves = movesOf(view);
+): Steps<Omit<PlanPreview, 'checks'>> {
+  const moves = yield* movesOf(view);
   const { namespaces } = view.metadata;
   const defaultNamespace =
     namespaces.find(({ id }) => id === DEFAULT_NAMESPACE.id) ?? DEFAULT_NAMESPACE;
   const { holds } = view.placementOf(defaultNamespace).shares();
   const after = (view.planned ?? view).placementOf(defaultNamespace).shares();
-  const gained = gainedShares(
-    moves.find((one) => one.namespaces.includes(defaultNamespace))?.pieces ?? [],
-  );
+  const gained = moves.find((one) => one.namespaces.includes(defaultNamespace))?.gains;
   const hasData = view.metadata.opened;
-  const bytes = gainedBytes(view, reports);
+  const bytes = yield* gainedBytes(view, reports);
+  yield;
   const nodes = view.metadata.members
     .filter(({ state }) => state !== 'removed')
     .map(({ nodeId, name, state }): PlanNodeView => {
-      const gains = gained.get(nodeId) ?? 0;
+      const gains = gained?.get(nodeId) ?? 0;
       const report = reports.get(nodeId);
       return {
         node: name,
@@ -112,8 +127,8 @@ export function previewOf(
   const max = nodes.reduce((top, { gainsBytes }) => Math.max(top, gainsBytes), 0);
   return {
     ranges: view.ring.size,
-    movingRanges: countRanges(moves),
-    copiedRanges: hasData ? countRanges(moves, isCopied) : 0,
+    movingRanges: yield* countRanges(moves),
+    copiedRanges: hasData ? yield* countRanges(moves, isCopied) : 0,
     movedBytes,
     // Nodes receive their ranges in parallel.
     movedMs: (max * 1000) / streamRateOf(view.metadata),
@@ -125,10 +140,10 @@ export function previewOf(
  * Estimates the bytes that each node gains. The loads give the amount, and the key counts divide it
  * among the namespaces. Without counts, all data is taken to be in `default`.
  */
-export function gainedBytes(
+export function* gainedBytes(
   view: ClusterView,
   reports: PlanInputs['reports'],
-): ReadonlyMap<NodeId, number> {
+): Steps<ReadonlyMap<NodeId, number>> {
   const owners = [...reports].filter(([nodeId]) => view.ring.indexOf(nodeId) >= 0);
   const usage =
     clusterUsage(
@@ -139,13 +154,14 @@ export function gainedBytes(
   if (usage.every(({ keys }) => keys === 0)) sizes.set(DEFAULT_NAMESPACE.name, 1);
   const gains = new Map<NodeId, number>();
   let held = 0;
-  for (const { namespaces, pieces } of movesOf(view))
+  for (const { namespaces, gains: shares } of yield* movesOf(view))
     for (const namespace of namespaces) {
       const size = sizes.get(namespace.name) ?? 0;
       if (size === 0) continue;
+      yield;
       const { holds } = view.placementOf(namespace).shares();
       for (const [nodeId] of owners) held += size * (holds.get(nodeId) ?? 0);
-      for (const [nodeId, share] of gainedShares(pieces))
+      for (const [nodeId, share] of shares)
         gains.set(nodeId, (gains.get(nodeId) ?? 0) + size * share);
     }
   // The loads grow by what the owners gain. An unopened cluster has only store overhead.
@@ -155,18 +171,4 @@ export function gainedBytes(
   );
   const scale = view.metadata.opened && held > 0 ? Math.max(0, load) / held : 0;
   return new Map([...gains].map(([nodeId, size]) => [nodeId, Math.round(size * scale)]));
-}
-
-const knownGains = new WeakMap<readonly MovedPiece[], ReadonlyMap<NodeId, number>>();
-
-/** Returns the share of the ring that each node gains through these ranges of one namespace. */
-export function gainedShares(pieces: readonly MovedPiece[]): ReadonlyMap<NodeId, number> {
-  const known = knownGains.get(pieces);
-  if (known !== undefined) return known;
-  const gains = new Map<NodeId, number>();
-  knownGains.set(pieces, gains);
-  for (const { share, old, next } of pieces)
-    for (const nodeId of next)
-      if (!old.includes(nodeId)) gains.set(nodeId, (gains.get(nodeId) ?? 0) + share);
-  return gains;
 }

@@ -2,10 +2,12 @@ import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { ChangeOf, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { forgottenNextOwners, revisePlan } from '../../core/rebalance/forget-entries.js';
 import { movingRanges, rangesWithin } from '../../core/rebalance/owner-ranges.js';
-import { perView } from '../../core/rebalance/per-view.js';
-import { clusterViewOf } from '../metadata/cluster-view.js';
+import { lazyPerPair } from '../../stdx/per-pair.js';
+import { each, type Steps } from '../../stdx/steps.js';
+import { clusterViewOf, placeRings } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { keepsReplicas } from './check-replicas-remain.js';
+import type { RunsByNode } from './gained-runs.js';
 
 /** An entry that takes one forgotten node out of the planned ring, and the view after it. */
 interface Revision {
@@ -24,29 +26,27 @@ export function revisionOf(view: ClusterView): Revision | undefined {
   return known.get(view);
 }
 
-/** Returns the slots that a node receives no writes for now, but gains through the revision. */
-export function revisedRuns(
-  view: ClusterView,
-  namespace: Namespace,
-  nodeId: NodeId,
-): readonly LeafRun[] {
-  return runsByGainer(view, namespace).get(nodeId) ?? [];
+/** Returns the slots that each node receives no writes for now, but gains through the revision. */
+export function revisedRuns(view: ClusterView, namespace: Namespace): Steps<RunsByNode> {
+  return runsByGainer(view, namespace).steps();
 }
 
-const runsByGainer = perView((view: ClusterView, namespace) => {
+const runsByGainer = lazyPerPair(function* (view: ClusterView, namespace: Namespace) {
   const runs = new Map<NodeId, LeafRun[]>();
   const revised = revisionOf(view)?.view;
   if (revised === undefined) return runs;
+  yield* placeRings(revised);
   // Only a range that moves under the revised plan can have a new writer. A revision only removes
   // tokens, so each current range lies within one revised range.
-  const ranges = rangesWithin(view, namespace, movingRanges(revised, namespace));
-  for (const { start, end, owners } of ranges)
+  const ranges = rangesWithin(view, namespace, yield* movingRanges(revised, namespace).steps());
+  yield* each(ranges, ({ start, end, owners }) => {
     for (const nodeId of revised.ownersOf(namespace, start).write) {
       if (owners.write.includes(nodeId)) continue;
       const own = runs.get(nodeId) ?? [];
       own.push(...leafRunsOf(start, end));
       runs.set(nodeId, own);
     }
+  });
   return runs;
 });
 

@@ -10,6 +10,7 @@ import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { safeSum } from '../../stdx/size.js';
+import { allSteps } from '../../stdx/steps.js';
 import type { LivenessService, MetadataService } from '../services.js';
 import { takeEntries, writeWithRetry, type BackgroundStore } from '../store/background-store.js';
 import { PLAN_PROGRESS_KEY as KEY, seal, unseal } from '../store/system-keys.js';
@@ -76,7 +77,7 @@ export class PlanTracker {
     const view = this.#parts.metadata.current();
     const plan = view?.metadata.plan;
     if (view === undefined || plan === undefined) return undefined;
-    this.#tallyOf(plan.id).gains = gainedBytes(view, reports);
+    this.#tallyOf(plan.id).gains = allSteps(gainedBytes(view, reports));
     return this.#learn(plan, reports, comparedShare(plan, reports));
   }
 

@@ -9,6 +9,7 @@ import { ownerQuorums, type OwnerQuorum } from '../../core/rebalance/owner-quoru
 import { rangesOfOwner } from '../../core/rebalance/owner-ranges.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { TopologyChange } from '../../core/rebalance/topology-views.js';
+import { each, type Steps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
 import type { PlanInputs } from './plan-preview.js';
 import { memberNamed, stagedFor } from './request-entries.js';
@@ -32,11 +33,11 @@ export function refuseWithout({ plan, members }: ClusterMetadata, { stateOf }: P
  * ring.
  * @throws KvError KV_PLAN_REFUSED
  */
-export function refuseOutage(
+export function* refuseOutage(
   view: ClusterView,
   names: readonly string[],
   { stateOf }: PlanInputs,
-): void {
+): Steps<void> {
   const { metadata } = view;
   const out = new Set(names.map((name) => memberNamed(metadata, name).nodeId));
   const serves = (id: NodeId): boolean =>
@@ -44,12 +45,15 @@ export function refuseOutage(
   const isShort = ({ nodeIds, needed }: OwnerQuorum): boolean =>
     nodeIds.some((id) => out.has(id)) && nodeIds.filter(serves).length < needed;
   const quorumsOf = ownerQuorums(metadata);
-  const short = metadata.namespaces.flatMap((namespace) => {
-    const ranges = [...out].flatMap((nodeId) => rangesOfOwner(view, namespace, nodeId));
-    const lost = ranges.filter(({ owners }) => quorumsOf(namespace, owners).some(isShort));
-    const count = new Set(lost.map(({ start }) => view.ring.rangeIndexOf(start))).size;
-    return count === 0 ? [] : [`${count} ranges of ${namespace.name}`];
-  });
+  const short: string[] = [];
+  for (const namespace of metadata.namespaces) {
+    const lost = new Set<number>();
+    for (const nodeId of out)
+      yield* each(rangesOfOwner(view, namespace, nodeId), ({ start, owners }) => {
+        if (quorumsOf(namespace, owners).some(isShort)) lost.add(view.ring.rangeIndexOf(start));
+      });
+    if (lost.size > 0) short.push(`${lost.size} ranges of ${namespace.name}`);
+  }
   if (short.length === 0) return;
   throw new KvError(
     'KV_PLAN_REFUSED',

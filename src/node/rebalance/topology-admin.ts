@@ -27,7 +27,10 @@ import type {
 import type { Requester } from '../../core/security/requester.js';
 import { faultOf, linkFailureOf, remedyText } from '../../core/views/link-failures.js';
 import type { NodeReport } from '../../core/views/node-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
+import { inTurns, nextTurn } from '../../env/incremental.js';
+import type { Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
@@ -72,7 +75,7 @@ import {
 } from './request-refusals.js';
 
 export interface TopologyAdminParts {
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly clock: Clock;
   readonly ownId: NodeId;
   readonly metadata: MetadataService;
   readonly liveness: Pick<LivenessService, 'stateOf' | 'abstains'>;
@@ -119,6 +122,8 @@ const TRIED = '0000000000000000';
 /** Shows staged and running ring changes, and handles admin requests for them. */
 export class TopologyAdmin {
   readonly #parts: TopologyAdminParts;
+  /** The last preview's view. A command previews the same plan several times. */
+  #tried: ClusterView | undefined;
 
   constructor(parts: TopologyAdminParts) {
     this.#parts = parts;
@@ -127,7 +132,7 @@ export class TopologyAdmin {
   /** @throws KvError KV_NOT_READY if the node has not joined a cluster */
   async view(): Promise<TopologyView> {
     const inputs = await this.#inputs();
-    return this.#viewOf(this.#current().metadata, inputs);
+    return await this.#viewOf(this.#current().metadata, inputs);
   }
 
   /** Returns the progress of the running plan, given the reports of all members. */
@@ -153,12 +158,13 @@ export class TopologyAdmin {
     const { change: wanted, commit, decisions } = request;
     const inputs = { ...(await this.#inputs()), decisions };
     const readable = await this.#readable(wanted);
+    if (inputs.reports.size > VIEW_LIMITS.rowsAtOnce) await nextTurn(clock);
     const context = { request, inputs, leftMs, by, readable };
     const before = this.#current().metadata;
     if ('dc' in wanted) return await this.#changeDc(wanted, context);
     if (wanted.action === 'recover') {
       await this.#recover(wanted.isMinorityMeant, context);
-      return this.#viewOf(this.#current().metadata, inputs);
+      return await this.#viewOf(this.#current().metadata, inputs);
     }
     if (wanted.action === 'forget' && before.plan !== undefined) {
       const entry = forgetDuringPlan(
@@ -172,7 +178,7 @@ export class TopologyAdmin {
     if (request.commit) refuseBesides(before, request.change);
     if (request.change.action === 'resume') refuseWithout(before, inputs);
     if (request.change.action === 'maintain' && request.checks !== 'skip')
-      refuseOutage(this.#current(), namesIn(before, request.change), inputs);
+      await inTurns(clock, refuseOutage(this.#current(), namesIn(before, request.change), inputs));
     if (wanted.action === 'cancel') refuseLossyCancel(before);
     if (isInPlace(wanted)) await refuseUnreadable(this.#parts, before, 'inPlace');
     const begins = request.commit || request.change.action === 'commit';
@@ -185,8 +191,8 @@ export class TopologyAdmin {
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
     // Check this here too, or a dry run would pass for a change that is later refused.
     await admitFormat(this.#parts, before, { format: formatNeeded(tried, wanted), by });
-    if (begins) refuseBlocked(this.#previewOf(tried, inputs), request);
-    if (request.dryRun) return this.#viewOf(tried, inputs);
+    if (begins) refuseBlocked(await inTurns(clock, this.#previewOf(tried, inputs)), request);
+    if (request.dryRun) return await this.#viewOf(tried, inputs);
     const { metadata } = this.#parts;
     const { expected = textsOf(tried, tried.plan?.changes) } = request;
     const decide = (state: ClusterMetadata, change: MetadataChange): MetadataChange | undefined => {
@@ -210,7 +216,7 @@ export class TopologyAdmin {
         if (at === 0 || !(error instanceof KvError)) throw error;
         throw halfDone(error, entries.slice(0, at), wanted);
       }
-    return this.#viewOf(this.#current().metadata, inputs);
+    return await this.#viewOf(this.#current().metadata, inputs);
   }
 
   /** A plan does not wait for an upgrade only to mark a replication as derived. */
@@ -241,7 +247,7 @@ export class TopologyAdmin {
     const before = this.#current().metadata;
     const entry = dcEntryOf(before, change, request.decisions);
     if (typeof entry === 'string')
-      return { ...this.#viewOf(before, context.inputs), repeats: entry };
+      return { ...(await this.#viewOf(before, context.inputs)), repeats: entry };
     const isLost = action === 'abandon-dc';
     const lost = isLost ? membersIn(before, dc).map(({ nodeId }) => nodeId) : [];
     refuseShutOut(lost, this.#parts);
@@ -251,7 +257,7 @@ export class TopologyAdmin {
     const tried = tryOut(before, context.readable(entry));
     refuseDeadEnd(tried);
     await admitFormat(this.#parts, before, { format: tried.minFormat, by });
-    const shown = this.#viewOf(tried, inputs);
+    const shown = await this.#viewOf(tried, inputs);
     refuseBlocked(shown.preview, request);
     if (isLost && needsNewVoters(before, dc) && blockersOf(own, 'skip').length === 0)
       await this.#recover(true, context);
@@ -264,7 +270,7 @@ export class TopologyAdmin {
         : checkedStart(metadata, context.readable(now), { ...request, expected });
     };
     const { metadata } = await this.#parts.metadata.change(decide, leftMs(), by);
-    return this.#viewOf(metadata, context.inputs);
+    return await this.#viewOf(metadata, context.inputs);
   }
 
   async #forget(
@@ -273,11 +279,11 @@ export class TopologyAdmin {
   ): Promise<TopologyView> {
     const before = this.#current().metadata;
     await admitFormat(this.#parts, before, { format: formatOf(entry), by });
-    if (dryRun) return this.#viewOf(tryOut(before, entry), inputs);
+    if (dryRun) return await this.#viewOf(tryOut(before, entry), inputs);
     const decide = ({ metadata }: ClusterView): MetadataChange | undefined =>
       isForgotten(metadata, entry) ? undefined : entry;
     const { metadata } = await this.#parts.metadata.change(decide, leftMs(), by);
-    return this.#viewOf(metadata, inputs);
+    return await this.#viewOf(metadata, inputs);
   }
 
   #entriesOf(
@@ -296,7 +302,8 @@ export class TopologyAdmin {
     return { reports, claimants, stateOf: (id) => (waiting.has(id) ? 'up' : liveness.stateOf(id)) };
   }
 
-  #viewOf(state: ClusterMetadata, inputs: CheckInputs): TopologyView {
+  async #viewOf(state: ClusterMetadata, inputs: CheckInputs): Promise<TopologyView> {
+    const preview = await inTurns(this.#parts.clock, this.#previewOf(state, inputs));
     const { reports, stateOf } = inputs;
     const isRunning = state.plan?.id === this.#current().metadata.plan?.id;
     const progress = isRunning ? this.progress(reports) : undefined;
@@ -305,13 +312,13 @@ export class TopologyAdmin {
       cluster: state.clusterName,
       epoch: state.epoch,
       ...plannedViews(state, { stateOf, progress, reportOf: (nodeId) => reports.get(nodeId) }),
-      preview: this.#previewOf(state, inputs),
+      preview,
       ended: state.ended ?? [],
     };
   }
 
   /** Previews the running plan, or the staged changes as if they started now. */
-  #previewOf(state: ClusterMetadata, inputs: CheckInputs): PlanPreview | undefined {
+  *#previewOf(state: ClusterMetadata, inputs: CheckInputs): Steps<PlanPreview | undefined> {
     const { plan, staged } = state;
     const changes = plan?.changes ?? staged;
     if (changes === undefined) return undefined;
@@ -319,14 +326,16 @@ export class TopologyAdmin {
     const before = this.#current().metadata;
     const { epoch, plan: running } = before;
     const started = { before, begun: state, changes };
+    yield;
     const effects = effectsOf(started);
-    const figures = { ...previewOf(view, inputs), namespaces: effects.map(effectView) };
+    yield;
+    const figures = { ...(yield* previewOf(view, inputs)), namespaces: effects.map(effectView) };
     const { removal, decisions } = inputs;
     // A running plan was already checked when it started.
     const isNew = plan === undefined || (plan.step === 'prepare' && plan.stepEpoch > epoch);
     if (!isNew && removal === undefined) return { ...figures, checks: [] };
     const checks = [
-      ...checksOf({ view, changes, running: running?.id, removedDc: removal?.dc }, inputs),
+      ...(yield* checksOf({ view, changes, running: running?.id, removedDc: removal?.dc }, inputs)),
       ...(removal?.checks ?? decisionChecks(effects, state, decisions)),
       ...oneDcChecks(effects, started),
       ...levelChecks(effects),
@@ -342,7 +351,8 @@ export class TopologyAdmin {
     const current = this.#current();
     if (state.plan !== undefined && state === current.metadata) return current;
     const plan = { id: 0, step: 'prepare', stepEpoch: 0, changes, paused: false } as const;
-    return clusterViewOf({ ...state, plan: state.plan ?? plan }, current);
+    this.#tried = clusterViewOf({ ...state, plan: state.plan ?? plan }, current, this.#tried);
+    return this.#tried;
   }
 
   #current(): ClusterView {

@@ -6,6 +6,7 @@ import { ownerQuorums } from '../../core/rebalance/owner-quorums.js';
 import { departingIn } from '../../core/rebalance/plan-entries.js';
 import { isUrgent, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
+import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
 import { movesOf, type PlanInputs } from './plan-preview.js';
@@ -26,7 +27,7 @@ const NEEDS = {
 } as const;
 
 /** Checks that the plan needs no node that is down or silent. */
-export function upCheck(plan: Planned, inputs: PlanInputs): PlanCheck {
+export function* upCheck(plan: Planned, inputs: PlanInputs): Steps<PlanCheck> {
   const { stateOf, reports, claimants = [] } = inputs;
   const exempt = new Set(departingIn(plan.changes.filter(isUrgent)));
   for (const { nodeId } of claimants) exempt.add(nodeId);
@@ -40,7 +41,7 @@ export function upCheck(plan: Planned, inputs: PlanInputs): PlanCheck {
       passed: true,
       message: `all ${exempt.size === 0 ? '' : 'other '}nodes are up`,
     };
-  const needed = needsOf(plan, new Set(absent.map(({ nodeId }) => nodeId)), inputs);
+  const needed = yield* needsOf(plan, new Set(absent.map(({ nodeId }) => nodeId)), inputs);
   const textOf = (some: typeof absent): string => {
     const isSilent = some.some(({ nodeId }) => stateOf(nodeId) === 'up');
     const [one, many] = isSilent
@@ -58,11 +59,11 @@ export function upCheck(plan: Planned, inputs: PlanInputs): PlanCheck {
 }
 
 /** Returns each needed node's id, followed by the reason. */
-function needsOf(
+function* needsOf(
   { view, changes }: Planned,
   absent: ReadonlySet<NodeId>,
   { stateOf, reports }: PlanInputs,
-): ReadonlySet<string> {
+): Steps<ReadonlySet<string>> {
   const { members, voters } = view.metadata;
   const needed = new Set<string>();
   const need = (why: keyof typeof NEEDS, nodeIds: readonly NodeId[]): void => {
@@ -82,10 +83,10 @@ function needsOf(
   for (const one of changes)
     if ('nodeId' in one) need(one.kind === 'join' ? 'receiver' : 'leaver', [one.nodeId]);
   if (voters.filter(isUp).length < majority(voters.length)) need('voter', voters);
-  for (const { namespaces, pieces } of movesOf(view))
-    for (const { old, next } of pieces) {
+  for (const { namespaces, pieces } of yield* movesOf(view))
+    yield* each(pieces, ({ old, next }) => {
       const missing = [...old, ...next].filter((id) => absent.has(id));
-      if (missing.length === 0) continue;
+      if (missing.length === 0) return;
       need(
         'receiver',
         missing.filter((id) => !old.includes(id)),
@@ -98,6 +99,6 @@ function needsOf(
       if (!isFenced({ old, next, write: old, read: old }, facts)) need('source', missing);
       for (const quorum of namespaces.flatMap((one) => quorumsOf(one, { old, next })))
         if (quorum.nodeIds.filter(does).length < quorum.needed) need('quorum', quorum.nodeIds);
-    }
+    });
   return needed;
 }

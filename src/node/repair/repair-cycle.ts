@@ -1,15 +1,16 @@
 import { KvError } from '../../core/errors.js';
-import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import type { Timer } from '../../env/clock.js';
-import { inBatches } from '../../env/incremental.js';
+import { inBatches, inTurns } from '../../env/incremental.js';
 import type { Logger } from '../../env/log.js';
+import { allSteps, each, Lazy, type Steps } from '../../stdx/steps.js';
 import type { ClusterView, EventSink, MetadataService, PeerDirectory } from '../services.js';
 import type { GroupRepairEnd } from './group-repair.js';
 import type { Recovery } from './recovery.js';
-import { repairGroups, type RepairGroup } from './repair-groups.js';
+import { groupingSteps } from './repair-groups.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairMetrics } from './repair-metrics.js';
 import { freshProgress, type RepairProgress } from './repair-progress.js';
@@ -40,8 +41,10 @@ export class RepairCycle {
   readonly #parts: RepairCycleParts;
   readonly #turns: RepairScheduler;
   #known: readonly RepairProgress[] = [];
-  /** The metadata from which `#known` was built. */
-  #builtFrom: Pick<ClusterMetadata, 'placementEpoch' | 'namespaces'> | undefined;
+  /** The groups of the latest metadata, which become `#known` when they are complete. */
+  #latest:
+    | { placementEpoch: number; namespaces: object; known: Lazy<readonly RepairProgress[]> }
+    | undefined;
   /** The groups whose slots all have a repair time. */
   #timed: readonly RepairProgress[] | undefined;
   #timer: Timer | undefined;
@@ -66,8 +69,10 @@ export class RepairCycle {
    * Reports recovery progress and the age of the least recently repaired range, if there is one.
    */
   report(): RepairReport {
-    this.#learn();
-    const { times, hlc, cycleMs, recovery, metadata } = this.#parts;
+    const { clock, times, hlc, cycleMs, recovery, metadata } = this.#parts;
+    // The age may be that of the previous ring for a moment, but a recovery must miss no range.
+    if (recovery.isOver() && this.#known.length > 0) void inTurns(clock, this.#learn());
+    else allSteps(this.#learn());
     const nowMs = hlc.ownMs();
     let oldestAgeMs: number | undefined;
     for (const { group } of this.#known) {
@@ -94,7 +99,7 @@ export class RepairCycle {
     runs: readonly SlotRun[],
     sinceMs: number | undefined,
   ): LastRepairedReply {
-    this.#learn();
+    allSteps(this.#learn());
     const nowMs = this.#parts.clock.monotonicMs();
     const beganMs = runs.map((run) => {
       const touched = this.#known.filter(
@@ -132,12 +137,12 @@ export class RepairCycle {
     let next: RepairProgress | undefined;
     try {
       await this.#parts.times.recover();
-      this.#learn();
+      await inTurns(this.#parts.clock, this.#learn());
       await this.#recover();
       await this.#beginTimes();
       const known = this.#known;
       next = await inBatches(this.#parts.clock, this.#turns.next(known));
-      this.#learn();
+      await inTurns(this.#parts.clock, this.#learn());
       if (known !== this.#known || this.#parts.stopping.aborted) return false;
       return next !== undefined && (await this.#repair(next));
     } catch (error) {
@@ -224,30 +229,31 @@ export class RepairCycle {
    * Rebuilds the groups after a placement or namespace change. Unchanged groups keep their
    * progress.
    */
-  #learn(): void {
-    const view = this.#parts.metadata.current();
-    if (view === undefined) return;
-    const { placementEpoch, namespaces } = view.metadata;
-    // Comparing by identity works because epochs share an unchanged namespace list.
-    if (
-      this.#builtFrom?.placementEpoch === placementEpoch &&
-      this.#builtFrom.namespaces === namespaces
-    )
+  *#learn(): Steps<void> {
+    for (let view; (view = this.#parts.metadata.current()) !== undefined;) {
+      const { placementEpoch, namespaces } = view.metadata;
+      // Comparing by identity works because epochs share an unchanged namespace list.
+      if (this.#latest?.placementEpoch !== placementEpoch || this.#latest.namespaces !== namespaces)
+        this.#latest = { placementEpoch, namespaces, known: new Lazy(this.#progressIn(view)) };
+      const known = yield* this.#latest.known.steps();
+      if (view !== this.#parts.metadata.current()) continue;
+      this.#known = known;
       return;
-    this.#builtFrom = { placementEpoch, namespaces };
-    const before = new Map(this.#known.map((progress) => [progress.key, progress]));
-    this.#known = this.#groupsOf(view).map((group) => {
-      const key = JSON.stringify(group);
-      return before.get(key) ?? freshProgress(key, group, this.#parts.clock.monotonicMs());
-    });
+    }
   }
 
   /** In ring order, so that a recovery restores whole ranges instead of one namespace after another. */
-  #groupsOf(view: ClusterView): readonly RepairGroup[] {
-    const { ownId } = this.#parts;
-    return view.metadata.namespaces
-      .flatMap((namespace) => repairGroups(view, namespace, { owner: ownId }))
-      .sort((a, b) => (a.indexes?.[0] ?? 0) - (b.indexes?.[0] ?? 0));
+  *#progressIn(view: ClusterView): Steps<readonly RepairProgress[]> {
+    const { ownId: owner, clock } = this.#parts;
+    const before = new Map<string, RepairProgress>();
+    yield* each(this.#known, (progress) => before.set(progress.key, progress));
+    const known: RepairProgress[] = [];
+    for (const namespace of view.metadata.namespaces)
+      yield* each(yield* groupingSteps(view, namespace, { owner, atOnce: 64 }), (group) => {
+        const key = JSON.stringify(group);
+        known.push(before.get(key) ?? freshProgress(key, group, clock.monotonicMs()));
+      });
+    return known.sort((a, b) => (a.group.indexes?.[0] ?? 0) - (b.group.indexes?.[0] ?? 0));
   }
 
   async #recover(): Promise<void> {

@@ -66,23 +66,27 @@ export function repairGroups(
 export function* groupingSteps(
   view: RangeView,
   namespace: Namespace,
-  { owner, within }: GroupScope,
+  { owner, within, atOnce = GROUPS_AT_ONCE }: GroupScope & { readonly atOnce?: number },
 ): Steps<readonly RepairGroup[]> {
   const map = view.ownerMapOf(namespace);
   const known = within === undefined ? latest.get(map) : undefined;
   const isKnown = known !== undefined && known.owner === owner;
-  const groups = isKnown ? known.groups : yield* groupsOf(map, { owner, within });
+  const groups = isKnown ? known.groups : yield* groupsOf(map, { owner, within }, atOnce);
   if (within === undefined) latest.set(map, { owner, groups });
-  return yield* mapped(groups, GROUPS_AT_ONCE, (group) => ({ namespace: namespace.id, ...group }));
+  return yield* mapped(groups, atOnce, (group) => ({ namespace: namespace.id, ...group }));
 }
 
-function* groupsOf(map: OwnerMap, { owner, within }: GroupScope): Steps<readonly OpenGroup[]> {
+function* groupsOf(
+  map: OwnerMap,
+  { owner, within }: GroupScope,
+  atOnce: number,
+): Steps<OpenGroup[]> {
   const open = new Map<string, OpenGroup>();
   const groups: OpenGroup[] = [];
   const ranges = rangesFor(map, { owner, within });
-  const parts = yield* mapped(ranges, GROUPS_AT_ONCE, (range) => partsOf(map, range));
+  const parts = yield* mapped(ranges, atOnce, (range) => partsOf(map, range));
   for (const [at, { start, end, owners: held }] of parts.flat().entries()) {
-    if ((at + 1) % GROUPS_AT_ONCE === 0) yield;
+    if ((at + 1) % atOnce === 0) yield;
     if (owner !== undefined && !held.write.includes(owner)) continue;
     const runs = cutTo(leafRunsOf(start, end), within);
     if (runs.length === 0) continue;

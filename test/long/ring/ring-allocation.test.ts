@@ -13,6 +13,7 @@ import { SLOT_COUNT, SLOT_SIZE } from '../../../src/core/ring/token.js';
 import { TokenChain } from '../../../src/core/ring/token-chain.js';
 import { dataCentreOf, type Place } from '../../../src/core/ring/topology.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { allSteps } from '../../../src/stdx/steps.js';
 import { randomTokens } from '../../support/ring/naive-ring.js';
 
 const SEEDS = ['alpha', 'beta', 'gamma'];
@@ -163,7 +164,9 @@ describe('JoinShares', () => {
       places.length,
       own.length,
     );
-    return new JoinShares(dataCentreOf('dc1', [...places, joiner]), chain, copies);
+    return allSteps(
+      new JoinShares(dataCentreOf('dc1', [...places, joiner]), chain, copies).settle(),
+    );
   }
 
   it('predicts the same change in imbalance as a full recomputation', () => {
@@ -173,15 +176,15 @@ describe('JoinShares', () => {
         const placed: number[] = [];
         for (const [token, at] of join.own.entries()) {
           const expected = imbalance(join, [...placed, at]) - imbalance(join, placed);
-          expect(shares.changeWith(token, at)).toBeCloseTo(expected, 0);
-          shares.put(token, at);
+          expect(allSteps(shares.changeWith(token, at))).toBeCloseTo(expected, 0);
+          allSteps(shares.put(token, at));
           placed.push(at);
         }
         for (const [token, at] of join.own.entries()) {
-          shares.take(token);
+          allSteps(shares.take(token));
           placed.shift();
           const expected = imbalance(join, [...placed, at]) - imbalance(join, placed);
-          expect(shares.changeWith(token, at)).toBeCloseTo(expected, 0);
+          expect(allSteps(shares.changeWith(token, at))).toBeCloseTo(expected, 0);
         }
       }),
       { numRuns: 300 },

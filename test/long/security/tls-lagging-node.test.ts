@@ -11,6 +11,7 @@ import type { KvNode } from '../../../src/node/node.js';
 import { nodeOf } from '../../support/metadata/states.js';
 import { cheapHash, putUser } from '../../support/security/users.js';
 import { TlsCluster } from './tls-cluster.js';
+import { STILL_CLOCK } from '../../support/ring/still-clock.js';
 
 const MS = 20_000;
 const HOUR_MS = 3_600_000;
@@ -118,7 +119,7 @@ describe('a node that has missed an epoch', () => {
         ? new KvError('KV_FORBIDDEN', 'the certificate was revoked')
         : undefined;
     const join = { member: nodeOf(9), vnodes: 8, authenticate };
-    const parts = { driver: metadata, random: cluster.random };
+    const parts = { driver: metadata, random: cluster.random, clock: STILL_CLOCK };
     await expectRefused(admitMember(parts, join, MS), 'was revoked');
   });
 });

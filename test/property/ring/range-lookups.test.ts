@@ -50,7 +50,7 @@ describe('range lookups agree with a walk of the whole ring', () => {
   it('for the moving ranges', () => {
     forEachPlan(({ view }) => {
       const moving = ownedRanges(view, NAMESPACE).filter(({ owners }) => isMovingToken(owners));
-      expect(movingRanges(view, NAMESPACE)).toEqual(moving);
+      expect(movingRanges(view, NAMESPACE).get()).toEqual(moving);
     });
   });
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { descriptorOf, largeCluster, VNODES } from '../../../bench/size/large-cluster.js';
-import { measurePlan } from '../../../bench/size/plan.js';
+import { measurePlanSizes } from '../../../bench/size/plan.js';
 import { GOSSIP_LIMITS } from '../../../src/core/gossip-limits.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { awaitNodes } from '../../../src/core/metadata/initial-nodes.js';
@@ -8,14 +8,15 @@ import { checkTokens } from '../../../src/core/metadata/member-rules.js';
 import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
 import { chooseTokens } from '../../../src/node/metadata/token-choice.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
+import { allSteps } from '../../../src/stdx/steps.js';
 
-describe('a cluster of 300 and of 1,200 members', async () => {
-  const rows = await measurePlan(10);
+describe('a cluster of 300 and of 1,200 members', () => {
+  const rows = measurePlanSizes(10);
   const costs = (operation: string, unit: string): readonly number[] =>
     rows.filter((row) => row.operation === operation).map((row) => row.costs[unit] ?? NaN);
 
   it("builds only a node's own repair groups, once for all namespaces", () => {
-    for (const built of costs('ring change', 'groups built'))
+    for (const built of costs('repair groups', 'groups built'))
       expect(built).toBeLessThan(3.5 * VNODES);
   });
 
@@ -59,14 +60,14 @@ describe('token allocation', () => {
       return nextFloat();
     };
     const joiner = { state, settings, member: descriptorOf(0), vnodes: VNODES };
-    checkTokens(chooseTokens(joiner, random), state.members);
+    checkTokens(allSteps(chooseTokens(joiner, random)), state.members);
     expect(draws).toBeLessThan(2 * VNODES);
   });
 
   it('refuses a node for which the ring has no room', () => {
     const state = largeCluster(LIMITS.ringTokens / 256, 256);
     const joiner = { state, settings: state.settings, member: descriptorOf(5_000), vnodes: 1 };
-    expect(() => chooseTokens(joiner, new SeededRandom(1))).toThrow(
+    expect(() => allSteps(chooseTokens(joiner, new SeededRandom(1)))).toThrow(
       expect.objectContaining({ code: 'KV_JOIN_REFUSED' }),
     );
   });

@@ -4,6 +4,7 @@ import type { DescribedNode, DescribeView } from '../../../src/core/views/descri
 import { DescribeRequest, DescribeResponse } from '../../../src/generated/kv/v1/admin.js';
 import { SystemClock } from '../../../src/node/io/system-clock.js';
 import { KnownDescription, withoutKnownParts } from '../../../src/rpc/known-description.js';
+import { allSteps } from '../../../src/stdx/steps.js';
 
 let isSecondDown = false;
 const { admin } = new StatusCluster(
@@ -30,7 +31,7 @@ async function refresh(
     const sent = DescribeRequest.encode(
       isOld ? { ...request, knownDigests: undefined } : request,
     ).finish();
-    const response = encoded(withoutKnownParts(view, DescribeRequest.decode(sent)));
+    const response = encoded(allSteps(withoutKnownParts(view, DescribeRequest.decode(sent))));
     bytes = sent.length + response.length;
     return Promise.resolve(DescribeResponse.decode(response));
   });

@@ -9,6 +9,7 @@ import {
   type MetadataLog,
   trimLog,
 } from '../../../../src/core/metadata/metadata-log.js';
+import { allSteps } from '../../../../src/stdx/steps.js';
 import { initOf, nextEntry, nodeOf } from '../../../support/metadata/states.js';
 
 /** A log with `epochs` entries: init, then release updates of n1. */
@@ -16,7 +17,9 @@ function logOf(epochs: number, maxKept = 1000): MetadataLog {
   let log = appendEntry(EMPTY_LOG, nextEntry(undefined, initOf(nodeOf(1))));
   while (epochOf(log) < epochs) {
     const member = nodeOf(1, { release: `0.${epochOf(log)}` });
-    log = trimLog(appendEntry(log, nextEntry(log.state, { kind: 'update', member })), maxKept);
+    log = allSteps(
+      trimLog(appendEntry(log, nextEntry(log.state, { kind: 'update', member })), maxKept),
+    );
   }
   return log;
 }

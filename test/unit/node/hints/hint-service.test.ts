@@ -82,7 +82,7 @@ function withSettings(settings: Partial<ClusterSettings>): MetadataService {
       const view = metadata.current();
       if (view === undefined) return undefined;
       const changed = { ...view.metadata.settings, ...settings };
-      return { ...view, metadata: { ...view.metadata, settings: changed } };
+      return { ...view, ring: view.ring, metadata: { ...view.metadata, settings: changed } };
     },
     catchUp: (epoch, remainingMs) => metadata.catchUp(epoch, remainingMs),
     open: (remainingMs) => metadata.open(remainingMs),

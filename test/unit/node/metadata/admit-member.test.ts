@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { SystemClock } from '../../../../src/node/io/system-clock.js';
 import { admitMember } from '../../../../src/node/metadata/admit-member.js';
 import type { Decide } from '../../../../src/node/metadata/change-driver.js';
 import { after, idOf, initOf, nodeOf } from '../../../support/metadata/states.js';
@@ -20,12 +21,16 @@ it('a joining node gets no token of a node staged to leave, because that node ma
   );
   const driver = {
     change: async (decide: Decide) => {
-      const change = decide(views.now);
+      const change = await decide(views.now);
       if (change !== undefined) views.change(change);
       return views.now;
     },
   };
-  await admitMember({ driver, random }, { member: nodeOf(3), vnodes: 1 }, 1_000);
+  await admitMember(
+    { driver, random, clock: new SystemClock() },
+    { member: nodeOf(3), vnodes: 1 },
+    1_000,
+  );
   views.change({ kind: 'discard', nodeId: idOf(2) }, { kind: 'begin-plan' });
   const tokens = views.now.planned?.ring.members.flatMap((member) => member.tokens);
   expect(new Set(tokens).size).toBe(3);

@@ -12,6 +12,7 @@ import { changesBetween, loadMetadata } from '../../../../src/node/metadata/meta
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { crc32c } from '../../../../src/stdx/crc32c.js';
+import { allSteps } from '../../../../src/stdx/steps.js';
 import { idOf, initOf, nextEntry, nodeOf } from '../../../support/metadata/states.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
@@ -37,7 +38,7 @@ async function storedLog(count: number, maxKept = 1000): Promise<VoterState> {
   while (epochOf(state.log) < count) {
     const member = nodeOf(1, { release: `0.${epochOf(state.log)}` });
     const entry = nextEntry(state.log.state, { kind: 'update', member });
-    const log = trimLog(appendEntry(state.log, entry), maxKept);
+    const log = allSteps(trimLog(appendEntry(state.log, entry), maxKept));
     state = await save(state, { log, acceptor: FRESH_ACCEPTOR });
   }
   return state;

@@ -21,6 +21,7 @@ import type {
   TopologyView,
 } from '../../../../src/core/rebalance/topology-views.js';
 import type { NodeReport } from '../../../../src/core/views/node-views.js';
+import { SystemClock } from '../../../../src/node/io/system-clock.js';
 import { checkReplicasExist } from '../../../../src/node/rebalance/check-replicas-remain.js';
 import { TopologyAdmin } from '../../../../src/node/rebalance/topology-admin.js';
 import {
@@ -119,7 +120,7 @@ class Cluster extends ViewsUnderTest {
       ({ nodeId, name }) => ({ nodeId, name, uptimeMs: 0, loadBytes: 0 }) as NodeReport,
     );
     return new TopologyAdmin({
-      ...{ ownId: idOf(1), clock: { monotonicMs: () => 0 }, name: () => 'n1' },
+      ...{ ownId: idOf(1), clock: new SystemClock(), name: () => 'n1' },
       metadata: {
         current: () => this.current(),
         subscribe: (listener) => this.subscribe(listener),

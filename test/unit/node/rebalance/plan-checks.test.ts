@@ -7,6 +7,7 @@ import { blockersOf } from '../../../../src/core/rebalance/plan-blockers.js';
 import { diskChecks } from '../../../../src/node/rebalance/disk-checks.js';
 import { checksOf } from '../../../../src/node/rebalance/plan-checks.js';
 import { movesOf } from '../../../../src/node/rebalance/plan-preview.js';
+import { allSteps } from '../../../../src/stdx/steps.js';
 import { clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 
@@ -30,7 +31,7 @@ describe('replicas lost', () => {
     views.change({ kind: 'open' }, ...changes, { kind: 'begin-plan' });
     const view = views.now;
     const plan = { view, changes: view.metadata.plan?.changes ?? [], running: undefined };
-    const checks = checksOf(plan, { reports: new Map(), stateOf: () => 'up' });
+    const checks = allSteps(checksOf(plan, { reports: new Map(), stateOf: () => 'up' }));
     return checks.find(({ name }) => name === 'copies')?.message;
   }
 
@@ -54,10 +55,7 @@ describe('the disk space check', () => {
    * Checks a replication increase on four nodes with 30 GiB each. The namespace may hold most of
    * that data.
    */
-  function checked(
-    diskFreeBytes: number | undefined,
-    name = ORDERS.name,
-  ): ReturnType<typeof diskChecks> {
+  function checked(diskFreeBytes: number | undefined, name = ORDERS.name) {
     const views = new ViewsUnderTest(fourNodes());
     views.change({ kind: 'create-namespace', namespace: ORDERS });
     const namespace = views.now.metadata.namespaces.find((one) => one.name === name)?.id ?? 0;
@@ -67,7 +65,7 @@ describe('the disk space check', () => {
     // Data that is compressed on the source disk is also compressed on the target.
     const report = { loadBytes: 90 * GIB, diskBytes: 30 * GIB, diskFreeBytes };
     const reports = new Map([1, 2, 3, 4].map((n) => [idOf(n), report]));
-    return diskChecks(views.now, movesOf(views.now), reports);
+    return allSteps(diskChecks(views.now, allSteps(movesOf(views.now)), reports));
   }
 
   it('blocks for the default namespace, assuming that it holds all the data', () => {
@@ -85,10 +83,10 @@ describe('the disk space check', () => {
     const views = new ViewsUnderTest(clusterOf([1, 2].map((n) => nodeOf(n, { host: 'm' }))));
     views.change({ kind: 'open' });
     const next = [idOf(1), idOf(2)];
-    const pieces = [{ range: 0, share: 1, old: [], next }];
-    const moves = [{ namespaces: views.now.metadata.namespaces, pieces }];
+    const gains = new Map(next.map((id) => [id, 1]));
+    const moves = [{ namespaces: views.now.metadata.namespaces, pieces: [], gains }];
     const report = { loadBytes: 10 * GIB, diskFreeBytes: 100 * GIB, diskReserveBytes: 85 * GIB };
-    const checks = diskChecks(views.now, moves, new Map(next.map((id) => [id, report])));
+    const checks = allSteps(diskChecks(views.now, moves, new Map(next.map((id) => [id, report]))));
     expect(checks[0]?.message).toMatch(/share one disk.*--disk-reserve of 85 GiB/);
     expect(blockersOf(checks, 'strict')).toEqual([]);
   });

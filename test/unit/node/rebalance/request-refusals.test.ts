@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import type { NamespaceSpec } from '../../../../src/core/metadata/cluster-metadata.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
 import { refuseOutage } from '../../../../src/node/rebalance/request-refusals.js';
+import { allSteps } from '../../../../src/stdx/steps.js';
 import { after, clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 import { ViewsUnderTest } from '../store/clear/views-under-test.js';
 
@@ -16,7 +17,7 @@ function sixNodes(defaultLevel: NamespaceSpec['defaultLevel']): ViewsUnderTest {
 it('an outage is refused if a data centre would lose a quorum that the default level needs', () => {
   const stateOf = (nodeId: string): LivenessState => (nodeId === idOf(5) ? 'down' : 'up');
   const request = (level: string, name: string) => () => {
-    refuseOutage(sixNodes(level).now, [name], { reports: new Map(), stateOf });
+    allSteps(refuseOutage(sixNodes(level).now, [name], { reports: new Map(), stateOf }));
   };
   expect(request('quorum', 'n4')).not.toThrow();
   for (const level of ['local-quorum', 'each-quorum']) {

@@ -5,6 +5,7 @@ import type {
   TopologyChange,
   TopologyChangeRequest,
 } from '../../../../src/core/rebalance/topology-views.js';
+import { SystemClock } from '../../../../src/node/io/system-clock.js';
 import { TopologyAdmin } from '../../../../src/node/rebalance/topology-admin.js';
 import type { MetadataService } from '../../../../src/node/services.js';
 import { after, clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
@@ -45,7 +46,7 @@ beforeEach(() => {
     },
   };
   admin = new TopologyAdmin({
-    ...{ ownId: idOf(1), clock: { monotonicMs: () => 0 }, metadata, name: () => 'n1' },
+    ...{ ownId: idOf(1), clock: new SystemClock(), metadata, name: () => 'n1' },
     liveness: { stateOf: (nodeId) => (nodeId === down ? 'down' : 'up') },
     peers: { linkTo: () => undefined, nameOf: (nodeId) => nodeId },
     fetch: async () => new Map(),
