@@ -7,10 +7,11 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import type { RestoreResult } from '../src/cli/restore/render-restore.js';
 import { formatSize } from '../src/stdx/size.js';
+import { DataSet } from './data-set.js';
 import { numberOf, sizeOf } from './flags.js';
 import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet, SteadyLoad } from './steady-load.js';
+import { SteadyLoad } from './steady-load.js';
 
 /** Measures backups of three nodes under load, and a restore into three new ones. */
 const { values: flags } = parseArgs({
@@ -77,13 +78,13 @@ async function measureBackups(cluster: RealCluster): Promise<number> {
     await load.stop();
     await client.close();
   }
-  const quietMs = measured[0]!.phase.latency.percentile(99);
-  const rows = measured.map(({ step, seconds, phase: { latency, failed } }) => ({
+  const quietMs = measured[0]!.phase.all().percentile(99);
+  const rows = measured.map(({ step, seconds, phase }) => ({
     step,
     seconds: seconds.toFixed(2),
-    'p99 ms': latency.percentile(99).toFixed(1),
-    'p99 / quiet': (latency.percentile(99) / quietMs).toFixed(2),
-    failed,
+    'p99 ms': phase.all().percentile(99).toFixed(1),
+    'p99 / quiet': (phase.all().percentile(99) / quietMs).toFixed(2),
+    failed: phase.failed,
   }));
   printReport(
     `backup of ${data.keys} keys of ${formatSize(valueBytes)}, beside ${flags.rate} operations per second`,

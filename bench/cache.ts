@@ -4,10 +4,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { medianOf } from '../src/stdx/median.js';
 import { closedLoop } from './closed-loop.js';
+import { DataSet } from './data-set.js';
 import { positiveOf, sizeOf } from './flags.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet } from './steady-load.js';
 
 /**
  * Compares cached reads with plain ones, in alternating rounds: 128 keys that are confirmed by etag,

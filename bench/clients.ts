@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { KvClient } from '../src/client/client.js';
+import { eachAtOnce } from '../src/stdx/at-once.js';
 import { formatSize } from '../src/stdx/size.js';
 import { positiveOf } from './flags.js';
 import { startRealCluster } from './real-cluster.js';
@@ -30,15 +31,11 @@ let failed = 0;
 
 /** Lets every client write and read a key of its own. Each has its own connection. */
 async function callAll(): Promise<void> {
-  let next = 0;
-  const work = async (): Promise<void> => {
-    for (let at = next++; at < count; at = next++) {
-      const client = (clients[at] ??= cluster.client());
-      await client.put(`key${at}`, 'v'.repeat(1_024)).catch(() => (failed += 1));
-      await client.get(`key${at}`).catch(() => (failed += 1));
-    }
-  };
-  await Promise.all(Array.from({ length: AT_ONCE }, work));
+  await eachAtOnce(Array(count).keys(), AT_ONCE, async (at) => {
+    const client = (clients[at] ??= cluster.client());
+    await client.put(`key${at}`, 'v'.repeat(1_024)).catch(() => (failed += 1));
+    await client.get(`key${at}`).catch(() => (failed += 1));
+  });
 }
 
 async function measure(phase: string, run: () => Promise<unknown>): Promise<object> {

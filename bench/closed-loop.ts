@@ -1,5 +1,9 @@
-import { Histogram } from '../src/stdx/histogram.js';
+import { closedLoop as runLoop } from '../src/cli/bench/loops.js';
+import { Tally } from '../src/cli/bench/tally.js';
+import { SystemClock } from '../src/node/io/system-clock.js';
 import { cpuSeconds } from './usage.js';
+
+export const clock = new SystemClock();
 
 export interface Round {
   readonly perSecond: number;
@@ -21,35 +25,25 @@ interface Loop {
 /** Operations are numbered across rounds, so that a short round does not repeat the same keys. */
 let next = 0;
 
-/** Runs `inFlight` workers, each starting an operation when its last one has finished. */
+/** Runs a closed loop with `inFlight` workers, and measures its rate and CPU time. */
 export async function closedLoop(
   { pids, inFlight, durationMs }: Loop,
   operate: (n: number, worker: number) => Promise<unknown>,
 ): Promise<Round> {
-  const histogram = new Histogram();
+  const tally = new Tally();
   const nodesBefore = cpuSeconds(pids);
   const ownBefore = process.cpuUsage();
   const startMs = performance.now();
-  let failed = 0;
-  const work = async (_: unknown, worker: number): Promise<void> => {
-    for (let beganMs = startMs; beganMs < startMs + durationMs; beganMs = performance.now()) {
-      try {
-        await operate(next++, worker);
-        histogram.record(performance.now() - beganMs);
-      } catch {
-        failed += 1;
-      }
-    }
-  };
-  await Promise.all(Array.from({ length: inFlight }, work));
+  const loop = { clock, inFlight, durationMs, tally: () => tally };
+  await runLoop(loop, (_, worker) => operate(next++, worker));
   const seconds = (performance.now() - startMs) / 1_000;
   const own = process.cpuUsage(ownBefore);
   return {
-    nodesCpuUs: ((cpuSeconds(pids) - nodesBefore) * 1e6) / histogram.count,
-    clientCpuUs: (own.user + own.system) / histogram.count,
-    perSecond: histogram.count / seconds,
-    p50Ms: histogram.percentile(50),
-    p99Ms: histogram.percentile(99),
-    failed,
+    nodesCpuUs: ((cpuSeconds(pids) - nodesBefore) * 1e6) / tally.succeeded,
+    clientCpuUs: (own.user + own.system) / tally.succeeded,
+    perSecond: tally.succeeded / seconds,
+    p50Ms: tally.all().percentile(50),
+    p99Ms: tally.all().percentile(99),
+    failed: tally.failed,
   };
 }

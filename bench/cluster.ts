@@ -1,9 +1,9 @@
 import { pathToFileURL } from 'node:url';
 import type { KvClient } from '../src/client/client.js';
 import { closedLoop, type Round } from './closed-loop.js';
+import { DataSet } from './data-set.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet } from './steady-load.js';
 
 export interface Case {
   readonly operation: 'put' | 'get';

@@ -1,6 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { openLoop } from '../src/cli/bench/loops.js';
+import { Tally } from '../src/cli/bench/tally.js';
 import { LIMITS } from '../src/core/limits.js';
 import { DEFAULT_SETTINGS } from '../src/core/settings.js';
 import { encodeDataKey, type DataKey } from '../src/core/version/data-key.js';
@@ -11,7 +13,9 @@ import { openStore } from '../src/node/store/open-store.js';
 import type { Store } from '../src/node/store/store.js';
 import { Sweeper } from '../src/node/store/expiry-sweeper.js';
 import { MetricsRecorder } from '../src/sim/recorders.js';
+import { eachAtOnce } from '../src/stdx/at-once.js';
 import { Prng } from '../src/stdx/prng.js';
+import { clock } from './closed-loop.js';
 import { printReport } from './report.js';
 import { benchEnv } from './store.js';
 
@@ -88,37 +92,17 @@ function get(store: Store, dataKey: DataKey): Promise<void> {
   });
 }
 
-async function load(store: Store, count: number, one: (i: number) => Promise<void>): Promise<void> {
-  let next = 0;
-  const worker = async (): Promise<void> => {
-    while (next < count) await one(next++);
-  };
-  await Promise.all(Array.from({ length: IN_FLIGHT }, worker));
-}
-
-/**
- * Sends traffic at a steady rate until `isOver` returns true. Returns sorted latencies in ms,
- * measured from each scheduled start.
- */
-async function traffic(store: Store, isOver: (ms: number) => boolean): Promise<Float64Array> {
-  const prng = new Prng(7);
-  const latencies: number[] = [];
-  const underWay = new Set<Promise<void>>();
-  const startMs = performance.now();
-  for (let due = startMs; !isOver(performance.now() - startMs); due += 1000 / RATE) {
-    const waitMs = due - performance.now();
-    if (waitMs > 1) await new Promise((resolve) => setTimeout(resolve, waitMs));
+/** Sends traffic at a steady rate, for a time or until `isOver` returns true. */
+async function traffic(store: Store, durationMs: number, isOver = () => false) {
+  const [prng, tally, over] = [new Prng(7), new Tally(), new AbortController()];
+  const loop = { clock, perSecond: RATE, durationMs, signal: over.signal, tally: () => tally };
+  await openLoop(loop, () => {
+    if (isOver()) over.abort();
     const key = keyOf('other', prng.int(OTHER_KEYS));
-    const dueMs = due;
-    const run = prng.int(2) === 0 ? put(store, key, { bytes: OTHER_BYTES }) : get(store, key);
-    const done = run.then(() => {
-      latencies.push(performance.now() - dueMs);
-      underWay.delete(done);
-    });
-    underWay.add(done);
-  }
-  await Promise.all(underWay);
-  return Float64Array.from(latencies).sort();
+    return prng.int(2) === 0 ? put(store, key, { bytes: OTHER_BYTES }) : get(store, key);
+  });
+  for (const { message } of tally.failures.values()) throw new Error(message);
+  return tally.all().snapshot();
 }
 
 const path = await mkdtemp(join(tmpdir(), 'kv-bench-expiry-'));
@@ -138,34 +122,34 @@ const sweeper = new Sweeper({
   isCompared: () => true,
   settings: () => DEFAULT_SETTINGS,
 });
-const at = (sorted: Float64Array, share: number): number =>
-  sorted[Math.floor(sorted.length * share)] ?? 0;
 try {
-  await load(store, OTHER_KEYS, (i) => put(store, keyOf('other', i), { bytes: OTHER_BYTES }));
-  await load(store, KEYS, (i) =>
+  await eachAtOnce(Array(OTHER_KEYS).keys(), IN_FLIGHT, (i) =>
+    put(store, keyOf('other', i), { bytes: OTHER_BYTES }),
+  );
+  await eachAtOnce(Array(KEYS).keys(), IN_FLIGHT, (i) =>
     put(store, keyOf('session', i), { bytes: VALUE_BYTES, expiresAtMs: EXPIRES_AT_MS }),
   );
   sweeper.start();
-  const before = await traffic(store, (ms) => ms >= BESIDE_MS);
+  const before = await traffic(store, BESIDE_MS);
   // Advance the clock in real time from here, because the sweeper takes larger steps when it is far
   // behind.
   const dueFromMs = performance.now();
   ownMs = () => EXPIRES_AT_MS + DUE_AFTER_MS + Math.floor(performance.now() - dueFromMs);
   const swept = (): number => metrics.value('kv_store_swept_total');
   const startMs = performance.now();
-  const during = await traffic(store, () => swept() >= KEYS);
+  const during = await traffic(store, Infinity, () => swept() >= KEYS);
   const tookS = (performance.now() - startMs) / 1000;
-  const after = await traffic(store, (ms) => ms >= BESIDE_MS);
-  const rows = Object.entries({ before, 'while swept': during, after }).map(([when, sorted]) => ({
+  const after = await traffic(store, BESIDE_MS);
+  const rows = Object.entries({ before, 'while swept': during, after }).map(([when, phase]) => ({
     keys: KEYS,
     perSecond: RATE,
     when,
-    operations: sorted.length,
-    p50Ms: at(sorted, 0.5).toFixed(2),
-    p99Ms: at(sorted, 0.99).toFixed(2),
-    p999Ms: at(sorted, 0.999).toFixed(2),
+    operations: phase.count,
+    p50Ms: phase.p50Ms.toFixed(2),
+    p99Ms: phase.p99Ms.toFixed(2),
+    p999Ms: phase.p999Ms.toFixed(2),
   }));
-  const p99 = (at(during, 0.99) / at(before, 0.99)).toFixed(2);
+  const p99 = (during.p99Ms / before.p99Ms).toFixed(2);
   const title = `${KEYS} keys expire together: swept in ${tookS.toFixed(0)} s, p99 of other traffic x${p99}`;
   printReport(title, rows, { json: flags.includes('--json') });
 } finally {

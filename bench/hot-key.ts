@@ -6,10 +6,10 @@ import type { ClientTransport } from '../src/client/transport.js';
 import { Histogram } from '../src/stdx/histogram.js';
 import { medianOf } from '../src/stdx/median.js';
 import { closedLoop, type Round } from './closed-loop.js';
+import { DataSet } from './data-set.js';
 import { positiveOf, sizeOf } from './flags.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet } from './steady-load.js';
 
 /**
  * Compares one key with spread keys, in alternating rounds on three nodes. Each client has its own

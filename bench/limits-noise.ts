@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { closedLoop, openLoop } from '../src/cli/bench/loops.js';
+import { Tally } from '../src/cli/bench/tally.js';
 import { KvClient, type ClientOptions } from '../src/client/client.js';
 import { GrpcClientTransport } from '../src/client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../src/client/grpc/system-env.js';
 import type { Endpoint } from '../src/client/transport.js';
-import { closedLoop } from './closed-loop.js';
+import { clock } from './closed-loop.js';
 
 /** One round of writes from the noisy clients of `limits.ts`, which runs this file in its own process. */
 export interface Noise {
@@ -37,23 +39,6 @@ const everywhere = clientsWith({ endpoints });
 const oneNode = clientsWith({ endpoints: endpoints.slice(0, 1), routing: 'any' });
 await Promise.all([...everywhere, ...oneNode].map((client) => client.ready()));
 
-/** Starts writes on schedule, whether or not earlier ones have ended. */
-async function paced(
-  { perSecond, durationMs }: { readonly perSecond: number; readonly durationMs: number },
-  write: (n: number, worker: number) => Promise<void>,
-): Promise<{ readonly failed: number }> {
-  const startMs = performance.now();
-  const ends: Promise<unknown>[] = [];
-  let failed = 0;
-  for (let passedMs = 0; passedMs < durationMs; passedMs = performance.now() - startMs) {
-    for (let n = ends.length; n < (passedMs * perSecond) / 1_000; n++)
-      ends.push(write(n, n).catch(() => (failed += 1)));
-    await sleep(1);
-  }
-  await Promise.all(ends);
-  return { failed };
-}
-
 async function run(noise: Noise): Promise<NoiseCounts> {
   const { namespace, keys, perSecond, leadMs, durationMs } = noise;
   const clients = keys === 1 ? oneNode : everywhere;
@@ -63,16 +48,18 @@ async function run(noise: Noise): Promise<NoiseCounts> {
     await clients[worker % clients.length]!.put(`noise:${n % keys}`, VALUE, { namespace });
     written += 1;
   };
-  const totalMs = leadMs + durationMs;
+  const tally = new Tally();
+  const loop = { clock, durationMs: leadMs + durationMs, tally: () => tally };
   const writing =
     perSecond === undefined
-      ? closedLoop({ pids: [], inFlight: 32 * clients.length, durationMs: totalMs }, write)
-      : paced({ perSecond, durationMs: totalMs }, write);
+      ? closedLoop({ inFlight: 32 * clients.length, ...loop }, write)
+      : openLoop({ perSecond, inFlight: Infinity, ...loop }, (n) => write(n, n));
   await sleep(leadMs);
   const before = { written, refused: refusals() };
   await sleep(durationMs);
   const counts = { written: written - before.written, refused: refusals() - before.refused };
-  return { failed: (await writing).failed, ...counts };
+  await writing;
+  return { failed: tally.failed, ...counts };
 }
 
 process.on('message', (noise: Noise) => {

@@ -5,11 +5,11 @@ import { parseArgs } from 'node:util';
 import { DEFAULT_NAMESPACE } from '../src/core/metadata/namespaces.js';
 import { Histogram } from '../src/stdx/histogram.js';
 import { closedLoop } from './closed-loop.js';
+import { DataSet } from './data-set.js';
 import { positiveOf } from './flags.js';
 import type { Noise, NoiseCounts } from './limits-noise.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet } from './steady-load.js';
 
 /**
  * Measures the gets and puts of eight quiet clients while another process floods a namespace or one

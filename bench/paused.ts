@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { openLoop } from '../src/cli/bench/loops.js';
+import { Tally } from '../src/cli/bench/tally.js';
 import type { KvClient } from '../src/client/client.js';
-import { KvError } from '../src/core/errors.js';
 import { defaultLevelOf, parseMode } from '../src/core/mode-rules.js';
 import { parseDuration } from '../src/stdx/duration.js';
-import { Histogram } from '../src/stdx/histogram.js';
-import { closedLoop } from './closed-loop.js';
+import { clock, closedLoop } from './closed-loop.js';
+import { DataSet } from './data-set.js';
 import { numberOf, sizeOf } from './flags.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet } from './steady-load.js';
 
 /**
  * Measures gets and puts at a steady rate while one of three nodes is paused with SIGSTOP. Healthy
@@ -45,18 +45,10 @@ const KINDS = ['get', 'put'] as const;
 const data = new DataSet('user', 2_000, sizeOf('--size', flags.size));
 let operations = 0;
 
-interface Samples extends Readonly<Record<(typeof KINDS)[number], Histogram>> {
-  failed: number;
-}
-
 function countOf(name: string, text: string): number {
   const count = numberOf(name, text);
   if (count >= 1) return count;
   throw new Error(`${name} must be at least 1, not "${text}"`);
-}
-
-function newSamples(): Samples {
-  return { get: new Histogram(), put: new Histogram(), failed: 0 };
 }
 
 /** Even numbers are gets, and odd ones puts. */
@@ -67,24 +59,12 @@ function operate(client: KvClient, n: number): Promise<unknown> {
   return client.put(MODE === 'siblings' ? `new:${n}` : key, data.value(n), IN_NAMESPACE);
 }
 
-/** Starts operations on schedule, and measures each from its scheduled start. */
-async function round(client: KvClient, durationMs: number, samples = newSamples()): Promise<void> {
-  const measured = async (n: number, dueMs: number): Promise<void> => {
-    try {
-      await operate(client, n);
-    } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      samples.failed += 1;
-    }
-    samples[KINDS[n % 2]!].record(performance.now() - dueMs);
-  };
-  const startMs = performance.now();
-  const started: Promise<void>[] = [];
-  for (let dueMs = startMs; dueMs < startMs + durationMs; dueMs += 1_000 / RATE) {
-    while (performance.now() < dueMs) await sleep(dueMs - performance.now());
-    started.push(measured(operations++, dueMs));
-  }
-  await Promise.all(started);
+function round(client: KvClient, durationMs: number, tally = new Tally()): Promise<void> {
+  const first = operations;
+  operations += Math.ceil((RATE * durationMs) / 1_000);
+  const kindOf = (n: number): string => KINDS[(first + n) % 2]!;
+  const loop = { clock, perSecond: RATE, durationMs, kindOf, tally: () => tally };
+  return openLoop(loop, (n) => operate(client, first + n));
 }
 
 async function pause(pid: number, forMs: number): Promise<void> {
@@ -100,7 +80,7 @@ async function measure(
 ): Promise<object[]> {
   const awakeMs = Math.min(3_000, Math.max(800, pauseMs));
   const roundMs = pauseMs + awakeMs;
-  const [healthy, paused] = [newSamples(), newSamples()];
+  const [healthy, paused] = [new Tally(), new Tally()];
   for (let i = 0; i < (ROUNDS ?? (pauseMs > 2_000 ? 3 : 9)); i++) {
     await round(client, roundMs, healthy);
     await Promise.all([pause(pids[i % pids.length]!, pauseMs), round(client, roundMs, paused)]);
@@ -110,11 +90,11 @@ async function measure(
   return KINDS.map((kind) => ({
     pauseMs,
     operation: kind,
-    healthyP99Ms: rounded(healthy[kind].percentile(99)),
-    healthyMaxMs: rounded(healthy[kind].percentile(100)),
-    pausedP99Ms: rounded(paused[kind].percentile(99)),
-    pausedMaxMs: rounded(paused[kind].percentile(100)),
-    ratio: rounded(paused[kind].percentile(99) / healthy[kind].percentile(99)),
+    healthyP99Ms: rounded(healthy.of(kind).percentile(99)),
+    healthyMaxMs: rounded(healthy.of(kind).percentile(100)),
+    pausedP99Ms: rounded(paused.of(kind).percentile(99)),
+    pausedMaxMs: rounded(paused.of(kind).percentile(100)),
+    ratio: rounded(paused.of(kind).percentile(99) / healthy.of(kind).percentile(99)),
     failed: healthy.failed + paused.failed,
   }));
 }

@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { asError } from '../src/stdx/as-error.js';
 import { closedLoop, type Round } from './closed-loop.js';
+import { DataSet } from './data-set.js';
 import { numberOf } from './flags.js';
 import { startCassandra } from './peers/cassandra.js';
 import { NotInstalled, type Contender } from './peers/contender.js';
@@ -8,7 +9,6 @@ import { startEtcd } from './peers/etcd.js';
 import { startRedis } from './peers/redis.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet } from './steady-load.js';
 
 /** Runs kv and other stores one after the other, with the same client loop. Installs nothing. */
 const USAGE =

@@ -36,9 +36,16 @@ export interface RealCluster {
   add(name: string): Promise<void>;
   /** Signals a node and waits for it to exit. */
   kill(name: string, signal: NodeJS.Signals): Promise<void>;
-  /** Restarts a stopped node on its previous client port. */
+  /** Restarts a stopped node on its previous client and peer ports. */
   restart(name: string, flags?: readonly string[]): Promise<void>;
   stop(): Promise<void>;
+}
+
+interface ClusterOptions {
+  readonly secure?: boolean;
+  readonly keptIn?: string;
+  readonly redis?: boolean;
+  readonly nodeFlags?: readonly string[];
 }
 
 /**
@@ -48,21 +55,18 @@ export interface RealCluster {
 export async function startRealCluster(
   count: number,
   launcher = LAUNCHER,
-  {
-    secure = false,
-    keptIn,
-    redis = false,
-  }: { readonly secure?: boolean; readonly keptIn?: string; readonly redis?: boolean } = {},
+  { secure = false, keptIn, redis = false, nodeFlags = [] }: ClusterOptions = {},
 ): Promise<RealCluster> {
   const dir = keptIn ?? mkdtempSync(join(tmpdir(), 'kv-bench-'));
   const nodes = new Map<string, StartedNode>();
   const routers: StartedNode[] = [];
   const start = async (name: string, flags: readonly string[]): Promise<void> => {
     const listen = ['--listen', `127.0.0.1:${nodes.get(name)?.endpoint.port ?? 0}`];
-    const ports = ['--peer-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'];
+    const peer = nodes.get(name)?.peer ?? '127.0.0.1:0';
+    const ports = ['--peer-listen', peer, '--http-listen', '127.0.0.1:0'];
     if (redis) ports.push('--redis-listen', '127.0.0.1:0');
     if (secure) await prepareCertificates(dir, [name]);
-    const all = [...listen, ...ports, ...tlsFlags(dir, name), ...flags];
+    const all = [...listen, ...ports, ...tlsFlags(dir, name), ...nodeFlags, ...flags];
     nodes.set(name, await startNode(launcher, join(dir, name), all));
   };
   const add = (name: string): Promise<void> =>
@@ -70,6 +74,7 @@ export async function startRealCluster(
   // A benchmark that dies must not leave nodes behind.
   process.once('exit', () => {
     for (const { child } of [...nodes.values(), ...routers]) child.kill('SIGKILL');
+    if (keptIn === undefined) rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
   });
   await start('n1', ['--init']);
   for (let i = 2; i <= count; i++) await add(`n${i}`);
@@ -110,6 +115,7 @@ export async function startRealCluster(
 interface StartedNode {
   readonly child: ChildProcess;
   readonly endpoint: Endpoint;
+  readonly peer: string | undefined;
   readonly redisPort: number | undefined;
 }
 
@@ -128,14 +134,15 @@ async function startServer(command: readonly string[], path: string): Promise<St
     [...NODE_ARGS, ...command, '--ready-file', ready, '--log-level', 'error'],
     { stdio: ['ignore', 'inherit', 'inherit'] },
   );
-  const { listen, redis } = await readyAddresses(child, ready);
+  const { listen, peer, redis } = await readyAddresses(child, ready);
   const [host = '', port = ''] = listen.split(':');
   const redisPort = redis === undefined ? undefined : Number(redis.split(':')[1]);
-  return { child, endpoint: { host, port: Number(port) }, redisPort };
+  return { child, endpoint: { host, port: Number(port) }, peer, redisPort };
 }
 
 export interface ReadyAddresses {
   readonly listen: string;
+  readonly peer?: string;
   readonly http: string;
   readonly redis?: string;
 }

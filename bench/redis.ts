@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import type { KvClient } from '../src/client/client.js';
 import { asError } from '../src/stdx/as-error.js';
+import { medianOf } from '../src/stdx/median.js';
 import { closedLoop, type Round } from './closed-loop.js';
 import { positiveOf } from './flags.js';
 import { startRealCluster, type RealCluster } from './real-cluster.js';
@@ -107,11 +108,6 @@ async function peerCasesOf({ name, port, servers }: SyncedRedis): Promise<readon
   ];
 }
 
-function median(numbers: readonly number[]): number {
-  const sorted = numbers.toSorted((a, b) => a - b);
-  return (sorted[sorted.length >> 1]! + sorted[(sorted.length - 1) >> 1]!) / 2;
-}
-
 /** Runs the cases in turn. The first two turns only warm the processes up. */
 async function measure(
   cases: readonly Case[],
@@ -130,11 +126,11 @@ async function measure(
     const ratios = others?.map((other, i) => own[i]!.perSecond / other.perSecond);
     return {
       case: name,
-      perSecond: Math.round(median(own.map(({ perSecond }) => perSecond))),
-      p99Ms: median(own.map(({ p99Ms }) => p99Ms)).toFixed(1),
-      serversCpuUs: Math.round(median(own.map(({ nodesCpuUs }) => nodesCpuUs))),
+      perSecond: Math.round(medianOf(own.map(({ perSecond }) => perSecond))),
+      p99Ms: medianOf(own.map(({ p99Ms }) => p99Ms)).toFixed(1),
+      serversCpuUs: Math.round(medianOf(own.map(({ nodesCpuUs }) => nodesCpuUs))),
       failed: own.reduce((sum, { failed }) => sum + failed, 0),
-      ...(ratios && { ratio: median(ratios).toFixed(2), against }),
+      ...(ratios && { ratio: medianOf(ratios).toFixed(2), against }),
     };
   });
 }

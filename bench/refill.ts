@@ -3,11 +3,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { NodeReport } from '../src/core/views/node-views.js';
+import { DataSet } from './data-set.js';
 import { numberOf, sizeOf } from './flags.js';
 import { request, changeWhenAccepted } from './plans.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet, SteadyLoad } from './steady-load.js';
+import { SteadyLoad } from './steady-load.js';
 
 /**
  * Measures how fast an empty node fills in three cases: recovery from a lost store, replacement and
@@ -96,30 +97,31 @@ async function measure(refill: Refill, load: SteadyLoad, recordBytes: number): P
     seconds: seconds.toFixed(1),
     recordsPerSecond: Math.round(bytes / recordBytes / seconds),
     mbPerSecond: (bytes / 1e6 / seconds).toFixed(1),
-    p99Ms: phase.latency.percentile(99).toFixed(1),
+    p99Ms: phase.all().percentile(99).toFixed(1),
     failed: phase.failed,
   };
 }
 
+let load: SteadyLoad | undefined;
 try {
   process.stderr.write(`loading ${data.keys} keys\n`);
   await data.load(client);
   await request(client, { action: 'limit', bytesPerSecond: sizeOf('--limit', flags.limit) });
   const recordBytes = ((await reportOf('n1'))?.loadBytes ?? NaN) / data.keys;
-  const load = new SteadyLoad(client, data, { perSecond: rate });
+  load = new SteadyLoad(client, data, { perSecond: rate });
   await sleep(rate > 0 ? 10_000 : 0);
   const before = load.nextPhase();
   await sleep(rate > 0 ? 15_000 : 0);
   load.nextPhase();
-  const rows: object[] = [{ what: 'before', p99Ms: before.latency.percentile(99).toFixed(1) }];
+  const rows: object[] = [{ what: 'before', p99Ms: before.all().percentile(99).toFixed(1) }];
   for (const [what, refill] of Object.entries(REFILLS)) {
     if (what !== (flags.only ?? what)) continue;
     process.stderr.write(`${what}\n`);
     rows.push({ what, ...(await measure(refill, load, recordBytes)) });
   }
-  await load.stop();
   printReport(`filling an empty node under ${rate} quorum operations per second`, rows, flags);
 } finally {
+  await load?.stop();
   await client.close();
   await cluster.stop();
 }

@@ -2,10 +2,10 @@ import { parseArgs } from 'node:util';
 import type { KvClient } from '../src/client/client.js';
 import { medianOf } from '../src/stdx/median.js';
 import { closedLoop, type Round } from './closed-loop.js';
+import { DataSet } from './data-set.js';
 import { positiveOf } from './flags.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet } from './steady-load.js';
 
 /** The share of the direct rate that clients should reach through a router. */
 const GOAL = 0.5;

@@ -7,11 +7,12 @@ import { parseArgs } from 'node:util';
 import { tokenOf } from '../src/core/ring/token.js';
 import { LevelDisk } from '../src/node/io/level/level-disk.js';
 import { formatSize } from '../src/stdx/size.js';
+import { DataSet } from './data-set.js';
 import { numberOf, sizeOf } from './flags.js';
 import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 import { fill, openStoreIn } from './size/filled-store.js';
-import { DataSet, SteadyLoad, type Mix } from './steady-load.js';
+import { SteadyLoad, type Mix } from './steady-load.js';
 import { bytesIn, cpuSeconds, memoryBytes } from './usage.js';
 
 /**
@@ -89,12 +90,10 @@ async function latencies(cluster: RealCluster, data: DataSet, mix: Mix): Promise
   await load.stop();
   await client.close();
   const cores = ((cpuSeconds(cluster.pids) - cpuBefore) / (MEASURE_MS / 1000)).toFixed(2);
-  const times = Object.entries(phase.byKind)
-    .filter(([kind]) => mix.some((used) => used === kind))
-    .map(([kind, latency]) => {
-      const [p50, p99] = [50, 99].map((share) => latency.percentile(share).toFixed(1));
-      return [`${kind} p50/p99 ms`, `${p50}/${p99}`] as const;
-    });
+  const times = [...new Set(mix)].map((kind) => {
+    const [p50, p99] = [50, 99].map((share) => phase.of(kind).percentile(share).toFixed(1));
+    return [`${kind} p50/p99 ms`, `${p50}/${p99}`] as const;
+  });
   return { ...Object.fromEntries(times), cores, failed: phase.failed };
 }
 

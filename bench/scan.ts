@@ -3,15 +3,17 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import type { Tally } from '../src/cli/bench/tally.js';
 import type { KvClient } from '../src/client/client.js';
 import { connect } from '../src/client/grpc/connect.js';
 import type { ScanOptions } from '../src/client/scan.js';
 import { eachAtOnce } from '../src/stdx/at-once.js';
 import { medianOf } from '../src/stdx/median.js';
+import { DataSet } from './data-set.js';
 import { numberOf, sizeOf } from './flags.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet, SteadyLoad, type Phase } from './steady-load.js';
+import { SteadyLoad } from './steady-load.js';
 
 /**
  * Measures the rate of a scan on three idle nodes, then the latency of a steady load with and
@@ -80,7 +82,7 @@ async function besideLoad(client: KvClient, data: DataSet, endpoint: string): Pr
     flags.seconds,
   ]);
   const load = new SteadyLoad(client, data, { perSecond: numberOf('--rate', flags.rate) });
-  const pairs: { readonly alone: Phase; readonly beside: Phase; readonly keys: number }[] = [];
+  const pairs: { readonly alone: Tally; readonly beside: Tally; readonly keys: number }[] = [];
   try {
     // The first pair warms up.
     for (let i = 0; i <= numberOf('--pairs', flags.pairs); i++) {
@@ -97,7 +99,7 @@ async function besideLoad(client: KvClient, data: DataSet, endpoint: string): Pr
     scanner.kill();
     await load.stop();
   }
-  const p99 = ({ latency }: Phase): number => latency.percentile(99);
+  const p99 = (phase: Tally): number => phase.all().percentile(99);
   return {
     'p99 alone ms': medianOf(pairs.map(({ alone }) => p99(alone))).toFixed(1),
     'p99 with scan ms': medianOf(pairs.map(({ beside }) => p99(beside))).toFixed(1),

@@ -7,12 +7,12 @@ import type { Endpoint } from '../src/client/transport.js';
 import { asError } from '../src/stdx/as-error.js';
 import { formatSize } from '../src/stdx/size.js';
 import { closedLoop, type Round } from './closed-loop.js';
+import { DataSet } from './data-set.js';
 import { numberOf } from './flags.js';
 import { NotInstalled, type Contender } from './peers/contender.js';
 import { startEtcd } from './peers/etcd.js';
 import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet } from './steady-load.js';
 import { bytesIn } from './usage.js';
 
 /**

@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { medianOf } from '../src/stdx/median.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 
@@ -42,10 +43,6 @@ function timed(args: readonly string[]): number {
   if (status !== 0)
     throw new Error(`${args.join(' ')} exited with code ${String(status)}: ${stderr}`);
   return performance.now() - startMs;
-}
-
-function medianOf(values: readonly number[]): number {
-  return [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)] ?? 0;
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href)

@@ -2,6 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { closedLoop } from '../src/cli/bench/loops.js';
+import { Tally } from '../src/cli/bench/tally.js';
 import { encodeDataKey } from '../src/core/version/data-key.js';
 import { encodeRecord } from '../src/core/version/record-codec.js';
 import type { NodeEnv } from '../src/env/env.js';
@@ -11,7 +13,9 @@ import type { Mutation } from '../src/node/store/mutation.js';
 import { Store } from '../src/node/store/store.js';
 import { LogRecorder, MetricsRecorder } from '../src/sim/recorders.js';
 import { SeededRandom } from '../src/sim/seeded-random.js';
+import { medianOf } from '../src/stdx/median.js';
 import { Prng } from '../src/stdx/prng.js';
+import { clock } from './closed-loop.js';
 import { printReport } from './report.js';
 
 /**
@@ -80,19 +84,23 @@ export class Bench {
   /** Runs `count` operations in a closed loop. They are built before timing starts. */
   async run(what: Case, count: number): Promise<Round> {
     const operations = Array.from({ length: count }, () => this.#compose(what));
-    const latencies = new Float64Array(count);
+    const [tally, over] = [new Tally(), new AbortController()];
+    const loop = { clock, durationMs: Infinity, signal: over.signal, tally: () => tally };
     const before = this.#store.sequence();
     const startMs = performance.now();
     const cpuBefore = process.cpuUsage();
-    await runInFlight(operations, what.inFlight, latencies);
+    await closedLoop({ inFlight: what.inFlight, ...loop }, (n) => {
+      if (n >= count - 1) over.abort();
+      return new Promise<void>(operations[n]!);
+    });
     const cpu = process.cpuUsage(cpuBefore);
     const tookMs = performance.now() - startMs;
-    latencies.sort();
+    for (const { message } of tally.failures.values()) throw new Error(message);
     const batches = Math.max(1, this.#store.sequence() - before);
     return {
       perSecond: (count / tookMs) * 1000,
-      p50Ms: latencies[Math.floor(count * 0.5)] ?? 0,
-      p99Ms: latencies[Math.floor(count * 0.99)] ?? 0,
+      p50Ms: tally.all().percentile(50),
+      p99Ms: tally.all().percentile(99),
       perBatch: what.operation === 'get' ? 0 : count / batches,
       cpuUs: (cpu.user + cpu.system) / count,
     };
@@ -114,29 +122,6 @@ export class Bench {
   }
 }
 
-async function runInFlight(
-  operations: readonly Operation[],
-  width: number,
-  latencies: Float64Array,
-): Promise<void> {
-  let [begun, ended] = [0, 0];
-  await new Promise<void>((resolve) => {
-    const begin = (): void => {
-      const index = begun;
-      if (index === operations.length) return;
-      begun += 1;
-      const sentMs = performance.now();
-      operations[index]!(() => {
-        latencies[index] = performance.now() - sentMs;
-        ended += 1;
-        if (ended === operations.length) resolve();
-        else begin();
-      });
-    };
-    for (let i = 0; i < width; i++) begin();
-  });
-}
-
 function expect(kind: string, done: () => void): (outcome: { readonly kind: string }) => void {
   return (outcome) => {
     if (outcome.kind !== kind) throw new Error(`${outcome.kind}, not ${kind}`);
@@ -152,7 +137,7 @@ function keyOf(index: number): { namespace: number; token: number; key: Uint8Arr
 type StoreEnv = Pick<NodeEnv, 'clock' | 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;
 
 export function benchEnv(disk: LevelDisk): StoreEnv {
-  const clock = {
+  const timers = {
     wallMs: () => Date.now(),
     monotonicMs: () => performance.now(),
     after: (delayMs: number, call: () => void) => {
@@ -162,7 +147,7 @@ export function benchEnv(disk: LevelDisk): StoreEnv {
   };
   const log = new LogRecorder().logger('bench');
   const [metrics, random] = [new MetricsRecorder(), new SeededRandom(1)];
-  const base = { clock, random, disk, log };
+  const base = { clock: timers, random, disk, log };
   return { ...base, disk: new LogDisk(base), metrics, buggify: () => false };
 }
 
@@ -172,10 +157,6 @@ export function benchEnv(disk: LevelDisk): StoreEnv {
  */
 function countOf({ inFlight: width, valueBytes }: Case): number {
   return Math.min(width === 1 ? 500 : 60_000, Math.floor(ROUND_BYTES / valueBytes));
-}
-
-export function median(values: readonly number[]): number {
-  return [...values].sort((a, b) => a - b)[values.length >> 1] ?? 0;
 }
 
 async function measure(cases: readonly Case[]): Promise<(Case & Round)[]> {
@@ -194,7 +175,7 @@ async function measure(cases: readonly Case[]): Promise<(Case & Round)[]> {
     for (const what of cases) {
       const all: Round[] = [];
       for (let round = 0; round < rounds; round++) all.push(await bench.run(what, countOf(what)));
-      const of = (pick: (round: Round) => number): number => median(all.map(pick));
+      const of = (pick: (round: Round) => number): number => medianOf(all.map(pick));
       results.push({
         ...what,
         perSecond: of((round) => round.perSecond),

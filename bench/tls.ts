@@ -1,10 +1,10 @@
 import { parseArgs } from 'node:util';
 import { medianOf } from '../src/stdx/median.js';
 import { closedLoop, type Round } from './closed-loop.js';
+import { DataSet } from './data-set.js';
 import { numberOf } from './flags.js';
 import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
-import { DataSet } from './steady-load.js';
 
 /** The share of the plain rate that a secure cluster should reach. */
 const GOAL = 0.8;

@@ -20,6 +20,12 @@ export function coreWaitSeconds(pids: readonly number[]): number {
   }, 0);
 }
 
+/** Total bytes that the processes read from disk, not from the page cache. */
+export function diskReadBytes(pids: readonly number[]): number {
+  const of = (pid: number) => /^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'));
+  return pids.reduce((sum, pid) => sum + Number(of(pid)?.[1]), 0);
+}
+
 /** Returns a function that reports the share of CPU time the hypervisor withheld since its last call. */
 export function stealMeter(): () => number {
   const read = (): { total: number; stolen: number } => {

@@ -1,12 +1,14 @@
 import { fork } from 'node:child_process';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import type { DataReply, DataRequest, Hello } from '../src/core/messages.js';
+import type { DataRequest, Hello } from '../src/core/messages.js';
 import type { PeerHandler, PeerLink } from '../src/env/transport.js';
 import { GrpcTransport } from '../src/node/io/grpc/grpc-transport.js';
 import { SystemClock } from '../src/node/io/system-clock.js';
 import { SystemRandom } from '../src/node/io/system-random.js';
 import { LogRecorder, MetricsRecorder } from '../src/sim/recorders.js';
+import { medianOf } from '../src/stdx/median.js';
+import { closedLoop, type Round } from './closed-loop.js';
 import { printReport } from './report.js';
 
 /**
@@ -92,42 +94,30 @@ async function measureAll(ends: Row['ends'], link: PeerLink): Promise<Row[]> {
   const rows: Row[] = [];
   for (const load of LOADS) {
     await measureRound(link, load);
-    const rounds: { ops: number; cpu: number }[] = [];
+    const rounds: Round[] = [];
     for (let i = 0; i < ROUNDS; i++) rounds.push(await measureRound(link, load));
     rows.push({
       ends,
       ...load,
-      opsPerSecond: Math.round(median(rounds.map((round) => round.ops))),
-      cpuMicrosPerOp: Number(median(rounds.map((round) => round.cpu)).toFixed(2)),
+      opsPerSecond: Math.round(medianOf(rounds.map((round) => round.perSecond))),
+      cpuMicrosPerOp: Number(medianOf(rounds.map((round) => round.clientCpuUs)).toFixed(2)),
     });
   }
   link.close();
   return rows;
 }
 
-/** Keeps `inFlight` requests outstanding for one round. */
-async function measureRound(link: PeerLink, load: Load): Promise<{ ops: number; cpu: number }> {
+async function measureRound(link: PeerLink, load: Load): Promise<Round> {
   const request = requestOf(load);
-  const [startMs, startCpu] = [performance.now(), process.cpuUsage()];
-  const endMs = startMs + ROUND_MS;
-  let [done, underWay] = [0, 0];
-  await new Promise<void>((resolve, reject) => {
-    const call = (): void => {
-      underWay += 1;
-      link.data(request, 5_000, responded);
-    };
-    const responded = (reply: DataReply): void => {
-      if (reply.kind === 'failed') reject(new Error(reply.message));
-      done += 1;
-      underWay -= 1;
-      if (performance.now() < endMs) call();
-      else if (underWay === 0) resolve();
-    };
-    for (let i = 0; i < load.inFlight; i++) call();
-  });
-  const cpu = process.cpuUsage(startCpu);
-  const seconds = (performance.now() - startMs) / 1000;
-  return { ops: done / seconds, cpu: (cpu.user + cpu.system) / done };
+  const call = (): Promise<void> =>
+    new Promise((resolve, reject) => {
+      link.data(request, 5_000, (reply) =>
+        reply.kind === 'failed' ? reject(new Error(reply.message)) : resolve(),
+      );
+    });
+  const round = await closedLoop({ pids: [], inFlight: load.inFlight, durationMs: ROUND_MS }, call);
+  if (round.failed > 0) throw new Error(`${round.failed} requests failed`);
+  return round;
 }
 
 function requestOf({ kind, valueBytes }: Load): DataRequest {
@@ -171,11 +161,6 @@ function repliesAtOnce(): PeerHandler {
       clients: { state: 'none', pressure: 0 },
     }),
   };
-}
-
-function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  return sorted[Math.floor(sorted.length / 2)]!;
 }
 
 /** Runs the server process, which reports its port and exits with its parent. */

@@ -1,5 +1,8 @@
+import { openLoop } from '../../src/cli/bench/loops.js';
+import { Tally as Ticks } from '../../src/cli/bench/tally.js';
 import type { KvClient } from '../../src/client/client.js';
 import { eachAtOnce } from '../../src/stdx/at-once.js';
+import { clock } from '../closed-loop.js';
 import { NAMESPACES, type Cluster } from './cluster.js';
 import type { Call, Key } from './history.js';
 import { CallError, type RedisConnection, type RedisPool } from './redis-pool.js';
@@ -32,31 +35,23 @@ export class Load {
   #sent = 0;
   readonly #parts: LoadParts;
   readonly #pending = new Set<Promise<void>>();
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopped = new AbortController();
 
   constructor(parts: LoadParts, perSecond: number) {
     this.#parts = parts;
-    const startMs = performance.now();
-    const nextMs = (): number => {
-      const steadyMs = (this.#sent * 1_000) / perSecond;
-      return (
-        startMs +
-        (steadyMs < RAMP_MS / 2 ? Math.sqrt(2 * RAMP_MS * steadyMs) : steadyMs + RAMP_MS / 2)
-      );
-    };
-    this.#timer = setInterval(() => {
-      const nowMs = performance.now();
-      while (nextMs() <= nowMs) {
-        // If this process falls behind by more than a tick, the delay counts as latency.
-        const dueMs = Math.min(nowMs, nextMs() + TICK_MS);
+    const signal = AbortSignal.any([parts.signal, this.#stopped.signal]);
+    const loop = { clock, signal, perSecond: 1_000 / TICK_MS, durationMs: Infinity };
+    const ticks = new Ticks();
+    void openLoop({ tally: () => ticks, ...loop }, async (tick, dueMs) => {
+      const ms = tick * TICK_MS;
+      const steadyMs = ms < RAMP_MS ? ms ** 2 / (2 * RAMP_MS) : ms - RAMP_MS / 2;
+      for (; this.#sent < (steadyMs * perSecond) / 1_000; this.#sent++) {
         const running: Promise<void> = this.#one(dueMs).then(
           () => void this.#pending.delete(running),
         );
         this.#pending.add(running);
-        this.#sent += 1;
       }
-    }, TICK_MS);
-    parts.signal.addEventListener('abort', () => clearInterval(this.#timer));
+    });
   }
 
   /** Waits for the calls that have started so far. */
@@ -67,7 +62,7 @@ export class Load {
   /** Ends the load, and reads every key once more, so that no lost write goes unseen. */
   async finish(): Promise<void> {
     const { library, workload } = this.#parts;
-    clearInterval(this.#timer);
+    this.#stopped.abort();
     await this.flush();
     await eachAtOnce(workload.keys, FINAL_READS_AT_ONCE, async (key) => {
       const call = beginCall(key, 'library', 'get');

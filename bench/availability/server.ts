@@ -32,7 +32,7 @@ interface ServerOptions {
 /** A node or router that keeps its addresses and its log across restarts. */
 export class Server {
   readonly name: string;
-  addresses: Required<ReadyAddresses>;
+  addresses: Required<Omit<ReadyAddresses, 'peer'>>;
   isOld = false;
   /** The latest one. */
   outage: Outage | undefined;
@@ -57,7 +57,7 @@ export class Server {
     return isAlive && !this.addresses.listen.endsWith(':0');
   }
 
-  endpoint(listener: keyof ReadyAddresses): Endpoint {
+  endpoint(listener: 'listen' | 'http' | 'redis'): Endpoint {
     return { host: this.#options.host, port: Number(this.addresses[listener].split(':')[1]) };
   }
 

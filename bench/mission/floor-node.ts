@@ -16,11 +16,11 @@ interface Write {
 
 const EMPTY = Buffer.alloc(0);
 const QUORUM = 2;
-/** The log starts over at this multiple of the data, which bounds the disk use of a long run. */
-const LOG_PER_DATA = 1.5;
+/** The log starts over at this size, which bounds the disk use of a long run. */
+const LOG_BYTES = 768 * 1024 * 1024;
 
-const [path = '', ...sizes] = process.argv.slice(2);
-const [keys = 0, valueBytes = 0] = sizes.map(Number);
+const [path = '', size] = process.argv.slice(2);
+const valueBytes = Number(size);
 const file = openSync(path, 'w+');
 const offsets = new Map<number, number>();
 let peers: readonly FloorLink[] = [];
@@ -37,7 +37,7 @@ function store(write: Write): void {
 function commit(): void {
   if (isSyncing || queue.length === 0) return;
   const batch = queue;
-  const start = end > LOG_PER_DATA * keys * valueBytes ? 0 : end;
+  const start = end > LOG_BYTES ? 0 : end;
   queue = [];
   isSyncing = true;
   end =

@@ -1,50 +1,67 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { BACKUP_LIMITS } from '../../src/core/backup/backup-spec.js';
 import { numberOf, positiveOf, sizeOf } from '../flags.js';
-import type { Load } from './rounds.js';
 
-/** The flags that `mission` and `node-share` have in common, without the default rates. */
-export const LOAD_FLAGS = {
-  round: { type: 'string', default: '30' },
-  'warm-up': { type: 'string', default: '20' },
-  size: { type: 'string', default: '10000' },
-  data: { type: 'string', default: '512MiB' },
-  'search-round': { type: 'string', default: '10' },
-  'no-search': { type: 'boolean', default: false },
+const text = (value: string | number) => ({ type: 'string', default: String(value) }) as const;
+
+const FLAGS = {
+  case: text('steady'),
+  share: text(1),
+  writes: text(333),
+  reads: text(1_667),
+  minutes: text(10),
+  round: text(20),
+  'floor-round': text(3),
+  'warm-up': text(30),
+  repeats: text(3),
+  idle: text(180),
+  'search-round': text(10),
+  'backup-rate': text(BACKUP_LIMITS.bytesPerSecond.default),
+  size: text(10_000),
+  data: text('512MiB'),
+  connections: text(1),
+  build: text(fileURLToPath(new URL('../..', import.meta.url))),
+  'no-floor': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
 } as const;
 
-export const LOAD_USAGE =
-  '[--round SECONDS] [--warm-up SECONDS] [--writes PER_SECOND] [--reads PER_SECOND] [--size 10000] [--data 512MiB] [--search-round SECONDS] [--no-search] [--json]';
+export type Options = ReturnType<typeof parseOptions>;
 
-type TextFlag =
-  'minutes' | 'round' | 'warm-up' | 'writes' | 'reads' | 'size' | 'data' | 'search-round';
-type Flags = Readonly<Record<TextFlag, string> & Record<'no-search' | 'json', boolean>>;
-
-export interface LoadOptions {
-  readonly rounds: number;
-  readonly round: Load;
-  readonly warmUp: Load;
-  /** The first round of the search for the highest rate, unless the search is skipped. */
-  readonly search: Load | undefined;
-  readonly valueBytes: number;
-  readonly keys: number;
-  readonly json: boolean;
-}
-
-export function loadOptions(flags: Flags): LoadOptions {
+/** Parses the options of `mission` and `node-share`, which docs/benchmarks.md describes. */
+export function parseOptions(args: string[], knownCases: readonly string[]) {
+  const { values: flags } = parseArgs({ args, options: FLAGS });
+  const positive = (name: keyof typeof FLAGS): number =>
+    positiveOf(`--${name}`, String(flags[name]));
+  const cases = flags.case.split(',');
+  const unknown = cases.find((name) => !knownCases.includes(name));
+  if (unknown !== undefined)
+    throw new Error(`unknown case "${unknown}"; choose from ${knownCases.join(',')}`);
+  // These two are compared with it.
+  if (cases.includes('idle') || cases.includes('restart')) cases.push('steady');
+  if (!existsSync(resolve(flags.build, 'dist')))
+    throw new Error(`${flags.build} is not a built checkout; run npm run build there`);
   const [writes, reads] = [numberOf('--writes', flags.writes), numberOf('--reads', flags.reads)];
   if (writes + reads === 0) throw new Error('--writes or --reads must be above 0');
-  const lasting = (seconds: number): Load => ({ writes, reads, durationMs: 1_000 * seconds });
-  const seconds = 60 * positiveOf('--minutes', flags.minutes);
-  const rounds = Math.max(1, Math.round(seconds / positiveOf('--round', flags.round)));
-  const search = lasting(positiveOf('--search-round', flags['search-round']));
+  const rounds = Math.max(1, Math.round((60 * positive('minutes')) / positive('round')));
   const valueBytes = sizeOf('--size', flags.size);
   return {
+    cases,
+    load: { rate: positive('share') * (writes + reads), writeShare: writes / (writes + reads) },
     rounds,
-    round: lasting(seconds / rounds),
-    warmUp: lasting(numberOf('--warm-up', flags['warm-up'])),
-    search: flags['no-search'] ? undefined : search,
+    roundMs: (60_000 * positive('minutes')) / rounds,
+    floorMs: flags['no-floor'] ? 0 : 1_000 * positive('floor-round'),
+    warmUpMs: 1_000 * numberOf('--warm-up', flags['warm-up']),
+    repeats: Math.ceil(positive('repeats')),
+    idleMs: 1_000 * positive('idle'),
+    searchMs: 1_000 * positive('search-round'),
+    backupBytesPerSecond: sizeOf('--backup-rate', flags['backup-rate']),
     valueBytes,
     keys: Math.ceil(sizeOf('--data', flags.data) / valueBytes),
+    connections: Math.ceil(positive('connections')),
+    build: resolve(flags.build),
     json: flags.json,
   };
 }

@@ -13,7 +13,7 @@ import { STORE_OPTIONS } from '../../src/node/store/store-options.js';
 import type { Store } from '../../src/node/store/store.js';
 import { assert } from '../../src/stdx/assert.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
-import { median } from '../store.js';
+import { medianOf } from '../../src/stdx/median.js';
 import { fill, inDefault, openStoreIn, type Entry } from './filled-store.js';
 import type { SizeRow } from './size-row.js';
 
@@ -83,7 +83,7 @@ export async function measureRequests(scale: number): Promise<SizeRow[]> {
       }
       const costs = disk.counts();
       for (const unit of Object.keys(costs) as (keyof typeof costs)[])
-        costs[unit] = median(marks.slice(1).map((after, i) => after[unit] - marks[i]![unit]));
+        costs[unit] = medianOf(marks.slice(1).map((after, i) => after[unit] - marks[i]![unit]));
       rows.push({ operation, size: `${records.toLocaleString('en')} records a slot`, costs });
     }
     await opened.close();

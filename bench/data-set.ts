@@ -1,0 +1,51 @@
+import { createHash, randomBytes } from 'node:crypto';
+import type { KvClient } from '../src/client/client.js';
+import { eachAtOnce } from '../src/stdx/at-once.js';
+
+/** Numbered keys with incompressible values of a fixed size. */
+export class DataSet {
+  readonly keys: number;
+  readonly #prefix: string;
+  readonly #valueBytes: number;
+  readonly #noise: Uint8Array;
+
+  constructor(prefix: string, keys: number, valueBytes: number) {
+    this.keys = keys;
+    this.#prefix = prefix;
+    this.#valueBytes = valueBytes;
+    this.#noise = new Uint8Array(randomBytes(NOISE_BYTES + valueBytes));
+  }
+
+  key(n: number): Uint8Array {
+    return Buffer.from(`${this.#prefix}:${n % this.keys}`);
+  }
+
+  value(n: number): Uint8Array {
+    const at = (n * 7_919) % NOISE_BYTES;
+    return this.#noise.subarray(at, at + this.#valueBytes);
+  }
+
+  /** Writes the keys from `first` on, by default to all replicas. */
+  async load(client: KvClient, first = 0, level: 'all' | 'quorum' = 'all'): Promise<void> {
+    const inFlight = this.#valueBytes > 2048 ? 64 : 1024;
+    await eachAtOnce(numbers(first, this.keys), inFlight, async (n) => {
+      await client.put(this.key(n), this.value(n), { level, timeoutMs: 60_000 });
+    });
+  }
+}
+
+const NOISE_BYTES = 4 * 1024 * 1024;
+
+function* numbers(from: number, to: number): Generator<number> {
+  for (let n = from; n < to; n++) yield n;
+}
+
+/** Incompressible keys of 1,000 bytes, with which a small store's index outgrows a node's caches. */
+export class LongKeys extends DataSet {
+  readonly #padding = createHash('shake128', { outputLength: NOISE_BYTES + 1_000 }).digest();
+
+  override key(n: number): Uint8Array {
+    const at = ((n % this.keys) * 7_919) % NOISE_BYTES;
+    return Buffer.concat([super.key(n), this.#padding.subarray(at)], 1_000);
+  }
+}
