@@ -37,6 +37,7 @@ export type Action =
   | { readonly type: 'sort-reverse' }
   | { readonly type: 'interval'; readonly intervalMs: number }
   | { readonly type: 'toggle'; readonly what: 'header' | 'wide' | 'matrix' | 'ages' | 'peaks' }
+  | { readonly type: 'traffic'; readonly isOn: boolean }
   | { readonly type: 'freeze' }
   | { readonly type: 'severity' }
   | { readonly type: 'follow' }
@@ -51,6 +52,7 @@ export type Effect =
   | { readonly type: 'refetch' }
   | { readonly type: 'copy'; readonly text: string }
   | { readonly type: 'save' }
+  | { readonly type: 'toggle-traffic' }
   | { readonly type: 'look-up'; readonly key: string }
   | { readonly type: 'act'; readonly act: Act }
   | { readonly type: 'view-from'; readonly name: string }

@@ -12,7 +12,7 @@ import { commandsFor } from './keymap.js';
 import type { Keystroke } from './keys.js';
 import { plain } from './line.js';
 import { saveSnapshot } from './snapshot.js';
-import type { SourceNode, TickSource } from './source.js';
+import type { SourceNode, TickSource, TrafficSwitch } from './source.js';
 import { shownFacts, type State } from './state.js';
 import type { Store } from './store.js';
 import type { Terminal } from './terminal.js';
@@ -27,6 +27,7 @@ export interface DashboardParts {
   readonly store: Store;
   readonly terminal: Terminal;
   readonly theme: Theme;
+  readonly traffic?: TrafficSwitch | undefined;
   /** Where snapshots are saved. */
   readonly folder: string;
   /** Called once when the user quits. */
@@ -118,6 +119,9 @@ export class Dashboard {
       case 'save':
         void this.#save();
         break;
+      case 'toggle-traffic':
+        void this.#toggleTraffic();
+        break;
       case 'look-up':
         void this.#lookUp(effect.key);
         break;
@@ -186,6 +190,18 @@ export class Dashboard {
     } catch (error) {
       const lookup = { key, owners: undefined, error: messageOf(error) };
       if (isWanted()) store.dispatch({ type: 'lookup', lookup });
+    }
+  }
+
+  async #toggleTraffic(): Promise<void> {
+    const { store, traffic } = this.#parts;
+    if (traffic === undefined) return;
+    store.dispatch({ type: 'traffic', isOn: !traffic.isOn }, true);
+    try {
+      this.#note(traffic.isOn ? traffic.stop() : await traffic.start());
+    } catch (error) {
+      store.dispatch({ type: 'traffic', isOn: traffic.isOn });
+      this.#note(`no traffic: ${messageOf(error)}`, true);
     }
   }
 

@@ -147,7 +147,16 @@ const actions: readonly Binding[] = [
 
 /** Keys that work in every view. */
 export function globalBindings(state: State): readonly Binding[] {
-  return [...moving, ...searching, ...switching, ...display, ...actions, quitBinding(state)];
+  const fixed = [...moving, ...searching, ...switching, ...display, ...actions];
+  return [...trafficBindings(state), ...fixed, quitBinding(state)];
+}
+
+function trafficBindings({ isTrafficOn, view }: State): readonly Binding[] {
+  if (isTrafficOn === undefined) return [];
+  const rank = view === 'overview' ? 0 : 11;
+  const hint = [rank, `L ${isTrafficOn ? 'stop' : 'start'} traffic`] as const;
+  const made = { keystrokes: ['L'], label: 'L', text: 'start, stop light sample traffic', hint };
+  return [causes(made, { type: 'toggle-traffic' })];
 }
 
 function rowText(state: State, id: string): string {

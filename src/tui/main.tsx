@@ -3,7 +3,7 @@ import { render, type Instance } from 'ink';
 import { Deferred } from '../stdx/deferred.js';
 import { App } from './App.js';
 import { Dashboard } from './dashboard.js';
-import type { TickSource } from './source.js';
+import type { TickSource, TrafficSwitch } from './source.js';
 import { initialState, type Moment, type ViewName } from './state.js';
 import { Store } from './store.js';
 import { Terminal } from './terminal.js';
@@ -25,6 +25,7 @@ export interface DashboardOptions {
    * when there are clients.
    */
   readonly stopsCluster?: boolean | undefined;
+  readonly traffic?: TrafficSwitch | undefined;
   /** The connection flags that the user typed, repeated in suggested commands. */
   readonly connection?: readonly string[] | undefined;
   /** The host to which the lists of nodes are filtered at first. */
@@ -59,6 +60,7 @@ export async function runDashboard(source: TickSource, options: DashboardOptions
     store,
     terminal,
     theme: themeOf(options),
+    traffic: options.traffic,
     folder: options.folder ?? process.cwd(),
     quit: () => ending.resolve({ kind: 'quit' }),
   });
@@ -102,7 +104,7 @@ function makeStore(terminal: Terminal, options: DashboardOptions): Store {
     connection: options.connection,
     host: options.host,
   });
-  return new Store(state, read);
+  return new Store({ ...state, isTrafficOn: options.traffic?.isOn }, read);
 }
 
 function draw(

@@ -47,6 +47,8 @@ export function reduce(before: State, { action, now }: Timed): State {
       return { ...state, confirmation: action.confirmation, confirmationOpenedMs: now.monoMs };
     case 'interval':
       return { ...state, intervalMs: action.intervalMs };
+    case 'traffic':
+      return { ...state, isTrafficOn: action.isOn };
     case 'freeze':
       return freeze(state);
     case 'lookup':
@@ -86,7 +88,7 @@ type Still =
   | 'prompt'
   | 'confirmation'
   | 'interval';
-type Shown = 'freeze' | 'lookup' | 'notice' | 'severity' | 'toggle';
+type Shown = 'freeze' | 'lookup' | 'notice' | 'severity' | 'toggle' | 'traffic';
 type Moving = Exclude<Action, { type: Still | Shown }>;
 
 /** Applies a navigation action. */

@@ -18,6 +18,13 @@ export interface PlanChange {
   readonly plan: number;
 }
 
+/** Sample traffic that the user can turn on and off. Each method returns a line to show. */
+export interface TrafficSwitch {
+  readonly isOn: boolean;
+  start(): Promise<string>;
+  stop(): string;
+}
+
 export interface TickOptions {
   /** The node to watch, or undefined for the first reachable one. */
   readonly node: SourceNode | undefined;

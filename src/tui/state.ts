@@ -121,6 +121,8 @@ export interface State {
   readonly intervalMs: number;
   /** Whether the caller stops the cluster when the dashboard closes. */
   readonly stopsCluster: boolean;
+  /** Undefined if this dashboard cannot send sample traffic. */
+  readonly isTrafficOn?: boolean | undefined;
   readonly prompt: Prompt | undefined;
   /** The operation awaiting confirmation. It captures all keys. */
   readonly confirmation: PendingAction | undefined;

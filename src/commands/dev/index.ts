@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { Flags } from '@oclif/core';
 import { hasTerminal, openDashboard } from '../../cli/cluster/open-dashboard.js';
 import { renderStatus } from '../../cli/cluster/render-status.js';
@@ -8,6 +9,7 @@ import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-command.js';
 import { devDir, devLogin, devPaths, isSecure } from '../../cli/dev/dev-dir.js';
 import { devHint, localFlags, nodesHint } from '../../cli/dev/dev-hint.js';
 import type { DevProcessView, DevState } from '../../cli/dev/dev-state.js';
+import { localTraffic, type DevTraffic } from '../../cli/dev/dev-traffic.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
 import { requireNoRouter, runningCluster } from '../../cli/dev/running-cluster.js';
 import { Supervisor } from '../../cli/dev/supervisor.js';
@@ -27,6 +29,7 @@ interface DevRequest {
   readonly fresh: boolean;
   readonly router: boolean | undefined;
   readonly dashboard: boolean;
+  readonly load: boolean;
 }
 
 /**
@@ -37,10 +40,13 @@ export default class Dev extends DevCommand {
 
   static override readonly description = `Starts node processes on loopback, waits until they agree on the ring, and opens the dashboard. Without a terminal, it prints the status and runs until it receives a signal. Data is kept for the next run. In another terminal, try \`kv status\`, \`kv put\`, \`kv dev kill n2\` and \`kv dev start n2\`. Each node also serves Redis clients, on port 6379 or the next free one; \`kv dev status\` lists the ports. With --router, a router serves port 7500.
 
-If the local cluster is already running, this command opens its dashboard and leaves it running when you quit. Without a terminal, it prints the status and exits.`;
+With --load, or after you press L in the dashboard, it sends 100 operations a second to the namespace kv-dev-load, whose values expire after 10 minutes.
+
+If the local cluster is already running, this command opens its dashboard and leaves it running when you quit. Without a terminal, it prints the status and exits, unless it sends traffic.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
+    '<%= config.bin %> <%= command.id %> --load',
     '<%= config.bin %> <%= command.id %> -n 5 --fresh',
     '<%= config.bin %> <%= command.id %> --secure',
     '<%= config.bin %> <%= command.id %> --router',
@@ -49,6 +55,7 @@ If the local cluster is already running, this command opens its dashboard and le
 
   static override readonly flags = {
     ...UP_FLAGS,
+    load: Flags.boolean({ default: false, summary: 'send light sample traffic' }),
     dashboard: Flags.boolean({
       allowNo: true,
       default: true,
@@ -63,13 +70,7 @@ If the local cluster is already running, this command opens its dashboard and le
     await leaveClusterWorker();
     const { flags } = await this.parse(Dev);
     const { nodes, fresh, secure, router, dashboard } = flags;
-    const wanted: DevRequest = {
-      dir: devDir(flags.dir, process.env),
-      nodes,
-      fresh,
-      router,
-      dashboard,
-    };
+    const wanted: DevRequest = { ...flags, dir: devDir(flags.dir, process.env) };
     const closing = new AbortController();
     let stopped: Promise<void> | undefined;
     const stop = (): void => {
@@ -98,9 +99,12 @@ If the local cluster is already running, this command opens its dashboard and le
       probe: clusterProbe(wanted.dir),
       onDown: stop,
     });
-    await this.#serve(this.#supervisor, wanted, closing.signal);
-    stop();
-    await stopped;
+    try {
+      await this.#serve(this.#supervisor, wanted, closing.signal);
+    } finally {
+      stop();
+      await stopped;
+    }
     await this.note('the local cluster has stopped; its data is kept');
   }
 
@@ -111,7 +115,7 @@ If the local cluster is already running, this command opens its dashboard and le
       await supervisor.start();
       if (signal.aborted) return;
       await this.#noteAddresses(supervisor.state());
-      await this.#show(supervisor, wanted.dashboard, signal);
+      await this.#show(supervisor, wanted, signal);
     } catch (error) {
       // Ctrl-C during startup is expected to make the start fail.
       if (!signal.aborted) throw error;
@@ -132,12 +136,13 @@ If the local cluster is already running, this command opens its dashboard and le
     if (state === undefined || signal.aborted) return;
     await this.#noteAddresses(state);
     if (await this.#wantsDashboard(wanted.dashboard)) {
-      await this.#dashboard(state, { signal, stopsCluster: false });
+      await this.#dashboard(state, wanted, { signal, stopsCluster: false });
       await this.note('the local cluster is still running');
       await this.#adviseStop(dir);
       return;
     }
     await this.#printStatus(state);
+    if (wanted.load) await this.#withTraffic(state, wanted, () => this.#wait('running', signal));
     await this.#adviseStop(dir);
   }
 
@@ -164,9 +169,9 @@ If the local cluster is already running, this command opens its dashboard and le
   }
 
   /** Shows the cluster until the user quits or the signal aborts. */
-  async #show(supervisor: Supervisor, dashboard: boolean, signal: AbortSignal): Promise<void> {
-    if (await this.#wantsDashboard(dashboard)) {
-      await this.#dashboard(supervisor.state(), { signal, stopsCluster: true });
+  async #show(supervisor: Supervisor, wanted: DevRequest, signal: AbortSignal): Promise<void> {
+    if (await this.#wantsDashboard(wanted.dashboard)) {
+      await this.#dashboard(supervisor.state(), wanted, { signal, stopsCluster: true });
       await this.note('stopping the local cluster; press Ctrl-C to force');
       return;
     }
@@ -178,17 +183,31 @@ If the local cluster is already running, this command opens its dashboard and le
     const next = [...first, 'npx kv status', ...secure, 'npx kv dashboard'];
     const commands = next.map((command) => nodesHint(state, command));
     await this.note(adviceLines(commands, this.noteOptions).join('\n'));
-    await this.note('serving until Ctrl-C');
-    await new Promise<void>((resolve) => {
-      if (signal.aborted) resolve();
-      signal.addEventListener('abort', () => {
-        resolve();
-      });
-    });
+    await this.#withTraffic(state, wanted, () => this.#wait('serving', signal));
+  }
+
+  async #wait(doing: string, signal: AbortSignal): Promise<void> {
+    await this.note(`${doing} until Ctrl-C`);
+    if (!signal.aborted) await once(signal, 'abort');
+  }
+
+  async #withTraffic(
+    state: DevState,
+    { load }: DevRequest,
+    show: (traffic: DevTraffic) => Promise<void>,
+  ): Promise<void> {
+    const traffic = localTraffic(state);
+    try {
+      if (load) await this.note(await traffic.start());
+      await show(traffic);
+    } finally {
+      if (traffic.isOn) await this.note(traffic.stop());
+    }
   }
 
   async #dashboard(
     state: DevState,
+    wanted: DevRequest,
     options: { readonly signal: AbortSignal; readonly stopsCluster: boolean },
   ): Promise<void> {
     const { connect } = await import('../../cli/connect.js');
@@ -207,11 +226,10 @@ If the local cluster is already running, this command opens its dashboard and le
       }),
     );
     try {
-      await openDashboard(source, {
-        intervalMs: TICK_MS,
-        connection: localFlags(state),
-        ...options,
-      });
+      const shown = { intervalMs: TICK_MS, connection: localFlags(state), ...options };
+      await this.#withTraffic(state, wanted, (traffic) =>
+        openDashboard(source, { traffic, ...shown }),
+      );
     } finally {
       source.close();
     }

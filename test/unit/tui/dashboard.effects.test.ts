@@ -25,6 +25,23 @@ describe('the dashboard', () => {
     await tty.waitFor((text) => !text.includes('key other'), 'no key');
   });
 
+  it('turns sample traffic on and off with L, and says why it cannot start', async () => {
+    const traffic = {
+      isOn: false,
+      start: async () => ((traffic.isOn = true), 'it runs'),
+      stop: () => ((traffic.isOn = false), 'it has ended'),
+    };
+    const { tty, see } = open({ traffic, stopsCluster: true });
+    await see('L start traffic');
+    tty.type('L');
+    await see('it runs');
+    tty.type('L');
+    await see('it has ended');
+    traffic.start = () => Promise.reject(new Error('no quorum'));
+    tty.type('L');
+    await see('no traffic: no quorum');
+  });
+
   it('names the namespace if no owner has the key', async () => {
     const { tty, source, see } = open({ initialView: 'ring' });
     await see('replica sets');
