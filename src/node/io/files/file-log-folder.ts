@@ -124,9 +124,9 @@ export class FileLogFolder implements LogFolder {
   read(name: string, position: number, length: number): Eventually<Uint8Array> {
     // Unpooled, so that one value does not pin the memory of others. Also skips zero-filling.
     const content = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
-    const isRead =
-      length <= INLINE_BYTES && this.#open && this.#readInline(name, position, content);
-    return isRead ? content : this.#readInPool(name, position, content);
+    if (length > INLINE_BYTES || !this.#open) return this.#readInPool(name, position, content);
+    if (this.#readInline(name, position, content)) return content;
+    return this.#inline.pooled(() => this.#readInPool(name, position, content));
   }
 
   #readInline(name: string, position: number, content: Uint8Array): boolean {

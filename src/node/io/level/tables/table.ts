@@ -180,8 +180,9 @@ export class Table {
 
   async #readLater({ offset, length }: FilePart): Promise<Uint8Array> {
     const stored = transientBytes(length);
+    const read = (): Promise<unknown> => readWhole(this.#descriptor, stored, offset);
     try {
-      await readWhole(this.#descriptor, stored, offset);
+      await (length > INLINE_BYTES ? read() : this.#parts.cache.inline.pooled(read));
     } catch (error) {
       throw this.#failure(error);
     }
