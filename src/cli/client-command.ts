@@ -215,7 +215,7 @@ interface TcpBinding {
  * check: no data ever arrives, and the read after the error fails. Where this does not work
  * (another file type, a later Node.js), the next write fails as usual.
  */
-function onReaderGone(descriptor: number, gone: () => void): () => void {
+export function onReaderGone(descriptor: number, gone: () => void): () => void {
   const socket = errorsOf(descriptor);
   if (socket === undefined) return () => undefined;
   socket.once('error', gone);

@@ -13,8 +13,8 @@ export type ClusterOptions = Pick<ClientOptions, 'clusterChoice' | 'onWarning'> 
 };
 
 /**
- * Creates a gRPC client for one command. It uses only the given endpoints and does not cache the
- * ring.
+ * Creates a gRPC client for one command. By default it uses only the given endpoints and does not
+ * cache the ring.
  */
 export function connect(
   options: ClusterOptions & {
@@ -22,6 +22,7 @@ export function connect(
     readonly dialTimeoutMs: number | undefined;
     readonly timeoutMs: number | undefined;
     readonly security?: SecurityOptions | undefined;
+    readonly overrides?: Pick<ClientOptions, 'routing' | 'dc' | 'failFast'>;
   },
 ): KvClient {
   const env = systemEnv();
@@ -39,5 +40,6 @@ export function connect(
     failFast: true,
     clusterChoice: options.clusterChoice,
     onWarning: options.onWarning,
+    ...options.overrides,
   });
 }

@@ -197,6 +197,15 @@ export const ALERTS = {
     means: 'No running router has the name whose certificates were revoked.',
     next: 'Check the name: a router with another name keeps serving.',
   },
+  KV_BENCH_LIMITED: {
+    means:
+      'The load generator was too busy or too late, so the cluster may be faster than reported.',
+    next: 'Raise --jobs, or use a machine with idle cores.',
+  },
+  KV_BENCH_NAMESPACE: {
+    means: 'Another benchmark is running, or was killed and left its namespace.',
+    next: 'Drop that namespace once its benchmark has ended.',
+  },
   KV_NODES_BEHIND: {
     means: 'Some nodes have not confirmed a metadata change yet.',
     next: 'Bring back any nodes that are down; they catch up automatically.',

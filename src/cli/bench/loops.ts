@@ -84,7 +84,7 @@ export async function closedLoop(
   const endMs = clock.monotonicMs() + loop.durationMs;
   let next = 0;
   const run = async (_: unknown, lane: number): Promise<void> => {
-    for (let dueMs; (dueMs = clock.monotonicMs()) < endMs && signal?.aborted !== true; ) {
+    for (let dueMs; (dueMs = clock.monotonicMs()) < endMs && signal?.aborted !== true;) {
       if (await measure(loop, { n: next++, dueMs, argument: lane }, operate)) continue;
       // Instant failures must not block the event loop.
       await new Promise<void>((resolve) => clock.after(TICK_MS, resolve));

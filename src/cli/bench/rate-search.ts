@@ -8,7 +8,7 @@ interface WindowShown {
 
 export const GOAL_P99_MS = 10;
 const FIRST_RATE = 100;
-const LEAST_RATE = 10;
+export const LEAST_RATE = 10;
 const RAISE = 1.5;
 const BACK_OFF = 0.9;
 /**
@@ -26,15 +26,13 @@ const FAILURES = 2;
  * bisects, then holds the highest passing rate. Backs off if that rate fails later.
  */
 export class RateSearch {
-  readonly #goalMs: number;
   #rate: number;
   #good = 0;
   #bad = Infinity;
   #failures = 0;
   #holding = false;
 
-  constructor(firstRate = FIRST_RATE, goalMs = GOAL_P99_MS) {
-    this.#goalMs = goalMs;
+  constructor(firstRate = FIRST_RATE) {
     this.#rate = firstRate;
   }
 
@@ -54,7 +52,7 @@ export class RateSearch {
 
   /** Records a window at the current rate and returns whether it met the goal. */
   evaluate({ p99Ms, behind }: WindowShown): boolean {
-    if (!behind && p99Ms < this.#goalMs) {
+    if (!behind && p99Ms < GOAL_P99_MS) {
       this.#failures = 0;
       if (!this.#holding) this.#passed();
       return true;

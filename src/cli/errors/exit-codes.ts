@@ -7,19 +7,19 @@ export const EXIT = {
   done: 0,
   /** The watched plan was cancelled, either during or before the watch. */
   cancelled: 1,
-  /** `sim run`: a rule was violated. */
+  /** `sim run`: a rule was violated. `bench`: a read was wrong. */
   ruleBroken: 1,
   /** `get` and `exists`: a key was not found. */
   notFound: 3,
   /** `get`: a key has several siblings. */
   siblings: 4,
-  /** `status --fail-on`, `cluster upgrade --check`, `node safe-to-stop`: not in the wanted state. */
+  /** `status --fail-on`, `cluster upgrade --check`, `node safe-to-stop`, `bench --p99`: not as wanted. */
   belowHealth: 5,
   /** `storage verify`: data is inconsistent with the records, or unreadable. */
   damaged: 5,
   /** `import` and `--batch`: some rows were rejected, and the others were processed. */
   rejected: 65,
-  /** `storage verify`: some of the requested data was not checked. */
+  /** `storage verify`: some of the requested data was not checked. `bench`: operations failed. */
   unverified: 75,
   /** `status --until`, `node safe-to-stop --wait`, `cluster restart`: a wait timed out. */
   deadline: 124,

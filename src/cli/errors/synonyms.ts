@@ -46,6 +46,7 @@ const COMMANDS: Readonly<Record<string, string>> = {
   'member remove': 'node decommission',
   alarm: 'status',
   'alarm list': 'status',
+  'check perf': 'bench',
   defrag: 'compact',
   compaction: 'compact',
   // nodetool
@@ -115,6 +116,8 @@ const COMMANDS: Readonly<Record<string, string>> = {
   stop: 'dev down',
   'node restart': 'cluster restart',
   health: 'status',
+  benchmark: 'bench',
+  stress: 'bench',
   top: 'dashboard',
   ui: 'dashboard',
   log: 'events',
@@ -159,6 +162,7 @@ const FLAGS: Readonly<Record<string, string>> = {
   '--username': 'user',
   '--tls': 'ca',
   '--vclock': 'causal-context',
+  '--processes': 'jobs',
   '--in': 'file',
 };
 

@@ -118,6 +118,7 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
 const IN_TURN: readonly Row[] = [
   ['node safe-to-stop n3 --wait', 0, /^Safe to stop n3/],
   ['cluster restart --dry-run', 0, /n3/],
+  ['bench --endpoints-only --keys 20 --rate 50 --warmup 0 --duration 200ms', 0, /; 0 failed/],
   ['cluster heal', 0, /^healing is off/],
   ['node drain n3', 0, /^n3 is drained/],
   ['node resume n3', 0, /^n3 is accepting clients/],

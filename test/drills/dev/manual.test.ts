@@ -12,6 +12,7 @@ import { endLocalCluster, recordedState } from './local-cluster.js';
 const SECTIONS_NOT_RUN: Readonly<Record<string, string>> = {
   'README.md#a-cluster-by-hand': 'readme.test.ts runs it',
   'docs/data.md#batches': 'needs jq',
+  'docs/load-testing.md#choosing-a-load': 'takes minutes; bench.test.ts runs short loads',
   'docs/modes.md#locks': 'needs jq',
   'docs/deployment.md#systemd': 'test/deploy runs it',
   'docs/deployment.md#kubernetes': 'test/deploy runs it',
