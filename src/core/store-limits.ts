@@ -1,6 +1,6 @@
 /**
  * Limits for a store's queues, caches and background work. Sizes are in bytes, times in
- * milliseconds. A `RestsPerWork` value is the ratio of idle time to working time.
+ * milliseconds. Rates are in `pace-limits.ts`.
  */
 export const STORE_LIMITS = {
   /** Maximum size of a writer batch, unless it is a single larger record. */
@@ -25,14 +25,6 @@ export const STORE_LIMITS = {
   /** The sweeper speeds up once it is this far behind, and reaches its full speed at the second. */
   sweepBehindMs: 15 * 60_000,
   sweepUrgentMs: 60 * 60_000,
-  sweepIdleRatio: 3,
-  /**
-   * Expired values are swept slowly: millions may expire in one second, and their space is not
-   * urgent. Halving the pauses affects the p99 latency of other requests, so they shrink only once
-   * the sweeper is far behind.
-   */
-  expiredIdleRatio: { max: 12, min: 1 },
-  sweepBytesPerSecond: 16 * 1024 * 1024,
   /**
    * Interval between checks for records of dropped namespaces, and their idle ratio. A check steps
    * over every deleted entry that is not compacted yet.
@@ -54,21 +46,9 @@ export const STORE_LIMITS = {
   /** The bounds of `--scrub-interval`. */
   scrubCycleMinMs: 60_000,
   scrubCycleMaxMs: 365 * 24 * 3_600_000,
-  /**
-   * Scrub throttle: the idle ratio on schedule and far behind it, bytes per page, and the rate limit
-   * of a small store. A large one may read twice as fast as its cycle needs.
-   */
-  scrubIdleRatio: { max: 9, min: 1 / 4 },
   scrubPageBytes: 256 * 1024,
-  scrubBytesPerSecond: 8 * 1024 * 1024,
-  /**
-   * Interval, idle ratios and rate limits for checking all tables on a running node. The rate aims
-   * at half the interval; an index too large for that is checked less often. The first check is
-   * delayed like the first scrub.
-   */
+  /** Interval for checking all tables. The first check is delayed like the first scrub. */
   tableCheckEveryMs: 3_600_000,
-  tableCheckIdleRatio: { max: 9, min: 2 },
-  tableCheckBytesPerSecond: { min: 16 * 1024 * 1024, max: 64 * 1024 * 1024 },
   /** The table check at startup ends at the first of these. Reads verify their blocks anyway. */
   tableCheckAtStartBytes: 512 * 1024 * 1024,
   tableCheckAtStartMs: 10_000,
@@ -119,9 +99,6 @@ export const STORE_LIMITS = {
   spanRecords: 1_024,
   /** Retry delay after an unreadable record has prevented a split. */
   spanAgainMs: 60_000,
-  /** What a node reads for all repairs together, and for splitting slots. */
-  repairReadEntriesPerSecond: 50_000,
-  repairReadBytesPerSecond: 32 * 1024 * 1024,
   /**
    * Free disk space below which writes stop, and how often it is checked. The reserve covers what
    * LevelDB needs to keep running:

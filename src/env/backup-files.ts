@@ -1,5 +1,6 @@
 import type { PartProgress } from '../core/backup/backup-views.js';
 import type { BackupSegment, Manifest } from '../core/backup/manifest.js';
+import type { Pacer } from './pacer.js';
 
 /** One node's place in a backup directory. */
 export interface BackupPlace {
@@ -13,8 +14,9 @@ export interface Transfer {
   /** Whether a hard link will do instead of a copy. */
   readonly mayLink: boolean;
   readonly signal: AbortSignal;
-  /** Runs one read or write and then pauses. */
-  readonly paced: (sizeBytes: number, step: () => Promise<void>) => Promise<void>;
+  /** Runs one read or write and then pauses, `weight` times as long beside clients. */
+  readonly paced: (sizeBytes: number, step: () => Promise<void>, weight?: number) => Promise<void>;
+  readonly pacer?: Pick<Pacer, 'step' | 'isYielding'>;
   /** Also shows that the transfer is alive, so `bytes` may be 0. */
   readonly count: (how: keyof PartProgress, bytes: number) => void;
 }

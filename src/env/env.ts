@@ -1,3 +1,4 @@
+import type { ClientLoad } from '../core/repair/repair-messages.js';
 import type { AuditSink } from './audit.js';
 import type { Buggify } from './buggify.js';
 import type { Clock } from './clock.js';
@@ -20,6 +21,8 @@ export interface NodeEnv {
   readonly log: Logger;
   readonly metrics: Metrics;
   readonly facts: ProcessFacts;
+  /** The load that background work yields to. The node supplies it, once it has services. */
+  readonly clients?: (() => ClientLoad | undefined) | undefined;
   /** Absent in the simulator. */
   readonly audit?: AuditSink | undefined;
   /** Lets the simulator force unlikely branches. Always false in production. */

@@ -110,7 +110,6 @@ export class KvNode {
       env: options.env,
       store: opened.store,
       view: () => this.#services.metadata.current(),
-      clients: () => this.#services.clients.load(),
     });
     this.#sweeper = new Sweeper({
       env: options.env,
@@ -126,11 +125,12 @@ export class KvNode {
    * Opens the data directory and enters the cluster. Resolves when its peers use the node.
    * @throws KvError if opening the directory, opening the store or joining fails
    */
-  static async start(options: NodeOptions): Promise<KvNode> {
+  static async start(given: NodeOptions): Promise<KvNode> {
     let node: KvNode | undefined;
-    // The clock is created before the services that it queries, and knows no peers until they
-    // exist.
-    const opened = await openNode(options, () => (node === undefined ? undefined : node.#services));
+    // The clock and the store are created before the services that they query.
+    const services = (): NodeServices | undefined => node && node.#services;
+    const options = { ...given, env: { ...given.env, clients: () => services()?.clients } };
+    const opened = await openNode(options, services);
     try {
       node = new KvNode(options, opened);
       await node.#introduce();

@@ -7,10 +7,7 @@ import { StorageAdmin } from './admin/storage-admin.js';
 import { localUsage, usageMetrics } from './admin/usage-view.js';
 import type { RepairServices } from './repair/wire-repair.js';
 import type { EventSink, LivenessService, MetadataService, PeerDirectory } from './services.js';
-import {
-  UnownedRangeCleaner,
-  type UnownedRangeCleanerParts,
-} from './store/clear/unowned-range-cleaner.js';
+import { UnownedRangeCleaner } from './store/clear/unowned-range-cleaner.js';
 import type { DiskReserve } from './store/disk-reserve.js';
 import { PinnedSpaceWatch, type PinnedSpaceParts } from './store/pinned-space.js';
 import type { HashTree } from './store/hash-tree/hash-tree.js';
@@ -35,8 +32,6 @@ export interface StorageServiceParts {
   readonly events: EventSink;
   readonly heal: ScrubberParts['heal'];
   readonly repair: Pick<RepairServices, 'times' | 'cycle'>;
-  /** Reports whether this node is serving clients and whether they are waiting. */
-  readonly clients: UnownedRangeCleanerParts['clients'];
   /** The period in which every record is scrubbed once. */
   readonly scrubCycleMs?: number | undefined;
 }

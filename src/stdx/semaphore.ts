@@ -65,6 +65,17 @@ export class Semaphore {
     }
   }
 
+  /** Runs `work` with a permit. If the queue is full, it rejects with the error of `whenFull`. */
+  async run<T>(work: () => Promise<T>, whenFull?: () => Error): Promise<T> {
+    if (whenFull && this.#free === 0 && this.waiting >= this.#maxWaiting) throw whenFull();
+    await this.acquire();
+    try {
+      return await work();
+    } finally {
+      this.release();
+    }
+  }
+
   /** Releases a permit, handing it to the oldest waiter if there is one. */
   release(): void {
     for (const next of this.#waiting) {

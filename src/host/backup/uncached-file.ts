@@ -4,6 +4,8 @@ import { systemCode } from './file-errors.js';
 /** Direct I/O needs positions, lengths and memory aligned to at most this. It is one Wasm page. */
 const ALIGN_BYTES = 64 * 1024;
 const WINDOW_PAGES = 16;
+/** The windows of closed files. New ones for each file would bring on full garbage collections. */
+const spare: Uint8Array[] = [];
 
 declare const WebAssembly:
   | { readonly Memory: new (size: { initial: number; maximum: number }) => { buffer: ArrayBuffer } }
@@ -23,10 +25,9 @@ export class UncachedFile {
   }
 
   static async open(path: string): Promise<UncachedFile> {
-    const window = 'O_DIRECT' in constants ? alignedWindow() : undefined;
-    const direct = window && (await openDirect(path, window));
-    if (window !== undefined && direct !== undefined) return new UncachedFile(direct, window);
-    return new UncachedFile(await open(path, 'r'), new Uint8Array(WINDOW_PAGES * ALIGN_BYTES));
+    const window = spare.pop() ?? alignedWindow() ?? new Uint8Array(WINDOW_PAGES * ALIGN_BYTES);
+    const direct = 'O_DIRECT' in constants ? await openDirect(path, window) : undefined;
+    return new UncachedFile(direct ?? (await open(path, 'r')), window);
   }
 
   async size(): Promise<number> {
@@ -35,24 +36,29 @@ export class UncachedFile {
 
   /** Returns the bytes at a position, which are fewer at the end of the file. */
   async read(position: number, length: number): Promise<Uint8Array> {
-    const window = this.#window;
     const bytes = new Uint8Array(length);
     let filled = 0;
     while (filled < length) {
-      const skipped = (position + filled) % ALIGN_BYTES;
-      const pages = Math.min(WINDOW_PAGES, Math.ceil((skipped + length - filled) / ALIGN_BYTES));
-      const from = position + filled - skipped;
-      const { bytesRead } = await this.#file.read(window, 0, pages * ALIGN_BYTES, from);
-      if (bytesRead <= skipped) break;
-      const part = window.subarray(skipped, Math.min(bytesRead, skipped + length - filled));
+      const part = await this.borrow(position + filled, length - filled);
+      if (part.length === 0) break;
       bytes.set(part, filled);
       filled += part.length;
     }
     return bytes.subarray(0, filled);
   }
 
+  /** Returns up to `length` bytes, and none at the end. They are valid until the next call. */
+  async borrow(position: number, length: number): Promise<Uint8Array> {
+    const skipped = position % ALIGN_BYTES;
+    const size = ALIGN_BYTES * Math.min(WINDOW_PAGES, Math.ceil((skipped + length) / ALIGN_BYTES));
+    const { bytesRead } = await this.#file.read(this.#window, 0, size, position - skipped);
+    return this.#window.subarray(skipped, Math.min(bytesRead, skipped + length));
+  }
+
+  /** Call it once. */
   async close(): Promise<void> {
     await this.#file.close();
+    spare.push(this.#window);
   }
 }
 
@@ -68,7 +74,7 @@ function alignedWindow(): Uint8Array | undefined {
   }
 }
 
-/** A file system refuses direct I/O either when the file is opened or at the first read. */
+/** A file system refuses direct I/O, or unaligned memory, on opening or at the first read. */
 async function openDirect(path: string, window: Uint8Array): Promise<FileHandle | undefined> {
   let file: FileHandle | undefined;
   try {

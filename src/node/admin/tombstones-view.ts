@@ -1,5 +1,6 @@
 import { leavesIn } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { PACE } from '../../core/pace-limits.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type {
@@ -8,10 +9,10 @@ import type {
   TombstonesView,
 } from '../../core/views/storage-views.js';
 import type { Clock } from '../../env/clock.js';
+import { Pacer } from '../../env/pacer.js';
 import { repairGroups, type RepairGroup } from '../repair/repair-groups.js';
 import type { ClusterView, LivenessService } from '../services.js';
 import type { BackgroundStore } from '../store/background-store.js';
-import { Pace } from '../store/pace.js';
 import type { PurgeWatermarks } from '../store/purge-watermarks.js';
 import { countTombstones } from '../store/tombstones/count-tombstones.js';
 
@@ -31,8 +32,6 @@ export interface TombstonesViewParts {
 
 /** Number of ranges to report, lowest purge watermark first. */
 const WORST = 20;
-/** Throttles the count so that other work can run. */
-const PACE = { idleRatio: 1, bytesPerSecond: 32 * 1024 * 1024 };
 
 /**
  * Returns this node's tombstone counts, its purge watermarks, and what holds the watermarks back.
@@ -83,7 +82,7 @@ async function count(
   });
   const scope = { namespace, range: { start: 0, end: 0 } };
   const counted = await countTombstones(
-    { store, pace: new Pace(clock, PACE) },
+    { store, pace: new Pacer({ clock }, PACE.tombstoneCount) },
     scope,
     abort.signal,
   );

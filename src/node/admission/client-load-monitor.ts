@@ -16,14 +16,12 @@ export interface ClientWatchParts extends ClientPressureParts {
  * the loop several times. It shows within a second at any request rate, whereas request latency
  * would need many samples.
  */
-export class ClientLoadMonitor {
+export class ClientLoadMonitor implements ClientLoad {
   readonly #parts: ClientWatchParts;
   readonly #pressure: ClientPressure;
   #sampledMs: number;
   #served = 0;
-  /**
-   * Baseline delay, from the last period with no repair or other background work calling `load`.
-   */
+  /** Baseline delay, from the last period in which no background work read `state`. */
   #baselineMs = 0;
   /**
    * Recent samples taken during background work. Their minimum is the delay that clients alone
@@ -58,10 +56,14 @@ export class ClientLoadMonitor {
   }
 
   load(): ClientLoad {
-    return { state: this.#currentState(), pressure: this.#pressure.sample() };
+    return { state: this.state, pressure: this.pressure };
   }
 
-  #currentState(): ClientLoad['state'] {
+  get pressure(): number {
+    return this.#pressure.sample();
+  }
+
+  get state(): ClientLoad['state'] {
     if (this.#parts.clock.monotonicMs() - this.#sampledMs < LIMITS.clientSampleMs)
       return this.#state;
     this.#isQueried = true;

@@ -48,8 +48,3 @@ export class ClientPressure {
     return this.#pressure;
   }
 }
-
-/** Returns how many times slower work runs under `pressure`: from 1 up to `max`. */
-export function slowdown(pressure: number, max: number): number {
-  return 1 + (max - 1) * pressure;
-}

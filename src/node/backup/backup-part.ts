@@ -8,17 +8,16 @@ import {
 } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { ClientLoad } from '../../core/repair/repair-messages.js';
+import { PACE } from '../../core/pace-limits.js';
 import type { BackupFiles, Retention, Transfer } from '../../env/backup-files.js';
-import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Logger } from '../../env/log.js';
+import { Pacer, type PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { SealedLog, SegmentHold } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import type { MetadataService } from '../services.js';
-import { CopyPace } from './copy-pace.js';
 import {
   isLoss,
   NOTHING_YET,
@@ -35,17 +34,15 @@ import { copySegments, linkSegments, type Destination } from './store-segments.j
  */
 const RETRY = { share: 0.1, maxMs: 300_000, afterRestartMs: 120_000, everyMs: 5000 };
 
-export interface PartEnv {
+export interface PartEnv extends PacerEnv {
   readonly ownId: NodeId;
   readonly name: string;
-  readonly clock: Clock;
   readonly log: Logger;
   readonly audit: NodeEnv['audit'];
   readonly files: BackupFiles;
   readonly records: PartRecordFile;
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly seal: () => Promise<SealedLog>;
-  readonly clients: () => ClientLoad;
 }
 
 interface PartSpec {
@@ -87,16 +84,16 @@ export class BackupPart {
   #retriesAtLeastMs = 0;
 
   constructor(env: PartEnv, { id, spec, driverTerm }: PartSpec) {
-    const { ownId: nodeId, name, clock, clients } = env;
+    const { ownId: nodeId, name } = env;
     const { dir, to, bytesPerSecond } = spec;
     this.id = id;
     this.spec = spec;
     this.#env = env;
     this.#driverTerm = driverTerm;
-    const pace = new CopyPace({ clock, bytesPerSecond, clients, signal: this.#stopped.signal });
+    const pacer = new Pacer(env, { bytesPerSecond, ...PACE.backup });
     this.#destinations = (to === undefined ? [dir] : [dir, to]).map((path, at) => ({
       place: { dir: path, nodeId, name },
-      transfer: this.#transfer(at === 0, pace),
+      transfer: this.#transfer(at === 0, pacer),
     }));
   }
 
@@ -399,12 +396,16 @@ export class BackupPart {
     return this.#steps;
   }
 
-  #transfer(mayLink: boolean, pace: CopyPace): Transfer {
+  #transfer(mayLink: boolean, pacer: Pacer): Transfer {
     return {
       mayLink,
       signal: this.#stopped.signal,
-      paced: async (sizeBytes, step) => {
-        await pace.run(sizeBytes, step);
+      pacer,
+      paced: async (sizeBytes, step, weight) => {
+        const startMs = this.#env.clock.monotonicMs();
+        await step();
+        await pacer.rest({ sizeBytes, startMs, weight }, this.#stopped.signal);
+        this.#stopped.signal.throwIfAborted();
         this.#ticks += 1;
       },
       count: (how, bytes) => {

@@ -4,9 +4,10 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
 import type { HintReport } from '../../core/views/hint-views.js';
 import type { Buggify } from '../../env/buggify.js';
-import type { Clock, Timer } from '../../env/clock.js';
+import type { Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
+import type { PacerEnv } from '../../env/pacer.js';
 import { assert } from '../../stdx/assert.js';
 import type {
   EventSink,
@@ -27,9 +28,8 @@ import { RemoteHints } from './remote-hints.js';
 import type { SystemStore } from './system-store.js';
 import { TargetReplay } from './target-replay.js';
 
-export interface HintServiceParts {
+export interface HintServiceParts extends PacerEnv {
   readonly ownId: NodeId;
-  readonly clock: Clock;
   readonly buggify: Buggify;
   readonly log: Logger;
   readonly metrics: Metrics;
@@ -285,11 +285,9 @@ export class HintService implements HintSink {
   #replayOf(target: NodeId): TargetReplay {
     const known = this.#replays.get(target);
     if (known !== undefined) return known;
-    const { clock, buggify } = this.#parts;
     const replay = new TargetReplay({
+      ...this.#parts,
       target,
-      clock,
-      buggify,
       hints: this.#hints,
       delivery: this.#delivery,
       remote: this.#remote,

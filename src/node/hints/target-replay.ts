@@ -1,21 +1,21 @@
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { PACE } from '../../core/pace-limits.js';
 import { loweredRate, raisedRate } from '../../core/rate-steps.js';
 import { isTombstoneRecord } from '../../core/version/record-codec.js';
 import type { Buggify } from '../../env/buggify.js';
-import type { Clock, Timer } from '../../env/clock.js';
+import { Pacer, type PacerEnv } from '../../env/pacer.js';
 import { Rate } from '../../stdx/rate.js';
 import type { HintDelivery } from './hint-delivery.js';
 import type { HintMetrics } from './hint-metrics.js';
 import type { HintStore, StoredHint } from './hint-store.js';
 import type { DeliverHints, RemoteHints } from './remote-hints.js';
 
-export interface TargetReplayParts {
+export interface TargetReplayParts extends PacerEnv {
   readonly target: NodeId;
   readonly hints: HintStore;
   readonly delivery: HintDelivery;
   readonly remote: RemoteHints;
-  readonly clock: Clock;
   readonly buggify: Buggify;
   readonly metrics: HintMetrics;
   /** Time until a hint stored at `storedMs` expires; zero if it has expired. */
@@ -40,7 +40,12 @@ interface SentBatch {
 }
 
 /** How each batch outcome adjusts the rate limit. */
-const NEXT_PACE = { taken: faster, later: noFasterThanFirst, refused: slower };
+export const NEXT_RATE = {
+  taken: (rate: number): number => raisedRate(rate, PACE.hintRate),
+  // Every replay resends the hints that were left behind, possibly for hours.
+  later: (rate: number): number => Math.min(rate, PACE.hintRate.first),
+  refused: (rate: number): number => loweredRate(rate, PACE.hintRate),
+};
 
 const RATE = { windowMs: 10_000, slots: 10 };
 
@@ -51,10 +56,11 @@ const RATE = { windowMs: 10_000, slots: 10 };
 export class TargetReplay {
   readonly #parts: TargetReplayParts;
   readonly #rate: Rate;
-  #pace: ReplayPace = FIRST_PACE;
+  readonly #pacer: Pacer;
+  readonly #stopped = new AbortController();
+  #limit: number = PACE.hintRate.first;
   #busy = false;
   #replaying = false;
-  #stopped = false;
   #notBeforeMs = 0;
   /** Consecutive replays that delivered nothing. */
   #failures = 0;
@@ -62,11 +68,16 @@ export class TargetReplay {
   #delivered = 0;
   /** While the target's disk is full, no delete up to this hint is waiting. */
   #scannedUpTo: StoredHint | undefined;
-  #pausing: { readonly timer: Timer; readonly end: () => void } | undefined;
 
   constructor(parts: TargetReplayParts) {
     this.#parts = parts;
     this.#rate = new Rate(parts.clock.monotonicMs(), RATE);
+    this.#pacer = new Pacer(parts, () => ({
+      bytesPerSecond: this.#limit,
+      // The round trip to another data centre is pause enough, and small batches would starve.
+      ignoresClients: parts.remote.isRemote(parts.target),
+      ...PACE.hints,
+    }));
   }
 
   get busy(): boolean {
@@ -109,9 +120,7 @@ export class TargetReplay {
 
   /** Stops after the current batch. */
   stop(): void {
-    this.#stopped = true;
-    this.#pausing?.timer.cancel();
-    this.#pausing?.end();
+    this.#stopped.abort();
   }
 
   /** Sends hints, oldest first, until none remain or the target stops accepting them. */
@@ -180,7 +189,7 @@ export class TargetReplay {
   }
 
   async #runExclusively(work: () => Promise<void>): Promise<void> {
-    if (this.#busy || this.#stopped) return;
+    if (this.#busy || this.#stopped.signal.aborted) return;
     this.#busy = true;
     try {
       await work();
@@ -191,13 +200,15 @@ export class TargetReplay {
 
   async #pass(): Promise<void> {
     const { clock } = this.#parts;
+    const { perSecond, min, max } = PACE.hints.batch;
     let refusals = 0;
     let last: StoredHint | undefined;
     while (this.#mayContinue() && refusals < LIMITS.hintRefusals) {
-      const page = await this.#page(last, batchBytes(this.#pace));
+      const batchBytes = Math.min(this.#pacer.step(max), Math.max(min, this.#limit / perSecond));
+      const page = await this.#page(last, batchBytes);
       last = page.at(-1);
       if (last === undefined) break;
-      const beganMs = clock.monotonicMs();
+      const startMs = clock.monotonicMs();
       const sent = await this.#send(page);
       if (sent.sizeBytes === 0) continue;
       if (sent.end === 'gone') break;
@@ -207,9 +218,8 @@ export class TargetReplay {
       }
       this.#scannedUpTo = undefined;
       refusals = sent.end === 'refused' ? refusals + 1 : 0;
-      this.#pace = NEXT_PACE[sent.end](this.#pace);
-      const tookMs = clock.monotonicMs() - beganMs;
-      await this.#pause(pauseMs(this.#pace, { sizeBytes: sent.sizeBytes, tookMs }));
+      this.#limit = NEXT_RATE[sent.end](this.#limit);
+      await this.#pacer.rest({ sizeBytes: sent.sizeBytes, startMs }, this.#stopped.signal);
     }
   }
 
@@ -219,14 +229,14 @@ export class TargetReplay {
    */
   async #sendDeletes(): Promise<void> {
     while (this.#mayContinue()) {
-      const page = await this.#page(this.#scannedUpTo, PACE.maxBatch);
+      const page = await this.#page(this.#scannedUpTo, this.#pacer.step(PACE.hints.batch.max));
       if (page.length === 0) break;
       const deletes = page.filter(({ hint }) => hint && isTombstoneRecord(hint.record));
       const sent = await this.#send(deletes);
       if (sent.end !== 'taken' && sent.end !== 'later') break;
       this.#scannedUpTo = page.at(-1);
-      const readMs = (1000 * bytesOf(page)) / PACE.max;
-      await this.#pause(readMs + pauseMs(this.#pace, { sizeBytes: bytesOf(deletes), tookMs: 0 }));
+      const readBytes = (bytesOf(page) * this.#limit) / PACE.hintRate.max;
+      await this.#pacer.pass(readBytes + bytesOf(deletes), this.#stopped.signal);
     }
   }
 
@@ -269,74 +279,10 @@ export class TargetReplay {
   }
 
   #mayContinue(): boolean {
-    return !this.#stopped && this.#parts.mayReplay();
-  }
-
-  async #pause(forMs: number): Promise<void> {
-    if (forMs <= 0 || this.#stopped) return;
-    await new Promise<void>((resolve) => {
-      this.#pausing = { timer: this.#parts.clock.after(forMs, resolve), end: resolve };
-    });
-    this.#pausing = undefined;
+    return !this.#stopped.signal.aborted && this.#parts.mayReplay();
   }
 }
 
 function bytesOf(hints: readonly StoredHint[]): number {
   return hints.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-}
-
-/** The rate limit for replaying hints to one target. */
-export interface ReplayPace {
-  readonly bytesPerSecond: number;
-}
-
-/** Replay rates in bytes per second, and batch sizes in bytes. */
-export const PACE = {
-  first: 256 * 1024,
-  min: 16 * 1024,
-  max: 32 * 1024 * 1024,
-  /** Added to the rate after each fully accepted batch. */
-  step: 128 * 1024,
-  /** A batch holds this fraction of one second's bytes, clamped to the sizes below. */
-  batchShare: 1 / 8,
-  minBatch: 4 * 1024,
-  maxBatch: 256 * 1024,
-} as const;
-
-/**
- * The initial rate. From here, nodes replaying to the same target converge on sharing its capacity
- * without coordinating.
- */
-export const FIRST_PACE: ReplayPace = { bytesPerSecond: PACE.first };
-
-/** Raises the rate after a fully accepted batch. */
-export function faster({ bytesPerSecond }: ReplayPace): ReplayPace {
-  return { bytesPerSecond: raisedRate(bytesPerSecond, PACE) };
-}
-
-/** Lowers the rate after an overload or a timeout. */
-export function slower({ bytesPerSecond }: ReplayPace): ReplayPace {
-  return { bytesPerSecond: loweredRate(bytesPerSecond, PACE) };
-}
-
-/**
- * Caps the rate after a batch that left hints behind. Every replay resends those hints, possibly
- * for hours.
- */
-export function noFasterThanFirst({ bytesPerSecond }: ReplayPace): ReplayPace {
-  return { bytesPerSecond: Math.min(bytesPerSecond, PACE.first) };
-}
-
-/** Returns the size of the next batch, which bounds the bytes in flight. */
-export function batchBytes({ bytesPerSecond }: ReplayPace): number {
-  const share = Math.floor(bytesPerSecond * PACE.batchShare);
-  return Math.min(PACE.maxBatch, Math.max(PACE.minBatch, share));
-}
-
-/** Returns how long to wait after a batch to stay within the rate limit. */
-export function pauseMs(
-  { bytesPerSecond }: ReplayPace,
-  batch: { readonly sizeBytes: number; readonly tookMs: number },
-): number {
-  return Math.max(0, (batch.sizeBytes * 1000) / bytesPerSecond - batch.tookMs);
 }

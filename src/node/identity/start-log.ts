@@ -115,14 +115,11 @@ export class StartLog {
   }
 
   async #update(change: Partial<Stored>): Promise<void> {
-    await this.#turn.acquire();
-    try {
+    await this.#turn.run(async () => {
       const next = { ...this.#stored, ...change };
       await this.#disk.replaceFile(STARTS_FILE, utf8Encode(`${canonicalJson(next)}\n`));
       this.#stored = next;
-    } finally {
-      this.#turn.release();
-    }
+    });
   }
 }
 

@@ -6,7 +6,7 @@ import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metada
 import { memberOf } from '../../core/metadata/member-of.js';
 import { isDeclaredDead } from '../../core/rebalance/forgotten.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
-import type { Clock } from '../../env/clock.js';
+import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import { streamRateOf } from '../rebalance/planned-views.js';
@@ -29,9 +29,8 @@ import type { RepairReplica } from './repair-replica.js';
 import type { HandoverScope, StateHandover } from './state-handover.js';
 import { StreamPace } from './stream-pace.js';
 
-export interface GroupRepairParts {
+export interface GroupRepairParts extends PacerEnv {
   readonly ownId: NodeId;
-  readonly clock: Clock;
   readonly random: Pick<Random, 'nextU32'>;
   readonly metadata: MetadataService;
   readonly liveness: LivenessService;
@@ -60,12 +59,6 @@ export interface GroupRepairOptions {
   /** Called if a transfer goes on although these owners may have lost the last write of a key. */
   readonly onCorrupt?: ((names: string) => void) | undefined;
 }
-
-/**
- * Sizes bulk-copy pages relative to the rate limit, so that clients of a throttled node do not wait
- * behind a large page.
- */
-const PAGES_PER_SECOND = 32;
 
 /**
  * The outcome of a group repair. `alone` means that only one of several owners is alive, or the
@@ -116,10 +109,9 @@ export class GroupRepairs {
   constructor(parts: GroupRepairParts) {
     this.#parts = parts;
     this.pace = new RepairPace(parts.clock);
-    const { ownId, clock, metadata } = parts;
+    const { ownId, metadata } = parts;
     this.#streams = new StreamPace({
-      ownId,
-      clock,
+      ...parts,
       pace: this.pace,
       limit: () => streamRateOf(metadata.current()?.metadata ?? {}),
       isJoining: () =>
@@ -181,13 +173,14 @@ export class GroupRepairs {
     const { runs, isMoving = false } = group;
     const gainers = queried.flatMap((id, place) => (group.gainers?.includes(id) ? [place] : []));
     const watermarkMs = isWhole && !isMoving ? this.#watermarkMs(group, view.metadata) : 0;
-    const rateOf = (bytesPerSecond: number): number => bytesPerSecond * this.#shareOf(group);
-    const bulkRate = (): number =>
-      rateOf(isMoving ? options.bytesPerSecond : this.#refillRate(group.owners.length));
+    const rate = options.bytesPerSecond;
+    const bulkRate = (): number => (isMoving ? rate : this.#refillRate(group.owners.length));
+    const isFar = partners.some(({ scans }) => scans === 'far');
     const place = tries.done.push(NOTHING_DONE) - 1;
-    const stream = group.gainers && this.#streams.of(queried, wait);
-    const bulkPace = stream?.bulkPace ?? ((bytes: number) => wait((bytes * 1000) / bulkRate()));
-    const steps = { partners: queried, isPurge: watermarkMs > 0 };
+    const paces = group.gainers
+      ? this.#streams.of(queried, { signal, checkpoint })
+      : this.#streams.ofRepair(group.owners, { rate, bulkRate, isFar }, { signal, checkpoint });
+    const steps = { partners: queried, isPurge: watermarkMs > 0, pace: paces.bulkPace };
     const repair = new RangeRepair(
       { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges: holdsSets(view, group) },
       {
@@ -200,18 +193,10 @@ export class GroupRepairs {
           onDone?.(tries.done.reduce(sumOf));
         },
         pause: wait,
-        pace: (bytes) => wait((bytes * 1000) / rateOf(options.bytesPerSecond)),
-        bulkPace,
-        minRecordBytes: () =>
-          Math.ceil(
-            REPAIR_LIMITS.throttledRecordBytes * Math.min(1, 2 * (1 - this.#shareOf(group))),
-          ),
         requireEnough: (begun) => this.#requireIntact(group, { view, queried, begun }, options),
         skipCorrupt: group.gainers && this.#skipping(group, { view, queried }, options),
-        handover: this.#handoverOf(group, { ...steps, checkpoint, pause: wait, pace: bulkPace }),
-        pageBytes: () =>
-          Math.max(REPAIR_LIMITS.minPageBytes, Math.ceil(bulkRate() / PAGES_PER_SECOND)),
-        ...stream,
+        handover: this.#handoverOf(group, { ...steps, checkpoint, pause: wait }),
+        ...paces,
       },
     );
     await repair.run();
@@ -269,12 +254,6 @@ export class GroupRepairs {
     };
   }
 
-  /** The share of the maximum rate that the slowest owner allows. */
-  #shareOf({ owners }: RepairGroup): number {
-    const slowest = this.pace.slowest(owners)?.bytesPerSecond ?? Infinity;
-    return Math.min(1, slowest / REPAIR_LIMITS.bytesPerSecond);
-  }
-
   #handoverOf(
     { namespace, runs, owners, gainers }: RepairGroup,
     steps: Omit<HandoverScope, 'epoch' | 'namespace' | 'runs' | 'isWhole' | 'isTransfer'>,
@@ -315,10 +294,7 @@ export class GroupRepairs {
       if (partner === undefined) continue;
       const noting = notingRefusals(partner, (refusal) => refusals.set(nodeId, refusal));
       const watched = this.pace.watch(nodeId, noting, wait);
-      partners.set(
-        nodeId,
-        gainers === undefined ? watched : this.#streams.limited(nodeId, watched, gainers),
-      );
+      partners.set(nodeId, gainers === undefined ? watched : this.#streams.queued(nodeId, watched));
     }
     return partners;
   }

@@ -1,8 +1,9 @@
 import { KvError } from '../../core/errors.js';
+import { PACE } from '../../core/pace-limits.js';
 import type { ValuedRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
-import { Pace } from '../store/pace.js';
+import { Pacer } from '../../env/pacer.js';
 import type { ReadLimit } from '../store/read-limit.js';
 import { purgeTombstones } from '../store/tombstones/purge-tombstones.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
@@ -36,8 +37,7 @@ export type PurgeRuns = (namespace: number, request: PurgeRequest) => Promise<Pu
  * limited to fit in one repair request, and fails if the node is stopping.
  */
 export function purgeOf({ store, clock, limit }: PurgeRunParts, stopping: AbortSignal): PurgeRuns {
-  const { purgeIdleRatio: idleRatio, purgeBytesPerSecond: bytesPerSecond } = REPAIR_LIMITS;
-  const pace = new Pace(clock, { idleRatio, bytesPerSecond });
+  const pace = new Pacer({ clock }, PACE.purge);
   return async (namespace, { watermarks, after }) => {
     const pressed = new AbortController();
     const press = (): void => {

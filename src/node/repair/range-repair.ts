@@ -76,6 +76,8 @@ export interface RangeRepairParts {
   readonly bulkPace: (bytes: number) => Promise<void>;
   /** Page size for bulk copies. */
   readonly pageBytes: () => number;
+  /** Limits the size of a fetch from the partner at an index. */
+  readonly fetchBytes?: ((holder: number) => number) | undefined;
   /** The least that a record counts for in a bulk copy. */
   readonly minRecordBytes?: (() => number) | undefined;
   /** Set for a plan's transfer. */
@@ -340,7 +342,7 @@ export class RangeRepair {
     const readBytes = Math.max(
       ...lists.map(({ copies }, i) => (this.#hasSpans[i] === true ? 0 : valueBytesOf(copies))),
     );
-    if (readBytes > 0) await this.#records.throttle(readBytes);
+    if (readBytes > 0) await this.#parts.pace(readBytes);
     const until = lowestEnd(lists);
     // An older release also lists more than was requested, which the others must not seem to lack.
     const isRequested = ({ dataKey }: ListedCopy): boolean =>
@@ -382,7 +384,7 @@ export class RangeRepair {
     holder: RepairPartner,
     tasks: readonly Extract<CopyTask, { kind: 'send' }>[],
   ): Promise<number> {
-    const some = firstBatchOf(tasks);
+    const some = firstBatchOf(tasks, this.#parts.fetchBytes?.(tasks[0]!.holder));
     const dataKeys = some.map(({ dataKey }) => dataKey);
     const records = await this.#records.next(holder, dataKeys);
     const { partners } = this.#plan;
@@ -458,12 +460,12 @@ function valueBytesOf(copies: readonly ListedCopy[]): number {
 }
 
 /** Returns the leading records that fit in one reply, so that the holder reads none in vain. */
-function firstBatchOf<T extends ListedCopy>(copies: readonly T[]): readonly T[] {
+function firstBatchOf<T extends ListedCopy>(copies: readonly T[], max = Infinity): readonly T[] {
   const some = copies.slice(0, REPAIR_LIMITS.fetchKeys);
   let bytes = 0;
   const end = some.findIndex(({ digest }) => {
     bytes += digest.sizeBytes + RECORD_OVERHEAD.expiring;
-    return bytes > REPAIR_LIMITS.batchBytes;
+    return bytes > Math.min(max, REPAIR_LIMITS.batchBytes);
   });
   return end < 0 ? some : some.slice(0, Math.max(1, end));
 }

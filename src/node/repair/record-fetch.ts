@@ -20,7 +20,6 @@ export class RecordFetch {
     permits: REPAIR_LIMITS.fetches,
     maxWaiting: REPAIR_LIMITS.slots,
   });
-  readonly #throttleQueue = new Semaphore({ permits: 1, maxWaiting: REPAIR_LIMITS.slots });
 
   constructor(parts: RecordFetchParts) {
     this.#parts = parts;
@@ -35,28 +34,14 @@ export class RecordFetch {
     holder: RepairPartner,
     dataKeys: readonly Uint8Array[],
   ): Promise<readonly (Uint8Array | undefined)[]> {
-    return await inTurn(this.#reading, async () => {
+    return await this.#reading.run(async () => {
       this.#parts.checkpoint();
       const { records } = await callPartner(holder, { kind: 'fetch', dataKeys }, 'fetched');
       if (records.length === 0)
         throw new KvError('KV_UNREACHABLE', `${holder.name} sent no record`);
       const bytes = records.reduce((sum, record) => sum + (record?.length ?? 0), 0);
-      await this.throttle(bytes);
+      await this.#parts.pace(bytes);
       return records;
     });
-  }
-
-  /** Waits until the rate limit allows `bytes` more. */
-  async throttle(bytes: number): Promise<void> {
-    await inTurn(this.#throttleQueue, () => this.#parts.pace(bytes));
-  }
-}
-
-async function inTurn<T>(turns: Semaphore, work: () => Promise<T>): Promise<T> {
-  await turns.acquire();
-  try {
-    return await work();
-  } finally {
-    turns.release();
   }
 }

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { PACE } from '../../core/pace-limits.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
@@ -157,7 +158,7 @@ export class RepairCycle {
     const startMs = clock.monotonicMs();
     next.triedMs = startMs;
     const boots = this.#turns.bootsOf(next);
-    const options = { signal: stopping, bytesPerSecond: REPAIR_LIMITS.bytesPerSecond };
+    const options = { signal: stopping, bytesPerSecond: PACE.repair.max };
     const end = await repairs.run(next.group, { without: this.#leftToPlan(next), ...options });
     next.doneMs = startMs;
     if (end === 'alone') return false;

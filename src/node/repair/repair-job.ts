@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { PACE } from '../../core/pace-limits.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { nextTurn } from '../../env/incremental.js';
@@ -135,7 +136,7 @@ export class RepairJob {
     const slowest = this.isRunning ? repairs.pace.slowest(this.#owners) : undefined;
     return {
       ...this.#progress.view(peers.nameOf(ownId)),
-      bytesPerSecond: slowest?.bytesPerSecond ?? REPAIR_LIMITS.bytesPerSecond,
+      bytesPerSecond: slowest?.bytesPerSecond ?? PACE.repair.max,
       slowedBy: slownessOf(slowest, (nodeId) => peers.nameOf(nodeId)),
     };
   }
@@ -263,7 +264,7 @@ export class RepairJob {
     try {
       return await this.#parts.repairs.run(group, {
         signal: this.#abort.signal,
-        bytesPerSecond: REPAIR_LIMITS.bytesPerSecond,
+        bytesPerSecond: PACE.repair.max,
         onStep: (step) => {
           this.#progress.stepTo(step);
         },

@@ -36,9 +36,6 @@ export const REPAIR_LIMITS = {
   /** Interval and number of checks while waiting for unreadable records to be healed. */
   healMs: 1_000,
   healAttempts: 3,
-  /** Purge throttle: idle time per unit of work time, and key bytes per second. */
-  purgeIdleRatio: 1,
-  purgeBytesPerSecond: 4 * 1024 * 1024,
   /** Each range is repaired once per cycle. */
   cycleMs: 24 * 3_600_000,
   /** Interval between checks for ranges that need repair, for example after an owner returns. */
@@ -50,23 +47,11 @@ export const REPAIR_LIMITS = {
   catchUpPollMs: 100,
   /** Delay before retrying a failed repair. */
   againMs: 15_000,
-  bytesPerSecond: 8 * 1024 * 1024,
-  /** Minimum rate to a busy node, and the interval between rate adjustments. */
-  minBytesPerSecond: 256 * 1024,
+  /** The interval between rate adjustments. */
   paceMs: 1_000,
-  /**
-   * Initial rate to a node that is busy with clients. Each increase then adds 1/`carefulStep` of
-   * the current rate.
-   */
-  carefulBytesPerSecond: 512 * 1024,
-  carefulStep: 8,
-  /**
-   * The least that a record counts for in a bulk copy at half its rate or less. Small records cost
-   * CPU time by their number, so a byte rate alone would not protect clients.
-   */
-  throttledRecordBytes: 256,
-  /** Minimum page size for bulk copies. */
-  minPageBytes: 16 * 1024,
+  /** Pages that a source reads at once, and a plan's batches in flight to one node. */
+  sourcePages: { permits: 4, maxWaiting: 64 },
+  streamWrites: { permits: 3, maxWaiting: 4_096 },
   /**
    * Applying a batch is never slow below `slowMs` and always slow above `slowestMs`. A write queue
    * above `busyBytes` means the node is busy.

@@ -1,7 +1,7 @@
+import { PACE } from '../../core/pace-limits.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import type { ReadLimit } from '../store/read-limit.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import type { PaceOfNode } from './repair-pace.js';
 
 /** Counters for the repairs that this node drives. */
@@ -47,7 +47,7 @@ export function repairMetrics(metrics: Metrics, gauges: RepairGauges): RepairMet
       name: 'kv_node_repair_bytes_per_second',
       help: 'Lowest per-node rate limit of the repairs that this node drives; falls while a node is busy.',
     },
-    () => slowest()?.bytesPerSecond ?? REPAIR_LIMITS.bytesPerSecond,
+    () => slowest()?.bytesPerSecond ?? PACE.repair.max,
   );
   metrics.counterFrom(
     {

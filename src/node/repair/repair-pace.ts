@@ -1,9 +1,9 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { PACE, slowdown } from '../../core/pace-limits.js';
 import { loweredRate, raisedRate } from '../../core/rate-steps.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
-import { slowdown } from '../admission/client-pressure.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairPartner } from './repair-partner.js';
 
@@ -37,12 +37,10 @@ interface Tracked {
   pressedMs: number;
   /** The highest pressure that the rate has allowed for. */
   peakPressure: number;
+  isBusy?: boolean;
 }
 
-const BOUNDS = {
-  min: REPAIR_LIMITS.minBytesPerSecond,
-  max: REPAIR_LIMITS.bytesPerSecond,
-};
+const BOUNDS = PACE.repair;
 const FRESH: Tracked = {
   bytesPerSecond: BOUNDS.max,
   why: '',
@@ -94,6 +92,11 @@ export class RepairPace {
     return slowest;
   }
 
+  /** Whether clients had any of these nodes under pressure at its last reply. */
+  isAnyBusy(nodeIds: readonly NodeId[]): boolean {
+    return nodeIds.some((nodeId) => this.#of(nodeId).isBusy === true);
+  }
+
   /** Returns the node with the lowest rate limit among all tracked nodes. */
   slowestOfAll(): PaceOfNode | undefined {
     return this.slowest(this.#nodes.keys());
@@ -138,7 +141,8 @@ export class RepairPace {
     const nowMs = this.#clock.monotonicMs();
     tracked.lastReplyMs = nowMs;
     const { state, pressure } = reply.clients;
-    if (pressure > 0) this.#startSlowly(tracked, pressure);
+    tracked.isBusy = pressure > 0;
+    if (tracked.isBusy) this.#startSlowly(tracked, pressure);
     const slowness = reply.kind === 'applied' ? this.#slownessOf(tracked, reply, tookMs) : '';
     // Without clients, the disk is busy only with this repair, and waiting for replies is enough
     // backpressure.
@@ -157,9 +161,9 @@ export class RepairPace {
     const peak = nowMs - tracked.pressedMs > KNOWN_MS ? 0 : tracked.peakPressure;
     tracked.pressedMs = nowMs;
     tracked.peakPressure = Math.max(peak, pressure);
-    const careful = rateUnder(pressure, REPAIR_LIMITS.carefulBytesPerSecond);
+    const careful = rateUnder(pressure, BOUNDS.first);
     if (pressure <= peak || tracked.bytesPerSecond <= careful) return;
-    const share = careful / rateUnder(peak, REPAIR_LIMITS.carefulBytesPerSecond);
+    const share = careful / rateUnder(peak, BOUNDS.first);
     tracked.bytesPerSecond = Math.max(careful, Math.floor(tracked.bytesPerSecond * share));
     tracked.changedMs = nowMs;
     tracked.why = 'serves clients';
@@ -180,7 +184,7 @@ export class RepairPace {
     if (nowMs - tracked.changedMs < REPAIR_LIMITS.paceMs) return;
     tracked.changedMs = nowMs;
     const { bytesPerSecond } = tracked;
-    const step = Math.ceil(bytesPerSecond / slowdown(pressure, REPAIR_LIMITS.carefulStep));
+    const step = Math.ceil(bytesPerSecond / slowdown(pressure, BOUNDS.rise));
     tracked.bytesPerSecond = raisedRate(bytesPerSecond, { ...BOUNDS, step });
     if (tracked.bytesPerSecond === BOUNDS.max) tracked.why = '';
   }

@@ -82,7 +82,7 @@ export class RepairReplica {
   constructor(parts: RepairReplicaParts) {
     this.#parts = parts;
     this.#reader = new SlotReader(parts);
-    this.#source = new SourceLimit(parts.clock, () => parts.clients().pressure);
+    this.#source = new SourceLimit(parts);
   }
 
   /**

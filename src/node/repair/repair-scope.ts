@@ -2,12 +2,12 @@ import { leafRunsOf, leavesIn, type LeafRun } from '../../core/hash-tree/leaf-ru
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
+import { PACE } from '../../core/pace-limits.js';
 import type { RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
 import { RING_SIZE, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
 import type { Steps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
 import { GROUPS_AT_ONCE, groupingSteps, type RepairGroup, RangeCount } from './repair-groups.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 
 /**
  * Returns the groups in a scope.
@@ -71,7 +71,7 @@ export function* planOf(
     owners: [...byOwner.values()]
       .map((one) => ({ ...one, ranges: one.ranges.size }))
       .sort((a, b) => (a.node < b.node ? -1 : 1)),
-    bytesPerSecond: REPAIR_LIMITS.bytesPerSecond,
+    bytesPerSecond: PACE.repair.max,
   };
 }
 

@@ -71,7 +71,6 @@ export function wireRepair(resources: RepairResources): RepairServices {
   const log = env.log.child('repair');
   const times = new RepairTimes({ store, clock, log });
   const limit = resources.hashTree.readLimit;
-  limit.yieldTo(resources.clients);
   const hintWait = new HintWait({ ...resources, clock });
   const replica = new RepairReplica({
     ...resources,

@@ -1,6 +1,6 @@
+import { slowdown } from '../../core/pace-limits.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
-import { slowdown } from '../admission/client-pressure.js';
 
 export const SCAN_LIMITS = {
   /** A page ends with the entry that reaches either limit. */

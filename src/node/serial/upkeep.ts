@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { PACE, type Pace } from '../../core/pace-limits.js';
 import type { KeyValue } from '../../core/serial/serial-messages.js';
 import {
   decodeHead,
@@ -7,13 +8,12 @@ import {
   STATE_KIND,
   type StateKey,
 } from '../../core/serial/state-format.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
+import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
-import { Pace } from '../store/pace.js';
 import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipt-sweep.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
@@ -28,7 +28,7 @@ export interface UpkeepParts extends ReceiptSweepParts {
 }
 
 interface Sweep {
-  readonly idleRatio: number;
+  readonly pace: Pace;
   /** The number of pages that the next step reads. */
   readonly pages: () => number;
   readonly step: (entries: readonly KeyValue[]) => Promise<unknown>;
@@ -92,7 +92,7 @@ export class Upkeep {
   async #sweepReceipts(): Promise<void> {
     const sweep = new ReceiptSweep(this.#parts);
     const isComplete = await this.#sweep(RECEIPT_KEYS, {
-      idleRatio: 1,
+      pace: PACE.receipts,
       pages: () => sweep.nextPages(),
       step: (entries) => sweep.step(entries, (address, key) => this.#disown(address, key)),
     });
@@ -102,27 +102,24 @@ export class Upkeep {
   #sweepHeads(): Promise<boolean> {
     const range = { gte: STATE_KEYS.gte, lt: RECEIPT_KEYS.gte };
     return this.#sweep(range, {
-      idleRatio: STORE_LIMITS.scrubIdleRatio.max,
+      pace: PACE.serialHeads,
       pages: () => 1,
       step: (entries) => Promise.all(entries.map((entry) => this.#sweepHead(entry))),
     });
   }
 
   /** Returns whether it reached the end of the range. */
-  async #sweep(range: KeyRange, { idleRatio, pages, step }: Sweep): Promise<boolean> {
+  async #sweep(range: KeyRange, { pace, pages, step }: Sweep): Promise<boolean> {
     const { state, clock, hlc, stopping } = this.#parts;
     if (!hlc.isCompared()) return false;
-    const pace = new Pace(clock, {
-      idleRatio,
-      bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
-    });
+    const pacer = new Pacer({ clock }, pace);
     let after: Uint8Array | undefined;
     const sweepPage = async (): ReturnType<typeof state.page> => {
       const page = await state.page(range, after, pages());
       await step(page.entries);
       return page;
     };
-    do after = (await pace.work(stopping, sweepPage)).until;
+    do after = (await pacer.work(stopping, sweepPage)).until;
     while (after !== undefined && !stopping.aborted);
     return after === undefined;
   }

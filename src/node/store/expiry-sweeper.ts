@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { idleRatioWhenLate, PACE } from '../../core/pace-limits.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import { recordOfSet, setOf } from '../../core/siblings/set-codec.js';
 import { withoutExpired } from '../../core/siblings/sibling-set.js';
@@ -11,6 +12,7 @@ import type { Stamp } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
+import { Pacer } from '../../env/pacer.js';
 import type { HlcService } from '../services.js';
 import { BackgroundLoop } from './background-loop.js';
 import {
@@ -28,7 +30,6 @@ import { buildIndexes } from './indexes/index-builder.js';
 import { expiryBound, readExpiryKey } from './indexes/index-keys.js';
 import { valueExpiresAtMs } from './indexes/record-indexes.js';
 import type { ApplyOutcome } from './mutation.js';
-import { Pace, idleRatioWhenLate } from './pace.js';
 
 export interface SweeperParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
@@ -54,7 +55,7 @@ export interface SweeperParts {
 export class Sweeper extends BackgroundLoop {
   readonly #parts: SweeperParts;
   readonly #metrics: SweepMetrics;
-  readonly #pace: Pace;
+  readonly #pace: Pacer;
   /** Where the scan resumes. LevelDB is slow to skip deleted entries until it compacts them. */
   #cursor = START;
   #begunMs = Number.NEGATIVE_INFINITY;
@@ -66,14 +67,14 @@ export class Sweeper extends BackgroundLoop {
     super(parts.env, 'could not sweep expired values; will retry');
     this.#parts = parts;
     this.#metrics = sweepMetrics(parts.env.metrics);
-    const { sweepBehindMs, sweepUrgentMs, expiredIdleRatio } = STORE_LIMITS;
-    this.#pace = new Pace(parts.env.clock, () => ({
+    const { sweepBehindMs, sweepUrgentMs } = STORE_LIMITS;
+    this.#pace = new Pacer(parts.env, () => ({
       idleRatio: idleRatioWhenLate(
-        expiredIdleRatio,
+        PACE.expiry,
         (this.#behindMs - sweepBehindMs) / (sweepUrgentMs - sweepBehindMs),
       ),
       // A page counts the values that it drops, although it reads only their heads.
-      bytesPerSecond: this.#behindMs > sweepBehindMs ? Infinity : STORE_LIMITS.sweepBytesPerSecond,
+      bytesPerSecond: this.#behindMs > sweepBehindMs ? Infinity : PACE.expiry.bytesPerSecond,
     }));
   }
 
@@ -90,10 +91,7 @@ export class Sweeper extends BackgroundLoop {
 
   async #index(): Promise<void> {
     const { store, env } = this.#parts;
-    const pace = new Pace(env.clock, {
-      idleRatio: STORE_LIMITS.sweepIdleRatio,
-      bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
-    });
+    const pace = new Pacer(env, PACE.indexing);
     await buildIndexes({ store, clock: env.clock, pace }, this.stopping);
   }
 

@@ -1,18 +1,18 @@
 import { KvError } from '../../core/errors.js';
+import { PACE } from '../../core/pace-limits.js';
 import { DATA_KEY_HEADER, DATA_KEYS, namespaceOfData } from '../../core/version/data-key.js';
 import { valueBytesOf, type DecodedHead } from '../../core/version/record-codec.js';
 import type { NodeEnv } from '../../env/env.js';
+import { Pacer } from '../../env/pacer.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { compareBytes, readU48be, writeU48be } from '../../stdx/bytes.js';
 import { keyAfter } from './background-store.js';
 import type { TreeStore } from './hash-tree/page-scanner.js';
-import { Pace } from './pace.js';
 import { decodeHead } from './read-many.js';
 import type { Derivation, RecordChange } from './record-change.js';
 import { KEY_COUNTS, keyCountKey, namespaceOfKey, seal, unseal } from './system-keys.js';
 
 const STEP_RECORDS = 1024;
-const PACE = { idleRatio: 9, bytesPerSecond: Infinity };
 const NOTHING: readonly BatchOperation[] = [];
 const POSITION_KEY = KEY_COUNTS.gte;
 /** Bytes of each stored number. */
@@ -132,7 +132,7 @@ export class KeyCounts implements Derivation {
     { clock, log }: Pick<NodeEnv, 'clock' | 'log'>,
     signal: AbortSignal,
   ): Promise<void> {
-    const pace = new Pace(clock, PACE);
+    const pace = new Pacer({ clock }, PACE.keyCount);
     try {
       while (this.#next !== undefined && !signal.aborted) {
         const from = this.#next;

@@ -1,22 +1,21 @@
 import { KvError } from '../../core/errors.js';
-import type { ClientLoad } from '../../core/repair/repair-messages.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
+import { PACE } from '../../core/pace-limits.js';
 import type { Clock } from '../../env/clock.js';
-import { pause } from '../../env/pause.js';
+import { nextTurn } from '../../env/incremental.js';
+import { Pacer, type PacerEnv } from '../../env/pacer.js';
 import { Semaphore } from '../../stdx/semaphore.js';
-import { slowdown } from '../admission/client-pressure.js';
 
 /** What a piece of work has read: index entries, and the bytes of those entries and of values. */
 export interface ReadCost {
   entries: number;
   bytes: number;
+  /** Call it after each entry. Returns a promise when clients are due a turn of the event loop. */
+  readonly rest?: () => Promise<void> | undefined;
 }
 
 const TURNS = { permits: 4, maxWaiting: 4_096 };
-/** How much unused rate is saved up, so that small reads never wait. */
-const BURST_MS = 250;
-/** The rate is divided by up to this number on a node that is busy with clients. */
-const SLOWER = { none: 1, served: 2, late: 8 };
+const { bytesPerSecond, entriesPerSecond, busyEntries } = PACE.repairRead;
+const ENTRY_BYTES = bytesPerSecond / entriesPerSecond;
 
 /**
  * Limits what a node reads for repair, in entries and bytes a second. All repairs that the node
@@ -28,19 +27,13 @@ export class ReadLimit {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #turns = new Semaphore(TURNS);
-  #clients: (() => ClientLoad) | undefined;
-  /** When the reads so far would have ended at the full rate. */
-  #scheduledEndMs = -Infinity;
+  readonly #pacer: Pacer;
 
   /** @param signal ends all waiting */
-  constructor(clock: Clock, signal: AbortSignal) {
-    this.#clock = clock;
+  constructor(env: PacerEnv, signal: AbortSignal) {
+    this.#clock = env.clock;
     this.#signal = signal;
-  }
-
-  /** Lowers the rate while the node is busy with clients. */
-  yieldTo(clients: () => ClientLoad): void {
-    this.#clients = clients;
+    this.#pacer = new Pacer(env, PACE.repairRead);
   }
 
   /**
@@ -50,14 +43,24 @@ export class ReadLimit {
    */
   async read<T>(deadlineMs: number, work: (cost: ReadCost) => Promise<T>): Promise<T> {
     if (!this.#turns.tryAcquire()) await this.#queue(deadlineMs);
-    const cost = { entries: 0, bytes: 0 };
+    const { isYielding } = this.#pacer;
+    const rest = (): Promise<void> | undefined =>
+      isYielding && cost.entries % busyEntries.turn === 0 ? nextTurn(this.#clock) : undefined;
+    const cost = { entries: 0, bytes: 0, rest };
+    // Paying ahead spreads out the reads that arrive together.
+    const paid = isYielding ? busyEntries.min * ENTRY_BYTES : 0;
+    let startMs = this.#clock.monotonicMs();
     try {
-      const waitMs = this.#scheduledEndMs - this.#clock.monotonicMs();
-      if (waitMs > 0 && this.#scheduledEndMs > deadlineMs) throw overloaded();
-      if (waitMs > 0) await pause(this.#clock, waitMs, this.#signal);
+      const waitMs = this.#pacer.delayMs(paid);
+      if (waitMs > 0 && this.#clock.monotonicMs() + waitMs > deadlineMs) throw overloaded();
+      if (waitMs > 0 || isYielding) await this.#pacer.pass(paid, this.#signal);
+      startMs = this.#clock.monotonicMs();
       return await work(cost);
     } finally {
-      this.#charge(cost);
+      this.total.entries += cost.entries;
+      this.total.bytes += cost.bytes;
+      const owed = Math.max(paid, cost.bytes, cost.entries * ENTRY_BYTES) - paid;
+      this.#pacer.charge(owed, this.#clock.monotonicMs() - startMs);
       this.#turns.release();
     }
   }
@@ -73,19 +76,6 @@ export class ReadLimit {
     } finally {
       timer?.cancel();
     }
-  }
-
-  #charge({ entries, bytes }: ReadCost): void {
-    this.total.entries += entries;
-    this.total.bytes += bytes;
-    const seconds = Math.max(
-      entries / STORE_LIMITS.repairReadEntriesPerSecond,
-      bytes / STORE_LIMITS.repairReadBytesPerSecond,
-    );
-    const load = this.#clients?.();
-    const times = load === undefined ? 1 : slowdown(load.pressure, SLOWER[load.state]);
-    const fromMs = Math.max(this.#scheduledEndMs, this.#clock.monotonicMs() - BURST_MS);
-    this.#scheduledEndMs = fromMs + 1000 * seconds * times;
   }
 }
 

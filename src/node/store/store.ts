@@ -5,6 +5,7 @@ import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../core/version/data
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead } from '../../core/version/record.js';
 import type { NodeEnv } from '../../env/env.js';
+import type { PacerEnv } from '../../env/pacer.js';
 import type {
   HeadEntry,
   KeyRange,
@@ -51,7 +52,7 @@ import { readMany, type Raw } from './read-many.js';
 export const SHARD_FOLDER = 'shard-0';
 
 export interface StoreParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;
+  readonly env: PacerEnv & Pick<NodeEnv, 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;
   readonly readiness: Pick<Readiness, 'fail'>;
   readonly folder?: string | undefined;
   readonly acceptLoss?: ShardParts['acceptLoss'];

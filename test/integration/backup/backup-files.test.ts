@@ -256,6 +256,27 @@ it.each([
   expect(Buffer.compare(readFileSync(segmentPath(folder, segment)), content)).toBe(0);
 });
 
+it('copies to the data disk in the steps of its pacer, and reuses its buffer', async () => {
+  const content = new SeededRandom(1).bytes(2 ** 20);
+  const segment = { number: 9, seed: 1, bytes: content.length };
+  writeFileSync(join(root, 'log-0', segmentName(9)), content);
+  const steps = new Set<number>();
+  const paced: Transfer['paced'] = (bytes, step, weight) => {
+    steps.add(bytes);
+    expect(weight).toBeGreaterThan(1);
+    return step();
+  };
+  const pacer = { isYielding: true, step: () => 2 ** 17 };
+  await backUp({ ...manifestOf(1, []), segments: [segment] }, { paced, pacer });
+  expect([...steps]).toEqual([2 ** 17, 0]);
+  expect(Buffer.compare(readFileSync(segmentPath(folder, segment)), content)).toBe(0);
+  const bufferOf = async (): Promise<unknown> => {
+    const file = await UncachedFile.open(segmentPath(folder, segment));
+    return (await file.borrow(0, 1).finally(() => file.close())).buffer;
+  };
+  expect((await bufferOf()) === (await bufferOf())).toBe(true);
+});
+
 it('deletes neither foreign files nor segments of finished or running backups', async () => {
   await backUp(manifestOf(1, [1, 2, 3]));
   await backUp(manifestOf(2, [2]));

@@ -5,8 +5,8 @@ import { OwnerMap } from '../../../src/core/rebalance/owners.js';
 import { Placement } from '../../../src/core/ring/placement.js';
 import { Ring } from '../../../src/core/ring/ring.js';
 import { slotOf } from '../../../src/core/ring/token.js';
+import { Pacer } from '../../../src/env/pacer.js';
 import { findUnownedRanges } from '../../../src/node/store/clear/find-unowned-ranges.js';
-import { Pace } from '../../../src/node/store/pace.js';
 import { ClearUnderTest } from '../../support/store/clear-harness.js';
 import { keyToken, ringCase } from '../arbitrary-rings.js';
 
@@ -29,7 +29,7 @@ it('the search for unowned ranges finds every unowned record and no owned range'
         return write.length === 0 || write.includes(OWN);
       };
 
-      const pace = new Pace(under.clock, { idleRatio: 1, bytesPerSecond: 1e9 });
+      const pace = new Pacer(under, { idleRatio: 1, bytesPerSecond: 1e9 });
       const search = { store: under.store, pace, ownId: OWN, view };
       const finding = findUnownedRanges(search, DEFAULT_NAMESPACE, new AbortController().signal);
       const runs = await under.scheduler.settle(finding, 60_000);

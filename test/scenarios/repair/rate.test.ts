@@ -1,11 +1,12 @@
 import { expect, it } from 'vitest';
+import { PACE } from '../../../src/core/pace-limits.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
 
-const MAX = REPAIR_LIMITS.bytesPerSecond;
+const MAX = PACE.repair.max;
 const SLOW_MS = REPAIR_LIMITS.slowestMs + 200;
 
 /** Returns the lowest repair rate limit of any node. */
@@ -33,5 +34,5 @@ it('repair slows down but completes for a node that serves clients from a slow d
   }
   expect(isSlowed()).toBe(true);
   await cluster.until(() => recordsOf(cluster, 'n3') === 60, 600_000);
-  expect(rateOf(cluster)).toBeGreaterThanOrEqual(REPAIR_LIMITS.minBytesPerSecond);
+  expect(rateOf(cluster)).toBeGreaterThanOrEqual(PACE.repair.min);
 });

@@ -8,9 +8,10 @@ import {
 } from '../../../src/core/backup/manifest.js';
 import { canonicalJson } from '../../../src/core/metadata/canonical-json.js';
 import { encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
+import { PACE } from '../../../src/core/pace-limits.js';
+import { Pacer } from '../../../src/env/pacer.js';
 import { pause } from '../../../src/env/pause.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { CopyPace } from '../../../src/node/backup/copy-pace.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
@@ -62,12 +63,14 @@ it.each([
   const clock = new SimProcess('n1', scheduler);
   const { signal } = new AbortController();
   const [chunkBytes, chunks, bytesPerSecond] = [512 * 1024, 512, 64 * 1024 ** 2];
-  const pace = new CopyPace({ clock, bytesPerSecond, clients: () => load, signal });
+  const pace = new Pacer({ clock, clients: () => load }, { bytesPerSecond, ...PACE.backup });
   let tookMs = NaN;
   const copyAndReadBack = async (): Promise<void> => {
     for (const sizeBytes of [chunkBytes, 0, chunkBytes])
       for (let chunk = 0; chunk < chunks; chunk++)
-        await pace.run(sizeBytes, () => pause(clock, sizeBytes > 0 ? 4 : 2, signal));
+        await pace.work(signal, () =>
+          pause(clock, sizeBytes > 0 ? 4 : 2, signal).then(() => ({ sizeBytes })),
+        );
     tookMs = scheduler.nowMs();
   };
   await Promise.all([copyAndReadBack(), scheduler.advance(200_000)]);

@@ -1,10 +1,10 @@
 import { beforeEach, expect, it } from 'vitest';
 import { SLOT_COUNT } from '../../../src/core/ring/token.js';
+import { Pacer } from '../../../src/env/pacer.js';
 import { removeData } from '../../../src/node/store/clear/remove-data.js';
 import { buildIndexes } from '../../../src/node/store/indexes/index-builder.js';
 import { expiryBound } from '../../../src/node/store/indexes/index-keys.js';
 import { LogDisk } from '../../../src/node/store/log/log-disk.js';
-import { Pace } from '../../../src/node/store/pace.js';
 import { Store } from '../../../src/node/store/store.js';
 import { INDEXED_KEY } from '../../../src/node/store/system-keys.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
@@ -39,7 +39,7 @@ beforeEach(async () => {
   const value = new Uint8Array(10_000);
   for (let i = 0; i < KEYS; i++)
     await under.apply({ key: `k${i}`, ms: 1, value, expiresAtMs: 1e12 });
-  const pace = new Pace(clock, { idleRatio: 1, bytesPerSecond: Infinity });
+  const pace = new Pacer({ clock }, { idleRatio: 1, bytesPerSecond: Infinity });
   parts = { store: under.store, clock, pace };
   logReads = 0;
 });

@@ -45,6 +45,7 @@ export class ThreeReplicas {
   minRecordBytes = 0;
   /** Bytes that the repair charged to its throttle. Each charge awaits `onPace`. */
   paced = 0;
+  fetchBytes = Infinity;
   onPace = async (): Promise<void> => undefined;
   /** Progress reports from the repair. */
   readonly progress: RangeRepairResult[] = [];
@@ -167,6 +168,7 @@ export class ThreeReplicas {
           this.paced += bytes;
           await this.onPace();
         },
+        fetchBytes: () => this.fetchBytes,
         pageBytes: () => this.pageBytes,
         minRecordBytes: () => this.minRecordBytes,
         nowMs: () => clock.monotonicMs(),

@@ -3,10 +3,10 @@ import type { SlotRun } from '../../../src/core/repair/slot-map.js';
 import { slotOf } from '../../../src/core/ring/token.js';
 import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
+import { Pacer } from '../../../src/env/pacer.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';
 import { clearRanges } from '../../../src/node/store/clear/unowned-range-cleaner.js';
 import type { ApplyOutcome } from '../../../src/node/store/mutation.js';
-import { Pace } from '../../../src/node/store/pace.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { TreeUnderTest } from './tree-harness.js';
@@ -78,7 +78,7 @@ export class ClearUnderTest extends TreeUnderTest {
     const parts = {
       store,
       clock,
-      pace: new Pace(clock, { idleRatio: 1, bytesPerSecond: 1e9 }),
+      pace: new Pacer({ clock }, { idleRatio: 1, bytesPerSecond: 1e9 }),
       onRemoved: (records: number) => {
         this.removed += records;
       },

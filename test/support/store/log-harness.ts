@@ -64,6 +64,7 @@ export async function openLog(
     readonly hasLog?: boolean;
     readonly isStarted?: boolean;
     readonly clock?: Clock;
+    readonly pressure?: number;
     readonly acceptsLoss?: boolean;
     readonly limits?: LogLimits;
     readonly log?: LogRecorder;
@@ -75,6 +76,7 @@ export async function openLog(
   const { hasLog = true, isStarted = true, cacheBytes = INDEX_OPTIONS.cacheBytes } = options;
   const env = {
     disk,
+    clients: () => ({ state: 'served', pressure: options.pressure ?? 0 }) as const,
     clock: options.clock ?? hastyClock(),
     random: new SeededRandom(1),
     log: (options.log ?? new LogRecorder()).logger('log'),

@@ -1,6 +1,7 @@
-import { constants, lstat, open, rename, rm } from 'node:fs/promises';
+import { constants, lstat, open, rename, rm, stat } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { KvError } from '../../../core/errors.js';
+import { PACE } from '../../../core/pace-limits.js';
 import type { Transfer } from '../../../env/backup-files.js';
 import { unlessMissing } from '../../../host/backup/file-errors.js';
 import { COPY_SUFFIX, PRIVATE_FILE } from '../../../host/backup/layout.js';
@@ -54,54 +55,66 @@ async function copyFrom(
   const flags =
     position === 0 ? 'wx' : constants.O_WRONLY | constants.O_NOFOLLOW | constants.O_APPEND;
   const file = await open(target, flags, PRIVATE_FILE);
-  let original: readonly number[];
+  let original: number;
+  let reading: Reading;
   try {
+    const isDataDisk = (await file.stat()).dev === (await stat(source)).dev;
+    reading = { bytes, transfer, isDataDisk, newFrom: bytes };
     if (position > 0) await file.truncate(position);
     transfer.count('copiedBytes', position);
-    original = await checksumsOf(source, bytes, async (length, end, read) => {
-      const isNew = end > position;
-      await transfer.paced(isNew ? length : 0, async () => {
-        const chunk = await read();
-        if (isNew) await file.writeFile(chunk);
-        if (isNew) transfer.count('copiedBytes', length);
-        if (end % SYNC_BYTES === 0 || end === bytes) await file.datasync();
-      });
+    let synced = position;
+    original = await checksumOf(source, { ...reading, newFrom: position }, async (chunk, end) => {
+      await file.writeFile(chunk);
+      transfer.count('copiedBytes', chunk.length);
+      // A client's sync waits for all that another sync on its file system is writing.
+      const isShared = isDataDisk && transfer.pacer?.isYielding === true;
+      if (!isShared && end - synced < SYNC_BYTES) return;
+      await file.datasync();
+      synced = end;
     });
+    await file.datasync();
   } finally {
     await file.close();
   }
-  const copied = await checksumsOf(target, bytes, (_length, _end, read) =>
-    transfer.paced(0, async () => {
-      await read();
-    }),
-  );
-  return copied.every((checksum, at) => checksum === original[at]);
+  return (await checksumOf(target, reading)) === original;
+}
+
+interface Reading {
+  readonly bytes: number;
+  /** The position from which chunks are written, and count towards the rate. */
+  readonly newFrom: number;
+  readonly transfer: Transfer;
+  readonly isDataDisk: boolean;
 }
 
 /**
- * Checksums each chunk of a file as its disk has it. `step` must call `read` once for each chunk.
- * The polynomial differs from that of the frames, whose own checksums would cancel out.
+ * Checksums a file as its disk has it. The polynomial differs from that of the frames, whose own
+ * checksums would cancel out.
  */
-async function checksumsOf(
+async function checksumOf(
   path: string,
-  bytes: number,
-  step: (length: number, end: number, read: () => Promise<Uint8Array>) => Promise<void>,
-): Promise<readonly number[]> {
-  const checksums: number[] = [];
+  { bytes, newFrom, transfer, isDataDisk }: Reading,
+  write?: (chunk: Uint8Array, end: number) => Promise<void>,
+): Promise<number> {
+  let [at, checksum] = [0, 0];
   const file = await UncachedFile.open(path);
   try {
-    for (let at = 0; at < bytes; at += CHUNK_BYTES) {
-      const length = Math.min(CHUNK_BYTES, bytes - at);
-      await step(length, at + length, async () => {
-        const chunk = await file.read(at, length);
-        if (chunk.length < length)
+    while (at < bytes) {
+      const isNew = at >= newFrom;
+      const max = (isDataDisk ? transfer.pacer?.step(CHUNK_BYTES) : undefined) ?? CHUNK_BYTES;
+      const length = Math.min(max, (isNew ? bytes : newFrom) - at);
+      const step = async (): Promise<void> => {
+        const chunk = await file.borrow(at, length);
+        if (chunk.length === 0)
           throw new KvError('KV_IO_FAILED', `${path} is shorter than ${bytes} bytes`);
-        checksums.push(crc32(chunk));
-        return chunk;
-      });
+        checksum = crc32(chunk, checksum);
+        at += chunk.length;
+        if (isNew) await write?.(chunk, at);
+      };
+      await transfer.paced(isNew ? length : 0, step, isDataDisk ? PACE.backup.dataDiskWeight : 1);
     }
   } finally {
     await file.close();
   }
-  return checksums;
+  return checksum;
 }

@@ -101,13 +101,10 @@ export class Passwords {
 
   /** The length of the queue bounds the wait. */
   async #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    await this.#turn.acquire();
-    try {
+    return await this.#turn.run(async () => {
       this.#hashes.inc();
       return await work();
-    } finally {
-      this.#turn.release();
-    }
+    });
   }
 }
 

@@ -1,25 +1,24 @@
 import { KvError } from '../../../core/errors.js';
+import { PACE } from '../../../core/pace-limits.js';
 import { SLOT_COUNT } from '../../../core/ring/token.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey } from '../../../core/version/data-key.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type { Counter } from '../../../env/metrics.js';
+import { Pacer } from '../../../env/pacer.js';
 import type { ClusterView } from '../../services.js';
 import { BackgroundLoop } from '../background-loop.js';
 import { takeHeads, type BackgroundStore } from '../background-store.js';
 import { removeData } from './remove-data.js';
 import { dataBound } from '../data-range.js';
-import { Pace, type PaceBounds } from '../pace.js';
 
 const WHOLE_RING = { from: 0, to: SLOT_COUNT };
 
 export interface DroppedCleanerParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
   readonly store: BackgroundStore;
   /** This node's current view of the cluster. */
   readonly view: () => ClusterView | undefined;
-  /** Client load. The cleaner slows down while clients are waiting. */
-  readonly clients?: PaceBounds['clients'];
 }
 
 /**
@@ -31,19 +30,14 @@ export interface DroppedCleanerParts {
  */
 export class DroppedCleaner extends BackgroundLoop {
   readonly #parts: DroppedCleanerParts;
-  readonly #pace: Pace;
+  readonly #pace: Pacer;
   readonly #removed: Counter;
 
   constructor(parts: DroppedCleanerParts) {
     super(parts.env, 'could not remove the records of a dropped namespace; will retry');
-    const { clock, metrics } = parts.env;
     this.#parts = parts;
-    this.#pace = new Pace(clock, {
-      idleRatio: STORE_LIMITS.sweepIdleRatio,
-      bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
-      clients: parts.clients,
-    });
-    this.#removed = metrics.counter({
+    this.#pace = new Pacer(parts.env, PACE.cleanup);
+    this.#removed = parts.env.metrics.counter({
       name: 'kv_store_dropped_records_total',
       help: 'Records removed because their namespace was dropped.',
     });

@@ -2,17 +2,17 @@ import type { Namespace, NodeId } from '../../../core/metadata/cluster-metadata.
 import type { SlotRun } from '../../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE, type Token } from '../../../core/ring/token.js';
 import { tokenOfData } from '../../../core/version/data-key.js';
+import type { Pacer } from '../../../env/pacer.js';
 import type { ClusterView } from '../../services.js';
 import { takeEntries, type BackgroundStore } from '../background-store.js';
 import { dataBound } from '../data-range.js';
-import type { Pace } from '../pace.js';
 
 /** Disk lookups per throttled step. */
 const LOOKUPS_PER_STEP = 16;
 
 export interface UnownedRangeSearch {
   readonly store: Pick<BackgroundStore, 'scan'>;
-  readonly pace: Pace;
+  readonly pace: Pacer;
   readonly ownId: NodeId;
   /** A cluster view with no plan in progress. */
   readonly view: Pick<ClusterView, 'ring' | 'ownersOf'>;

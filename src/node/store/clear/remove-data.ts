@@ -3,6 +3,7 @@ import type { SlotRun } from '../../../core/repair/slot-map.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { decodeDataKey, tokenOfData } from '../../../core/version/data-key.js';
 import type { Clock } from '../../../env/clock.js';
+import type { Pacer } from '../../../env/pacer.js';
 import { pause } from '../../../env/pause.js';
 import type { KeyRange } from '../../../env/storage.js';
 import {
@@ -16,7 +17,6 @@ import {
 import { dataOfSlots } from '../data-range.js';
 import { readTombstoneKey, tombstoneKey } from '../indexes/index-keys.js';
 import type { ApplyOutcome } from '../mutation.js';
-import type { Pace } from '../pace.js';
 import { endWhenCutOff } from './cut-off.js';
 import { decodeStateKey, STATE_KIND, stateOfSlots } from '../../../core/serial/state-format.js';
 
@@ -27,7 +27,7 @@ const PAGE_BYTES = 256 * 1024;
 export interface RemovalParts {
   readonly store: BackgroundStore;
   readonly clock: Clock;
-  readonly pace: Pace;
+  readonly pace: Pacer;
   /** Called after each page of records is durably removed. */
   readonly onRemoved: (records: number) => void;
 }

@@ -1,32 +1,28 @@
 import { KvError } from '../../../core/errors.js';
 import type { Namespace, NodeId } from '../../../core/metadata/cluster-metadata.js';
+import { PACE } from '../../../core/pace-limits.js';
 import type { SlotRun } from '../../../core/repair/slot-map.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
+import { Pacer } from '../../../env/pacer.js';
 import { pause } from '../../../env/pause.js';
 import { Semaphore } from '../../../stdx/semaphore.js';
 import type { ClusterView, MetadataService } from '../../services.js';
 import type { ShardSiblings } from '../../siblings/shard-siblings.js';
 import { takeEntries, type BackgroundStore } from '../background-store.js';
 import { dataOfSlots } from '../data-range.js';
-import { Pace, type PaceBounds } from '../pace.js';
 import type { PurgeWatermarks } from '../purge-watermarks.js';
 import { endWhenCutOff } from './cut-off.js';
 import { findUnownedRanges } from './find-unowned-ranges.js';
 import { removeData, type RemovalRequest, type RemovalParts } from './remove-data.js';
 
 export interface UnownedRangeCleanerParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
   readonly ownId: NodeId;
   readonly store: RangeClearParts['store'];
   readonly metadata: Pick<MetadataService, 'current' | 'subscribe'>;
   readonly forgetTimes: RangeClearParts['forgetTimes'];
-  /**
-   * Client load. Automatic cleanup slows down while clients are waiting; cleanup requested by a
-   * plan does not.
-   */
-  readonly clients?: PaceBounds['clients'];
 }
 
 /** Maximum cleanups queued behind the running one. */
@@ -78,18 +74,13 @@ export class UnownedRangeCleaner {
     const { clock, metrics } = parts.env;
     this.#parts = parts;
     const { removed } = leftoverMetrics(metrics, () => this.#left);
-    const bounds = {
-      idleRatio: STORE_LIMITS.sweepIdleRatio,
-      bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
-    };
     const onRemoved = (records: number): void => {
       removed.inc(records);
     };
-    this.#requested = { store, clock, pace: new Pace(clock, bounds), onRemoved, forgetTimes };
-    this.#automatic = {
-      ...this.#requested,
-      pace: new Pace(clock, { ...bounds, clients: parts.clients }),
-    };
+    const shared = { store, clock, onRemoved, forgetTimes };
+    // A plan waits for the cleanup that it requests, so that one does not yield to clients.
+    this.#requested = { pace: new Pacer({ clock }, PACE.cleanup), ...shared };
+    this.#automatic = { pace: new Pacer(parts.env, PACE.cleanup), ...shared };
   }
 
   /** Starts automatic cleanup. */

@@ -21,7 +21,7 @@ import { recoverTree } from './tree-recovery.js';
 import { TreeVerifier, type TreeVerdict, type VerifiedRange } from './tree-verifier.js';
 
 export interface HashTreeParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'buggify'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics' | 'buggify'>;
   readonly storage: Storage;
   /** Page cache size. Defaults to `STORE_LIMITS.treeCacheBytes`. */
   readonly cacheBytes?: number | undefined;
@@ -67,7 +67,7 @@ export class HashTree implements Derivation {
     this.#table = table;
     this.#search = search;
     this.#reader = new TreeReader(pages);
-    this.readLimit = new ReadLimit(parts.env.clock, this.#stopping.signal);
+    this.readLimit = new ReadLimit(parts.env, this.#stopping.signal);
     pages.watch(table);
   }
 

@@ -28,6 +28,8 @@ export async function hashHeads(
     heads.push({ key, record, hash });
     cost.entries += 1;
     cost.bytes += key.length + head.bytes.length;
+    const resting = cost.rest?.();
+    if (resting !== undefined) await resting;
   }
   return heads;
 }

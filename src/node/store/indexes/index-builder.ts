@@ -2,6 +2,7 @@ import { KvError } from '../../../core/errors.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey } from '../../../core/version/data-key.js';
 import type { Clock } from '../../../env/clock.js';
+import type { Pacer } from '../../../env/pacer.js';
 import type { HeadEntry } from '../../../env/storage.js';
 import {
   keyAfter,
@@ -12,7 +13,6 @@ import {
   type BackgroundStore,
 } from '../background-store.js';
 import type { ApplyOutcome } from '../mutation.js';
-import type { Pace } from '../pace.js';
 import { decodeHead } from '../read-many.js';
 import { INDEXED_KEY, sealU48 } from '../system-keys.js';
 import { entriesOfRecord } from './record-indexes.js';
@@ -29,7 +29,7 @@ const PAGE_RECORDS = 64;
 export interface IndexBuilderParts {
   readonly store: BackgroundStore;
   readonly clock: Clock;
-  readonly pace: Pace;
+  readonly pace: Pacer;
 }
 
 /**

@@ -1,6 +1,8 @@
+import { PACE, type Pace } from '../../../core/pace-limits.js';
 import { isReceiptKey } from '../../../core/serial/state-format.js';
 import type { LogFigures } from '../../../core/views/log-views.js';
 import type { NodeEnv } from '../../../env/env.js';
+import { Pacer } from '../../../env/pacer.js';
 import { pause } from '../../../env/pause.js';
 import type { LogFolder, Storage } from '../../../env/storage.js';
 import { asError } from '../../../stdx/as-error.js';
@@ -26,7 +28,7 @@ import type { Segment, SegmentTable } from './segment-table.js';
 import { WriteThrottle } from './write-throttle.js';
 
 export interface CollectorParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'disk'>;
   readonly files: LogFolder;
   readonly keyFiles: KeyFiles;
   readonly holds: Pick<SegmentHolds, 'remove' | 'pinnedBelow'>;
@@ -60,11 +62,6 @@ interface Reclaim {
 }
 
 const WRITES_AT_ONCE = 4;
-/**
- * The collector's minimum duty cycle once it starts on a segment, normally and during a reclaim.
- */
-const MIN_DUTY = 0.05;
-const RECLAIM_DUTY = 0.5;
 /** A segment with a larger live share is not worth rewriting. */
 const MAX_LIVE_SHARE = 0.95;
 /** When space is short, it is enough that a rewrite frees this share of a segment. */
@@ -99,6 +96,7 @@ export class Collector {
   readonly #allowance: ReceiptAllowance;
   readonly #space: FreeSpace;
   readonly #throttle: WriteThrottle;
+  readonly #pacer: Pacer;
   #sleeping: Deferred<void> | undefined;
   #wakeAt = { garbageBytes: 0, logBytes: 0, ms: 0 };
   #isCollecting = false;
@@ -114,6 +112,7 @@ export class Collector {
   constructor(parts: CollectorParts) {
     this.#parts = parts;
     this.#allowance = new ReceiptAllowance(parts.limits);
+    this.#pacer = new Pacer(parts.env, () => this.#pace());
     this.#space = new FreeSpace(parts.table, parts.reserveBytes);
     this.#throttle = new WriteThrottle(parts.env.clock, CREDIT_STEPS * parts.limits.moveBytes);
   }
@@ -302,7 +301,8 @@ export class Collector {
     while (number >= checkpointed()) await checkpoint();
     const oldest = table.all()[0]!.number;
     const keyFileBytes = keyFiles.lengthOf(number);
-    const evacuation = new Evacuation({ victim, oldest, keyFileBytes, ...this.#parts });
+    const pacer = this.#pacer;
+    const evacuation = new Evacuation({ victim, oldest, keyFileBytes, pacer, ...this.#parts });
     this.#evacuation = evacuation;
     try {
       await this.#evacuate(victim, evacuation);
@@ -373,16 +373,21 @@ export class Collector {
       this.#figures.movedBytes += movedBytes;
       this.#space.borrowedBytes += movedBytes;
       this.#throttle.addCredit(scannedBytes * creditPerByte);
-      await settleDownTo(WRITES_AT_ONCE - 1);
-      await this.#rest(env.clock.monotonicMs() - startMs);
+      // Queued steps would share a frame, which a client's write then waits for.
+      await settleDownTo(this.#pacer.isYielding ? 0 : WRITES_AT_ONCE - 1);
+      await this.#pacer.rest({ sizeBytes: 0, startMs }, this.#stopped.signal);
       startMs = env.clock.monotonicMs();
     }
     await settleDownTo(0);
   }
 
-  async #rest(workMs: number): Promise<void> {
-    const duty = Math.max(this.#pressure(), this.#reclaims.size > 0 ? RECLAIM_DUTY : MIN_DUTY);
-    if (duty < 1) await pause(this.#parts.env.clock, workMs * (1 / duty - 1), this.#stopped.signal);
+  #pace(): Pace {
+    const { smaller, urgent, duty } = PACE.collector;
+    const isBusy = (this.#parts.env.clients?.()?.pressure ?? 0) > 0;
+    const min = this.#reclaims.size > 0 ? duty[isBusy ? 'busyReclaim' : 'reclaim'] : duty.min;
+    const pressure = this.#pressure();
+    const idleRatio = 1 / Math.max(pressure, min) - 1;
+    return { smaller, idleRatio, ignoresClients: pressure >= urgent };
   }
 
   /** Returns the garbage pressure, from 0 (nothing to do) to 1 (full speed). */

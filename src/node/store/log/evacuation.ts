@@ -1,3 +1,4 @@
+import type { Pacer } from '../../../env/pacer.js';
 import type { LogFolder, Storage } from '../../../env/storage.js';
 import { cacheHash } from '../../../stdx/byte-cache.js';
 import { frameEntries, logBytesOf, type FrameOperation, type Origin } from './frame.js';
@@ -38,6 +39,7 @@ export interface EvacuationParts {
   readonly files: LogFolder;
   readonly index: Storage;
   readonly limits: LogLimits;
+  readonly pacer: Pick<Pacer, 'step'>;
   /** Returns a record's location if that needs no lookup. */
   readonly knownPlace: (key: Uint8Array) => KnownPlace | undefined;
   readonly victim: Segment;
@@ -195,8 +197,12 @@ export class Evacuation {
   async *#pages(
     isWanted: (key: Uint8Array, place: Place) => boolean,
   ): AsyncGenerator<Page, void, undefined> {
-    const { keyFileBytes, limits, oldest } = this.#parts;
-    let page = emptyPage();
+    const { keyFileBytes, limits, oldest, pacer } = this.#parts;
+    const nextMax = (): Pick<Page, 'entries' | 'bytes'> => ({
+      entries: pacer.step(STEP_ENTRIES),
+      bytes: pacer.step(limits.moveBytes),
+    });
+    let [page, max] = [emptyPage(), nextMax()];
     for await (const frame of this.#openReader().frames(keyFileBytes)) {
       if (typeof frame === 'number') {
         this.hasGap = true;
@@ -208,9 +214,9 @@ export class Evacuation {
           if (isWanted(operation.key, place)) page.records.push({ key: operation.key, place });
           page.bytes += place.length;
         } else page.removals.push(...carriedOf(operation, frame, oldest));
-        if (++page.entries < STEP_ENTRIES && page.bytes < limits.moveBytes) continue;
+        if (++page.entries < max.entries && page.bytes < max.bytes) continue;
         yield page;
-        page = emptyPage();
+        [page, max] = [emptyPage(), nextMax()];
       }
     }
     yield page;

@@ -62,11 +62,11 @@ import {
   ValueReader,
 } from './value-reader.js';
 
-/** Maximum entries and value bytes per page of an iteration. */
-const PAGE = { entries: 256, bytes: 256 * 1024 };
+/** Maximum entries and value bytes per page of an iteration. A small step needs only the first. */
+const PAGE = { entries: 256, firstBytes: 64 * 1024, bytes: 256 * 1024 };
 
 export interface LogStorageParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'disk'>;
   readonly index: Storage;
   /** Folder of the index. */
   readonly folder: string;
@@ -558,15 +558,15 @@ export class LogStorage implements Storage, LogUpkeep {
     entries: AsyncIterable<StorageEntry>,
   ): AsyncGenerator<StorageEntry[], void, undefined> {
     let page: StorageEntry[] = [];
-    let bytes = 0;
+    let leftBytes = PAGE.firstBytes;
     try {
       for await (const entry of entries) {
         page.push(entry);
-        bytes += lengthOf(entry);
-        if (page.length < PAGE.entries && bytes < PAGE.bytes) continue;
+        leftBytes -= lengthOf(entry);
+        if (page.length < PAGE.entries && leftBytes > 0) continue;
         yield await this.#values.entries(page);
         page = [];
-        bytes = 0;
+        leftBytes = PAGE.bytes;
       }
     } catch (error) {
       this.#failIfDamaged(error);

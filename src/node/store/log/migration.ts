@@ -1,12 +1,13 @@
+import { PACE } from '../../../core/pace-limits.js';
 import type { MigrationFigures } from '../../../core/views/log-views.js';
 import type { NodeEnv } from '../../../env/env.js';
+import { Pacer } from '../../../env/pacer.js';
 import { pause } from '../../../env/pause.js';
 import type { KeyRange, Storage } from '../../../env/storage.js';
 import { asError } from '../../../stdx/as-error.js';
 import { formatSize } from '../../../stdx/size.js';
 import { keyAfter } from '../background-store.js';
 import { damageText } from '../loss/check-tables.js';
-import { Pace } from '../pace.js';
 import type { BackgroundWrite, Move } from './evacuation.js';
 import { decodeIndexEntry } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';
@@ -45,7 +46,6 @@ const MEASURED_MS = 1_000;
 /** Bytes moved between compactions: a share of the store, within limits. */
 const PART = { share: 1 / 32, minBytes: MIB, maxBytes: 64 * MIB };
 const PAGE_ENTRIES = 256;
-const PACE = { idleRatio: 2, bytesPerSecond: 64 * 1024 * 1024 };
 
 type Span = Pick<KeyRange, 'gte' | 'lt'>;
 
@@ -56,7 +56,7 @@ type Span = Pick<KeyRange, 'gte' | 'lt'>;
 export class Migration {
   readonly #parts: MigrationParts;
   readonly #stopped = new AbortController();
-  readonly #pace: Pace;
+  readonly #pace: Pacer;
   #running: Promise<void> = Promise.resolve();
   #movedBytes = 0;
   #partBytes = PART.maxBytes;
@@ -67,7 +67,7 @@ export class Migration {
 
   constructor(parts: MigrationParts) {
     this.#parts = parts;
-    this.#pace = new Pace(parts.env.clock, PACE);
+    this.#pace = new Pacer(parts.env, PACE.migration);
   }
 
   /** The progress, or undefined when every value is in the log. */
@@ -127,7 +127,7 @@ export class Migration {
     const { signal } = this.#stopped;
     for await (const table of env.disk.checkTables(folder)) {
       if (!table.isReadable) onIndexDamage(damageText(folder, table));
-      await pause(env.clock, (1000 * table.bytes) / PACE.bytesPerSecond, signal);
+      await pause(env.clock, (1000 * table.bytes) / PACE.migration.bytesPerSecond, signal);
       if (signal.aborted) return;
     }
   }

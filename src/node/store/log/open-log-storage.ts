@@ -32,7 +32,7 @@ import { SEGMENT_HEADER } from './segment.js';
 import { isWholeInLog } from './value-reader.js';
 
 export interface OpenLogParts {
-  readonly env: Pick<NodeEnv, 'disk' | 'random'> & ProgressEnv;
+  readonly env: Pick<NodeEnv, 'disk' | 'random' | 'clients'> & ProgressEnv;
   /** The folders of the index and of the segments. */
   readonly folder: string;
   readonly logFolder: string;

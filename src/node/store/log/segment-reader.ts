@@ -13,6 +13,8 @@ import { keyFileName, SEGMENT_HEADER, segmentName, type SegmentId } from './segm
 
 /** Bytes per read. */
 const WINDOW_BYTES = 256 * 1024;
+/** A window of a key file holds thousands of frames, too many to decode in one turn. */
+const GROUP_FRAMES = 128;
 export const BLOCK_BYTES = 4096;
 
 type Files = Pick<LogFolder, 'read'>;
@@ -59,7 +61,7 @@ export class SegmentReader {
       else yield* group;
   }
 
-  /** Like `frames`, but yields all frames that one read has brought together. */
+  /** Like `frames`, but yields the frames of one read in groups. */
   async *frameGroups(
     keyFileBytes: number,
   ): AsyncGenerator<readonly Frame[] | number, void, undefined> {
@@ -77,6 +79,7 @@ export class SegmentReader {
         group.push(frame);
         at += FRAME_HEADER + frame.directory.length;
         position = frame.end;
+        if (group.length === GROUP_FRAMES) break;
       }
       if (group.length === 0) break;
       yield group;
@@ -89,6 +92,7 @@ export class SegmentReader {
       for (; frame !== undefined; frame = this.#peek(this.#file, position, position)) {
         group.push(frame);
         position = frame.end;
+        if (group.length === GROUP_FRAMES) break;
       }
       if (group.length === 0) return;
       yield group;

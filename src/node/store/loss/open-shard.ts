@@ -9,7 +9,7 @@ import { noteDamage } from './check-tables.js';
 import { resetAfterDataLoss } from './reset-after-data-loss.js';
 
 export interface ShardParts {
-  readonly env: Pick<NodeEnv, 'disk' | 'random' | 'log' | 'clock'>;
+  readonly env: Pick<NodeEnv, 'disk' | 'random' | 'log' | 'clock' | 'clients'>;
   readonly folder: string;
   readonly options: StorageOptions;
   /** Whether the shard must already exist. If so, an empty shard means total data loss. */

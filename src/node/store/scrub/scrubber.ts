@@ -1,4 +1,5 @@
 import { KvError } from '../../../core/errors.js';
+import { idleRatioWhenLate, PACE, type Pace } from '../../../core/pace-limits.js';
 import { RING_SIZE } from '../../../core/ring/token.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import {
@@ -11,6 +12,7 @@ import type { NodeReport } from '../../../core/views/node-views.js';
 import type { ScrubView } from '../../../core/views/storage-views.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
+import { Pacer } from '../../../env/pacer.js';
 import { pause } from '../../../env/pause.js';
 import type { LogUpkeep } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
@@ -19,7 +21,6 @@ import { midSentence } from '../../../stdx/wording.js';
 import type { EventSink } from '../../services.js';
 import { BackgroundLoop } from '../background-loop.js';
 import { keyAfter, readCopy, writeSystemKeys, type BackgroundStore } from '../background-store.js';
-import { Pace, idleRatioWhenLate, type PaceBounds } from '../pace.js';
 import type { PurgeWatermarks } from '../purge-watermarks.js';
 import { decodeHead } from '../read-many.js';
 import { LogPass, type ScrubbedLog } from './log-pass.js';
@@ -27,7 +28,7 @@ import { placeAtStart, placeOperations, readPlaces, type ScrubPlace } from './sc
 import { unreadablePart } from './unreadable-part.js';
 
 export interface ScrubberParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
   readonly store: BackgroundStore & { readonly watermarks: Pick<PurgeWatermarks, 'resetRun'> };
   /** The store's record log, if it has one. */
   readonly log?: (ScrubbedLog & Pick<LogUpkeep, 'isRebuildable' | 'reportIndexDamage'>) | undefined;
@@ -64,7 +65,7 @@ const CATCH_UP = 2;
 export class Scrubber extends BackgroundLoop {
   readonly #parts: ScrubberParts;
   readonly #metrics: ScrubMetrics;
-  readonly #pace: Pace;
+  readonly #pace: Pacer;
   readonly #pending = new Map<string, DataKey>();
   readonly #found = { records: 0, rotten: 0, unreadable: 0 };
   #place: ScrubPlace;
@@ -83,7 +84,7 @@ export class Scrubber extends BackgroundLoop {
     this.#place = placeAtStart(clock.wallMs());
     this.#metrics = scrubMetrics(metrics, () => this.#ageSeconds());
     this.#logPass = new LogPass(parts.log);
-    this.#pace = new Pace(clock, () => this.#bounds());
+    this.#pace = new Pacer(parts.env, () => this.#bounds());
   }
 
   /** Queues a record to be checked ahead of the scan, and healed if it is corrupt. */
@@ -195,9 +196,9 @@ export class Scrubber extends BackgroundLoop {
 
   async #readIndex(from: Uint8Array): Promise<readonly Uint8Array[]> {
     const { store, log } = this.#parts;
-    const signal = this.stopping;
+    const limit = this.#pace.step(this.#limit);
     try {
-      const page = await this.#pace.work(signal, () => scrubPage(store, from, this.#limit));
+      const page = await this.#pace.work(this.stopping, () => scrubPage(store, from, limit));
       this.#limit = Math.min(2 * this.#limit, PAGE_RECORDS);
       this.#metrics.records.inc(page.records);
       this.#metrics.bytes.inc(page.sizeBytes);
@@ -217,13 +218,14 @@ export class Scrubber extends BackgroundLoop {
     }
   }
 
-  #bounds(): PaceBounds {
+  #bounds(): Pace {
     const { cycleMs, sizeBytes } = this.#parts;
     const needed = sizeBytes() / (cycleMs / 1000);
     const lateness = -this.#aheadMs() / (cycleMs * SCHEDULE.urgent);
     return {
-      idleRatio: idleRatioWhenLate(STORE_LIMITS.scrubIdleRatio, lateness),
-      bytesPerSecond: Math.max(STORE_LIMITS.scrubBytesPerSecond, CATCH_UP * needed),
+      smaller: lateness < 1 ? PACE.scrub.smaller : 1,
+      idleRatio: idleRatioWhenLate(PACE.scrub, lateness),
+      bytesPerSecond: Math.max(PACE.scrub.bytesPerSecond, CATCH_UP * needed),
     };
   }
 

@@ -1,9 +1,10 @@
+import { idleRatioWhenLate, PACE } from '../../../core/pace-limits.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import type { NodeEnv } from '../../../env/env.js';
+import { Pacer } from '../../../env/pacer.js';
 import { pause } from '../../../env/pause.js';
 import { BackgroundLoop } from '../background-loop.js';
 import { damageText } from '../loss/check-tables.js';
-import { Pace, idleRatioWhenLate, type PaceBounds } from '../pace.js';
 
 export interface TableWatchParts {
   readonly env: Pick<NodeEnv, 'clock' | 'disk' | 'log' | 'metrics'>;
@@ -59,18 +60,15 @@ export class TableWatch extends BackgroundLoop {
 
   async #walk(signal: AbortSignal): Promise<void> {
     const { env, folder, everyMs } = this.#parts;
-    const { min, max } = STORE_LIMITS.tableCheckBytesPerSecond;
+    const { min, max } = PACE.tableCheck;
     const wanted = (await this.#parts.tableBytes()) / (everyMs / 2 / 1000);
     const bytesPerSecond = Math.max(min, Math.min(max, wanted));
     const startMs = env.clock.monotonicMs();
     let doneBytes = 0;
-    const pace = new Pace(env.clock, (): PaceBounds => {
+    const pace = new Pacer(env, () => {
       const behindMs = env.clock.monotonicMs() - startMs - (1000 * doneBytes) / bytesPerSecond;
       const lateness = behindMs / (everyMs * URGENT_SHARE);
-      return {
-        bytesPerSecond,
-        idleRatio: idleRatioWhenLate(STORE_LIMITS.tableCheckIdleRatio, lateness),
-      };
+      return { bytesPerSecond, idleRatio: idleRatioWhenLate(PACE.tableCheck, lateness) };
     });
     const tables = env.disk.checkTables(folder)[Symbol.asyncIterator]();
     while (!signal.aborted) {

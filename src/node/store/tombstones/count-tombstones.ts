@@ -1,8 +1,8 @@
 import { compareStamps, type Stamp } from '../../../core/version/version.js';
+import type { Pacer } from '../../../env/pacer.js';
 import type { StorageEntry } from '../../../env/storage.js';
 import { keyAfter, takeEntries, type BackgroundStore } from '../background-store.js';
 import { readStampValue } from '../indexes/index-keys.js';
-import type { Pace } from '../pace.js';
 import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';
 
 /** Index entries counted per page. */
@@ -21,7 +21,7 @@ export interface TombstoneCount {
  * @throws KvError KV_STORE_FAILED
  */
 export async function countTombstones(
-  { store, pace }: { readonly store: Pick<BackgroundStore, 'scan'>; readonly pace: Pace },
+  { store, pace }: { readonly store: Pick<BackgroundStore, 'scan'>; readonly pace: Pacer },
   scope: TombstoneScope,
   signal: AbortSignal,
 ): Promise<TombstoneCount> {

@@ -3,6 +3,7 @@ import { decodeDataKey } from '../../../core/version/data-key.js';
 import { decodeRecord, type DecodedRecord } from '../../../core/version/record-codec.js';
 import type { RecordHead } from '../../../core/version/record.js';
 import type { Clock } from '../../../env/clock.js';
+import type { Pacer } from '../../../env/pacer.js';
 import { pause } from '../../../env/pause.js';
 import type { StorageEntry } from '../../../env/storage.js';
 import { compareBytes } from '../../../stdx/bytes.js';
@@ -17,7 +18,6 @@ import {
 } from '../background-store.js';
 import { readStampValue, readTombstoneKey } from '../indexes/index-keys.js';
 import type { ApplyOutcome } from '../mutation.js';
-import type { Pace } from '../pace.js';
 import type { ReadLimit } from '../read-limit.js';
 import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';
 
@@ -29,7 +29,7 @@ const TURN_MS = 4_000;
 export interface PurgeParts {
   readonly store: BackgroundStore;
   readonly clock: Clock;
-  readonly pace: Pace;
+  readonly pace: Pacer;
   /** Set for the purges of repair, whose pages count as its reading. */
   readonly limit?: ReadLimit | undefined;
 }

@@ -98,6 +98,20 @@ function keysOf(requests: readonly DataRequest[]): readonly string[] {
 }
 
 describe('hint replay', () => {
+  it.each([0, 0.2])('has small batches only beside clients: pressure %f', async (pressure) => {
+    const hints = begin({ clients: () => ({ state: 'served', pressure }) });
+    for (const round of 'abc') await keep(hints, ...NAMES.map((name) => round + name));
+    let [open, most] = [0, 0];
+    n3.intercept = () => {
+      if (open === 0) n1.process.after(10, () => (open = 0));
+      most = Math.max(most, ++open);
+      return false;
+    };
+    liveness = 'up';
+    await cluster.scheduler.until(() => n3.served.length >= 3 * NAMES.length, 60_000);
+    expect(most * VALUE_BYTES <= 64 * 1024).toBe(pressure > 0);
+  });
+
   it('keeps few bytes in flight and runs at background priority', async () => {
     const hints = begin();
     await keep(hints, ...NAMES);

@@ -17,7 +17,7 @@ beforeEach(async () => {
 
 function purging(signal: AbortSignal, after?: Uint8Array): Promise<PurgeEnd> {
   const { store, clock } = under;
-  return purgeOf({ store, clock, limit: new ReadLimit(clock, signal) }, signal)(1, {
+  return purgeOf({ store, clock, limit: new ReadLimit({ clock }, signal) }, signal)(1, {
     watermarks: [ALL],
     after,
   });

@@ -65,21 +65,29 @@ describe('a repair of replicas that differ', () => {
   it('limits how far fetches run ahead of the throttle', async () => {
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     const { clock } = replicas.stores[0]!;
-    let [unpaid, max, throttled, maxThrottled] = [0, 0, 0, 0];
+    let [unpaid, max] = [0, 0];
     replicas.before = async (_, { kind }) => {
       if (kind === 'fetch') unpaid += 1;
       max = Math.max(max, unpaid);
     };
     replicas.onPace = async () => {
-      throttled += 1;
-      maxThrottled = Math.max(maxThrottled, throttled);
       await pause(clock, 5, new AbortController().signal);
-      throttled -= 1;
       unpaid -= 1;
     };
     await replicas.repair();
     expect(max).toBe(REPAIR_LIMITS.fetches);
-    expect(maxThrottled).toBe(1);
+  });
+
+  it('fetches no more at once than its pace allows', async () => {
+    for (let i = 0; i < 20; i++)
+      await replicas.put(`{t}${i}`, { ms: 5, value: 'x'.repeat(1000) }, [0]);
+    const counts: number[] = [];
+    replicas.fetchBytes = 5_500;
+    replicas.before = async (_, request) => {
+      if (request.kind === 'fetch') counts.push(request.dataKeys.length);
+    };
+    await replicas.repair();
+    expect(counts).toEqual([5, 5, 5, 5]);
   });
 
   it('stops in all slots when one fails', async () => {

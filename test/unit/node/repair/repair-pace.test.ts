@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
+import { PACE } from '../../../../src/core/pace-limits.js';
 import type { ClientLoad, RepairRequestBody } from '../../../../src/core/repair/repair-messages.js';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { RepairPace } from '../../../../src/node/repair/repair-pace.js';
@@ -13,7 +14,7 @@ const COMPLETE: RepairRequestBody = {
   boot: 1,
   agoMs: 5,
 };
-const MAX = REPAIR_LIMITS.bytesPerSecond;
+const MAX = PACE.repair.max;
 
 let nowMs: number;
 let pace: RepairPace;
@@ -150,11 +151,11 @@ describe('the repair rate to a node', () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     await callRepeatedly(50);
-    expect(rateOf('b')).toBe(REPAIR_LIMITS.minBytesPerSecond);
+    expect(rateOf('b')).toBe(PACE.repair.min);
     queuedBytes = 0;
     await callRepeatedly(1);
-    const { minBytesPerSecond, carefulStep } = REPAIR_LIMITS;
-    expect(rateOf('b')).toBe(minBytesPerSecond + minBytesPerSecond / carefulStep);
+    const { min, rise } = PACE.repair;
+    expect(rateOf('b')).toBe(min + min / rise);
     expect(pace.slowest(['b'])?.why).not.toBe('');
     await callRepeatedly(50);
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });
@@ -176,12 +177,12 @@ describe('the repair rate to a node', () => {
     clients = 'served';
     await call();
     expect(pace.slowest(['b'])).toMatchObject({
-      bytesPerSecond: REPAIR_LIMITS.carefulBytesPerSecond,
+      bytesPerSecond: PACE.repair.first,
       why: 'serves clients',
     });
     await callRepeatedly(1);
-    const { carefulBytesPerSecond: first, carefulStep } = REPAIR_LIMITS;
-    expect(rateOf('b')).toBe(first + first / carefulStep);
+    const { first, rise } = PACE.repair;
+    expect(rateOf('b')).toBe(first + first / rise);
     await callRepeatedly(50);
     expect(rateOf('b')).toBe(MAX);
   });
@@ -198,7 +199,7 @@ describe('the repair rate to a node', () => {
     expect(rateOf('b')).toBe(MAX / 2);
     [clients, pressure] = ['served', 1];
     await callRepeatedly(1);
-    expect(rateOf('b')).toBe(REPAIR_LIMITS.carefulBytesPerSecond);
+    expect(rateOf('b')).toBe(PACE.repair.first);
   });
 
   it('halves when clients are waiting, even on a node that only reads records', async () => {
@@ -215,7 +216,7 @@ describe('the repair rate to a node', () => {
   it('recovers quickly when client traffic stops', async () => {
     clients = 'late';
     await callRepeatedly(10);
-    expect(rateOf('b')).toBe(REPAIR_LIMITS.minBytesPerSecond);
+    expect(rateOf('b')).toBe(PACE.repair.min);
     clients = 'none';
     await callRepeatedly(5);
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MAX, why: '' });

@@ -1,12 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
+import { PACE } from '../../../../src/core/pace-limits.js';
 import { eachTurn } from '../../../../src/host/turn.js';
-import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
+import { RepairPace } from '../../../../src/node/repair/repair-pace.js';
 import { SourceLimit, StreamPace } from '../../../../src/node/repair/stream-pace.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 
 const MIB = 1024 * 1024;
+const ABORT = { signal: new AbortController().signal, checkpoint: () => undefined };
 const FOR_MS = 2_000;
 
 /** Runs `streams` loops for a while, and returns the MiB per second that they passed together. */
@@ -42,7 +44,7 @@ describe('sixteen streams', () => {
     const slowest = (nodeIds: Iterable<string>) => {
       const [nodeId = ''] = nodeIds;
       const isBusy = busy === 'all' || (busy === 'one' && nodeId === 's0');
-      const { minBytesPerSecond: min, bytesPerSecond: max } = REPAIR_LIMITS;
+      const { min, max } = PACE.repair;
       return { nodeId, bytesPerSecond: isBusy ? min : max, why: '' };
     };
     const measured = await rateOf(16, (clock) => {
@@ -50,13 +52,12 @@ describe('sixteen streams', () => {
       const pace = new StreamPace({
         ownId: 'own',
         clock,
-        pace: { slowest },
+        pace: { slowest, isAnyBusy: () => false },
         limit,
         isJoining: () => isJoining,
       });
-      const wait = (ms: number): Promise<void> => new Promise((done) => clock.after(ms, done));
       return async (stream) => {
-        const group = pace.of([`s${stream % sources}`, 'own'], wait).sources;
+        const group = pace.of([`s${stream % sources}`, 'own'], ABORT).sources!;
         const bytes = Math.min(MIB, group.pageBytes(0));
         await group.pass(bytes, 0, [1]);
         return bytes;
@@ -74,9 +75,43 @@ it.each([
   async (pressure, rate) => {
     const page = { copies: [{ record: new Uint8Array(MIB / 4) }] };
     const measured = await rateOf(40, (clock) => {
-      const limit = new SourceLimit(clock, () => pressure);
+      const limit = new SourceLimit({ clock, clients: () => ({ state: 'served', pressure }) });
       return async () => (await limit.serve(async () => page)).copies[0]!.record.length;
     });
     expect(measured / rate).toBeCloseTo(1, 1);
+  },
+);
+
+it.each([
+  { pressure: 0.2, isFar: false, isSmall: true },
+  { pressure: 0.2, isFar: true, isSmall: false },
+  { pressure: 0, isFar: false, isSmall: false },
+])(
+  'a repair has small pages only among near and busy owners: %j',
+  async ({ pressure, isFar, isSmall }) => {
+    const clock = new SimProcess('n0', new Scheduler(eachTurn));
+    const pace = new RepairPace(clock);
+    const reply = {
+      kind: 'applied',
+      queuedBytes: 0,
+      clients: { state: 'served', pressure },
+    } as const;
+    await pace
+      .watch('b', { name: 'b', call: async () => reply }, async () => undefined)
+      .call({ kind: 'apply', copies: [], drops: [] });
+    const streams = new StreamPace({
+      ownId: 'a',
+      clock,
+      pace,
+      limit: () => MIB,
+      isJoining: () => false,
+    });
+    const group = streams.ofRepair(
+      ['a', 'b'],
+      { rate: MIB, bulkRate: () => 64 * MIB, isFar },
+      ABORT,
+    );
+    for (const bytes of [group.fetchBytes(0), group.pageBytes()])
+      expect(bytes <= PACE.repair.busyPageBytes).toBe(isSmall);
   },
 );

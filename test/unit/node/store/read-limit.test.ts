@@ -1,23 +1,27 @@
 import { beforeEach, expect, it } from 'vitest';
 import { expected } from '../../../../src/core/errors.js';
-import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
+import { PACE } from '../../../../src/core/pace-limits.js';
+import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
 import { eachTurn } from '../../../../src/host/turn.js';
+import { hashHeads } from '../../../../src/node/store/hash-tree/range-scan.js';
 import { ReadLimit, type ReadCost } from '../../../../src/node/store/read-limit.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 
 /** What the limit allows in 100 ms. */
-const ENTRIES = { entries: STORE_LIMITS.repairReadEntriesPerSecond / 10, bytes: 0 };
-const BYTES = { entries: 1, bytes: STORE_LIMITS.repairReadBytesPerSecond / 10 };
+const ENTRIES = { entries: PACE.repairRead.entriesPerSecond / 10, bytes: 0 };
+const BYTES = { entries: 1, bytes: PACE.repairRead.bytesPerSecond / 10 };
 
 let scheduler: Scheduler;
 let clock: SimProcess;
+let load: ClientLoad | undefined;
 let limit: ReadLimit;
 
 beforeEach(() => {
+  load = undefined;
   scheduler = new Scheduler(eachTurn);
   clock = new SimProcess('node', scheduler);
-  limit = new ReadLimit(clock, new AbortController().signal);
+  limit = new ReadLimit({ clock, clients: () => load }, new AbortController().signal);
 });
 
 function read(cost: ReadCost, deadlineMs = Infinity): Promise<string> {
@@ -51,7 +55,7 @@ it('small reads do not wait', async () => {
 });
 
 it('reading slows down while clients wait', async () => {
-  limit.yieldTo(() => ({ state: 'late', pressure: 1 }));
+  load = { state: 'late', pressure: 1 };
   expect(await secondsOf(ENTRIES, 1)).toBeGreaterThan(70);
 });
 
@@ -63,4 +67,30 @@ it('a read whose turn would come too late is refused without reading', async () 
   expect(done).toBeLessThan(20);
   expect(new Set(ends)).toEqual(new Set(['read', 'KV_OVERLOADED']));
   expect(limit.total.entries).toBe(done * ENTRIES.entries);
+});
+
+it('beside clients, small reads that arrive together are spread out', async () => {
+  load = { state: 'served', pressure: 0.2 };
+  const reads = Array.from({ length: 16 }, () =>
+    limit.read(Infinity, async () => clock.monotonicMs()),
+  );
+  expect(new Set(await scheduler.settle(Promise.all(reads), 1_000)).size).toBe(16);
+});
+
+it('beside clients, a span takes many turns, and a billion entries less than a cycle', async () => {
+  load = { state: 'served', pressure: 1 };
+  let [inTurn, most] = [0, 0];
+  async function* span() {
+    for (let i = 0; i < 1_000; i++) {
+      if (inTurn === 0) clock.after(0, () => (inTurn = 0));
+      most = Math.max(most, ++inTurn);
+      yield { key: new Uint8Array(16), head: { length: 0, bytes: new Uint8Array(0) } };
+    }
+  }
+  await scheduler.settle(
+    limit.read(Infinity, (cost) => hashHeads(span(), cost)),
+    1_000,
+  );
+  expect(most).toBe(PACE.repairRead.busyEntries.turn);
+  expect((await secondsOf({ entries: 1_000, bytes: 0 }, 1)) * 10_000).toBeLessThan(24 * 3_600);
 });

@@ -39,7 +39,7 @@ export class CleanerUnderTest extends ClearUnderTest {
     const { store, clock, metrics, log } = this;
     this.views = new ViewsUnderTest(metadata);
     this.cleaner = new UnownedRangeCleaner({
-      env: { clock, metrics, log: log.logger('clear') },
+      env: { clients: () => this.clients, clock, metrics, log: log.logger('clear') },
       ownId: idOf(1),
       store: {
         watermarks: store.watermarks,
@@ -53,7 +53,6 @@ export class CleanerUnderTest extends ClearUnderTest {
         writeSystem: store.writeSystem.bind(store),
       },
       metadata: this.views,
-      clients: () => this.clients,
       forgetTimes: (namespace, runs) => this.times.forget(namespace, runs),
     });
   }

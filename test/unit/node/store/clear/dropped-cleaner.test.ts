@@ -40,10 +40,14 @@ beforeEach(async () => {
   clients = { state: 'none', pressure: 0 };
   under = await StoreUnderTest.open();
   cleaner = new DroppedCleaner({
-    env: { clock: under.clock, log: under.log.logger('store'), metrics: under.metrics },
+    env: {
+      clients: () => clients,
+      clock: under.clock,
+      log: under.log.logger('store'),
+      metrics: under.metrics,
+    },
     store: under.store,
     view: () => view,
-    clients: () => clients,
   });
   for (const namespace of [1, 2, 3, 4]) for (let i = 0; i < 600; i++) await put(namespace, `k${i}`);
 });

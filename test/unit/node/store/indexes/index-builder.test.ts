@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
+import { Pacer } from '../../../../../src/env/pacer.js';
 import { buildIndexes } from '../../../../../src/node/store/indexes/index-builder.js';
-import { Pace } from '../../../../../src/node/store/pace.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { INDEXED_KEY } from '../../../../../src/node/store/system-keys.js';
 import { indexEntries, wantedEntries } from '../../../../support/store/index-contents.js';
@@ -16,7 +16,7 @@ beforeEach(async () => {
 
 function build(signal = new AbortController().signal): Promise<void> {
   const { clock, store } = under;
-  const pace = new Pace(clock, { idleRatio: 1, bytesPerSecond: 10_000 });
+  const pace = new Pacer({ clock }, { idleRatio: 1, bytesPerSecond: 10_000 });
   return under.scheduler.settle(buildIndexes({ store, clock, pace }, signal), 60_000);
 }
 

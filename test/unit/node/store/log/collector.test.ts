@@ -11,18 +11,22 @@ import {
   placeOf,
   PROPOSAL,
   put,
+  SMALL_LOG,
   valueOf,
 } from '../../../../support/store/log-harness.js';
 
 /** Calls `onRead` after each lookup in the index, before its caller gets the result. */
-function watched(disk: Disk, onRead: (name: string) => Promise<void> | undefined): Disk {
+function watched(
+  disk: Disk,
+  onRead: (name: string, keys: number) => Promise<void> | undefined,
+): Disk {
   return replacing(disk, {
     openStorage: async (folder, options) => {
       const index = await disk.openStorage(folder, options);
       return replacing(index, {
         getMany: async (keys) => {
           const values = await index.getMany(keys);
-          for (const key of keys) await onRead(utf8Decode(key));
+          for (const key of keys) await onRead(utf8Decode(key), keys.length);
           return values;
         },
       });
@@ -43,7 +47,31 @@ async function written(): Promise<MemoryDisk> {
   return disk;
 }
 
+/** Returns the most keys that one step looks up in a log that is half garbage. */
+async function largestStep(pressure: number, garbage: typeof SMALL_LOG.garbage): Promise<number> {
+  const disk = new MemoryDisk();
+  const before = await openLog(disk, { isStarted: false });
+  for (let i = 0; i < 200; i++) {
+    const key = keyOf(`d${i >> 1}`);
+    await before.write([{ type: 'put', key, value: valueOf(key, i, 100) }]);
+  }
+  await before.close();
+  let most = 0;
+  const counting = watched(disk, (_, count) => void (most = Math.max(most, count)));
+  const storage = await openLog(counting, { pressure, limits: { ...SMALL_LOG, garbage } });
+  await storage.reclaim(new AbortController().signal);
+  await storage.close();
+  return most;
+}
+
 describe('the collector', () => {
+  it('takes small steps beside clients, unless garbage is at its limit', async () => {
+    const ample = { ...SMALL_LOG.garbage, minBytes: 2 ** 30, from: 0.98, to: 0.99 };
+    const whole = await largestStep(0, ample);
+    expect(await largestStep(0.2, ample)).toBeLessThan(whole / 2);
+    expect(await largestStep(1, SMALL_LOG.garbage)).toBeGreaterThan(whole / 2);
+  });
+
   it('looks a live record up once to move it, and a removed proposal never', async () => {
     const disk = await written();
     const before = placeOf(disk, 'dsmall').segment;

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { encodeDataKey } from '../../../../../src/core/version/data-key.js';
+import { Pacer } from '../../../../../src/env/pacer.js';
 import type { BackgroundStore } from '../../../../../src/node/store/background-store.js';
 import { stampValue, tombstoneKey } from '../../../../../src/node/store/indexes/index-keys.js';
-import { Pace } from '../../../../../src/node/store/pace.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import {
   countTombstones,
@@ -25,7 +25,7 @@ beforeEach(async () => {
   under = await StoreUnderTest.open();
 });
 
-const pace = (): Pace => new Pace(under.clock, { idleRatio: 1, bytesPerSecond: 1e6 });
+const pace = (): Pacer => new Pacer(under, { idleRatio: 1, bytesPerSecond: 1e6 });
 const live = (): AbortSignal => new AbortController().signal;
 
 function purge(upToMs: number, scope: TombstoneScope = ALL, signal = live()): Promise<PurgeCount> {
