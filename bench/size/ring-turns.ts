@@ -160,11 +160,9 @@ class ChangingNode {
     return this.#cluster.view;
   }
 
-  #update(times: number): Promise<unknown> {
+  async #update(times: number): Promise<void> {
     const member = descriptorOf(this.#cluster.view.metadata.members[0]!);
-    return this.#commit(
-      ...Array.from({ length: times }, () => ({ kind: 'update', member }) as const),
-    );
+    for (let i = 0; i < times; i++) await this.#commit({ kind: 'update', member });
   }
 
   #dryRun(change: TopologyChange): Promise<unknown> {
