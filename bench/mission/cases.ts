@@ -123,7 +123,7 @@ export async function runCases(args: string[], layout: Layout): Promise<never> {
     options = parseOptions(args, known);
     const { keys, valueBytes, load, cases, floorMs, warmUpMs } = options;
     const cacheBytes = Math.min(CACHE_MAX_BYTES, Math.floor(CACHED_SHARE * keys * valueBytes));
-    process.env['KV_NODE_CACHE_SIZE'] ??= String(cacheBytes);
+    process.env['KV_NODE_CACHE_SIZE'] ??= `${cacheBytes}B`;
     const writes = Math.round(load.rate * load.writeShare);
     const reads = Math.round(load.rate) - writes;
     const row = { writes, reads, valueBytes, keys, nodes: layout.nodes, nodeJs: process.version };
