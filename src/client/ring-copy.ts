@@ -132,7 +132,8 @@ export class RingCopy {
     // Operations use the old map meanwhile. Concurrent refreshes share the work on an equal ring.
     const map = (this.#latest = new TokenMap(best, this.#latest));
     await inTurns(this.#parts.clock, map.place());
-    if (this.#isOlder(best)) return;
+    // A later refresh may have finished first.
+    if (this.#isOlder(best) || this.#map === this.#latest) return;
     this.#map = map;
     this.#parts.taken(this.#map);
   }

@@ -30,7 +30,7 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
 import { inTurns, nextTurn } from '../../env/incremental.js';
-import type { Steps } from '../../stdx/steps.js';
+import { allSteps, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
@@ -177,8 +177,9 @@ export class TopologyAdmin {
     const logged: LoggedRequest = { change: wanted, commit, claimants: inputs.claimants };
     if (request.commit) refuseBesides(before, request.change);
     if (request.change.action === 'resume') refuseWithout(before, inputs);
-    if (request.change.action === 'maintain' && request.checks !== 'skip')
-      await inTurns(clock, refuseOutage(this.#current(), namesIn(before, request.change), inputs));
+    const isChecked = wanted.action === 'maintain' && request.checks !== 'skip';
+    const out = isChecked ? namesIn(before, wanted) : [];
+    if (isChecked) await inTurns(clock, refuseOutage(this.#current(), out, inputs));
     if (wanted.action === 'cancel') refuseLossyCancel(before);
     if (isInPlace(wanted)) await refuseUnreadable(this.#parts, before, 'inPlace');
     const begins = request.commit || request.change.action === 'commit';
@@ -191,11 +192,13 @@ export class TopologyAdmin {
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
     // Check this here too, or a dry run would pass for a change that is later refused.
     await admitFormat(this.#parts, before, { format: formatNeeded(tried, wanted), by });
-    if (begins) refuseBlocked(await inTurns(clock, this.#previewOf(tried, inputs)), request);
+    if (begins)
+      refuseBlocked(await inTurns(clock, this.#previewOf(tried, inputs, before)), request);
     if (request.dryRun) return await this.#viewOf(tried, inputs);
-    const { metadata } = this.#parts;
     const { expected = textsOf(tried, tried.plan?.changes) } = request;
-    const decide = (state: ClusterMetadata, change: MetadataChange): MetadataChange | undefined => {
+    const decide = (view: ClusterView, change: MetadataChange): MetadataChange | undefined => {
+      const state = view.metadata;
+      if (isChecked && state.epoch !== before.epoch) allSteps(refuseOutage(view, out, inputs));
       if (isStart(change)) {
         // The plan that was to be interrupted may have ended since the trial.
         const start = change.kind === 'begin-plan' ? change : startEntryOf(state);
@@ -208,15 +211,22 @@ export class TopologyAdmin {
       if (wanted.action === 'discard') refuseUnseenDiscard(state, change, request.expected);
       return isDone(state, change) ? undefined : readable(change);
     };
-    const entries = this.#entriesOf(before, logged);
+    await this.#append(this.#entriesOf(before, logged), decide, context);
+    return await this.#viewOf(this.#current().metadata, inputs);
+  }
+
+  async #append(
+    entries: readonly MetadataChange[],
+    decide: (view: ClusterView, change: MetadataChange) => MetadataChange | undefined,
+    { request, leftMs, by }: RequestContext,
+  ): Promise<void> {
     for (const [at, change] of entries.entries())
       try {
-        await metadata.change((view) => decide(view.metadata, change), leftMs(), by);
+        await this.#parts.metadata.change((view) => decide(view, change), leftMs(), by);
       } catch (error) {
         if (at === 0 || !(error instanceof KvError)) throw error;
-        throw halfDone(error, entries.slice(0, at), wanted);
+        throw halfDone(error, entries.slice(0, at), request.change);
       }
-    return await this.#viewOf(this.#current().metadata, inputs);
   }
 
   /** A plan does not wait for an upgrade only to mark a replication as derived. */
@@ -318,12 +328,15 @@ export class TopologyAdmin {
   }
 
   /** Previews the running plan, or the staged changes as if they started now. */
-  *#previewOf(state: ClusterMetadata, inputs: CheckInputs): Steps<PlanPreview | undefined> {
+  *#previewOf(
+    state: ClusterMetadata,
+    inputs: CheckInputs,
+    before = this.#current().metadata,
+  ): Steps<PlanPreview | undefined> {
     const { plan, staged } = state;
     const changes = plan?.changes ?? staged;
     if (changes === undefined) return undefined;
     const view = this.#viewWith(state, changes);
-    const before = this.#current().metadata;
     const { epoch, plan: running } = before;
     const started = { before, begun: state, changes };
     yield;

@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import { FORWARDING_SINCE } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { isDeclaredDead } from '../../core/rebalance/forgotten.js';
+import { forgottenBy, isDeclaredDead } from '../../core/rebalance/forgotten.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
@@ -242,9 +242,12 @@ export class GroupRepairs {
       const intact = queried.filter((_, i) => !holders.includes(i) && !lost.includes(i));
       if (isEnough?.(intact) === true) return;
       const names = holders.map((place) => this.#parts.peers.nameOf(queried[place]!)).join(' ');
-      const settled = group.owners.filter(
-        (nodeId) => queried.includes(nodeId) || isDeclaredDead(view.metadata, nodeId),
-      );
+      const { metadata } = view;
+      const isGivenUp = (nodeId: NodeId): boolean =>
+        modeOf(view, group) === 'serial'
+          ? forgottenBy(metadata, metadata.plan?.changes).has(nodeId)
+          : isDeclaredDead(metadata, nodeId);
+      const settled = group.owners.filter((id) => queried.includes(id) || isGivenUp(id));
       if (settled.length < group.owners.length)
         throw new KvError(
           'KV_CORRUPT',

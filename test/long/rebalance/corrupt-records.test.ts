@@ -61,10 +61,14 @@ async function expectFound(found: boolean): Promise<void> {
 }
 
 describe('a plan that meets a corrupt record', () => {
-  it('removes a dead owner, and keeps the copy of the third', async () => {
+  it('removes a dead owner, but undoes a serial write only with --forget', async () => {
     await boot('v');
     await loseAfterWrite('new');
     await cluster.change('n1', { action: 'remove', node: 'n2' }, NOW);
+    await cluster.scheduler.advance(30_000);
+    const reasons = cluster.running().map(({ node }) => node.plan().waitsFor);
+    expect(reasons.join()).toMatch(/corrupt on n3.*--forget/);
+    await cluster.change('n1', { action: 'forget', node: 'n2' }, NOW);
     await cluster.planEnds();
     await expectFound(true);
   });

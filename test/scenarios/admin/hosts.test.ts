@@ -45,6 +45,18 @@ describe('the nodes of one machine', () => {
     await expectSpread(cluster, ['n7 is removed, n8 is removed']);
   });
 
+  it('do not enter maintenance at the same moment as those of another', async () => {
+    const cluster = await boot(3);
+    const how = { checks: 'strict', commit: false, dryRun: false } as const;
+    const both = ['n1', 'n3'].map((node) =>
+      cluster
+        .at(node)
+        .node.admin.topology.change({ change: { action: 'maintain', node }, ...how }, 5_000),
+    );
+    const ends = await cluster.run(Promise.allSettled(both));
+    expect(ends.map(({ status }) => status).toSorted()).toEqual(['fulfilled', 'rejected']);
+  });
+
   it('count together for maintenance', async () => {
     // With two machines, one of them has two replicas of each range.
     const cluster = await boot(2);
