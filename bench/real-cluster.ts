@@ -17,7 +17,7 @@ const LAUNCHER = fileURLToPath(new URL('../bin/run.js', import.meta.url));
 /** Start-up may include an index rebuild. */
 const START_MS = 600_000;
 /** Node.js options for the nodes, such as `--cpu-prof`. */
-const NODE_ARGS = process.env.BENCH_NODE_ARGS?.split(' ') ?? [];
+const NODE_ARGS = process.env.BENCH_NODE_ARGS?.match(/\S+/g) ?? [];
 
 /** Node processes on loopback, with fresh data in a temporary directory. */
 export interface RealCluster {

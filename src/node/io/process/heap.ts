@@ -1,10 +1,11 @@
+import { randomInt } from 'node:crypto';
 import v8 from 'node:v8';
 
 /**
- * Heap growth between full garbage collections, as a percentage of live data. This is the most that
- * V8 would choose itself.
+ * Heap growth between full garbage collections, as a percentage of live data. V8 itself would
+ * choose at most 300. Each process draws its own, so that replicas under one load collect apart.
  */
-const GROWING_PERCENT = 300;
+const GROWING_PERCENT = randomInt(250, 350);
 
 /**
  * Makes full garbage collections rare (ADR 0015). A node's live heap is small, so under

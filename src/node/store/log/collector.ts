@@ -8,6 +8,7 @@ import type { LogFolder, Storage } from '../../../env/storage.js';
 import { asError } from '../../../stdx/as-error.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import { onAbort } from '../../../stdx/on-abort.js';
+import { SpareBuffer } from '../../../stdx/spare-buffer.js';
 import { sealU48 } from '../system-keys.js';
 import {
   Evacuation,
@@ -97,6 +98,7 @@ export class Collector {
   readonly #space: FreeSpace;
   readonly #throttle: WriteThrottle;
   readonly #pacer: Pacer;
+  readonly #bitmaps = new SpareBuffer();
   #sleeping: Deferred<void> | undefined;
   #wakeAt = { garbageBytes: 0, logBytes: 0, ms: 0 };
   #isCollecting = false;
@@ -301,8 +303,8 @@ export class Collector {
     while (number >= checkpointed()) await checkpoint();
     const oldest = table.all()[0]!.number;
     const keyFileBytes = keyFiles.lengthOf(number);
-    const pacer = this.#pacer;
-    const evacuation = new Evacuation({ victim, oldest, keyFileBytes, pacer, ...this.#parts });
+    const shared = { pacer: this.#pacer, bitmaps: this.#bitmaps, ...this.#parts };
+    const evacuation = new Evacuation({ victim, oldest, keyFileBytes, ...shared });
     this.#evacuation = evacuation;
     try {
       await this.#evacuate(victim, evacuation);

@@ -1,6 +1,7 @@
 import type { Pacer } from '../../../env/pacer.js';
 import type { LogFolder, Storage } from '../../../env/storage.js';
 import { cacheHash } from '../../../stdx/byte-cache.js';
+import type { SpareBuffer } from '../../../stdx/spare-buffer.js';
 import { frameEntries, logBytesOf, type FrameOperation, type Origin } from './frame.js';
 import { decodeIndexEntry, isSamePlace, type Place } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';
@@ -40,6 +41,7 @@ export interface EvacuationParts {
   readonly index: Storage;
   readonly limits: LogLimits;
   readonly pacer: Pick<Pacer, 'step'>;
+  readonly bitmaps: SpareBuffer;
   /** Returns a record's location if that needs no lookup. */
   readonly knownPlace: (key: Uint8Array) => KnownPlace | undefined;
   readonly victim: Segment;
@@ -92,8 +94,9 @@ export class Evacuation {
 
   constructor(parts: EvacuationParts) {
     this.#parts = parts;
-    this.#marks = new Uint8Array((parts.victim.bytes >>> 5) + 1);
-    this.#changed = new Uint8Array(this.#marks.length);
+    const length = (parts.victim.bytes >>> 5) + 1;
+    const both = parts.bitmaps.take(2 * length).fill(0);
+    [this.#marks, this.#changed] = [both.subarray(0, length), both.subarray(length)];
     this.#unmarkedBytes = parts.victim.liveBytes;
   }
 
@@ -112,6 +115,7 @@ export class Evacuation {
   /** Call it when changes are no longer reported. Moves may still be waiting for the writer. */
   end(): void {
     this.#changed = undefined;
+    this.#parts.bitmaps.give(this.#marks);
   }
 
   readonly #isUnchanged = (key: Uint8Array): boolean => {

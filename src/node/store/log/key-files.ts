@@ -1,6 +1,7 @@
 import type { LogFolder } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { asError } from '../../../stdx/as-error.js';
+import { SpareBuffer } from '../../../stdx/spare-buffer.js';
 import type { LogLimits } from './log-limits.js';
 import { keyFileName } from './segment.js';
 
@@ -21,6 +22,7 @@ export interface KeyFilesParts {
 export class KeyFiles {
   readonly #parts: KeyFilesParts;
   readonly #lengths: Map<number, number>;
+  readonly #spare = new SpareBuffer();
   #totalBytes = 0;
   /** The key file of the active segment; undefined when it gets none. */
   #buffer: Uint8Array | undefined;
@@ -45,14 +47,17 @@ export class KeyFiles {
 
   /** Starts the key file of an empty segment that will grow to about `segmentBytes`. */
   begin(segmentBytes: number): void {
-    this.#buffer = new Uint8Array(Math.floor(segmentBytes * this.#parts.limits.keyFileShare));
+    this.#buffer = this.#spare.take(Math.floor(segmentBytes * this.#parts.limits.keyFileShare));
     this.#buffered = 0;
   }
 
   /** Adds a frame's header and directory. @throws KvError KV_STORE_FAILED when an earlier file could not be written */
   add(head: Uint8Array): void {
     if (this.#failure !== undefined) throw this.#failure;
-    if (this.#buffered + head.length > (this.#buffer?.length ?? 0)) this.#buffer = undefined;
+    if (this.#buffer !== undefined && this.#buffered + head.length > this.#buffer.length) {
+      this.#spare.give(this.#buffer);
+      this.#buffer = undefined;
+    }
     this.#buffer?.set(head, this.#buffered);
     this.#buffered += head.length;
   }
@@ -98,5 +103,6 @@ export class KeyFiles {
       await files.write(name, at, content.subarray(at, at + WRITE_BYTES));
     this.#lengths.set(segment, content.length);
     this.#totalBytes += content.length;
+    this.#spare.give(content);
   }
 }
