@@ -37,7 +37,7 @@ export const PACE = {
     burstMs: 250,
     slower: { served: 2, late: 8 },
     /** Beside clients: the least that a read counts for, and the most in one turn. */
-    busyEntries: { min: 100, turn: 128 },
+    busyEntries: { min: 250, turn: 128 },
   },
   /** A plan's stream from one peer, and the least of all together. A joiner serves no reads. */
   stream: { min: 2 * MIB, max: 256 * MIB, receiverMin: 8 * MIB, joinerMin: 32 * MIB, burstMs: 20 },

@@ -66,6 +66,8 @@ export type RepairRequestBody =
       readonly parts: readonly PartRun[];
       /** Only the keys in this range. A release without spans ignores it. */
       readonly range?: KeyBounds | undefined;
+      /** Further slots to list from their start. Releases up to 0.3.0 ignore them. */
+      readonly more?: readonly { readonly slot: number; readonly parts: readonly PartRun[] }[];
     }
   /** Fetches the records of as many leading keys as fit. */
   | { readonly kind: 'fetch'; readonly dataKeys: readonly Uint8Array[] }
@@ -188,6 +190,8 @@ export type RepairReply =
       readonly watermarkMs: number;
       /** The last key read; undefined at the end of the slot. */
       readonly until: Uint8Array | undefined;
+      /** The listings of as many leading further slots as fit. */
+      readonly more?: readonly ListedReply[];
     }
   /**
    * Undefined for a missing or unreadable record. Large records may leave the list shorter than
@@ -222,3 +226,5 @@ export type RepairReply =
        */
       readonly beganMs: readonly number[];
     };
+
+export type ListedReply = Extract<RepairReply, { readonly kind: 'listed' }>;

@@ -9,6 +9,7 @@ import {
 } from '../../core/repair/compare-copies.js';
 import type {
   DroppedCopy,
+  ListedReply,
   RepairRequestBody,
   RepairReply,
   SentCopy,
@@ -28,6 +29,7 @@ import { REPAIR_LIMITS } from './repair-limits.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 import { sentBytes } from './repair-size.js';
 import { SlotComparison, type SlotDifference } from './slot-comparison.js';
+import { UnreadableCopies } from './unreadable-copies.js';
 import type { StateHandover } from './state-handover.js';
 import type { SourcePace } from './stream-pace.js';
 
@@ -121,6 +123,8 @@ export class RangeRepair {
   readonly #failures: unknown[] = [];
   /** The refusals of partners with a full disk, by index. They still get the deletes. */
   readonly #full = new Map<number, KvError>();
+  /** A partner is too old to list several slots at once, or the slots are too large. */
+  #listsSingly = false;
 
   constructor(plan: RangeRepairPlan, parts: RangeRepairParts) {
     this.#plan = plan;
@@ -247,7 +251,7 @@ export class RangeRepair {
       while (left.length > 0) {
         const compared = await comparison.compare(left);
         // Repairing small slots one at a time would be dominated by latency.
-        const small = compared.filter(({ isLarge }) => !isLarge);
+        const small = await this.#repairTogether(compared.filter(({ isLarge }) => !isLarge));
         await eachAtOnce(small, REPAIR_LIMITS.slots, (one) => this.#repairDiffering(one));
         // Hundreds of drivers may share one replica's read limit, so each asks for little at once.
         for (const one of compared.filter(({ isLarge }) => isLarge))
@@ -266,6 +270,39 @@ export class RangeRepair {
       this.#step('hints');
       await this.#parts.pause(REPAIR_LIMITS.settleMs);
     }
+  }
+
+  /**
+   * Repairs leading slots with shared requests, and returns the others. A request costs far more
+   * than a record, and a slot often lacks only one.
+   */
+  async #repairTogether(slots: readonly SlotDifference[]): Promise<readonly SlotDifference[]> {
+    const asked = slots.flatMap(({ slot, parts = [] }) =>
+      parts.length > 0 ? [{ slot, parts }] : [],
+    );
+    const [first, ...more] = asked;
+    if (first === undefined || more.length === 0 || this.#listsSingly) return slots;
+    if (this.#hasSpans.includes(false)) return slots;
+    this.#goOn();
+    const request = { kind: 'list', after: undefined, more, ...first } as const;
+    const replies = await this.#sendToAll(request, 'listed');
+    this.#listsSingly = replies.some((reply) => reply.more === undefined);
+    const done = new Set<number>();
+    const tasks = asked.flatMap(({ slot }, at) => {
+      const lists = replies.map((reply) => (at === 0 ? reply : reply.more?.[at - 1]));
+      if (!lists.every(isPlain)) return [];
+      done.add(slot);
+      const replicas = lists.map((list) => ({ ...list, unreadable: new Set<string>() }));
+      return compareCopies(replicas, this.#purgedUpTo.at(slot), this.#plan.merges);
+    });
+    try {
+      await this.#carryOut(tasks);
+    } catch (error) {
+      if (error instanceof KvError && error.code === 'KV_CORRUPT') return slots;
+      throw error;
+    }
+    this.#add({ differing: done.size });
+    return slots.filter(({ slot }) => !done.has(slot));
   }
 
   async #repairDiffering(difference: SlotDifference): Promise<void> {
@@ -455,6 +492,11 @@ interface ListedPage {
   readonly after: Uint8Array | undefined;
 }
 
+/** Whether a listing reaches the end of its slot, and could read every record. */
+function isPlain(list: ListedReply | undefined): list is ListedReply {
+  return list?.unreadable.length === 0 && list.until === undefined;
+}
+
 function valueBytesOf(copies: readonly ListedCopy[]): number {
   return copies.reduce((sum, { digest }) => sum + digest.sizeBytes, 0);
 }
@@ -496,50 +538,4 @@ function lowestEnd(
 function upTo(copies: readonly ListedCopy[], until: Uint8Array | undefined): readonly ListedCopy[] {
   if (until === undefined) return copies;
   return copies.filter(({ dataKey }) => compareBytes(dataKey, until) <= 0);
-}
-
-interface Noted {
-  readonly of: SlotDifference;
-  /** Number of unreadable records, by partner index. */
-  readonly copies: readonly number[];
-}
-
-/** Tracks the records that each partner could not read in the latest listing of each slot. */
-class UnreadableCopies {
-  readonly #slots = new Map<number, Noted>();
-
-  /** Records one page of a slot's listings from all partners. */
-  note(of: SlotDifference, lists: readonly Pick<ReplicaList, 'unreadable'>[]): void {
-    if (lists.every(({ unreadable }) => unreadable.size === 0)) return;
-    const before = this.#slots.get(of.slot)?.copies ?? [];
-    const copies = lists.map(({ unreadable }, i) => unreadable.size + (before[i] ?? 0));
-    this.#slots.set(of.slot, { of, copies });
-  }
-
-  /** Resets a slot before it is listed again. */
-  forget(slot: number): void {
-    this.#slots.delete(slot);
-  }
-
-  slots(): readonly SlotDifference[] {
-    return [...this.#slots.values()].map(({ of }) => of);
-  }
-
-  count(): number {
-    return [...this.#slots.values()]
-      .flatMap(({ copies }) => copies)
-      .reduce((sum, some) => sum + some, 0);
-  }
-
-  /** Returns, for each slot, the partners with unreadable records in it. */
-  holders(): readonly (readonly number[])[] {
-    return [...this.#slots.values()].map(({ copies }) =>
-      [...copies.keys()].filter((place) => copies[place] !== 0),
-    );
-  }
-
-  /** Whether a partner has no unreadable records. */
-  hasNoneAt(place: number): boolean {
-    return [...this.#slots.values()].every(({ copies }) => copies[place] === 0);
-  }
 }

@@ -326,8 +326,9 @@ function tokensOf(body: RepairRequest['body']): readonly number[] {
     case 'sums':
       return body.slots.map((slot) => slot * SLOT_SIZE);
     case 'spans':
-    case 'list':
       return [body.slot * SLOT_SIZE];
+    case 'list':
+      return [body, ...(body.more ?? [])].map(({ slot }) => slot * SLOT_SIZE);
     case 'fetch':
       return body.dataKeys.map((dataKey) => decodeDataKey(dataKey).token);
     case 'apply':

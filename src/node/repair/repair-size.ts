@@ -25,7 +25,10 @@ export function repairRequestBytes({ body }: RepairRequest): number {
     case 'spans':
       return body.from?.length ?? 0;
     case 'list':
-      return (body.after?.length ?? 0) + body.parts.length * PARTS_BYTES;
+      return (
+        (body.after?.length ?? 0) +
+        sum([body, ...(body.more ?? [])], ({ parts }) => parts.length * PARTS_BYTES)
+      );
     case 'fetch':
       return sum(body.dataKeys, (key) => key.length);
     case 'apply':
@@ -47,7 +50,9 @@ export function repairReplyBytes(reply: RepairReply): number {
     case 'spans':
       return sum(reply.spans, ({ start }) => start.length + SPAN_BYTES);
     case 'listed':
-      return sum(reply.copies, ({ dataKey }) => dataKey.length + LISTED_BYTES);
+      return sum([reply, ...(reply.more ?? [])], ({ copies }) =>
+        sum(copies, ({ dataKey }) => dataKey.length + LISTED_BYTES),
+      );
     case 'fetched':
       return sum(reply.records, (record) => record?.length ?? 0);
     case 'scanned':

@@ -123,8 +123,27 @@ export class SlotReader {
     return { kind: 'spans', spans, next: undefined };
   }
 
-  /** Lists one page of the records in a slot, or in some of its parts or keys. */
+  /** Lists a slot, and further ones until a single fetch could not take their records. */
   async list(scope: ReadScope, request: Omit<RequestOf<'list'>, 'kind'>): Promise<Reply<'listed'>> {
+    const { clock } = this.#parts;
+    const untilMs = clock.monotonicMs() + REPAIR_LIMITS.sumMs;
+    const first = await this.#listSlot(scope, request);
+    const more: Reply<'listed'>[] = [];
+    let left: number = REPAIR_LIMITS.fetchKeys;
+    for (const further of request.more ?? []) {
+      const { copies, unreadable } = more.at(-1) ?? first;
+      left -= copies.length + unreadable.length;
+      if (left <= 0 || clock.monotonicMs() >= untilMs) break;
+      more.push(await this.#listSlot(scope, { after: undefined, ...further }));
+    }
+    return more.length === 0 ? first : { ...first, more };
+  }
+
+  /** Lists one page of the records in a slot, or in some of its parts or keys. */
+  async #listSlot(
+    scope: ReadScope,
+    request: Omit<RequestOf<'list'>, 'kind'>,
+  ): Promise<Reply<'listed'>> {
     const { hashTree, store } = this.#parts;
     const { namespace, deadlineMs } = scope;
     const { slot, parts } = request;

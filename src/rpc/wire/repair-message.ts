@@ -3,6 +3,7 @@ import type { Span } from '../../core/hash-tree/spans.js';
 import type { ListedCopy } from '../../core/repair/compare-copies.js';
 import type {
   ClientLoad,
+  ListedReply,
   MonotonicTime,
   RepairRequestBody,
   RepairReply,
@@ -15,6 +16,7 @@ import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
 import {
   ClientLoad as ClientLoadMessage,
   type ListedCopy as ListedMessage,
+  type RepairListed,
   type RepairMend,
   type RepairRequest as RequestMessage,
   type RepairResponse as ResponseMessage,
@@ -60,7 +62,7 @@ export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestM
     case 'spans':
       return { $case: 'spans', value: body };
     case 'list':
-      return { $case: 'list', value: { range: undefined, ...body } };
+      return { $case: 'list', value: { range: undefined, more: [], ...body } };
     case 'fetch':
       return { $case: 'fetch', value: body };
     case 'scan':
@@ -117,7 +119,12 @@ export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
     case 'list': {
       const { after, parts, range } = body.value;
       const slot = slotNumberOf(body.value);
-      return { kind: 'list', slot, after, parts: parts.map(partsOf), ...(range && { range }) };
+      const more = body.value.more.map((one) => ({
+        slot: slotNumberOf(one),
+        parts: one.parts.map(partsOf),
+      }));
+      const optional = { ...(range && { range }), ...(more.length > 0 && { more }) };
+      return { kind: 'list', slot, after, parts: parts.map(partsOf), ...optional };
     }
     case 'fetch':
       return { kind: 'fetch', dataKeys: body.value.dataKeys.map(dataKeyOf) };
@@ -181,11 +188,8 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
         $case: 'hashed',
         value: { hashes: NO_BYTES, sums: reply.slots.map(sumsMessage), records: [] },
       };
-    case 'listed': {
-      const { copies, unreadable, watermarkMs, until } = reply;
-      const value = { copies: copies.map(listedMessage), unreadable: [...unreadable] };
-      return { $case: 'listed', value: { ...value, floorMs: watermarkMs, until } };
-    }
+    case 'listed':
+      return { $case: 'listed', value: listingMessage(reply) };
     case 'fetched':
       return { $case: 'fetched', value: { copies: reply.records.map((record) => ({ record })) } };
     case 'scanned':
@@ -220,16 +224,8 @@ export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
       return { kind: 'hashes', hashes: hashesOf(body.value.hashes), records: body.value.records };
     case 'spans':
       return { kind: 'spans', spans: body.value.spans.map(spanOf), next: body.value.next };
-    case 'listed': {
-      const { copies, unreadable, floorMs, until } = body.value;
-      return {
-        kind: 'listed',
-        copies: copies.map(listedOf),
-        unreadable,
-        watermarkMs: floorMs,
-        until,
-      };
-    }
+    case 'listed':
+      return listingOf(body.value);
     case 'fetched':
       return { kind: 'fetched', records: body.value.copies.map(({ record }) => record) };
     case 'scanned':
@@ -326,6 +322,16 @@ function dataKeyOf(bytes: Uint8Array): Uint8Array {
 
 function sentOf({ dataKey, record }: SentCopy): SentCopy {
   return { dataKey: dataKeyOf(dataKey), record };
+}
+
+function listingMessage({ copies, more = [], watermarkMs, ...rest }: ListedReply): RepairListed {
+  const lists = { copies: copies.map(listedMessage), more: more.map(listingMessage) };
+  return { floorMs: watermarkMs, ...lists, ...rest };
+}
+
+function listingOf({ copies, unreadable, floorMs, until, more }: RepairListed): ListedReply {
+  const own = { copies: copies.map(listedOf), unreadable, watermarkMs: floorMs, until };
+  return { kind: 'listed', ...own, ...(more.length > 0 && { more: more.map(listingOf) }) };
 }
 
 function listedMessage({ dataKey, digest }: ListedCopy): ListedMessage {

@@ -70,8 +70,21 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply
     { kind: 'hashes', hashes: Uint32Array.of(1, 2), records: [] },
   ],
   [
-    { kind: 'list', slot: 5, after: undefined, parts: [] },
-    { kind: 'listed', copies: [], unreadable: [], watermarkMs: 0, until: undefined },
+    {
+      kind: 'list',
+      slot: 5,
+      after: undefined,
+      parts: [],
+      more: [{ slot: 6, parts: [{ from: 0, to: 1 }] }],
+    },
+    {
+      kind: 'listed',
+      copies: [],
+      unreadable: [],
+      watermarkMs: 0,
+      until: undefined,
+      more: [{ kind: 'listed', copies: [], unreadable: [dataKey], watermarkMs: 7, until: dataKey }],
+    },
   ],
   [
     {

@@ -83,7 +83,7 @@ describe('repair messages about parts of slots', () => {
     });
     const list = (from: number, to: number): RequestMessage['body'] => ({
       $case: 'list',
-      value: { slot: 1, after: undefined, parts: [{ from, to }], range: undefined },
+      value: { slot: 1, after: undefined, parts: [{ from, to }], range: undefined, more: [] },
     });
     const bad = [
       hashes({ sumSeed: new Uint8Array(7) }),

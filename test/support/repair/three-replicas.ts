@@ -284,7 +284,8 @@ export class ThreeReplicas {
     const understood = this.old.includes(replica) ? asOldRelease(query) : query;
     const request = { epoch, namespace: NAMESPACE, body: understood };
     const reply = await own.handle(request, 10_000);
-    if (reply.kind === 'listed') this.listed += reply.copies.length;
+    if (reply.kind === 'listed')
+      for (const { copies } of [reply, ...(reply.more ?? [])]) this.listed += copies.length;
     return reply.kind === 'begun' && this.old.includes(replica)
       ? { ...reply, hasSpans: false }
       : reply;
@@ -325,7 +326,7 @@ function keyOf(name: string): Uint8Array {
 
 /** Returns the request as a release without sums decodes it. */
 function asOldRelease(request: RepairRequestBody): RepairRequestBody {
-  if (request.kind === 'list') return { ...request, parts: [], range: undefined };
+  if (request.kind === 'list') return { ...request, parts: [], range: undefined, more: [] };
   if (request.kind !== 'sums') return request;
   const runs = request.slots.map((slot) => ({ from: slot, to: slot + 1 }));
   return { kind: 'hashes', runs, pieces: runs.length };

@@ -45,7 +45,24 @@ describe('a repair of replicas that differ', () => {
     expect(await replicas.repair()).toMatchObject({ differing: 0, sent: 0 });
   });
 
-  it('works on several slots concurrently, up to its limit', async () => {
+  it('shares its requests between slots that lack few records', async () => {
+    for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [0, 1]);
+    expect(await replicas.repair()).toMatchObject({ differing: 100, sent: 100 });
+    expect(replicas.requests.filter((one) => /list|fetch|apply/.test(one))).toHaveLength(10);
+    expect(new Set(replicas.contents()).size).toBe(1);
+  });
+
+  it('deletes nothing from the slots that a partner leaves out of a shared listing', async () => {
+    for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
+    replicas.before = async (replica, request) => {
+      if (replica === 1 && request.kind === 'list') replicas.old = [1];
+    };
+    expect(await replicas.repair()).toMatchObject({ differing: 100, sent: 200, dropped: 0 });
+    expect(new Set(replicas.contents()).size).toBe(1);
+  });
+
+  it('works on several slots of an older release concurrently, up to its limit', async () => {
+    replicas.old = [2];
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [0]);
     let [listing, max] = [0, 0];
     const { clock } = replicas.stores[0]!;
@@ -63,6 +80,7 @@ describe('a repair of replicas that differ', () => {
   });
 
   it('limits how far fetches run ahead of the throttle', async () => {
+    replicas.old = [2];
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     const { clock } = replicas.stores[0]!;
     let [unpaid, max] = [0, 0];
@@ -91,6 +109,7 @@ describe('a repair of replicas that differ', () => {
   });
 
   it('stops in all slots when one fails', async () => {
+    replicas.old = [2];
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [0]);
     const { clock } = replicas.stores[0]!;
     let fetches = 0;
@@ -106,6 +125,7 @@ describe('a repair of replicas that differ', () => {
   });
 
   it('reports progress as it runs', async () => {
+    replicas.old = [2];
     for (let i = 0; i < 5; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     const result = await replicas.repair();
     expect(replicas.progress.length).toBeGreaterThanOrEqual(10);
@@ -209,6 +229,7 @@ describe('a repair of replicas that differ', () => {
   });
 
   it('stops between slots when cancelled', async () => {
+    replicas.old = [2];
     for (let i = 0; i < 20; i++) await replicas.put(`k${i}`, { ms: 5 }, [0]);
     let checks = 0;
     replicas.checkpoint = () => {

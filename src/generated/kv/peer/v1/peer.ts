@@ -756,7 +756,16 @@ export interface RepairList {
   /** The parts to list, in ascending order. Empty means the whole slot. */
   readonly parts: readonly SlotParts[];
   /** Only the keys in this range. Absent means the whole slot. */
-  readonly range: KeyBounds | undefined;
+  readonly range:
+    | KeyBounds
+    | undefined;
+  /** Further slots to list from their start. Releases up to 0.3.0 ignore them. */
+  readonly more: readonly FurtherSlot[];
+}
+
+export interface FurtherSlot {
+  readonly slot: number;
+  readonly parts: readonly SlotParts[];
 }
 
 export interface ListedCopy {
@@ -777,6 +786,8 @@ export interface RepairListed {
     | undefined;
   /** Data keys of the records in this page that failed their checksum. */
   readonly unreadable: readonly Uint8Array[];
+  /** The listings of as many leading further slots as fit. */
+  readonly more: readonly RepairListed[];
 }
 
 export interface RepairFetch {
@@ -6290,7 +6301,7 @@ export const SlotParts: MessageFns<SlotParts> = {
 };
 
 function createBaseRepairList(): RepairList {
-  return { slot: 0, after: undefined, parts: [], range: undefined };
+  return { slot: 0, after: undefined, parts: [], range: undefined, more: [] };
 }
 
 export const RepairList: MessageFns<RepairList> = {
@@ -6306,6 +6317,9 @@ export const RepairList: MessageFns<RepairList> = {
     }
     if (message.range !== undefined) {
       KeyBounds.encode(message.range, writer.uint32(34).fork()).join();
+    }
+    for (const v of message.more) {
+      FurtherSlot.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -6353,6 +6367,71 @@ export const RepairList: MessageFns<RepairList> = {
             }
 
             message.range = KeyBounds.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.more.push(FurtherSlot.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFurtherSlot(): FurtherSlot {
+  return { slot: 0, parts: [] };
+}
+
+export const FurtherSlot: MessageFns<FurtherSlot> = {
+  encode(message: FurtherSlot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.slot !== 0) {
+      writer.uint32(8).uint32(message.slot);
+    }
+    for (const v of message.parts) {
+      SlotParts.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FurtherSlot {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFurtherSlot() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.slot = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.parts.push(SlotParts.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -6477,7 +6556,7 @@ export const ListedCopy: MessageFns<ListedCopy> = {
 };
 
 function createBaseRepairListed(): RepairListed {
-  return { copies: [], floorMs: 0, until: undefined, unreadable: [] };
+  return { copies: [], floorMs: 0, until: undefined, unreadable: [], more: [] };
 }
 
 export const RepairListed: MessageFns<RepairListed> = {
@@ -6493,6 +6572,9 @@ export const RepairListed: MessageFns<RepairListed> = {
     }
     for (const v of message.unreadable) {
       writer.uint32(34).bytes(v!);
+    }
+    for (const v of message.more) {
+      RepairListed.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -6540,6 +6622,14 @@ export const RepairListed: MessageFns<RepairListed> = {
             }
 
             message.unreadable.push(reader.bytes());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.more.push(RepairListed.decode(reader, reader.uint32()));
             continue;
           }
         }
