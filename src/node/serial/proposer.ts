@@ -163,10 +163,11 @@ export class Proposer {
     const isRead = batch.every(
       (one) => operationOf(one) === 'read' && one.inspections < INSPECTIONS,
     );
+    const startMs = clock.monotonicMs();
     const hasQuorum = await (isRead
       ? this.#inspect(round, batch)
       : this.#propose(round, batch, ids));
-    if (!hasQuorum) await this.#handleLoss(round, batch[0]!);
+    if (!hasQuorum) await this.#handleLoss(round, batch[0]!, startMs);
   }
 
   /** Serves reads in one round trip if the partition is at rest. Returns whether a quorum replied. */
@@ -261,7 +262,7 @@ export class Proposer {
   }
 
   /** Prepares for the next ballot after one without a quorum. @throws KvError if replicas failed */
-  async #handleLoss(round: Round, oldest: Waiting): Promise<void> {
+  async #handleLoss(round: Round, oldest: Waiting, startMs: number): Promise<void> {
     const {
       context: { metadata, metrics, clock, hlc },
       counters,
@@ -280,7 +281,9 @@ export class Proposer {
       }
       const reply = poll.replyOf(replica);
       if (reply?.kind === 'rejected') competing = higherOf(reply.ballot, competing);
-      roundTripMs = Math.max(roundTripMs, nowMs - (poll.sentAtMs[replica] ?? nowMs));
+      // Near replicas reject an accept at once. The prepare before it shows how far a quorum is.
+      const sentMs = poll.sentAtMs[replica] ?? startMs;
+      roundTripMs = Math.max(roundTripMs, nowMs - sentMs, sentMs - startMs);
     }
     if (nowMs >= deadlineMs) return;
     if (competing === undefined) throw failureOf(round);
