@@ -29,7 +29,7 @@ export const PACE = {
   hints: { smaller: 4, busyIdleRatio: 2, batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB } },
   hintRate: { first: 256 * KIB, min: 16 * KIB, max: 32 * MIB, step: 128 * KIB },
   /** What repairs send to a node. A busy one starts at `first`, and gains a part in `rise`. */
-  repair: { min: 256 * KIB, first: 512 * KIB, max: 8 * MIB, rise: 8, busyPageBytes: 128 * KIB },
+  repair: { min: 256 * KIB, first: 512 * KIB, max: 8 * MIB, rise: 8, busyPageBytes: 64 * KIB },
   /** What a node reads for all repairs together, and for splitting slots. */
   repairRead: {
     bytesPerSecond: 32 * MIB,

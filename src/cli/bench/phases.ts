@@ -13,7 +13,7 @@ export interface Schedule {
   readonly jobs: number;
 }
 
-export interface Step extends Measured {
+interface Step extends Measured {
   readonly load: Load;
   /** Whether every operation succeeded, with a p99 below the goal. */
   readonly passed: boolean;

@@ -104,7 +104,7 @@ export class Workload {
   async #modify(key: number, value: Uint8Array): Promise<unknown> {
     const name = this.#nameOf(key);
     if (this.#spec.mode === 'serial')
-      return await this.#client.transaction(
+      return await this.#client.transaction<unknown>(
         name,
         (t) => this.#read(key, t).then(() => t.put(name, value)),
         this.#writing,

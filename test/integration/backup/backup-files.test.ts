@@ -274,7 +274,7 @@ it('copies to the data disk in the steps of its pacer, and reuses its buffer', a
     const file = await UncachedFile.open(segmentPath(folder, segment));
     return (await file.borrow(0, 1).finally(() => file.close())).buffer;
   };
-  expect((await bufferOf()) === (await bufferOf())).toBe(true);
+  expect(new Set([await bufferOf(), await bufferOf()]).size).toBe(1);
 });
 
 it('deletes neither foreign files nor segments of finished or running backups', async () => {

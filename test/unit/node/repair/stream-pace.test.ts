@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { assert, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { PACE } from '../../../../src/core/pace-limits.js';
 import { eachTurn } from '../../../../src/host/turn.js';
@@ -57,7 +57,8 @@ describe('sixteen streams', () => {
         isJoining: () => isJoining,
       });
       return async (stream) => {
-        const group = pace.of([`s${stream % sources}`, 'own'], ABORT).sources!;
+        const group = pace.of([`s${stream % sources}`, 'own'], ABORT).sources;
+        assert(group !== undefined, 'a plan paces its sources');
         const bytes = Math.min(MIB, group.pageBytes(0));
         await group.pass(bytes, 0, [1]);
         return bytes;
