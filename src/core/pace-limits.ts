@@ -24,7 +24,7 @@ export const PACE = {
   /** `--rate` gives the rate. A step that writes to the data disk counts as several. */
   backup: { catchUpMs: 2000, smaller: 2, busyIdleRatio: 1, slower: { late: 8 }, dataDiskWeight: 6 },
   /** The duty cycle is the garbage pressure, or at least `duty`. From `urgent`, steps are whole. */
-  collector: { smaller: 4, urgent: 0.75, duty: { min: 0.05, reclaim: 0.5, busyReclaim: 0.15 } },
+  collector: { smaller: 4, urgent: 0.75, duty: { min: 0.05, reclaim: 0.5 } },
   /** Replay to one target. Senders converge on sharing its capacity without coordinating. */
   hints: { smaller: 4, busyIdleRatio: 2, batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB } },
   hintRate: { first: 256 * KIB, min: 16 * KIB, max: 32 * MIB, step: 128 * KIB },

@@ -38,6 +38,11 @@ export class Pacer {
     return this.#pressure(this.#pace()) > 0;
   }
 
+  /** How far the pauses beside clients apply, from 0 to 1. */
+  busyShare(pace = this.#pace()): number {
+    return Math.min(1, this.#pressure(pace) / PACE.clients.busyPressure);
+  }
+
   /** The current limit in bytes per second. */
   rate(pace = this.#pace()): number {
     return (pace.bytesPerSecond ?? Infinity) / this.#slowdown(pace);
@@ -82,11 +87,12 @@ export class Pacer {
   async rest({ sizeBytes, startMs, weight = 1 }: Step, signal: AbortSignal): Promise<void> {
     const workMs = this.#env.clock.monotonicMs() - startMs;
     const pace = this.#pace();
-    const busy = Math.min(1, this.#pressure(pace) / PACE.clients.busyPressure);
+    // The rate cannot slow down a step without bytes.
+    const busy = this.busyShare(pace) * Math.max(weight, sizeBytes > 0 ? 1 : this.#slowdown(pace));
     const { idleRatio = 0, busyIdleRatio = 0 } = pace;
     // At least a millisecond, so that cheap work cannot starve the event loop.
     const idleMs = idleRatio > 0 ? Math.max(1, workMs * idleRatio) * this.#slowdown(pace) : 0;
-    const restMs = Math.max(idleMs, workMs * weight * busyIdleRatio * busy);
+    const restMs = Math.max(idleMs, workMs * busyIdleRatio * busy);
     this.charge(sizeBytes, workMs);
     await this.#wait(sizeBytes > 0 ? this.#requested : 0, restMs, signal);
   }

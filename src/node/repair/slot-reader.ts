@@ -24,6 +24,7 @@ import type { HashedHead } from '../store/hash-tree/range-scan.js';
 import type { SlotState } from '../store/hash-tree/slot-check.js';
 import { slotIdOf } from '../store/hash-tree/tree-keys.js';
 import type { ReadOutcome } from '../store/mutation.js';
+import type { ReadCost } from '../store/read-limit.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
 
@@ -180,7 +181,7 @@ export class SlotReader {
   ): Promise<readonly (Uint8Array | undefined)[]> {
     const records: (Uint8Array | undefined)[] = [];
     const corrupt: Uint8Array[] = [];
-    await this.#parts.hashTree.readLimit.read(deadlineMs, async (cost) => {
+    const readAll = async (cost: ReadCost): Promise<void> => {
       for (const dataKey of dataKeys) {
         const outcome = await this.#read(dataKey, deadlineMs);
         if (outcome.kind === 'corrupt') corrupt.push(dataKey);
@@ -190,7 +191,8 @@ export class SlotReader {
         if (records.length > 0 && cost.bytes > REPAIR_LIMITS.batchBytes) break;
         records.push(record);
       }
-    });
+    };
+    await this.#parts.hashTree.readLimit.read(deadlineMs, readAll, 0);
     for (const dataKey of corrupt) await this.#onUnreadable(dataKey, 'corrupt');
     // Skipping the record would let the repair complete while other replicas lack it.
     if (corrupt.length > 0) throw new KvError('KV_CORRUPT', 'the stored record is unreadable');

@@ -38,17 +38,21 @@ export class ReadLimit {
 
   /**
    * Waits until earlier reads are paid for, then runs `work`, which adds up what it reads. `work`
-   * must not wait for another turn.
+   * must not wait for another turn. Beside clients, it counts for at least `minEntries`.
    * @throws KvError KV_OVERLOADED if the turn would come after `deadlineMs`
    */
-  async read<T>(deadlineMs: number, work: (cost: ReadCost) => Promise<T>): Promise<T> {
+  async read<T>(
+    deadlineMs: number,
+    work: (cost: ReadCost) => Promise<T>,
+    minEntries: number = busyEntries.min,
+  ): Promise<T> {
     if (!this.#turns.tryAcquire()) await this.#queue(deadlineMs);
     const { isYielding } = this.#pacer;
     const rest = (): Promise<void> | undefined =>
       isYielding && cost.entries % busyEntries.turn === 0 ? nextTurn(this.#clock) : undefined;
     const cost = { entries: 0, bytes: 0, rest };
     // Paying ahead spreads out the reads that arrive together.
-    const paid = isYielding ? busyEntries.min * ENTRY_BYTES : 0;
+    const paid = this.#pacer.busyShare() * minEntries * ENTRY_BYTES;
     let startMs = this.#clock.monotonicMs();
     try {
       const waitMs = this.#pacer.delayMs(paid);

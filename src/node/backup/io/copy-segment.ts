@@ -111,7 +111,11 @@ async function checksumOf(
         at += chunk.length;
         if (isNew) await write?.(chunk, at);
       };
-      await transfer.paced(isNew ? length : 0, step, isDataDisk ? PACE.backup.dataDiskWeight : 1);
+      await transfer.paced(
+        isNew ? length : 0,
+        step,
+        isDataDisk && isNew ? PACE.backup.dataDiskWeight : 1,
+      );
     }
   } finally {
     await file.close();

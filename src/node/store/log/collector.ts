@@ -385,8 +385,7 @@ export class Collector {
 
   #pace(): Pace {
     const { smaller, urgent, duty } = PACE.collector;
-    const isBusy = (this.#parts.env.clients?.()?.pressure ?? 0) > 0;
-    const min = this.#reclaims.size > 0 ? duty[isBusy ? 'busyReclaim' : 'reclaim'] : duty.min;
+    const min = this.#reclaims.size > 0 ? duty.reclaim : duty.min;
     const pressure = this.#pressure();
     const idleRatio = 1 / Math.max(pressure, min) - 1;
     return { smaller, idleRatio, ignoresClients: pressure >= urgent };

@@ -61,6 +61,8 @@ interface Page {
   readonly removals: FrameOperation[];
   entries: number;
   bytes: number;
+  /** The part of `bytes` that `records` take. */
+  wantedBytes: number;
 }
 
 /** Maximum directory entries per step. */
@@ -202,9 +204,10 @@ export class Evacuation {
     isWanted: (key: Uint8Array, place: Place) => boolean,
   ): AsyncGenerator<Page, void, undefined> {
     const { keyFileBytes, limits, oldest, pacer } = this.#parts;
-    const nextMax = (): Pick<Page, 'entries' | 'bytes'> => ({
+    const nextMax = (): Pick<Page, 'entries' | 'wantedBytes'> => ({
       entries: pacer.step(STEP_ENTRIES),
-      bytes: pacer.step(limits.moveBytes),
+      // Marking reads no values.
+      wantedBytes: this.#isMoving ? pacer.step(limits.moveBytes) : Infinity,
     });
     let [page, max] = [emptyPage(), nextMax()];
     for await (const frame of this.#openReader().frames(keyFileBytes)) {
@@ -215,10 +218,14 @@ export class Evacuation {
       page.bytes += frame.directory.length;
       for (const { operation, place } of frameEntries(frame)) {
         if (operation.kind === 'put' && place !== undefined) {
-          if (isWanted(operation.key, place)) page.records.push({ key: operation.key, place });
+          if (isWanted(operation.key, place)) {
+            page.records.push({ key: operation.key, place });
+            page.wantedBytes += place.length;
+          }
           page.bytes += place.length;
         } else page.removals.push(...carriedOf(operation, frame, oldest));
-        if (++page.entries < max.entries && page.bytes < max.bytes) continue;
+        const hasRoom = page.bytes < limits.moveBytes && page.wantedBytes < max.wantedBytes;
+        if (++page.entries < max.entries && hasRoom) continue;
         yield page;
         [page, max] = [emptyPage(), nextMax()];
       }
@@ -228,7 +235,7 @@ export class Evacuation {
 
   async #read(
     reader: SegmentReader,
-    { records, removals, bytes }: Omit<Page, 'entries'>,
+    { records, removals, bytes }: Omit<Page, 'entries' | 'wantedBytes'>,
   ): Promise<EvacuationStep> {
     const moves: Move[] = [];
     let movedBytes = 0;
@@ -259,7 +266,7 @@ function bitOf({ position }: Place): number {
 }
 
 function emptyPage(): Page {
-  return { records: [], removals: [], entries: 0, bytes: 0 };
+  return { records: [], removals: [], entries: 0, bytes: 0, wantedBytes: 0 };
 }
 
 function scanned(scannedBytes: number): EvacuationStep {

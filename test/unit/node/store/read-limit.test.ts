@@ -77,6 +77,14 @@ it('beside clients, small reads that arrive together are spread out', async () =
   expect(new Set(await scheduler.settle(Promise.all(reads), 1_000)).size).toBe(16);
 });
 
+it('a few clients slow small reads far less than many do', async () => {
+  const small = { entries: 1, bytes: 0 };
+  load = { state: 'served', pressure: 0.005 };
+  const light = await secondsOf(small, 4);
+  load = { state: 'served', pressure: 0.2 };
+  expect(await secondsOf(small, 4)).toBeGreaterThan(10 * light);
+});
+
 it('beside clients, a span takes many turns, and a billion entries less than a cycle', async () => {
   load = { state: 'served', pressure: 1 };
   let [inTurn, most] = [0, 0];
