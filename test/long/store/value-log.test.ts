@@ -96,7 +96,9 @@ describe('a node with a corrupt large value in its log', () => {
     );
     for (let i = 0; i < 200; i++) {
       const value = `${i}`.repeat(1_000);
-      await cluster.execute('n1', { kind: 'put', key: `k${i % 5}`, value, level: 'all' });
+      // Later segments stay half full, so the collector prefers the damaged one.
+      const key = i >= 20 && i % 2 === 0 ? `kept${i}` : `k${i % 5}`;
+      await cluster.execute('n1', { kind: 'put', key, value, level: 'all' });
     }
     await cluster.scheduler.advance(10_000);
     const { health, alerts } = await cluster.run(cluster.at('n1').node.admin.status());
