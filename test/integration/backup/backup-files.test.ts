@@ -263,7 +263,7 @@ it('copies to the data disk in the steps of its pacer, and reuses its buffer', a
   const steps = new Set<number>();
   const paced: Transfer['paced'] = (bytes, step, weight) => {
     steps.add(bytes);
-    expect(weight).toBeGreaterThan(1);
+    expect((weight ?? 1) > 1).toBe(bytes > 0);
     return step();
   };
   const pacer = { isYielding: true, step: () => 2 ** 17 };

@@ -206,8 +206,7 @@ export class Evacuation {
     const { keyFileBytes, limits, oldest, pacer } = this.#parts;
     const nextMax = (): Pick<Page, 'entries' | 'wantedBytes'> => ({
       entries: pacer.step(STEP_ENTRIES),
-      // Marking reads no values.
-      wantedBytes: this.#isMoving ? pacer.step(limits.moveBytes) : Infinity,
+      wantedBytes: pacer.step(limits.moveBytes),
     });
     let [page, max] = [emptyPage(), nextMax()];
     for await (const frame of this.#openReader().frames(keyFileBytes)) {
