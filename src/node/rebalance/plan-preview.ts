@@ -40,7 +40,7 @@ const moveBetween = lazyPerPair(function* (now: Placement, after: Placement) {
     pieces.push({ range: now.ring.rangeIndexOf(start), old, next });
     for (const id of next) if (!old.includes(id)) gains.set(id, (gains.get(id) ?? 0) + share);
   });
-  // Whoever reads a move also reads the shares.
+  // Sum the shares in steps now, because every caller reads them next.
   for (const placement of [now, after]) yield* placement.summed.steps();
   return { pieces, gains };
 });
